@@ -193,6 +193,10 @@ impl Object for RowData {
             _ => "values",
         }
     }
+
+    fn json_omits(&self, name: &str) -> bool {
+        name == "Tags" && self.rows[self.at].tags.is_empty()
+    }
 }
 
 pub fn template_tags(tags: &Tags) -> Value {

@@ -27,7 +27,11 @@ pub struct Task {
     /// `enabled` or `disabled`.
     pub status: String,
     pub executing: bool,
+    /// Why it does not run.
     pub error: String,
+    /// Why it may not work although it runs, from the list of problems.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub problem: String,
     /// RFC 3339, like the other times.
     pub created: String,
     pub modified: String,

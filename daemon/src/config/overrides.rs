@@ -78,7 +78,6 @@ pub fn update(
     let mut changed = None;
     match (element, changes_list) {
         (None, false) => return invalid("element not specified, are you missing a trailing '/'?"),
-        (Some(_), true) => return invalid("add and remove apply to a section, not to an element"),
         (Some(element), false) => {
             changed = (!set.is_empty()).then(|| path.to_owned());
             let entry = stored.entry(path.to_owned()).or_default();
@@ -90,7 +89,8 @@ pub fn update(
             entry.options.extend(set);
             entry.options.retain(|name, _| !delete.contains(name));
         }
-        (None, true) => {
+        // Chronograf ends the path with a slash.
+        (None | Some(""), true) => {
             if !add.is_empty() {
                 let (path, added) = add_element(base, name, add)?;
                 stored.insert(changed.insert(path).clone(), added);
@@ -99,6 +99,7 @@ pub fn update(
                 stored.remove(&format!("{name}/{element}"));
             }
         }
+        (Some(_), true) => return invalid("add and remove apply to a section, not to an element"),
     }
     stored.retain(|_, entry| *entry != Override::default());
     Ok((stored, changed))

@@ -31,8 +31,8 @@ pub(super) fn defaults(keys: &[ConfigKey]) -> Map<String, Json> {
 pub(super) fn convert(kind: KeyType, given: &Json, wrong_type: &str) -> Result<Json, String> {
     let converted = match (kind, given) {
         (KeyType::Text(_) | KeyType::Secret(_) | KeyType::Loose(_), Json::String(_))
+        | (KeyType::Loose(_), Json::Number(_))
         | (KeyType::Bool(_), Json::Bool(_)) => Some(given.clone()),
-        (KeyType::Loose(_), Json::Number(n)) => Some(n.to_string().into()),
         (KeyType::Choice(words), Json::String(text)) => {
             let word = words.iter().find(|word| word.eq_ignore_ascii_case(text));
             let unknown = || format!("must be one of {}, got {text:?}", words.join(", "));

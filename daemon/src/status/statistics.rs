@@ -5,10 +5,11 @@ pub(crate) mod sets;
 use std::sync::Arc;
 
 use model::{Fields, Point, Str, Time, Value};
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 
 use crate::app::App;
-use crate::system::clock;
+use crate::system::{clock, memory};
+use crate::tasks::definition::TaskStatus;
 
 /// Sends all statistics to the tasks of their database, once per interval.
 pub(crate) async fn feed(app: Arc<App>) {
@@ -24,16 +25,35 @@ pub(crate) async fn feed(app: Arc<App>) {
         if app.ingest.is_wanted(&database, &policy) {
             let Ok(statistics) = sets::collect(&app).await else { return };
             let now = clock::now();
-            let points =
-                statistics.sets.iter().filter_map(|set| point(set, &database, &policy, now));
+            let memory = memory::resident();
+            let runtime =
+                json!({"Alloc": memory, "HeapAlloc": memory, "HeapInUse": memory, "Sys": memory});
+            let untagged = [("kapacitor", totals(&app)), ("runtime", runtime)]
+                .map(|(name, values)| json!({"name": name, "tags": {}, "values": values}));
+            let sets = untagged.iter().chain(&statistics.sets);
+            let points = sets.filter_map(|set| point(set, &database, &policy, now));
             app.ingest.take_own(&database, &policy, points.map(Arc::new).collect()).await;
         }
     }
 }
 
-/// Converts a set of statistics to a point. All values are integers or strings.
+/// The numbers that describe the member as a whole.
+pub(crate) fn totals(app: &App) -> Json {
+    let tasks = app.tasks.tasks();
+    let enabled = tasks.iter().filter(|(task, _)| task.status == TaskStatus::Enabled).count();
+    let linked: usize = app.subscriptions.health().values().map(|it| it.linked).sum();
+    json!({
+        "num_enabled_tasks": enabled, "num_subscriptions": linked, "num_tasks": tasks.len(),
+        "uptime": clock::elapsed().as_secs_f64(),
+    })
+}
+
+/// Converts a set of statistics to a point.
 fn point(set: &Json, database: &Str, policy: &Str, time: Time) -> Option<Point> {
-    let field = |v: &Json| v.as_i64().map(Value::Int).or_else(|| v.as_str().map(Value::from));
+    let field = |value: &Json| match value {
+        Json::Number(n) => n.as_i64().map(Value::Int).or_else(|| n.as_f64().map(Value::Float)),
+        other => other.as_str().map(Value::from),
+    };
     let tags = set["tags"].as_object()?.iter();
     let tags = tags.filter_map(|(key, tag)| Some((key.as_str().into(), tag.as_str()?.into())));
     let fields = set["values"].as_object()?.iter();

@@ -91,6 +91,15 @@ impl Tasks {
             if self.is_elsewhere(id) {
                 task["executing"] = members.as_ref().is_some_and(|it| !it.is_empty()).into();
             }
+            // Clients of the original take any `error` for a failure.
+            if let Some(problem) = self
+                .problems
+                .lock()
+                .get(id)
+                .filter(|_| task["error"] == "" && task["status"] == "enabled")
+            {
+                task["problem"] = problem.as_str().into();
+            }
             if members.is_some() || fields.contains(&"members") {
                 task["members"] = json!(members.unwrap_or_default());
             }
@@ -113,7 +122,7 @@ impl Tasks {
         let dot = live.dot.or_else(|| wants(fields, "dot").then(static_dot).flatten());
         let executing = state.executing && trouble.is_none();
         let error = if task.status == TaskStatus::Enabled {
-            self.run_error(id, &state).or_else(|| self.problems.lock().get(id).cloned())
+            self.run_error(id, &state)
         } else {
             // Its vars may not fit its template any more.
             wants(fields, "error")

@@ -34,7 +34,9 @@ impl Serialize for Datum<'_> {
             }
             Self::Value(Value::Object(object)) => Datum::Root(&**object).serialize(out),
             Self::Root(object) => out.collect_map(
-                fields(*object).map(|(name, value)| (object.json_name(name), Self::Value(value))),
+                fields(*object)
+                    .filter(|(name, _)| !object.json_omits(name))
+                    .map(|(name, value)| (object.json_name(name), Self::Value(value))),
             ),
         }
     }

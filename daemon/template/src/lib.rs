@@ -81,4 +81,9 @@ pub trait Object {
     fn json_name(&self, name: &'static str) -> &'static str {
         name
     }
+
+    /// True if `json` leaves a field out, as Go does for an empty one with `omitempty`.
+    fn json_omits(&self, _name: &str) -> bool {
+        false
+    }
 }

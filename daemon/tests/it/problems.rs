@@ -58,8 +58,9 @@ async fn every_member_shows_what_stops_alerts_on_any() {
         })
         .await;
         let shown = member.get("/tasks/blind").await;
-        let error = shown["error"].as_str().unwrap_or_default();
-        assert!(error.contains("alert2") && error.contains("valeu"), "{shown}");
+        let problem = shown["problem"].as_str().unwrap_or_default();
+        assert!(problem.contains("alert2") && problem.contains("valeu"), "{shown}");
+        assert_eq!(shown["error"], "", "it runs");
         assert_eq!(metric(member, "kapacitor_problems{kind=\"task-fails\"}").await, 1);
     }
     // A restarted member receives the others' problems again and has forgotten its own.

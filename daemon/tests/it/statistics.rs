@@ -100,6 +100,25 @@ async fn debug_vars_has_the_sets_of_the_original() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn tasks_get_the_totals_of_the_member_as_points() {
+    let daemon =
+        Daemon::with(&[("[stats]", "enabled", "true"), ("[stats]", "stats-interval", "'100ms'")])
+            .await;
+    for (measurement, field) in [("kapacitor", "uptime"), ("runtime", "Alloc")] {
+        let script = format!(
+            "dbrp \"_kapacitor\".\"autogen\"\nstream|from().measurement('{measurement}')\
+             |alert().id('{measurement}').info(lambda: \"{field}\" > 0).topic('t')"
+        );
+        let task = serde_json::json!({"id": measurement, "status": "enabled", "script": script});
+        daemon.send("POST", "/tasks", &task).await;
+        crate::daemon::until(measurement, async || {
+            crate::daemon::same(&daemon.events("t").await.contains_key(measurement), &true)
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn metrics_have_their_families_with_help_and_type() {
     let daemon = busy().await;
     let answer = request(daemon.http(), "GET", "/metrics", &[], b"").await;

@@ -70,7 +70,7 @@ fn all_run_except(member: &Member, count: usize, disabled: &[&str]) {
         let tasks = list["tasks"].as_array().expect("a list");
         let is_right = |task: &Json| {
             let should_run = disabled.iter().all(|id| task["id"] != *id);
-            task["executing"] == should_run && task["error"] == ""
+            task["executing"] == should_run && task["error"] == "" && task["problem"].is_null()
         };
         if tasks.len() == count && tasks.iter().all(is_right) {
             Ok(())

@@ -51,6 +51,10 @@ pub(super) fn render_task(task: &Task) -> String {
     };
     let memory =
         task.memory.map(|it| format!("Memory: {}\n", model::ByteSize(it))).unwrap_or_default();
+    let problem = match &*task.problem {
+        "" => String::new(),
+        text => format!("Problem: {text}\n"),
+    };
     let author = match &*task.modified_by {
         "" => String::new(),
         name => format!("Modified by: {name}\n"),
@@ -62,7 +66,7 @@ pub(super) fn render_task(task: &Task) -> String {
     let vars = table::render([left("Name", 30), left("Type", 10), left("Value", 40)], rows);
     let vars = if task.vars.is_empty() { String::new() } else { format!("Vars:\n{vars}") };
     format!(
-        "ID: {id}\nError: {error}\nTemplate: {template_id}\nType: {kind}\nStatus: {status}\n\
+        "ID: {id}\nError: {error}\n{problem}Template: {template_id}\nType: {kind}\nStatus: {status}\n\
          Executing: {executing}\n{members}{memory}\
          Created: {created}\nModified: {modified}\n{author}LastEnabled: {enabled}\n\
          Databases Retention Policies: {dbrps}\n{index}TICKscript:\n{script}\n{vars}DOT:\n{dot}\n"

@@ -174,6 +174,12 @@ fn selectors_keep_the_point_and_aggregates_the_group() {
         "#]],
         ),
         (
+            "count('v').usePointTimes()",
+            expect![[r#"
+            o {"name":"m","tags":{"h":"a"},"columns":["time","count"],"values":[["1970-01-01T00:00:11Z",3]]}
+        "#]],
+        ),
+        (
             "mean('v').usePointTimes()",
             expect![[r#"
             o {"name":"m","tags":{"h":"a"},"columns":["time","mean"],"values":[["1970-01-01T00:00:11Z",2.3333333333333335]]}

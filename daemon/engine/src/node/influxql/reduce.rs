@@ -207,7 +207,8 @@ impl<P> Accumulator<P> {
         let Self { count, sum, range, squares, mut samples, mut points, .. } = self;
         let float = |number: f64| Outcome::Value(Value::Float(number), None);
         Some(match function {
-            Aggregate::Count => Outcome::Value(Value::Int(count), Some(Time(0))),
+            Aggregate::Count => Outcome::Value(Value::Int(count), None),
+            // With `usePointTimes`, the original dates a sum 1970.
             Aggregate::Sum => Outcome::Value(sum.unwrap_or(Value::Float(0.0)), Some(Time(0))),
             _ if count == 0 => return None,
             Aggregate::Mean => float(sum?.as_float()? / count as f64),
