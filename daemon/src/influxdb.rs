@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use connect::{Tls, Trust};
 use engine::Outage;
+use influx::subscription::Source;
 use influx::{Client, Login, Settings};
 use model::Str;
 use parking_lot::{Mutex, RwLock};
@@ -55,6 +56,8 @@ pub(crate) struct InfluxDbs {
     /// Limits concurrent batch queries per InfluxDB, so that one that hangs does not delay the others.
     queries: Mutex<BTreeMap<Str, Arc<Semaphore>>>,
     outages: Mutex<BTreeMap<Str, Outage>>,
+    /// The points that each InfluxDB sends to this member, if that is known.
+    subscribed: Mutex<BTreeMap<Str, BTreeSet<Source>>>,
 }
 
 impl InfluxDbs {

@@ -17,7 +17,7 @@ use crate::message::{GroupedPoint, Message, MessageRef, PointView};
 use crate::node::RunningNode;
 use crate::plan::{Link, PlannedNode};
 use crate::size::{self, Allowance};
-use crate::task::{Dropped, DroppedSeries, FailedMessages, Outage, World};
+use crate::task::{Dropped, DroppedSeries, FailedMessages, Outage, TaskInput, World};
 
 /// Errors that one node may log per call of the task. Further errors are only counted.
 const LOGGED_ERRORS_PER_CALL: u32 = 10;
@@ -36,7 +36,9 @@ pub(crate) struct Graph {
 pub enum Sending {
     #[default]
     All,
-    /// For points that it has missed: no repeated alerts, none that were sent before, and no scaling.
+    /// For a backlog: no repeated alerts, and no scaling.
+    Late,
+    /// For points that it has missed: like `Late`, and no alerts that were sent before.
     Changes,
     /// For its history.
     Nothing,
@@ -549,8 +551,8 @@ impl Out<'_> {
         self.world.last_event(topic, id).is_some_and(|last| time <= last)
     }
 
-    pub(crate) fn outage(&self, since: Time) -> Option<Outage> {
-        self.world.outage(since)
+    pub(crate) fn outage(&self, input: &TaskInput, since: Time) -> Option<Outage> {
+        self.world.outage(input, since)
     }
 
     /// True while a window before this node is emitting a batch that does not cover its whole period.

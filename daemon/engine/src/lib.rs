@@ -52,7 +52,7 @@ pub use snapshot::{Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
 pub use tag_filter::TagFilter;
 pub use task::{
     ClockStep, Dropped, DroppedSeries, EdgeStats, Failure, NoSideloads, NodeActivity, NodeOutline,
-    NodeStats, Outage, Settings, Sideload, Sideloads, Task, TaskStats, World,
+    NodeStats, Outage, Settings, Sideload, Sideloads, Task, TaskInput, TaskStats, World,
 };
 pub use task_index::{Filter, Index, Matches, TaskKey};
 pub use udf::{

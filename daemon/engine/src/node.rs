@@ -260,8 +260,7 @@ pub(crate) struct StartContext<'a> {
     pub(crate) name: &'a Str,
     /// The label of its kind, such as `eval`.
     pub(crate) label: &'static str,
-    /// True in a batch task.
-    pub(crate) is_batch: bool,
+    pub(crate) plan: &'a crate::Plan,
     /// See [`crate::plan::PlannedNode::readings`].
     pub(crate) readings: &'a [Reading],
 }

@@ -31,7 +31,7 @@ use crate::node::udf::UdfCall;
 use crate::node::where_::Where;
 use crate::node::{Edge, NodeDefinition, NodeKind, RunningNode, StartContext};
 use crate::tag_filter::TagFilter;
-use crate::task::Settings;
+use crate::task::{Settings, TaskInput};
 use crate::task_index::Filter;
 use crate::udf::{AgentSpec, Functions};
 
@@ -109,16 +109,15 @@ impl PlannedNode {
     pub(crate) fn start(
         &self,
         settings: &Settings,
-        task_type: TaskType,
+        plan: &Plan,
     ) -> Result<Box<dyn RunningNode>, String> {
         let Self { name, kind, readings, definition, .. } = self;
-        let is_batch = task_type == TaskType::Batch;
         definition.start(&StartContext {
             definition,
             settings,
             name,
             label: kind.label,
-            is_batch,
+            plan,
             readings,
         })
     }
@@ -184,6 +183,14 @@ impl Plan {
             alert.add_prefix(prefix);
         }
         self
+    }
+
+    pub(crate) fn input(&self, settings: &Settings) -> TaskInput {
+        let queried = self.all::<QueryDefinition>().map(|node| node.cluster.clone());
+        match self.task_type() {
+            TaskType::Batch => TaskInput::Queries(queried.collect()),
+            TaskType::Stream => TaskInput::Writes(settings.dbrps.clone()),
+        }
     }
 
     /// The InfluxDB that each `query` and `influxDBOut` node names; empty for the default one.
@@ -398,8 +405,7 @@ impl Plan {
         self.check_templates()?;
         let settings = &Settings::new(Str::default(), Vec::new());
         for node in self.ordered().filter(|node| !node.definition.needs_configuration()) {
-            node.start(settings, self.script.task_type)
-                .map_err(|error| PlanError::at(node.pos, error))?;
+            node.start(settings, self).map_err(|error| PlanError::at(node.pos, error))?;
         }
         Ok(())
     }

@@ -152,6 +152,15 @@ pub struct Outage {
     pub why: Str,
 }
 
+/// Where a task gets its data.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TaskInput {
+    /// The writes to these databases and retention policies.
+    Writes(Vec<(Str, Str)>),
+    /// Queries to the InfluxDBs with these names; empty for the default one.
+    Queries(Vec<Str>),
+}
+
 /// Read-only access to state outside a running task. The methods must not block.
 pub trait World {
     /// The state of an event in a topic, even if it is only stored and not in memory.
@@ -164,8 +173,8 @@ pub trait World {
         self.topic_state(topic, id).map(|state| state.time)
     }
 
-    /// An InfluxDB outage that lasted beyond `since`, during which points may have been missing.
-    fn outage(&self, _since: Time) -> Option<Outage> {
+    /// An outage that lasted beyond `since`, of an InfluxDB that `input` comes from.
+    fn outage(&self, _input: &TaskInput, _since: Time) -> Option<Outage> {
         None
     }
 
@@ -207,7 +216,7 @@ impl Task {
         let lead = if settings.replay.is_none() { MAX_AHEAD } else { Duration(i64::MAX) };
         let mut slots = Vec::with_capacity(plan.nodes.len());
         for node in plan.ordered() {
-            slots.push(Slot::new(node, node.start(settings, plan.task_type())?, lead));
+            slots.push(Slot::new(node, node.start(settings, plan)?, lead));
         }
         slots.sort_by_key(|slot| slot.info.id);
         Ok(Self {

@@ -1,4 +1,5 @@
-//! The client: ping, query and write. Requests go to the configured servers in turn.
+//! The client: ping, query and write. Requests go to one of the configured servers until it fails, and then to the
+//! next.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
@@ -108,10 +109,34 @@ impl Error {
         }
     }
 
+    /// True if the server did not respond. 502 to 504 come from a proxy.
+    pub fn is_outage(&self) -> bool {
+        matches!(self, Self::Unreachable { .. } | Self::Refused { status: 502..=504, .. })
+    }
+
     /// For a partial write, the number of points that InfluxDB dropped.
     pub fn dropped(&self) -> Option<u64> {
         let Self::Refused { text, .. } = self else { return None };
         text.strip_prefix("partial write:")?.rsplit_once("dropped=")?.1.trim().parse().ok()
+    }
+}
+
+/// The major version of a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Version {
+    /// Also a server that does not say. Only this version has subscriptions.
+    One,
+    Two,
+    Three,
+}
+
+impl Version {
+    fn parse(header: &str) -> Self {
+        match header.trim_start_matches('v').split('.').next() {
+            Some("2") => Self::Two,
+            Some("3") => Self::Three,
+            _ => Self::One,
+        }
     }
 }
 
@@ -157,7 +182,8 @@ struct StatementResult<S> {
 pub struct Client {
     http: reqwest::Client,
     settings: Settings,
-    next: AtomicUsize,
+    /// The index of the URL that responded last.
+    current: AtomicUsize,
 }
 
 impl Client {
@@ -170,26 +196,15 @@ impl Client {
         let http = http_client_builder(&settings.tls, USER_AGENT, &settings.guard)?.timeout(limit);
         // Compressing responses costs both sides more than it saves on the network.
         let http = http.no_gzip().build().map_err(TlsError::from)?;
-        Ok(Self { http, settings, next: AtomicUsize::new(0) })
+        Ok(Self { http, settings, current: AtomicUsize::new(0) })
     }
 
     /// Returns the version of the first server that responds.
-    pub async fn ping(&self) -> Result<String, Error> {
-        let mut error = Error::NoUrl;
-        for _ in &self.settings.urls {
-            let url = self.next_url();
-            match self.send(url, self.http.get(format!("{url}/ping")).timeout(PING_LIMIT)).await {
-                Ok(response) => {
-                    let version = response.headers().get("x-influxdb-version");
-                    return Ok(version
-                        .and_then(|v| v.to_str().ok())
-                        .unwrap_or("unknown")
-                        .to_owned());
-                }
-                Err(last) => error = last,
-            }
-        }
-        Err(error)
+    pub async fn ping(&self) -> Result<Version, Error> {
+        let ping = |url: &str| self.http.get(format!("{url}/ping")).timeout(PING_LIMIT);
+        let response = self.send(ping).await?;
+        let version = response.headers().get("x-influxdb-version").and_then(|it| it.to_str().ok());
+        Ok(Version::parse(version.unwrap_or_default()))
     }
 
     /// Runs one or more statements and returns the series of all results, in order. `database` may be empty.
@@ -234,39 +249,51 @@ impl Client {
         query: &[(&str, &str)],
         limit: Duration,
     ) -> Result<Response, Error> {
-        let url = self.next_url();
-        self.send(url, self.http.post(format!("{url}/query")).form(query).timeout(limit)).await
+        self.send(|url| self.http.post(format!("{url}/query")).form(query).timeout(limit)).await
     }
 
     /// Writes line protocol.
     pub async fn write(&self, to: &Destination<'_>, lines: &[u8]) -> Result<(), Error> {
-        let url = self.next_url();
         let query = [
             ("consistency", to.consistency),
             ("db", to.database),
             ("precision", to.precision),
             ("rp", to.retention_policy),
         ];
-        let mut request = self.http.post(format!("{url}/write")).query(&query);
-        request = request.header("Content-Type", "application/octet-stream");
-        if self.settings.gzip {
+        let packed = self.settings.gzip.then(|| {
             let mut packed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
             packed.write_all(lines).expect("writing to memory");
-            let packed = packed.finish().expect("writing to memory");
-            request = request.header("Content-Encoding", "gzip").body(packed);
-        } else {
-            request = request.body(lines.to_vec());
-        }
-        self.send(url, request).await.map(drop)
+            packed.finish().expect("writing to memory")
+        });
+        let write = |url: &str| {
+            let request = self.http.post(format!("{url}/write")).query(&query);
+            let request = request.header("Content-Type", "application/octet-stream");
+            match &packed {
+                Some(packed) => request.header("Content-Encoding", "gzip").body(packed.clone()),
+                None => request.body(lines.to_vec()),
+            }
+        };
+        self.send(write).await.map(drop)
     }
 
-    fn next_url(&self) -> &str {
-        let n = self.next.fetch_add(1, Ordering::Relaxed);
-        self.settings.urls[n % self.settings.urls.len()].trim_end_matches('/')
+    /// Tries each server at most once. `request` builds the request from a base URL.
+    async fn send(&self, request: impl Fn(&str) -> RequestBuilder) -> Result<Response, Error> {
+        let urls = &self.settings.urls;
+        let first = self.current.load(Ordering::Relaxed);
+        let mut result = Err(Error::NoUrl);
+        for at in (first..urls.len()).chain(0..first) {
+            let url = urls[at].trim_end_matches('/');
+            result = self.send_to(url, request(url)).await;
+            if !result.as_ref().is_err_and(Error::is_outage) {
+                self.current.store(at, Ordering::Relaxed);
+                break;
+            }
+        }
+        result
     }
 
     /// Any status other than 2xx is an error.
-    async fn send(&self, url: &str, request: RequestBuilder) -> Result<Response, Error> {
+    async fn send_to(&self, url: &str, request: RequestBuilder) -> Result<Response, Error> {
         let unreachable = |text| Error::Unreachable { url: without_login(url), text };
         self.settings.guard.check_url(url).await.map_err(unreachable)?;
         let request = match &self.settings.login {
@@ -334,7 +361,9 @@ async fn refused(mut response: Response) -> Error {
     let status = response.status().as_u16();
     let body = head(&mut response, ERROR_BYTES).await;
     let json: Value = serde_json::from_slice(&body).unwrap_or_default();
-    let text = json["error"].as_str().unwrap_or(String::from_utf8_lossy(&body).trim()).to_owned();
+    // InfluxDB 2 uses `message`.
+    let text = json["error"].as_str().or(json["message"].as_str());
+    let text = text.unwrap_or(String::from_utf8_lossy(&body).trim()).to_owned();
     Error::Refused { status, text }
 }
 

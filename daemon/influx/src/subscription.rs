@@ -63,7 +63,7 @@ pub struct DesiredSubscriptions {
     pub only: BTreeMap<String, Vec<String>>,
     /// `excluded-subscriptions`.
     pub except: BTreeMap<String, Vec<String>>,
-    /// `disable-subscriptions`.
+    /// The member is to have no subscriptions.
     pub disabled: bool,
 }
 

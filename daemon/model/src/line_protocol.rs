@@ -1,7 +1,8 @@
 //! InfluxDB's line protocol: parses the body of a write into points, and renders points as lines.
 //!
-//! A body is accepted or rejected as a whole, and the error lists each invalid line with its reason.
-//! [`parse`] reads plain lines of known series on a fast path, and the full parser
+//! [`select`] keeps the valid lines of a body and lists the others with their reasons; [`parse`] accepts only a body
+//! without invalid lines.
+//! Plain lines of known series take a fast path, and the full parser
 //! handles everything else. A test checks that they agree.
 
 mod fast_path;
@@ -45,6 +46,8 @@ pub enum Precision {
     Seconds = 1_000_000_000,
     Minutes = 60_000_000_000,
     Hours = 3_600_000_000_000,
+    /// The default of InfluxDB 3: the coarsest unit with which a timestamp lies before the year 2128.
+    Auto = 0,
 }
 
 impl Precision {
@@ -60,15 +63,25 @@ impl Precision {
         }
     }
 
-    /// Nanoseconds per unit.
+    /// Nanoseconds per unit. [`Self::Auto`] can express any time, so it has 1.
     pub const fn nanos(self) -> i64 {
-        self as i64
+        if matches!(self, Self::Auto) { 1 } else { self as i64 }
     }
 
     /// The time `count` units after the epoch; `None` if it is outside InfluxDB's range.
     pub fn time(self, count: i64) -> Option<Time> {
-        let nanos = count.checked_mul(self.nanos())?;
+        let unit = if self == Self::Auto { Self::guess(count) } else { self };
+        let nanos = count.checked_mul(unit as i64)?;
         (TIME_RANGE.0..=TIME_RANGE.1).contains(&nanos).then_some(Time(nanos))
+    }
+
+    fn guess(count: i64) -> Self {
+        match count.unsigned_abs() / 5_000_000_000 {
+            0 => Self::Seconds,
+            1..1_000 => Self::Millis,
+            1_000..1_000_000 => Self::Micros,
+            _ => Self::Nanos,
+        }
     }
 }
 
@@ -81,7 +94,7 @@ pub struct LineError {
     pub reason: String,
 }
 
-/// The invalid lines of a rejected body, in order. Prints like InfluxDB:
+/// The invalid lines of a body, in order. Prints like InfluxDB:
 /// `unable to parse 'LINE': REASON`, one per line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LineErrors {
@@ -89,6 +102,13 @@ pub struct LineErrors {
     pub lines: Vec<LineError>,
     /// The number of invalid lines that are not listed.
     pub more: usize,
+}
+
+impl LineErrors {
+    /// The number of invalid lines.
+    pub fn count(&self) -> usize {
+        self.lines.len() + self.more
+    }
 }
 
 impl fmt::Display for LineErrors {
@@ -160,11 +180,13 @@ pub fn parse(
     retention_policy: &Str,
 ) -> Result<Vec<Arc<Point>>, LineErrors> {
     let all = |_: &Str| true;
-    select(body, default_time, precision, interner, database, retention_policy, &all)
-        .map(|selection| selection.points)
+    let Selection { points, errors, .. } =
+        select(body, default_time, precision, interner, database, retention_policy, &all);
+    if errors.count() == 0 { Ok(points) } else { Err(errors) }
 }
 
-/// Like [`parse`], but lines that are not `wanted` are only checked and counted.
+/// Like [`parse`], but lines that are not `wanted` are only checked and counted, and an invalid line does not affect
+/// the others.
 pub fn select(
     body: &[u8],
     default_time: Time,
@@ -173,7 +195,7 @@ pub fn select(
     database: &Str,
     retention_policy: &Str,
     wanted: &dyn Wanted,
-) -> Result<Selection, LineErrors> {
+) -> Selection {
     let present = default_time.plus(Duration::from_secs(2));
     let default_time = default_time.truncate(Duration(precision.nanos()));
     let version = wanted.version();
@@ -216,5 +238,6 @@ pub fn select(
         }
     }
     selection.uses_default_time = context.uses_default_time.get();
-    if errors.lines.is_empty() { Ok(selection) } else { Err(errors) }
+    selection.errors = errors;
+    selection
 }

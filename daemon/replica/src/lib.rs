@@ -8,6 +8,7 @@
 //! Start with [`Replica`]. The [`WriteLog`] of its member tells it if it has missed points.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+mod backlog;
 mod catch_up;
 mod contact;
 mod lag;

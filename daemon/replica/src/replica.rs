@@ -24,6 +24,7 @@ use rpc::{LogPosition, TaskProgress};
 
 use self::catching_up::CatchingUp;
 pub use self::serve::StateOffer;
+use crate::backlog::Backlog;
 use crate::catch_up::{CatchUp, Gap, Read};
 use crate::lag::{Cause, Lag};
 use crate::search::{Ask, Response, Search};
@@ -131,6 +132,7 @@ pub struct Replica {
     rechecks_levels: bool,
     reported: TaskProgress,
     lag: Lag,
+    backlog: Backlog,
     freed: usize,
     outputs: VecDeque<Output>,
 }
@@ -187,6 +189,7 @@ impl Replica {
             rechecks_levels: false,
             reported: TaskProgress::READY,
             lag: Lag::default(),
+            backlog: Backlog::default(),
             freed: 0,
             outputs: VecDeque::new(),
         };

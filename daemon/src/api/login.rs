@@ -326,12 +326,12 @@ impl Credentials {
     fn of_header(header: &str) -> Option<Self> {
         let (scheme, rest) = header.split_once(' ')?;
         match scheme {
-            "Bearer" if !rest.contains(' ') => Some(Self::Bearer(Secret::new(rest))),
             _ if scheme.eq_ignore_ascii_case("basic") => {
                 Self::of_login(&String::from_utf8(STANDARD.decode(rest).ok()?).ok()?)
             }
-            // Clients of InfluxDB 2 use this scheme.
-            "Token" => Self::of_login(rest).or_else(|| Some(Self::Bearer(Secret::new(rest)))),
+            // Clients of InfluxDB 2 and 3 can only send a token, so that may be a login.
+            "Token" | "Bearer" => Self::of_login(rest)
+                .or_else(|| (!rest.contains(' ')).then(|| Self::Bearer(Secret::new(rest)))),
             _ => None,
         }
     }
@@ -367,6 +367,7 @@ mod tests {
             ("Bearer abc", "?u=x&p=y", Some(Credentials::Bearer(Secret::new("abc")))),
             ("Basic fnN1YnNjcmliZXI6dG9r", "", Some(Credentials::Subscriber(Secret::new("tok")))),
             ("Token adm:p w", "", password("adm", "p w")),
+            ("Bearer adm:pw", "", password("adm", "pw")),
             ("Token abc", "", Some(Credentials::Bearer(Secret::new("abc")))),
             ("Digest adm:pw", "", None),
         ] {

@@ -43,9 +43,11 @@ pub(super) fn all() -> Vec<Route> {
     let mut all = vec![
         route("POST /write", WritePoints, write::write),
         route("POST /api/v2/write", WritePoints, write::write),
+        route("POST /api/v3/write_lp", WritePoints, write::write),
         route("POST /subscription/write", WritePoints, write::write),
         route("POST /cluster/write", WritePoints, write::write),
         route("POST /cluster/api/v2/write", WritePoints, write::write),
+        route("POST /cluster/api/v3/write_lp", WritePoints, write::write),
         route("POST /cluster/query", WritePoints, write::query),
         route("GET /metrics", Read, metrics::metrics),
     ];

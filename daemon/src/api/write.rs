@@ -1,6 +1,6 @@
 //! Accepts line protocol: `POST /write` for the tasks of this member, `POST /cluster/write` for the
 //! tasks of all members, and `POST /subscription/write` for InfluxDB, which sends the same to each
-//! member. `/api/v2/write` accepts the parameters of InfluxDB 2.
+//! member. `/api/v2/write` and `/api/v3/write_lp`, the routes of InfluxDB 2 and 3, are for all members.
 
 use axum::Extension;
 use axum::body::Bytes;
@@ -17,11 +17,14 @@ use super::request::Params;
 use super::response::{ApiError, ApiResult, compact, no_content};
 use crate::access::auth::permissions::Caller;
 use crate::access::listener::bodies::OVERLOADED;
+use crate::app::App;
 use crate::input::gzip::GzipError;
+use crate::input::ingest::Written;
 use crate::input::write_body::{WriteError, take};
 use crate::system::clock;
 
-/// Responds with 204 if all lines are valid. Otherwise it accepts none, and lists the invalid ones.
+/// Responds with 204 if all lines are valid. Otherwise it accepts the valid ones, and lists the others in the words
+/// of InfluxDB, after which Telegraf does not repeat the write.
 pub(super) async fn write(
     app: AppState,
     caller: Extension<Caller>,
@@ -30,30 +33,44 @@ pub(super) async fn write(
     lines: Bytes,
 ) -> Response {
     let accept = async {
-        let (database, retention_policy, precision) = target(&uri)?;
+        let (database, retention_policy, precision) =
+            target(&uri, &app.config.default_retention_policy)?;
         if !database.is_empty() && !caller.may_write_to(&database) {
             let user = caller.name();
             let text = format!("{user:?} user is not authorized to write to database {database:?}");
             return Err(ApiError::new(StatusCode::UNAUTHORIZED, text));
         }
         let packed = headers.get(header::CONTENT_ENCODING).is_some_and(|v| v == "gzip");
-        let write =
-            Write { database, retention_policy, precision, time: clock::now(), packed, lines };
-        if !uri.path().starts_with("/cluster/") {
-            let is_subscription = uri.path().starts_with("/subscription/");
-            let kind = if is_subscription { WriteKind::Subscription } else { WriteKind::Local };
-            take(&app.bodies, &app.ingest, kind, write).await?;
-            return Ok(());
+        let write = Write {
+            database: database.clone(),
+            retention_policy,
+            precision,
+            time: clock::now(),
+            packed,
+            lines,
+        };
+        let Written { points, errors } = match kind(&uri) {
+            WriteKind::Cluster => write_to_all(&app, write).await?,
+            kind => take(&app.bodies, &app.ingest, kind, write).await?,
+        };
+        app.ingest.invalid_lines.note(&caller.address.to_string(), &database, &errors);
+        match (points, errors.count()) {
+            (_, 0) => Ok(()),
+            (0, _) => Err(ApiError::bad(errors)),
+            _ => Err(ApiError::bad(format!("partial write: {errors}"))),
         }
-        let others = app.forwarder.others().await?;
-        // Each call to another member holds a copy of the body.
-        let copies = app.bodies.reserve(write.lines.len() * others.len());
-        let _copies = copies.ok_or_else(|| ApiError::unavailable(OVERLOADED))?;
-        let points = take(&app.bodies, &app.ingest, WriteKind::Cluster, write.clone()).await?;
-        app.forwarder.forward(others, write, points).await;
-        Ok(())
     };
     accept.await.map_or_else(|error| error_for(&uri, error), |()| no_content())
+}
+
+async fn write_to_all(app: &App, write: Write) -> ApiResult<Written> {
+    let others = app.forwarder.others().await?;
+    // Each call to another member holds a copy of the body.
+    let copies = app.bodies.reserve(write.lines.len() * others.len());
+    let _copies = copies.ok_or_else(|| ApiError::unavailable(OVERLOADED))?;
+    let written = take(&app.bodies, &app.ingest, WriteKind::Cluster, write.clone()).await?;
+    app.forwarder.forward(others, write, written.points).await;
+    Ok(written)
 }
 
 /// `POST /cluster/query`: accepts the `CREATE DATABASE` that Telegraf sends before it writes, and
@@ -78,23 +95,39 @@ impl From<WriteError> for ApiError {
     }
 }
 
-/// Returns the database, retention policy and time precision of a write.
-fn target(uri: &Uri) -> ApiResult<(Str, Str, Precision)> {
+/// Returns the database, retention policy and time precision of a write. `default_policy` is that of the configuration.
+fn target(uri: &Uri, default_policy: &str) -> ApiResult<(Str, Str, Precision)> {
     let params = Params::of(uri);
-    let (bucket, precision) = (params.get("bucket"), params.get("precision"));
-    if !uri.path().ends_with("/api/v2/write") {
-        let precision = Precision::from_param(precision);
-        return Ok((params.get("db").into(), params.get("rp").into(), precision));
-    }
-    let (database, policy) = bucket.split_once('/').unwrap_or((bucket, ""));
-    let precision = match precision {
-        "" | "ns" => Precision::Nanos,
-        "us" => Precision::Micros,
-        "ms" => Precision::Millis,
-        "s" => Precision::Seconds,
-        _ => return Err(ApiError::bad("invalid precision: expected ns, us, ms or s")),
+    let (name, default_precision) = match uri.path().trim_start_matches("/cluster") {
+        "/api/v2/write" => (params.get("bucket"), Precision::Nanos),
+        "/api/v3/write_lp" => (params.get("db"), Precision::Auto),
+        _ => {
+            let precision = Precision::from_param(params.get("precision"));
+            return Ok((params.get("db").into(), params.get("rp").into(), precision));
+        }
     };
-    Ok((database.into(), policy.into(), precision))
+    let (database, policy) = name.split_once('/').unwrap_or((name, ""));
+    let policy = [policy, default_policy].into_iter().find(|it| !it.is_empty());
+    let precision = match params.get("precision") {
+        "" => default_precision,
+        "auto" => Precision::Auto,
+        "ns" | "n" | "nanosecond" => Precision::Nanos,
+        "us" | "u" | "microsecond" => Precision::Micros,
+        "ms" | "millisecond" => Precision::Millis,
+        "s" | "second" => Precision::Seconds,
+        _ => return Err(ApiError::bad("invalid precision: expected ns, us, ms, s or auto")),
+    };
+    // InfluxDB 2 and 3 use the same name in queries.
+    Ok((database.into(), policy.unwrap_or("autogen").into(), precision))
+}
+
+/// The replication of InfluxDB 2 and 3 cannot add a prefix to a path, so their routes always reach all members.
+fn kind(uri: &Uri) -> WriteKind {
+    match uri.path().split('/').nth(1) {
+        Some("cluster" | "api") => WriteKind::Cluster,
+        Some("subscription") => WriteKind::Subscription,
+        _ => WriteKind::Local,
+    }
 }
 
 #[cfg(test)]
@@ -102,8 +135,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_write_says_where_its_points_go_as_influxdb_1_or_2_has_it() {
-        use Precision::{Micros, Millis, Nanos, Seconds};
+    fn a_write_says_where_its_points_go_as_each_version_of_influxdb_has_it() {
+        use Precision::{Auto, Micros, Millis, Nanos, Seconds};
         for (uri, expect) in [
             ("/write", Some(("", "", Nanos))),
             ("/write?db=d&rp=r&precision=u", Some(("d", "r", Micros))),
@@ -112,15 +145,19 @@ mod tests {
             ("/cluster/write?db=d%20d&db=e&precision=s", Some(("d d", "", Seconds))),
             ("/api/v2/write?bucket=d%2Fr&precision=us", Some(("d", "r", Micros))),
             ("/cluster/api/v2/write?bucket=d/r/s&org=o", Some(("d", "r/s", Nanos))),
-            ("/cluster/api/v2/write?bucket=d&precision=ms", Some(("d", "", Millis))),
-            ("/cluster/api/v2/write?bucket=d/&precision=ns", Some(("d", "", Nanos))),
-            ("/cluster/api/v2/write?db=d", Some(("", "", Nanos))),
+            ("/cluster/api/v2/write?bucket=d&precision=ms", Some(("d", "autogen", Millis))),
+            ("/cluster/api/v2/write?bucket=d/&precision=ns", Some(("d", "autogen", Nanos))),
+            ("/cluster/api/v2/write?db=d", Some(("", "autogen", Nanos))),
+            ("/api/v3/write_lp?db=d", Some(("d", "autogen", Auto))),
+            ("/cluster/api/v3/write_lp?db=d/r&precision=second", Some(("d", "r", Seconds))),
             ("/cluster/api/v2/write?bucket=d&precision=m", None),
         ] {
-            let target = target(&uri.parse().expect("a URI")).ok();
+            let target = target(&uri.parse().expect("a URI"), "").ok();
             let expect = expect
                 .map(|(database, policy, precision)| (database.into(), policy.into(), precision));
             assert_eq!(target, expect, "{uri}");
         }
+        let uri = "/api/v2/write?bucket=d".parse().expect("a URI");
+        assert_eq!(&*target(&uri, "week").expect("valid").1, "week");
     }
 }

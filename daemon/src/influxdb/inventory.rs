@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use influx::ident;
+use influx::{Client, Version, ident};
 
 use super::InfluxDbs;
 
@@ -46,18 +46,7 @@ impl InfluxDbs {
         let ask = async {
             let mut all = Inventory::new();
             for client in clients.by_name.values() {
-                for name in client.names("SHOW DATABASES").await? {
-                    let on = ident(&name);
-                    let is_wanted = databases.contains(&*name);
-                    let database = all.entry(name).or_default();
-                    if is_wanted {
-                        let policies = format!("SHOW RETENTION POLICIES ON {on}");
-                        database.policies.extend(client.names(&policies).await?);
-                        let measurements =
-                            format!("SHOW MEASUREMENTS ON {on} LIMIT {MAX_MEASUREMENTS}");
-                        database.measurements.extend(client.names(&measurements).await?);
-                    }
-                }
+                list(client, databases, &mut all).await?;
             }
             Ok::<_, influx::Error>(all)
         };
@@ -90,4 +79,33 @@ impl InfluxDbs {
         };
         let _ = tokio::time::timeout(ANSWER_LIMIT, ask).await;
     }
+}
+
+/// Adds the databases of one InfluxDB, and the contents of the `wanted` ones.
+async fn list(
+    client: &Client,
+    wanted: &BTreeSet<&str>,
+    all: &mut Inventory,
+) -> Result<(), influx::Error> {
+    // InfluxDB 3 reads `db.rp` from a database called `db/rp`, and `db.autogen` from `db`.
+    let has_policies = client.ping().await? != Version::Three;
+    for full_name in client.names("SHOW DATABASES").await? {
+        let on = ident(&full_name);
+        let parts = full_name.split_once('/').filter(|_| !has_policies);
+        let (name, policy) = parts.unwrap_or((&full_name, "autogen"));
+        let database = all.entry(name.to_owned()).or_default();
+        if !wanted.contains(name) {
+            continue;
+        }
+        if has_policies {
+            database
+                .policies
+                .extend(client.names(&format!("SHOW RETENTION POLICIES ON {on}")).await?);
+        } else {
+            database.policies.insert(policy.to_owned());
+        }
+        let measurements = format!("SHOW MEASUREMENTS ON {on} LIMIT {MAX_MEASUREMENTS}");
+        database.measurements.extend(client.names(&measurements).await?);
+    }
+    Ok(())
 }

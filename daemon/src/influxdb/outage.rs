@@ -1,11 +1,12 @@
 //! Detects InfluxDB outages, so that `deadman` does not report every host as silent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
 use std::time::Duration;
 
 use engine::Outage;
 use influx::Error;
+use influx::subscription::Source;
 use model::{Str, Time};
 use parking_lot::MutexGuard;
 use tokio::task::JoinSet;
@@ -22,12 +23,33 @@ impl InfluxDbs {
         self.outages.lock()
     }
 
-    /// An outage that was still going on after `after`, if any.
+    /// An outage of any InfluxDB that was still going on after `after`.
     pub(crate) fn outage(&self, after: Time) -> Option<Outage> {
+        self.outages().values().find(|outage| lasts(outage, after)).cloned()
+    }
+
+    /// Like [`Self::outage`], for the InfluxDBs with these names. An empty name means the default one.
+    pub(crate) fn outage_of(&self, names: &[Str], after: Time) -> Option<Outage> {
+        let clients = self.now();
         let outages = self.outages();
-        // An end in the future is from before the clock was set back.
-        let matters = |end| after < end && end <= clock::now();
-        outages.values().find(|outage| outage.end.is_none_or(matters)).cloned()
+        let mut found = names.iter().filter_map(|name| outages.get(clients.get(name)?.0));
+        found.find(|outage| lasts(outage, after)).cloned()
+    }
+
+    /// Records the subscriptions that this member has in an InfluxDB.
+    pub(crate) fn note_subscribed(&self, name: &str, sources: BTreeSet<Source>) {
+        self.subscribed.lock().insert(name.into(), sources);
+    }
+
+    /// The InfluxDBs that have a subscription for these points, or have not been reached yet. If there is none, the
+    /// points may come from the replication of the default InfluxDB.
+    pub(crate) fn senders_of(&self, (database, policy): &(Str, Str)) -> Vec<Str> {
+        let source = Source { database: database.to_string(), policy: policy.to_string() };
+        let clients = self.now();
+        let subscribed = self.subscribed.lock();
+        let sends = |name: &&Str| subscribed.get(*name).is_none_or(|all| all.contains(&source));
+        let names: Vec<Str> = clients.by_name.keys().filter(sends).cloned().collect();
+        if names.is_empty() { vec![clients.default.clone()] } else { names }
     }
 
     /// The name and error of each InfluxDB that is currently unreachable.
@@ -83,13 +105,15 @@ impl InfluxDbs {
     /// Records the result of a request.
     pub(super) fn note_answer<T>(&self, name: &Str, answer: &Result<T, Error>) {
         match answer {
-            // 502 to 504 come from a proxy.
-            Err(error @ (Error::Unreachable { .. } | Error::Refused { status: 502..=504, .. })) => {
-                self.note(name, Some(&error.to_string()));
-            }
+            Err(error) if error.is_outage() => self.note(name, Some(&error.to_string())),
             _ => self.note(name, None),
         }
     }
+}
+
+fn lasts(outage: &Outage, after: Time) -> bool {
+    // An end in the future is from before the clock was set back.
+    outage.end.is_none_or(|end| after < end && end <= clock::now())
 }
 
 /// Pings all InfluxDBs periodically.
@@ -126,5 +150,24 @@ mod tests {
         influxdbs.note(&name, None);
         assert_eq!(ask(before), Some(("refused".to_owned(), true)));
         assert_eq!(ask(clock::now()), None);
+    }
+
+    #[test]
+    fn an_outage_concerns_only_the_points_that_come_from_there() {
+        let influxdbs = InfluxDbs::of(
+            "[[influxdb]]\nname = 'main'\ndefault = true\n[[influxdb]]\nname = 'far'\ndefault = false",
+        );
+        let is_paused = |database: &str| {
+            let senders = influxdbs.senders_of(&(database.into(), "r".into()));
+            influxdbs.outage_of(&senders, Time(0)).is_some()
+        };
+        let only = |name: &str| [Source { database: name.into(), policy: "r".into() }].into();
+        influxdbs.note_subscribed("main", only("a"));
+        influxdbs.note(&"far".into(), Some("refused"));
+        assert_eq!(["a", "b", "c"].map(is_paused), [true; 3], "it may have any database");
+        influxdbs.note_subscribed("far", only("b"));
+        assert_eq!(["a", "b", "c"].map(is_paused), [false, true, false]);
+        influxdbs.note(&"main".into(), Some("refused"));
+        assert_eq!(["a", "b", "c"].map(is_paused), [true; 3]);
     }
 }

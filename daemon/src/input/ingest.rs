@@ -1,5 +1,6 @@
 //! Logs writes, and routes their points to the tasks that want them.
 
+mod invalid_lines;
 mod newest;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +16,7 @@ use rpc::{LogPosition, WriteKind};
 use rustc_hash::FxHasher;
 use tokio::time::timeout;
 
+use self::invalid_lines::InvalidLines;
 use self::newest::NewestPoints;
 use super::feed::{Admission, Feed, WRITE_TIMEOUT};
 use super::loopback::quota::LoopbackQuota;
@@ -53,12 +55,20 @@ pub(crate) struct Ingest {
     interner_bytes: Option<usize>,
     received: Mutex<BTreeMap<(Str, Str, Str), u64>>,
     pub(crate) newest: NewestPoints,
+    pub(crate) invalid_lines: InvalidLines,
     /// Databases for which the warning about a missing retention policy has been logged.
     logged: Mutex<BTreeSet<Str>>,
     pub(crate) write_log: Arc<SharedLog>,
     /// Held while a write is logged and passed on, so that tasks get writes in the order of the log.
     order: Mutex<()>,
     pub(crate) loopback_quota: Arc<LoopbackQuota>,
+}
+
+/// The outcome of a write.
+pub(crate) struct Written {
+    /// The number of valid lines, all of which were accepted.
+    pub(crate) points: usize,
+    pub(crate) errors: LineErrors,
 }
 
 /// Points for one task.
@@ -109,8 +119,7 @@ impl Ingest {
         self.routes.read().index.conditions(key)
     }
 
-    /// Ingests a body of line protocol and returns the number of points. One invalid line rejects the whole
-    /// body. Points without a timestamp get `now`.
+    /// Ingests the valid lines of a body of line protocol. Points without a timestamp get `now`.
     pub(crate) async fn write(
         &self,
         kind: WriteKind,
@@ -119,14 +128,14 @@ impl Ingest {
         precision: Precision,
         now: Time,
         body: impl AsRef<[u8]>,
-    ) -> Result<usize, LineErrors> {
+    ) -> Written {
         let policy = match retention_policy {
             "" => self.default_retention_policy.as_str(),
             given => given,
         };
         let (database, policy) = (Str::from(database), Str::from(policy));
-        let Selection { points, measurements, uses_default_time, .. } =
-            self.parse(&database, &policy, precision, now, body.as_ref())?;
+        let Selection { points, measurements, uses_default_time, errors, .. } =
+            self.parse(&database, &policy, precision, now, body.as_ref());
         let taken: usize = measurements.iter().map(|measurement| measurement.lines).sum();
         let bytes = body.as_ref().len() * points.len() / taken.max(1);
         let dbrp = (database, policy);
@@ -149,7 +158,7 @@ impl Ingest {
         if let Some(write) = write {
             self.distribute(&dbrp, (kind, write), points, bytes).await;
         }
-        Ok(taken)
+        Written { points: taken, errors }
     }
 
     /// Returns a warning, once per database, if points without a retention policy reach no task because the
@@ -180,7 +189,7 @@ impl Ingest {
         precision: Precision,
         now: Time,
         body: &[u8],
-    ) -> Result<Selection, LineErrors> {
+    ) -> Selection {
         let no_tasks = |_: &Str| false;
         let routes = self.routes.read();
         let wanted: &dyn Wanted = match routes.index.matches(database, policy) {
@@ -248,7 +257,7 @@ impl Ingest {
         let precision = Precision::default();
         let mut interner = Interner::new();
         let no_tasks = |_: &Str| false;
-        line_protocol::select(
+        let Selection { errors, .. } = line_protocol::select(
             body,
             clock::now(),
             precision,
@@ -256,8 +265,8 @@ impl Ingest {
             &nowhere,
             &nowhere,
             &no_tasks,
-        )
-        .map(|_| ())
+        );
+        if errors.count() == 0 { Ok(()) } else { Err(errors) }
     }
 
     /// Logs a write and passes its points to the tasks that want them, unless it has come before. `bytes` is their
@@ -370,8 +379,7 @@ mod tests {
         let lines: Vec<String> = (0..COUNTED + 5).map(|n| format!("m{n} v=1 1\n")).collect();
         ingest
             .write(WriteKind::Local, "d", "r", Precision::default(), Time(0), lines.concat())
-            .await
-            .expect("valid");
+            .await;
         let received = ingest.received();
         assert_eq!(received.len(), COUNTED + 1);
         assert_eq!(received[&("d".into(), "r".into(), "".into())], 5);

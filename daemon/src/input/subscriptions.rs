@@ -4,6 +4,8 @@
 //! `subscriptions-sync-interval`, on request, and when the cluster id changes. An unreachable InfluxDB blocks
 //! nothing: the pass is retried with backoff, and `/ready` and the metrics report the error.
 //!
+//! With `disable-subscriptions`, and for InfluxDB 2 and 3, which have no subscriptions, a pass only pings.
+//!
 //! With UDP, each source has a separate port ([`sockets`]).
 //!
 //! If the HTTP API requires authentication, each subscription gets a separate token. Its destination URL is
@@ -20,7 +22,7 @@ use std::time::Duration;
 use influx::subscription::{
     DesiredSubscriptions, Source, Subscription, SubscriptionChange, drop_statement, observe, plan,
 };
-use influx::{Client, Error};
+use influx::{Client, Error, Version};
 use model::{ClusterId, MemberId, Str};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use rpc::ClusterState;
@@ -29,6 +31,7 @@ use tokio::sync::{mpsc, oneshot};
 use super::udp::UdpInputs;
 use crate::access::auth::subscribers::{Grant, Subscribers};
 use crate::config::{Config, InfluxDb, Mode, Protocol, address};
+use crate::influxdb::InfluxDbs;
 use crate::store::StoreError;
 use sockets::Sockets;
 pub(crate) use syncs::{FirstPasses, SubscriptionSyncs};
@@ -123,6 +126,8 @@ struct SubscriptionSync {
     tokens: Tokens,
     sockets: Sockets,
     transfers: Transfers,
+    /// False if its subscriptions are to be left alone, or it has none.
+    subscribes: bool,
 }
 
 impl Subscriptions {
@@ -211,7 +216,7 @@ impl Subscriptions {
         self.health_mut().values().flat_map(|health| health.unheard.clone()).collect()
     }
 
-    fn note(&self, name: &str, result: &Result<usize, SyncError>) {
+    fn note(&self, name: &str, result: &Result<BTreeSet<Source>, SyncError>) {
         let mut all = self.health_mut();
         // A sync that is ending has no entry.
         let Some(health) = all.get_mut(name) else { return };
@@ -225,7 +230,7 @@ impl Subscriptions {
                     );
                 }
                 health.passes += 1;
-                health.linked = *linked;
+                health.linked = linked.len();
             }
             Err(error) => {
                 health.failures += 1;
@@ -257,13 +262,15 @@ impl SubscriptionSync {
         let port = if is_udp { 0 } else { config.http_port.unwrap_or(api_port) };
         let sockets = Sockets::new(packets.clone(), &config);
         let transfers = Transfers::default();
-        Self { config, port, client, tokens, sockets, transfers }
+        let subscribes = !config.disable_subscriptions;
+        Self { config, port, client, tokens, sockets, transfers, subscribes }
     }
 
     /// Runs until it is removed or replaced. `first` receives the result of the first pass.
     async fn run(
         mut self,
         all: Arc<Subscriptions>,
+        influxdbs: Arc<InfluxDbs>,
         mut asks: mpsc::Receiver<SyncRequest>,
         first: Answer,
     ) {
@@ -276,13 +283,10 @@ impl SubscriptionSync {
                 let _ = answer.send(result.as_ref().map(|_| ()).map_err(ToString::to_string));
             }
             let mut wait = self.config.subscriptions_sync_interval;
-            if result.is_ok() {
+            if let Ok(sources) = result {
                 pause = MIN_BACKOFF;
-                let name = self.desired(all.names()).name;
-                let unheard = self.transfers.failing(&self.client, &name).await;
-                if let Some(health) = all.health_mut().get_mut(&self.config.name) {
-                    health.unheard = unheard;
-                }
+                influxdbs.note_subscribed(&self.config.name, sources);
+                self.check_transfers(&all).await;
             } else {
                 wait = wait.min(pause);
                 pause = MAX_BACKOFF.min(pause * 2);
@@ -298,9 +302,28 @@ impl SubscriptionSync {
         }
     }
 
+    /// Records which writes this member should get, and which of them InfluxDB fails to send.
+    async fn check_transfers(&mut self, all: &Subscriptions) {
+        let mut unheard = Vec::new();
+        if self.subscribes {
+            unheard = self.transfers.failing(&self.client, &self.desired(all.names()).name).await;
+        }
+        if let Some(health) = all.health_mut().get_mut(&self.config.name) {
+            health.unheard = unheard;
+            health.compared = self.compared(all.names());
+        }
+    }
+
+    /// See [`SubscriptionHealth::compared`].
+    fn compared(&self, names: SubscriberIdentity) -> Option<DesiredSubscriptions> {
+        (self.subscribes && !self.is_udp()).then(|| self.desired(names))
+    }
+
     async fn leave(mut self, names: SubscriberIdentity) {
         self.config.disable_subscriptions = true;
-        if let Err(error) = self.pass(names).await {
+        if self.subscribes
+            && let Err(error) = self.reconcile(names).await
+        {
             let cluster = &self.config.name;
             let subscription = self.desired(names).name;
             tracing::warn!(
@@ -310,9 +333,17 @@ impl SubscriptionSync {
         }
     }
 
-    /// Runs one pass and returns the number of our subscriptions.
-    async fn pass(&mut self, names: SubscriberIdentity) -> Result<usize, SyncError> {
-        self.client.ping().await?;
+    /// Runs one pass and returns the sources of our subscriptions.
+    async fn pass(&mut self, names: SubscriberIdentity) -> Result<BTreeSet<Source>, SyncError> {
+        let version = self.client.ping().await?;
+        self.subscribes = !self.config.disable_subscriptions && version == Version::One;
+        if self.subscribes { self.reconcile(names).await } else { Ok(BTreeSet::new()) }
+    }
+
+    async fn reconcile(
+        &mut self,
+        names: SubscriberIdentity,
+    ) -> Result<BTreeSet<Source>, SyncError> {
         let desired = self.desired(names);
         if !desired.disabled {
             let address = address::join(&self.config.kapacitor_hostname, self.port);
@@ -325,7 +356,11 @@ impl SubscriptionSync {
             self.sockets.follow(&ours);
         }
         if names.joining && !desired.disabled {
-            return Ok(present.iter().filter(|it| it.name == desired.name).count());
+            return Ok(present
+                .into_iter()
+                .filter(|it| it.name == desired.name)
+                .map(|it| it.source)
+                .collect());
         }
         for step in plan(&desired, &sources, &present, |subscription| self.takes(subscription)) {
             match &step {
@@ -359,7 +394,7 @@ impl SubscriptionSync {
         let used: BTreeSet<&str> = present.iter().filter_map(Subscription::token).collect();
         let tokens = &self.tokens.subscribers;
         tokio::task::block_in_place(|| tokens.retain(&self.config.name, &used))?;
-        Ok(present.len())
+        Ok(present.into_iter().map(|it| it.source).collect())
     }
 
     fn is_udp(&self) -> bool {

@@ -1,7 +1,7 @@
 //! Line protocol over UDP: for `[[udp]]`, and for subscriptions whose protocol is `udp`.
 //!
 //! Each socket is read into a queue, so that overflow is counted here instead of being lost silently in the
-//! kernel. As with HTTP, one invalid line rejects the whole packet.
+//! kernel. As with HTTP, an invalid line does not affect the others.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,12 +13,13 @@ use bytes::Bytes;
 use gossip::LogRateLimit;
 use model::line_protocol::Precision;
 use parking_lot::{Mutex, MutexGuard};
+use rpc::WriteKind;
 use socket2::SockRef;
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use super::ingest::Ingest;
+use super::ingest::{Ingest, Written};
 use crate::config::Udp;
 use crate::system::clock;
 
@@ -138,25 +139,15 @@ async fn take(
     let mut log_limit = LogRateLimit::default();
     while let Some(packet) = waiting.recv().await {
         let (database, policy) = (&config.database, &config.retention_policy);
-        match ingest
-            .write(
-                rpc::WriteKind::Local,
-                database,
-                policy,
-                Precision::default(),
-                clock::now(),
-                packet,
-            )
-            .await
-        {
-            Ok(points) => {
-                counts.points.fetch_add(points as u64, Ordering::Relaxed);
-            }
-            Err(error) => {
-                counts.refused.fetch_add(1, Ordering::Relaxed);
-                if let Some(packets) = log_limit.note(clock::elapsed(), ()) {
-                    tracing::warn!(service = "udp", %database, packets, %error, "rejected invalid packets");
-                }
+        let precision = Precision::default();
+        let Written { points, errors } =
+            ingest.write(WriteKind::Local, database, policy, precision, clock::now(), packet).await;
+        counts.points.fetch_add(points as u64, Ordering::Relaxed);
+        if errors.count() > 0 {
+            counts.refused.fetch_add(1, Ordering::Relaxed);
+            ingest.invalid_lines.note("UDP", database, &errors);
+            if let Some(packets) = log_limit.note(clock::elapsed(), ()) {
+                tracing::warn!(service = "udp", %database, packets, error = %errors, "dropped invalid lines");
             }
         }
     }
@@ -188,7 +179,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn packets_become_points_and_a_bad_line_refuses_its_packet() {
+    async fn valid_lines_become_points_and_packets_with_invalid_ones_are_counted() {
         let ingest = Arc::new(Ingest::new("autogen", Arc::default()));
         let packets = UdpInputs::new(ingest.clone());
         let listener = packets.listen(&config(10)).expect("a free port");
@@ -199,11 +190,11 @@ mod tests {
             sender.send_to(packet.as_bytes(), address).expect("sent");
         }
         let of = |count: &AtomicU64| count.load(Ordering::Relaxed);
-        until("three packets", || of(&counts.points) + of(&counts.refused) == 4).await;
+        until("three packets", || of(&counts.points) + of(&counts.refused) == 5).await;
         assert_eq!((of(&counts.packets), of(&counts.bytes)), (3, 34));
         let received = ingest.received();
         let points = |m: &str| received[&("d".into(), "autogen".into(), m.into())];
-        assert_eq!((points("m"), points("n"), received.len()), (2, 1, 2));
+        assert_eq!((points("m"), points("n"), received.len()), (3, 1, 2));
         drop(listener);
         assert!(packets.counts().is_empty());
     }

@@ -6,7 +6,7 @@ use model::line_protocol::LineErrors;
 use rpc::{Write, WriteKind};
 
 use super::gzip::{self, GzipError};
-use super::ingest::Ingest;
+use super::ingest::{Ingest, Written};
 use crate::access::listener::bodies::{Bodies, MAX_LINES, OVERLOADED};
 
 /// A write that was refused as a whole.
@@ -24,13 +24,13 @@ pub(crate) enum WriteError {
     NoDatabase,
 }
 
-/// Passes the points of a write to the tasks of this member. Returns the number of points.
+/// Passes the points of a write to the tasks of this member.
 pub(crate) async fn take(
     bodies: &Arc<Bodies>,
     ingest: &Ingest,
     kind: WriteKind,
     write: Write,
-) -> Result<usize, WriteError> {
+) -> Result<Written, WriteError> {
     let Write { database, retention_policy, precision, time, packed, mut lines } = write;
     let mut _reserved = None;
     if packed {
@@ -42,5 +42,5 @@ pub(crate) async fn take(
         Ingest::check(&lines)?;
         return Err(WriteError::NoDatabase);
     }
-    Ok(ingest.write(kind, &database, &retention_policy, precision, time, lines).await?)
+    Ok(ingest.write(kind, &database, &retention_policy, precision, time, lines).await)
 }

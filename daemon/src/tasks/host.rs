@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use alert::{Event, EventState, TopicReader};
 use connect::response::{MemoryReservation, head};
-use engine::{Answer, Destination, HttpPost, NodeRequest, Outage, World, Write};
+use engine::{Answer, Destination, HttpPost, NodeRequest, Outage, TaskInput, World, Write};
 use member::Input;
 use model::{Str, Time};
 use notify::{AlertUpdate, DeliveryRecord, DeliveryState};
@@ -191,8 +191,14 @@ impl World for TaskHost {
         last.filter(|time| *time <= clock::now())
     }
 
-    fn outage(&self, since: Time) -> Option<Outage> {
-        self.influxdbs.outage(since)
+    fn outage(&self, input: &TaskInput, since: Time) -> Option<Outage> {
+        let sources = match input {
+            TaskInput::Queries(names) => names.clone(),
+            TaskInput::Writes(dbrps) => {
+                dbrps.iter().flat_map(|dbrp| self.influxdbs.senders_of(dbrp)).collect()
+            }
+        };
+        self.influxdbs.outage_of(&sources, since)
     }
 
     fn clock(&self) -> Duration {

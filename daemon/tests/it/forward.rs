@@ -62,10 +62,14 @@ async fn points_written_to_one_member_reach_all_and_their_alert_is_sent_once() {
     for path in [V1, V2] {
         let answer = post(&members[0], path, "cpu value=1 1\nnonsense").await;
         assert_eq!(answer.status, 400);
-        assert!(answer.error().starts_with("unable to parse 'nonsense'"), "{}", answer.text());
+        assert!(
+            answer.error().starts_with("partial write: unable to parse 'nonsense'"),
+            "{}",
+            answer.text()
+        );
     }
     for member in &members {
-        assert_eq!(received(member).await, 4, "nothing of them was taken");
+        assert_eq!(received(member).await, 6, "the valid lines reach all members");
     }
 }
 

@@ -4,7 +4,7 @@ use std::io::Write as _;
 
 use serde_json::json;
 
-use crate::daemon::{Daemon, MIRROR, metric};
+use crate::daemon::{Daemon, MIRROR, metric, same, until};
 use crate::http::request;
 
 /// The size limit of a body, also after decompression.
@@ -39,11 +39,11 @@ async fn times_are_read_in_the_precision_that_was_given() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_bad_line_refuses_the_whole_body_and_is_named() {
+async fn a_bad_line_is_named_and_the_others_are_kept() {
     let daemon = Daemon::start().await;
     daemon.define("t", MIRROR).await;
     for (body, error) in [
-        ("cpu value=1 1\nnonsense\n", "unable to parse 'nonsense': "),
+        ("cpu value=1 1\nnonsense\n", "partial write: unable to parse 'nonsense': "),
         ("cpu value= 1", "unable to parse 'cpu value= 1': "),
         ("cpu value=1 x", "unable to parse 'cpu value=1 x': "),
     ] {
@@ -52,7 +52,13 @@ async fn one_bad_line_refuses_the_whole_body_and_is_named() {
         let text = answer.text();
         assert!(text.starts_with(error) && text.ends_with('\n'), "plain text: {text:?}");
     }
-    assert_eq!(daemon.get("/tasks/t/out").await, json!({"series": null}), "nothing was taken");
+    assert_eq!(daemon.get("/tasks/t/out").await["series"][0]["values"][0][1], 1);
+    until("the lines are a problem", async || {
+        let expect = "invalid lines are dropped, 3 so far; the last came from 127.0.0.1 for database \"telegraf\": \
+                      bad timestamp in \"cpu value=1 x\"";
+        same(&daemon.get("/problems").await["problems"][0]["text"], &json!(expect))
+    })
+    .await;
     for body in ["", "\n\n", "# only a remark\n"] {
         daemon.write(body).await;
     }

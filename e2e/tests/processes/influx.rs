@@ -147,7 +147,15 @@ fn subscriptions_of_others_are_never_touched() {
     let with_mine: Vec<_> = others.into_iter().chain([("telegraf", &*name, &*url)]).collect();
     has(&influxd, "", &with_mine);
     member.kill();
+    // Another section may name the same InfluxDB, so the option in the file drops nothing.
     member.set("[[influxdb]]", "disable-subscriptions", "true").run();
+    let passed = || member.metric("kapacitor_influxdb_up").and_then(|up| same(up, 1.0));
+    until(SOON, "a pass over InfluxDB has ended", passed);
+    has(&influxd, "", &with_mine);
+    for is_disabled in [false, true] {
+        let change = json!({"set": {"disable-subscriptions": is_disabled}});
+        member.send("POST", "/config/influxdb/default", &change).expect("accepted");
+    }
     has(&influxd, "", &others);
 }
 

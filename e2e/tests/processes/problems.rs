@@ -23,7 +23,7 @@ const CPU: &str = "stream|from().measurement('cpu').groupBy('host')";
 
 // The kinds that each test causes.
 const BEFORE_TASKS: [&str; 1] = ["old-database"];
-const MISTAKES: [&str; 12] = [
+const MISTAKES: [&str; 13] = [
     "receiver",
     "section",
     "task-fails",
@@ -33,6 +33,7 @@ const MISTAKES: [&str; 12] = [
     "options",
     "subscription",
     "lost",
+    "invalid-lines",
     "file",
     "point-time",
     "time-zone",
@@ -162,6 +163,7 @@ fn mistakes_and_an_outage_of_influxdb_are_reported_by_every_member() {
     ] {
         members[0].define(id, &script);
     }
+    members[0].write("nonsense").expect_err("invalid");
     let points = "cpu,host=a value=99\nmemory,host=ahead value=1 7258118400000000000";
     reported(&members, &MISTAKES, || influxd.write("telegraf", points));
     let doctor = members[0].ctl(&["doctor"]);

@@ -192,7 +192,6 @@ fn a_series_is_judged_anew_for_each_database_and_whenever_tasks_change() {
         let now = Time(0);
         let precision = line_protocol::Precision::default();
         line_protocol::select(body, now, precision, &mut interner, &database, &policy, matches)
-            .expect("two lines")
             .points
             .len()
     };

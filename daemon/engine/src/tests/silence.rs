@@ -7,7 +7,7 @@ use model::{Duration, Time};
 use tick::TaskType;
 
 use super::{Bench, settings};
-use crate::{Definition, Functions, Outage, Plan, Settings, World};
+use crate::{Definition, Functions, Outage, Plan, Settings, TaskInput, World};
 
 /// Writes these lines in each second and lists the output at its end. Returns the task.
 fn play(script: &str, settings: &Settings, seconds: &[&[&str]]) -> (String, Bench) {
@@ -18,7 +18,7 @@ fn play(script: &str, settings: &Settings, seconds: &[&[&str]]) -> (String, Benc
 struct Away(Range<i64>, Time);
 
 impl World for Away {
-    fn outage(&self, after: Time) -> Option<Outage> {
+    fn outage(&self, _: &TaskInput, after: Time) -> Option<Outage> {
         let [since, end] = [self.0.start, self.0.end].map(|time| Time(time * 1_000_000));
         let is_over = end <= self.1;
         let is_found = since < self.1 && after < end;
@@ -134,7 +134,7 @@ fn while_influxdb_is_away_a_deadman_says_so_and_not_who_is_silent() {
 fn an_outage_that_only_this_member_has_is_not_reported() {
     struct OnlyHere(Time);
     impl World for OnlyHere {
-        fn outage(&self, _: Time) -> Option<Outage> {
+        fn outage(&self, _: &TaskInput, _: Time) -> Option<Outage> {
             Some(Outage { since: Time(0), reached_elsewhere: self.0, end: None, why: "off".into() })
         }
     }

@@ -17,7 +17,7 @@ const LONG_DIGITS: usize = 19;
 /// Any number with this many digits fits in an i64.
 const INT_DIGITS: usize = 18;
 
-/// Reads the plain number (sign, digits, fraction, exponent, `i`) that `text` starts with. Returns the
+/// Reads the plain number (sign, digits, fraction, exponent, `i` or `u`) that `text` starts with. Returns the
 /// value and the rest, or `None` if the parser must decide.
 pub(super) fn common(text: &[u8]) -> Option<(Value, &[u8])> {
     let unsigned = text.strip_prefix(b"-");
@@ -34,7 +34,10 @@ pub(super) fn common(text: &[u8]) -> Option<(Value, &[u8])> {
             let value = mantissa as i64;
             return Some((Value::Int(if negative { -value } else { value }), after));
         }
-        [b'i', ..] => return None,
+        [b'u', after @ ..] if !negative && whole <= INT_DIGITS && ends_value(after) => {
+            return Some((Value::Int(mantissa as i64), after));
+        }
+        [b'i' | b'u', ..] => return None,
         [b'.', after @ ..] => {
             (mantissa, fraction) = digits(after, mantissa);
             rest = &after[fraction..];
@@ -117,6 +120,12 @@ pub(super) fn any(text: &str) -> Result<Value, String> {
         let integer = &text[..text.len() - 1];
         let error = |error| format!("unable to parse integer {integer}: {error}");
         return parse_int(integer).map(Value::Int).map_err(error);
+    }
+    if let Some(digits) = text.strip_suffix('u').filter(|it| !it.is_empty() && all_digits(it)) {
+        let error = |_| format!("unable to parse unsigned {digits}: value out of range");
+        let number: u64 = digits.parse().map_err(error)?;
+        // TICKscript has no unsigned integers.
+        return Ok(i64::try_from(number).map_or(Value::Float(number as f64), Value::Int));
     }
     let (mantissa, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, ""));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxBuildHasher;
 
-use super::Context;
+use super::{Context, LineErrors};
 use crate::{Point, Str, Tags, Time};
 
 /// Selects the lines that become points. Also implemented for predicates on the measurement.
@@ -46,6 +46,8 @@ pub struct Selection {
     pub measurements: Vec<Measurement>,
     /// True if a line has no timestamp.
     pub uses_default_time: bool,
+    /// The invalid lines, wanted or not.
+    pub errors: LineErrors,
     /// Indexes into `measurements`, by the address of the name.
     indexes: HashMap<usize, usize, FxBuildHasher>,
     /// The index of the previous line's measurement.
@@ -178,8 +180,8 @@ mod tests {
                 let body = body.as_bytes();
                 let precision = Precision::Nanos;
                 let (database, policy) = ("plant".into(), "raw".into());
-                let found = select(body, DEFAULT, precision, &mut interner, &database, &policy, &is_wanted)
-                    .expect("valid");
+                let found = select(body, DEFAULT, precision, &mut interner, &database, &policy, &is_wanted);
+                prop_assert_eq!(found.errors.count(), 0);
                 prop_assert_eq!(found.points.iter().map(|point| &**point).collect::<Vec<_>>(), expected.clone());
                 let found: BTreeMap<_, _> = found.measurements.iter().map(|m| (&m.name, m.lines)).collect();
                 prop_assert_eq!(&found, &counts);
@@ -188,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invalid_line_of_an_unwanted_measurement_rejects_the_body() {
+    fn an_invalid_line_of_an_unwanted_measurement_is_reported() {
         for bad in ["v=1.5i", "v=\"\u{7f}", "v=t 99999999999999999999", "v=1e999", "v"] {
             let body = format!("m v=1,w=\"x\" 1\nm {bad}");
             let database = "d".into();
@@ -204,8 +206,8 @@ mod tests {
                 &database,
                 &none,
             );
-            let errors = read.err().expect(bad);
-            assert_eq!(errors.lines[0].line, format!("m {bad}"));
+            assert_eq!(read.errors.lines[0].line, format!("m {bad}"));
+            assert_eq!(read.measurements[0].lines, 1, "{bad}");
         }
     }
 }

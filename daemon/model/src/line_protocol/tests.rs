@@ -112,6 +112,28 @@ fn values_have_their_kinds() {
 }
 
 #[test]
+fn unsigned_integers_are_integers_if_they_fit() {
+    for (text, value) in [
+        ("5u", Value::Int(5)),
+        ("9223372036854775807u", Value::Int(i64::MAX)),
+        ("18446744073709551615u", Value::Float(18_446_744_073_709_551_615.0)),
+    ] {
+        check(&format!("m v={text} 1"), &[("m", &[], &[("v", value)], 1)]);
+    }
+    let errors = read(b"m v=18446744073709551616u", Precision::Nanos).expect_err("too large");
+    assert!(errors.lines[0].reason.ends_with("value out of range"), "{errors}");
+}
+
+#[test]
+fn the_unit_of_each_timestamp_can_be_guessed() {
+    let counts = ["1700000000", "1700000000000", "1700000000000000", "1700000000000000000"];
+    let body = counts.map(|count| format!("m v=1 {count}\n")).concat();
+    let points = read(body.as_bytes(), Precision::Auto).expect("valid");
+    let times: Vec<_> = points.iter().map(|point| point.time.to_string()).collect();
+    assert_eq!(times, ["2023-11-14T22:13:20Z"; 4]);
+}
+
+#[test]
 fn escapes_are_removed() {
     check(
         r"kiln\ one\,x,bay=a\ b,k\,x=q\=r,back=c:\dir f\ \=\,=1 9",
@@ -147,7 +169,7 @@ fn twenty_five_malformed_lines_are_named_with_their_reasons() {
         ("cpu v=1.2.3", "invalid number"),
         ("cpu v=NaN", "invalid number"),
         ("cpu v=-", "invalid number"),
-        ("cpu v=5u", "invalid number"),
+        ("cpu v=-5u", "invalid number"),
         ("cpu v=5ii", "invalid number"),
         ("cpu v=1.5i", "invalid number"),
         ("cpu v=--1", "invalid number"),

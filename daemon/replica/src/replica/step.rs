@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::{SeriesKey, Task, World};
+use engine::{Sending, SeriesKey, Task, World};
 use member::Now;
 use model::{Point, Time};
 use rpc::WriteKind;
@@ -72,11 +72,18 @@ impl Replica {
         let task = &mut self.state.task;
         let points = &rest[..rest.len().min(limit)];
         task.seen.is_fed_directly = next.write.kind != WriteKind::Subscription;
+        let is_late = points.first().is_some_and(|first| self.backlog.includes(now, first.time));
+        if is_late {
+            task.set_sending(Sending::Late, now.wall, world);
+        }
         self.done += if self.spec.catch_up.0 == 0 || task.seen.is_fed_directly {
             task.handle_points(now.wall, points, world)
         } else {
             handle_subscribed(task, now.wall, points, world)
         };
+        if is_late {
+            task.set_sending(Sending::All, now.wall, world);
+        }
         if self.done == next.points.len() {
             self.pop_points();
         }

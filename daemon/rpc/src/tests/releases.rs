@@ -49,6 +49,7 @@ fn what_earlier_releases_wrote_means_the_same() {
     recording.check("tables", &[Positions, Specs, Tasks, States, OkStates]);
     recording.check("kinds of writes", &[Local, Cluster, Subscription, Gap]);
     recording.check("precisions", &[Nanos, Micros, Millis, Seconds, Minutes, Hours]);
+    recording.check("guessed precision", &Precision::Auto);
     recording.check("levels", &Level::ALL);
     recording.check("forced", &Forced { inline: [("h".into(), "{}".into())].into() });
     let server = ServerInfo { hostname: "h".into(), cluster_id: "c".into(), server_id: "s".into() };

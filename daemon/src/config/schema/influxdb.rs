@@ -26,7 +26,7 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// Timeout of one request. 0s means 30s, or 5m for batch queries. A short timeout aborts
         /// long queries.
         "timeout" = Duration("0s"), Within("0s", "24h");
-        /// Create no subscriptions, and drop the existing ones of this member.
+        /// Leave subscriptions alone. Setting this over the API also drops those of this member.
         "disable-subscriptions" = Bool(false);
         /// Protocol by which InfluxDB sends points: http, https or udp. If it is not set, it
         /// follows [http] https-enabled.

@@ -48,6 +48,8 @@ pub(crate) struct Change {
     clients: Clients,
     begin: Vec<SubscriptionSync>,
     end: Vec<String>,
+    /// The InfluxDBs that this member does not subscribe to.
+    unsubscribed: Vec<String>,
 }
 
 /// The first passes of newly started syncs.
@@ -97,12 +99,18 @@ impl SubscriptionSyncs {
         let begin = new.into_iter().filter_map(sync).collect();
         let stays = |name: &String| same.iter().any(|config| config.name == *name);
         let end = running.keys().filter(|name| !stays(name)).cloned().collect();
-        Ok(Change { clients, begin, end })
+        let has_none =
+            |it: &&InfluxDb| it.disable_subscriptions || it.subscription_mode == Mode::None;
+        let unsubscribed = configs.iter().filter(has_none).map(|it| it.name.clone()).collect();
+        Ok(Change { clients, begin, end, unsubscribed })
     }
 
     /// Applies a change.
     pub(crate) async fn follow(&self, change: Change) -> FirstPasses {
         self.influxdbs.set(change.clients);
+        for name in &change.unsubscribed {
+            self.influxdbs.note_subscribed(name, BTreeSet::new());
+        }
         for name in &change.end {
             self.end(name, change.begin.iter().find(|next| next.config.name == *name)).await;
         }
@@ -125,9 +133,14 @@ impl SubscriptionSyncs {
             if let Some(leaving) = tasks.leaving.remove(&config.name) {
                 leaving.abort();
             }
-            let compared = (!sync.is_udp()).then(|| sync.desired(self.subscriptions.names()));
+            let compared = sync.compared(self.subscriptions.names());
             self.subscriptions.add(&config.name, compared, ask);
-            let task = tokio::spawn(sync.run(self.subscriptions.clone(), asked, answer));
+            let task = tokio::spawn(sync.run(
+                self.subscriptions.clone(),
+                self.influxdbs.clone(),
+                asked,
+                answer,
+            ));
             tasks.running.insert(config.name.clone(), Running { config, task });
         }
         answered
@@ -137,7 +150,8 @@ impl SubscriptionSyncs {
     async fn end(&self, name: &str, next: Option<&SubscriptionSync>) {
         let Some(mut old) = self.tasks().running.remove(name) else { return };
         let place = |config: &InfluxDb| (config.urls.clone(), config.subscription_mode);
-        let is_taken_over = next.is_some_and(|next| place(&next.config) == place(&old.config));
+        let is_taken_over =
+            next.is_some_and(|next| next.subscribes && place(&next.config) == place(&old.config));
         let deadline = Instant::now() + UNSUBSCRIBE_TIMEOUT;
         if let Some(ask) = self.subscriptions.remove(name)
             && !is_taken_over

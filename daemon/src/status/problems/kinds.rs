@@ -21,6 +21,9 @@ const RETRY: Duration = Duration::from_secs(5);
 /// Long enough to restart or upgrade a member.
 pub(super) const RESTART: Duration = Duration::from_secs(90);
 
+/// An invalid line is a problem for this long. A writer that has a fault repeats it.
+const INVALID_LINE_SHOWN: Duration = Duration::from_mins(10);
+
 pub(super) struct ProblemKind {
     pub(super) name: &'static str,
     /// A problem is reported only after it has lasted this long.
@@ -33,7 +36,7 @@ type Find = fn(&Observation<'_>) -> Vec<Symptom>;
 /// Something that is wrong at this moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Symptom {
-    /// With `task ID`, it also appears in the `Error:` line of `kapacitor show ID`.
+    /// With `task ID`, it also appears in the `Problem:` line of `kapacitor show ID`.
     pub(super) subject: String,
     pub(super) count: u64,
     pub(super) text: String,
@@ -52,7 +55,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 30] = [
+pub(super) const KINDS: [ProblemKind; 31] = [
     kind(RECEIVER, RETRY, receivers),
     kind("crash", Duration::ZERO, crashes),
     kind("member-crashed", Duration::ZERO, crashed_member),
@@ -67,6 +70,7 @@ pub(super) const KINDS: [ProblemKind; 30] = [
     kind("task-definition", Duration::ZERO, definitions),
     kind("task-missing", RESTART, missing_tasks),
     kind("lost", Duration::ZERO, losses),
+    kind("invalid-lines", Duration::ZERO, invalid_lines),
     kind("no-handler", RETRY, unrouted_alerts),
     kind("shared-id", Duration::ZERO, shared_ids),
     kind("gap", Duration::ZERO, gaps),
@@ -248,6 +252,17 @@ fn losses(seen: &Observation<'_>) -> Vec<Symptom> {
         Symptom { count: *lost, ..symptom(what, text, remedy) }
     });
     found.collect()
+}
+
+fn invalid_lines(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "fix the program that writes them; this clears ten minutes after the last one";
+    let last = seen.app.ingest.invalid_lines.last();
+    let found = last.filter(|it| seen.now.since(it.at).to_std() < INVALID_LINE_SHOWN).map(|it| {
+        let text =
+            format!("invalid lines are dropped, {} so far; the last came {}", it.total, it.text);
+        Symptom { count: it.total, ..symptom("invalid lines", text, remedy) }
+    });
+    found.into_iter().collect()
 }
 
 fn gaps(seen: &Observation<'_>) -> Vec<Symptom> {

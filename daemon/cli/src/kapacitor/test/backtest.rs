@@ -132,7 +132,12 @@ fn connect(call: &Call, url: &str) -> Result<Client, Failure> {
     let (address, login) =
         Address::parse(url).map_err(|error| Failure::InvalidUrl(error.to_string()))?;
     let login = login.map_or(influx::Login::Open, |Login { user, password }| {
-        influx::Login::Basic { user, password }
+        // InfluxDB 2 accepts an API token only in its own scheme.
+        if user == "token" {
+            influx::Login::Token(password)
+        } else {
+            influx::Login::Basic { user, password }
+        }
     });
     let settings = Settings {
         urls: vec![address.to_string()],

@@ -145,7 +145,7 @@ async fn integers(influx: &Client, statement: &str) -> Result<BTreeSet<String>, 
     let series = influx.query("", statement).await.map_err(|e| e.to_string())?;
     let rows = series.into_iter().flat_map(|series| series.values);
     let name = |row: Vec<Json>| match &row[..] {
-        [Json::String(name), Json::String(kind)] if kind == "integer" => Some(name.clone()),
+        [Json::String(name), kind] if kind == "integer" || kind == "unsigned" => Some(name.clone()),
         _ => None,
     };
     Ok(rows.filter_map(name).collect())

@@ -9,10 +9,10 @@ use model::{Duration, Group, Point, Str, Tags, Time, Value};
 
 use super::Alert;
 use super::run::AlertNode;
-use crate::Outage;
 use crate::graph::Out;
 use crate::message::GroupedPoint;
 use crate::node::{RunningNode as _, StartContext};
+use crate::{Outage, TaskInput};
 
 /// The field with the reason for the outage; empty if there is none.
 const REASON: &str = "influxdb";
@@ -23,7 +23,7 @@ const MESSAGE: &str = "{{ if eq .Level \"OK\" }}Deadman alerts have resumed\
 /// Decides which point counts of a `deadman` are evaluated.
 pub(super) struct OutageWatch {
     interval: Duration,
-    is_batch: bool,
+    input: TaskInput,
     /// Raises the events about InfluxDB, with the same handlers.
     pub(super) alert: AlertNode,
     /// The time of the last count passed to `alert`.
@@ -50,7 +50,8 @@ impl OutageWatch {
             ..Alert::new()
         };
         let alert = AlertNode::start(alert.into(), start)?;
-        Ok(Some(Self { interval, is_batch: start.is_batch, alert, reported: None, flowed: None }))
+        let input = start.plan.input(start.settings);
+        Ok(Some(Self { interval, input, alert, reported: None, flowed: None }))
     }
 
     /// True if the count should be evaluated.
@@ -61,17 +62,19 @@ impl OutageWatch {
         // In a batch task, a single failed query makes all counts 0.
         let matters = |it: &Outage| {
             let length = it.end.unwrap_or(*time).since(it.reached_elsewhere);
-            self.is_batch || length >= Duration(self.interval.0 / 10)
+            matches!(self.input, TaskInput::Queries(_)) || length >= Duration(self.interval.0 / 10)
         };
-        let reason = out.outage(began.minus(self.interval)).filter(matters).and_then(|outage| {
-            let lasts = outage.end.is_none() && outage.since <= began;
-            self.flowed = self.flowed.filter(|at| lasts && *at > outage.since);
-            let flows = self.flowed.is_some_and(|at| at < *time);
-            if lasts && !is_silent {
-                self.flowed.get_or_insert(*time);
-            }
-            (!flows).then_some(outage.why)
-        });
+        let reason = out.outage(&self.input, began.minus(self.interval)).filter(matters).and_then(
+            |outage| {
+                let lasts = outage.end.is_none() && outage.since <= began;
+                self.flowed = self.flowed.filter(|at| lasts && *at > outage.since);
+                let flows = self.flowed.is_some_and(|at| at < *time);
+                if lasts && !is_silent {
+                    self.flowed.get_or_insert(*time);
+                }
+                (!flows).then_some(outage.why)
+            },
+        );
         let reason: Str = reason.unwrap_or_default();
         let admitted = reason.is_empty();
         if (admitted || is_silent) && self.reported.replace(*time) != Some(*time) {

@@ -410,7 +410,10 @@ impl Evaluator {
         }
         let is_repeat = body.level == state.history.published();
         state.history.mark_published(!body.quiet);
-        if is_repeat && out.sending() == Sending::Changes && body.level != Level::Ok {
+        if is_repeat
+            && matches!(out.sending(), Sending::Late | Sending::Changes)
+            && body.level != Level::Ok
+        {
             return Arc::new(body);
         }
         self.raise(body, out)

@@ -1,0 +1,61 @@
+//! Recognises a backlog: points that a writer has kept while it could not reach the cluster.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use member::Now;
+use model::Time;
+
+/// Points of this age begin a backlog. Some sources always lag by ten minutes. InfluxDB 2 keeps points for a week, so
+/// older ones are an import or a test.
+const BEGINS: Range<Duration> = Duration::from_mins(15)..Duration::from_hours(7 * 24);
+
+/// A backlog continues with points of at least this age.
+const CONTINUES: Duration = Duration::from_mins(1);
+
+/// A backlog is over after this long without a part of it.
+const PAUSE: Duration = Duration::from_secs(10);
+
+#[derive(Default)]
+pub(crate) struct Backlog {
+    ends: Duration,
+}
+
+impl Backlog {
+    /// True if a point with this time belongs to a backlog.
+    pub(crate) fn includes(&mut self, now: Now, time: Time) -> bool {
+        let youngest = if now.elapsed < self.ends { CONTINUES } else { BEGINS.start };
+        let includes = (youngest..BEGINS.end).contains(&now.wall.since(time).to_std());
+        if includes {
+            self.ends = now.elapsed + PAUSE;
+        }
+        includes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_backlog_begins_with_old_points_and_lasts_until_they_are_recent() {
+        let mut backlog = Backlog::default();
+        let wall = Time(1_700_000_000_000_000_000);
+        // The second in which a point arrives, and its age in minutes.
+        for (second, age, expect) in [
+            (1, 0, false),
+            (2, 10, false),
+            (3, -60, false),
+            (4, 8 * 24 * 60, false),
+            (5, 180, true),
+            (6, 0, false),
+            (7, 10, true),
+            (16, 2, true),
+            (30, 2, false),
+        ] {
+            let now = Now { elapsed: Duration::from_secs(second), wall };
+            let time = wall.minus(model::Duration::from_secs(age * 60));
+            assert_eq!(backlog.includes(now, time), expect, "second {second}");
+        }
+    }
+}
