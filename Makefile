@@ -77,7 +77,7 @@ e2e: programs ## run the cluster scenarios on a real one-node Kubernetes, some i
 
 .PHONY: bench
 bench: programs ## measure instructions per point and rates, in the format of docs/benchmarks.md
-	@e2e/setup.sh valgrind prometheus-alertmanager
+	@e2e/setup.sh valgrind
 	@e2e/bench/bench.sh $(RELEASE)
 
 .PHONY: kube-bench

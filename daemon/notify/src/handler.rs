@@ -45,7 +45,7 @@ impl Handler {
             "" => None,
             text => Some(Match::compile(text).map_err(HandlerError::Match)?),
         };
-        let policy = spec.notify.as_ref().map(Policy::parse).transpose()?.map(Arc::new);
+        let policy = Policy::of(spec.notify.as_ref(), action.kind)?.map(Arc::new);
         let refuse = |why: &str| Err(InvalidPolicy(why.to_owned()).into());
         if policy.is_some() && action.is_internal() {
             return refuse(

@@ -1,6 +1,7 @@
 //! The `notify` block of a topic handler: how it groups alerts, and when it reports them.
 
 use model::{Duration, Str, Time, nearest};
+use receiver::HandlerKind;
 use serde_json::{Map, Value};
 use template::Template;
 
@@ -34,6 +35,9 @@ pub struct Policy {
     pub interval: Duration,
     /// The time after which an alert that is on and not acknowledged is reported again.
     pub repeat: Option<Duration>,
+    /// The time after which the receiver gets the alerts that it has again, whatever holds back reminders. See
+    /// [`receiver::HandlerKind::refresh`].
+    pub(crate) refresh: Option<Duration>,
     /// The time for which an alert must have matched, without being acknowledged.
     pub after: Option<Duration>,
     during: Calendar,
@@ -49,7 +53,20 @@ pub struct Policy {
 pub struct InvalidPolicy(pub(crate) String);
 
 impl Policy {
-    pub(crate) fn parse(block: &Map<String, Value>) -> Result<Self, InvalidPolicy> {
+    /// The policy of a handler, if it has one.
+    pub(crate) fn of(
+        block: Option<&Map<String, Value>>,
+        kind: &HandlerKind,
+    ) -> Result<Option<Self>, InvalidPolicy> {
+        if block.is_none() && kind.refresh.is_none() {
+            return Ok(None);
+        }
+        let mut policy = Self::parse(block.unwrap_or(&Map::new()))?;
+        policy.refresh = kind.refresh;
+        Ok(Some(policy))
+    }
+
+    fn parse(block: &Map<String, Value>) -> Result<Self, InvalidPolicy> {
         check_names(block)?;
         let group_by = read(block, "group-by", tag_names)?;
         let default = |grouped| if group_by.is_some() { grouped } else { Duration(0) };
@@ -57,6 +74,7 @@ impl Policy {
             wait: read(block, "wait", duration)?.unwrap_or(default(DEFAULT_WAIT)),
             interval: read(block, "interval", duration)?.unwrap_or(default(DEFAULT_INTERVAL)),
             repeat: read(block, "repeat", repeat)?,
+            refresh: None,
             after: read(block, "after", duration)?,
             during: read(block, "during", calendar)?.unwrap_or_default(),
             except: read(block, "except", calendar)?.unwrap_or_default(),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use alert::{
     AlertData, AlertGroup, Body, Event, GroupedAlert, Level, template_tags, template_value,
 };
+use model::Time;
 use serde_json::{Map, Value as Json};
 use template::{Mode, Object, Template, Value};
 
@@ -23,6 +24,8 @@ pub struct Context<'a> {
     pub api: &'a str,
     /// `[http] external-url` without a final slash, for links to the status page. May be empty.
     pub external_url: &'a str,
+    /// The time of the attempt.
+    pub now: Time,
 }
 
 impl<'a> Context<'a> {

@@ -11,6 +11,7 @@
 
 pub mod aggregate;
 mod alerta;
+mod alertmanager;
 mod bigpanda;
 mod discord;
 mod exec;
@@ -37,6 +38,7 @@ mod telegram;
 mod victorops;
 mod zenoss;
 
+use model::Duration;
 use tick::Signature;
 
 use crate::{ConfigSection, Context, HandlerRequest, Options, Parameter, Sample};
@@ -44,6 +46,7 @@ use crate::{ConfigSection, Context, HandlerRequest, Options, Parameter, Sample};
 pub static KINDS: &[&HandlerKind] = &[
     &aggregate::AGGREGATE,
     &alerta::ALERTA,
+    &alertmanager::ALERTMANAGER,
     &bigpanda::BIGPANDA,
     &discord::DISCORD,
     &exec::EXEC,
@@ -94,6 +97,9 @@ pub struct HandlerKind {
     /// The options of its service test, with the original's names. The test is named after the
     /// section.
     pub(crate) test: &'static [Sample],
+    /// For a receiver that forgets alerts: how often to send those that it has again. Such a handler always has
+    /// `notify`.
+    pub refresh: Option<Duration>,
     pub work: Work,
 }
 
@@ -139,6 +145,7 @@ impl HandlerKind {
             section: None,
             replaces_section: None,
             test: &[],
+            refresh: None,
             work,
         }
     }

@@ -85,7 +85,7 @@ impl Layout {
     pub(crate) fn of(c: &Context<'_>) -> Option<Self> {
         let group = c.event.group.as_deref()?;
         let body = c.body();
-        let page = Page { base: c.external_url, topic: &c.event.topic };
+        let page = Page::of(c);
         let has_text = group.has_own_message || group.key.is_none();
         let listed = if group.key.is_some() { &group.alerts[..] } else { &[] };
         let line = |alert: &GroupedAlert| Link {
@@ -186,18 +186,22 @@ const MAX_LINKED_TAGS: usize = 5;
 const MAX_LINKED_TAG: usize = 64;
 
 /// Makes the addresses of the status page.
-struct Page<'a> {
+pub(crate) struct Page<'a> {
     base: &'a str,
     topic: &'a str,
 }
 
-impl Page<'_> {
+impl<'a> Page<'a> {
+    pub(crate) fn of(c: &Context<'a>) -> Self {
+        Self { base: c.external_url, topic: &c.event.topic }
+    }
+
     fn url(&self, view: &str, query: &[(&str, &str)]) -> Option<String> {
         let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(query).finish();
         (!self.base.is_empty()).then(|| format!("{}/ui/{view}?{query}", self.base))
     }
 
-    fn alert(&self, id: &str) -> Option<String> {
+    pub(crate) fn alert(&self, id: &str) -> Option<String> {
         self.url("alert", &[("topic", self.topic), ("id", id)])
     }
 

@@ -5,10 +5,13 @@ use std::sync::Arc;
 
 use alert::sample::body;
 use alert::{Body, Details, Event, Level};
-use model::Str;
+use model::{Str, Time};
 use serde_json::{Value, json};
 
 use super::*;
+
+/// The time of each attempt.
+pub(crate) const NOW: Time = Time(1_700_000_000_000_000_000);
 
 pub(crate) fn parse(kind: &str, options: Value) -> Result<Action, String> {
     let options = options.as_object().expect("object");
@@ -48,6 +51,7 @@ pub(crate) fn sent_event(kind: &str, options: Value, section: &Value, event: Eve
         section,
         api: "http://me:9092/kapacitor/v1",
         external_url: "https://k.example.com",
+        now: NOW,
     };
     let Work::Send(render) = action.kind.work else { panic!("{kind} sends nothing") };
     match render(&context) {

@@ -1,5 +1,6 @@
 //! The programs as users run them, with a real InfluxDB where one is needed.
 
+mod alertmanager;
 mod alerts;
 mod apply;
 mod changes;

@@ -36,9 +36,9 @@ impl World {
     }
 
     fn define(&mut self, id: &str, fields: &str) {
-        let json = format!(
-            r#"{{"id": "{id}", "topic": "t", "kind": "log", "options": {{"path": "/x"}}, {fields}}}"#
-        );
+        let log = r#""kind": "log", "options": {"path": "/x"},"#;
+        let kind = if fields.contains(r#""kind""#) { "" } else { log };
+        let json = format!(r#"{{"id": "{id}", "topic": "t", {kind} {fields}}}"#);
         let spec = HandlerSpec::from_json(json.as_bytes()).expect("JSON");
         self.handlers.put(&spec.name(), spec).expect("valid");
         self.observe_all();
@@ -200,6 +200,17 @@ fn a_flood_is_one_message_for_each_group_and_the_next_waits_for_the_interval() {
 fn the_end_of_a_flood_is_one_message() {
     let steps = ["0s a1=C a2=C", "1h a1=O", "1h10s a2=O"];
     check(BY_RACK, &steps, &["30s a1=C a2=C", "3630s a1=O a2=O"]);
+}
+
+#[test]
+fn alertmanager_gets_its_alerts_each_minute_even_if_they_are_acknowledged_or_silenced() {
+    let kind = r#""kind": "alertmanager", "options": {"url": "http://am"}"#;
+    for hold in ["10s restart", "10s ack a1", "10s silence a1 1h"] {
+        let expect = ["0s a1=W", "1m a1=W", "2m a1=W", "150s a1=O"];
+        check(kind, &["0s a1=W", hold, "150s a1=O"], &expect);
+    }
+    let steps = ["0s a1=W", "10s silence a1 80s", "20s a1=C", "2m a1=O"];
+    check(kind, &steps, &["0s a1=W", "1m a1=W", "90s a1=C", "2m a1=O"]);
 }
 
 #[test]

@@ -37,9 +37,11 @@ impl Group {
         self.improved_at = self.improved_at.or(Some(facts.now)).filter(|_| has_improved);
         let on = self.candidates.values().map(|it| self.next_for(facts, policy, off_duty, it));
         let ended = self.gone().map(|it| self.next_for_gone(facts, policy, it));
+        let refresh = policy.refresh.filter(|_| self.level != Level::Ok);
+        let refresh = refresh.map(|every| Next::Message(self.reported_at.plus(every)));
         let mut is_due = false;
         let mut look_at = Vec::new();
-        for next in on.chain(ended) {
+        for next in on.chain(ended).chain(refresh) {
             match next {
                 Next::Message(at) if at.max(self.not_before) <= facts.now => is_due = true,
                 Next::Message(at) => look_at.push(at.max(self.not_before)),

@@ -67,6 +67,7 @@ impl Services {
                 section,
                 api: &self.api,
                 external_url: &self.external_url,
+                now: clock::now(),
             })?;
             let secrets = Secrets::of_handler(kind, options, section);
             self.send(request, section, secrets, privileged).await

@@ -1,0 +1,185 @@
+//! `alertmanager`: alerts for version 2 of the API of Prometheus' Alertmanager.
+//!
+//! Alertmanager identifies an alert by its labels, keeps it only in memory, and ends it after its `resolve_timeout`
+//! unless it is sent again. So this kind always has `notify`, and exists only as a topic handler.
+
+use std::sync::Arc;
+
+use alert::{Body, Event, Level};
+use model::{Duration, Time};
+use serde_json::{Map, Value, json};
+
+use crate::layout::Page;
+use crate::parameter::option;
+use crate::{Context, Form, HandlerKind, HandlerRequest, Http, Options};
+
+const PATH: &str = "/api/v2/alerts";
+
+pub(super) static ALERTMANAGER: HandlerKind = HandlerKind {
+    options: &[
+        option("url", Form::Text),
+        option("labels", Form::Values),
+        option("username", Form::Text),
+        option("password", Form::Text),
+        option("token", Form::Text),
+    ],
+    check,
+    // The same as Prometheus' `--rules.alert.resend-delay`.
+    refresh: Some(Duration::from_secs(60)),
+    ..HandlerKind::sender("alertmanager", render)
+};
+
+fn check(options: &Options) -> Result<(), String> {
+    options.need("url", "url is required, such as http://alertmanager:9093")?;
+    options.check_url("url")?;
+    let is_wrong = |name: &&String| name.is_empty() || label_name(name) != **name;
+    match options.map("labels").map(|(name, _)| name).find(is_wrong) {
+        Some(name) => Err(format!(
+            "invalid label name {name:?}: use letters, digits and _, and do not begin with a digit"
+        )),
+        None => Ok(()),
+    }
+}
+
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let events = match &c.event.group {
+        Some(group) if group.key.is_some() => group.alerts.iter().map(|it| &it.event).collect(),
+        _ => vec![c.event],
+    };
+    let mut alerts = Vec::new();
+    for event in events {
+        alerts.extend(alerts_of(&Context { event, ..*c })?);
+    }
+    let base = c.text("url").trim().trim_end_matches('/').trim_end_matches(PATH);
+    let http = Http::json("Alertmanager", &format!("{base}{PATH}"), &alerts.into());
+    Ok(http.login(c.text("username"), c.text("password")).bearer(c.text("token")).into())
+}
+
+/// The alert if it is on, and the end of the one that Alertmanager has for its previous level.
+fn alerts_of(c: &Context<'_>) -> Result<Vec<Value>, String> {
+    let body = c.body();
+    let current = labels(c, body.level)?;
+    let previous = labels(c, c.event.previous)?.filter(|it| Some(it) != current.as_ref());
+    let alert = |labels, key: &str, time: Time| {
+        // Alertmanager refuses an alert that starts after its timeout, and waits for an end in the future.
+        let time = time.min(c.now).to_string();
+        let mut alert = json!({"labels": labels, "annotations": annotations(body), key: time});
+        if let Some(url) = Page::of(c).alert(&body.id) {
+            alert["generatorURL"] = url.into();
+        }
+        alert
+    };
+    let on = current.map(|labels| alert(labels, "startsAt", body.time.minus(body.duration)));
+    let ended = previous.map(|labels| alert(labels, "endsAt", body.time));
+    Ok(on.into_iter().chain(ended).collect())
+}
+
+/// The labels of the alert at a level. `None` for OK.
+fn labels(c: &Context<'_>, level: Level) -> Result<Option<Map<String, Value>>, String> {
+    if level == Level::Ok {
+        return Ok(None);
+    }
+    let Body { id, data, .. } = c.body();
+    let tags = data.tags.iter().map(|(name, value)| (label_name(name), Value::from(&**value)));
+    let mut labels: Map<String, Value> = tags.collect();
+    let name = if data.task.is_empty() { id } else { &data.task };
+    labels.insert("alertname".to_owned(), (&**name).into());
+    labels.insert("alert_id".to_owned(), (&**id).into());
+    labels.insert("severity".to_owned(), level.name().to_lowercase().into());
+    let body = Arc::new(Body { level, ..c.body().clone() });
+    let event = &Arc::new(Event { body, ..Event::clone(c.event) });
+    for (name, value) in (Context { event, ..*c }).values("labels")? {
+        let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        labels.insert(name, text.into());
+    }
+    labels.retain(|_, value| value != "");
+    Ok(Some(labels))
+}
+
+fn annotations(body: &Body) -> Map<String, Value> {
+    let own = &body.data.annotations;
+    let mut all = Map::from_iter([("summary".to_owned(), Value::from(&*body.message))]);
+    all.extend(own.notes().map(|(name, text)| (label_name(name), Value::from(&**text))));
+    for name in ["runbook", "dashboard"] {
+        all.extend(own.link(name).map(|url| (format!("{name}_url"), Value::from(url))));
+    }
+    all
+}
+
+/// Before version 0.27, Alertmanager refuses an alert with any other character in a name.
+fn label_name(name: &str) -> String {
+    let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+    if name.starts_with(|c: char| c.is_ascii_digit()) { format!("_{name}") } else { name }
+}
+
+#[cfg(test)]
+mod tests {
+    use alert::sample::body;
+
+    use super::*;
+    use crate::tests::{NOW, parse, sent_event};
+
+    fn sent(labels: Value, previous: Level, body: Body) -> Vec<Value> {
+        let options = json!({"url": "http://am:9093/", "labels": labels});
+        let event = Event { previous, ..Event::new("t".into(), Arc::new(body)) };
+        let sent = sent_event("alertmanager", options, &Value::Null, event);
+        assert!(sent.starts_with("http://am:9093/api/v2/alerts\n"), "{sent}");
+        serde_json::from_str(sent.lines().last().expect("a body")).expect("a list")
+    }
+
+    #[test]
+    fn tags_become_labels_with_valid_names() {
+        let mut body = body();
+        let tags = [("1st.bay", "a"), ("none", "")];
+        body.data.tags = tags.into_iter().map(|(name, it)| (name.into(), it.into())).collect();
+        let expect = json!({
+            "labels": {
+                "_1st_bay": "a", "alertname": "al", "alert_id": "kiln:bay=a", "severity": "critical",
+                "team": "kiln-ops", "floor": "2",
+            },
+            "annotations": {"summary": "kiln:bay=a is CRITICAL"},
+            "startsAt": "1970-01-01T00:00:01Z",
+            "generatorURL": "https://k.example.com/ui/alert?topic=t&id=kiln%3Abay%3Da",
+        });
+        assert_eq!(sent(json!({"team": "{{ .Name }}-ops", "floor": 2}), Level::Ok, body), [expect]);
+    }
+
+    #[test]
+    fn a_change_of_level_ends_the_alert_with_the_previous_labels() {
+        use Level::{Critical, Ok, Warning};
+        let own = "{{ if eq .Level \"CRITICAL\" }}page{{ else }}ticket{{ end }}";
+        for (labels, previous, level, expect) in [
+            (json!({}), Warning, Warning, "warning"),
+            (json!({}), Warning, Critical, "critical, warning ends"),
+            (json!({}), Critical, Ok, "critical ends"),
+            (json!({"severity": own}), Critical, Warning, "ticket, page ends"),
+            (json!({"severity": "page"}), Warning, Critical, "page"),
+        ] {
+            let show = |alert: &Value| {
+                let ends = if alert["endsAt"].is_string() { " ends" } else { "" };
+                format!("{}{ends}", alert["labels"]["severity"].as_str().expect("a severity"))
+            };
+            let alerts = sent(labels, previous, Body { level, ..body() });
+            assert_eq!(alerts.iter().map(show).collect::<Vec<_>>().join(", "), expect);
+        }
+    }
+
+    #[test]
+    fn no_time_lies_in_the_future() {
+        let time = NOW.plus(Duration::from_secs(3600));
+        let alerts = sent(json!({}), Level::Warning, Body { time, ..body() });
+        assert_eq!([&alerts[0]["startsAt"], &alerts[1]["endsAt"]], [&json!(NOW.to_string()); 2]);
+    }
+
+    #[test]
+    fn mistakes_are_refused() {
+        for (options, expect) in [
+            (json!({}), "url is required"),
+            (json!({"url": "am:9093"}), "url must start with http://"),
+            (json!({"url": "http://am", "labels": {"on-call": "x"}}), "invalid label name"),
+        ] {
+            let error = parse("alertmanager", options).expect_err(expect);
+            assert!(error.starts_with(expect), "{error}");
+        }
+    }
+}
