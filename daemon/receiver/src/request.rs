@@ -75,8 +75,9 @@ pub struct Mail {
     pub html: String,
 }
 
-/// A POST request. A 2xx status means success, unless `check` objects.
+/// An HTTP request. A 2xx status means success, unless `check` objects.
 pub struct Http {
+    pub method: Method,
     pub url: String,
     /// A later header replaces an earlier one with the same name.
     pub headers: Vec<(String, String)>,
@@ -94,6 +95,14 @@ pub struct Http {
     pub check: Option<BodyCheck>,
     /// A fallback request, sent once if the error message contains the given text.
     pub instead: Option<(&'static str, Box<Http>)>,
+    /// Requests to the same host that follow this one. The delivery succeeds if all of them do.
+    pub then: Vec<Http>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Method {
+    Post,
+    Put,
 }
 
 /// Returns the failure in a response body, if there is one. The body may be cut off.
@@ -109,6 +118,7 @@ pub struct Rejection {
 impl Http {
     pub fn text(service: &'static str, url: &str, body: String) -> Self {
         Self {
+            method: Method::Post,
             url: url.to_owned(),
             headers: Vec::new(),
             login: None,
@@ -119,6 +129,7 @@ impl Http {
             refusal,
             check: None,
             instead: None,
+            then: Vec::new(),
         }
     }
 

@@ -70,7 +70,10 @@ fn shown(request: HandlerRequest) -> String {
             for (name, value) in http.headers {
                 text = format!("{text}\n{name}: {value}");
             }
-            let text = format!("{text}\n{}", http.body);
+            let mut text = format!("{text}\n{}", http.body);
+            for next in http.then {
+                text = format!("{text}\n{:?} {} {}", next.method, next.url, next.body);
+            }
             match http.instead {
                 Some((words, other)) => format!("{text}\n{words}: {}", other.body),
                 None => text,

@@ -1,5 +1,7 @@
-//! `opsgenie2`: an alert through version 2 of the Opsgenie API. A recovery adds a note or closes
-//! the alert.
+//! `opsgenie2`: an alert through version 2 of the Opsgenie API, which Jira Service Management has, too.
+//!
+//! While an alert is open, another one with its alias only increases its count. So a new level needs requests of its
+//! own, and a recovery must close the alert, or else the next incident pages no one.
 
 use alert::Level;
 use base64::Engine as _;
@@ -10,7 +12,7 @@ use tick::{ArgType, Signature};
 use crate::parameter::{flag, option, texts};
 use crate::sample::{Sets, sample};
 use crate::{
-    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Script, fit, fit_key, request,
+    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Method, Script, fit, fit_key, request,
 };
 
 pub(super) static OPSGENIE2: HandlerKind = HandlerKind {
@@ -25,10 +27,12 @@ pub(super) static OPSGENIE2: HandlerKind = HandlerKind {
     section: Some(ConfigSection {
         keys: keys! {
             [ENABLED, GLOBAL]
-            /// API endpoint.
+            /// API endpoint. For Jira Service Management:
+            /// `https://api.atlassian.com/jsm/ops/integration/v2/alerts`.
             "url" = Text("https://api.opsgenie.com/v2/alerts"), RequiredUrl("url cannot be empty");
-            /// Action on recovery: notes or close.
-            "recovery_action" = Text("notes"), Required("recovery_action cannot be empty");
+            /// Action on recovery: close or notes. With notes, the alert stays open, and pages no one
+            /// again until someone closes it.
+            "recovery_action" = Text("close"), Required("recovery_action cannot be empty");
             /// API key.
             "api-key" = Secret(""), Required("api-key cannot be empty");
             /// Default teams.
@@ -58,15 +62,26 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let alias = URL_SAFE.encode(id);
     let alias = fit_key(&alias, 512);
     let url = c.section.text("url").trim_end_matches('/');
-    let http = if c.body().level == Level::Ok {
-        let action = c.text("recovery_action");
-        let url = format!("{url}/{alias}/{action}?identifierType=alias");
-        Http::json("OpsGenie", &url, &json!({"note": fit(message, 25_000)}))
-    } else {
-        Http::json("OpsGenie", url, &alert(c, &alias, id, message))
+    let key = format!("GenieKey {}", c.section.text("api-key"));
+    let post = |url: &str, body: &Value| Http {
+        refusal,
+        ..Http::json("OpsGenie", url, body).header("Authorization", &key)
     };
-    let http = http.header("Authorization", &format!("GenieKey {}", c.section.text("api-key")));
-    Ok(Http { refusal, ..http }.into())
+    let url_of = |action: &str| format!("{url}/{alias}/{action}?identifierType=alias");
+    if c.body().level == Level::Ok {
+        let note = json!({"note": fit(message, 25_000)});
+        return Ok(post(&url_of(c.text("recovery_action")), &note).into());
+    }
+    let alert = alert(c, &alias, id, message);
+    let mut http = post(url, &alert);
+    if ![Level::Ok, c.body().level].contains(&c.event.previous) {
+        let update = |name: &str| Http {
+            method: Method::Put,
+            ..post(&url_of(name), &json!({name: alert[name]}))
+        };
+        http.then = vec![update("priority"), update("message")];
+    }
+    Ok(http.into())
 }
 
 fn alert(c: &Context<'_>, alias: &str, id: &str, message: &str) -> Value {
@@ -105,5 +120,33 @@ fn refusal(service: &str, status: u16, body: &str) -> String {
     match answer["message"].as_str() {
         Some(text) => format!("opsgenie error: {text}"),
         None => request::refusal(service, status, body),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use alert::Event;
+    use alert::sample::body;
+
+    use super::*;
+    use crate::tests::sent_event;
+
+    #[test]
+    fn a_new_level_updates_the_open_alert() {
+        let section = json!({"enabled": true, "url": "http://og", "api-key": "k"});
+        let updates = [
+            r#"Put http://og/a2lsbjpiYXk9YQ==/priority?identifierType=alias {"priority":"P1"}"#,
+            r#"Put http://og/a2lsbjpiYXk9YQ==/message?identifierType=alias {"message":"kiln:bay=a is CRITICAL"}"#,
+        ];
+        for (previous, expect) in
+            [(Level::Ok, &[][..]), (Level::Warning, &updates[..]), (Level::Critical, &[])]
+        {
+            let event = Event { previous, ..Event::new("t".into(), Arc::new(body())) };
+            let sent = sent_event("opsgenie2", json!({}), &section, event);
+            let puts: Vec<&str> = sent.lines().filter(|it| it.starts_with("Put ")).collect();
+            assert_eq!(puts, expect, "from {previous}");
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Sends one HTTP POST for an alert handler or an `httpPost` node.
+//! Sends the HTTP requests of an alert handler or an `httpPost` node.
 
 #[cfg(test)]
 mod tests;
@@ -11,7 +11,7 @@ use connect::response::head;
 use connect::{Guard, Tls, TlsError, Trust, http_client_builder};
 use notify::Outcome;
 use parking_lot::Mutex;
-use receiver::{Http, Options};
+use receiver::{Http, Method, Options};
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use tower::BoxError;
 use tower::util::MapFutureLayer;
@@ -131,6 +131,17 @@ pub(super) fn tls_config(section: &Options) -> Result<Arc<rustls::ClientConfig>,
 
 /// A 2xx status is success, unless the body reports a failure. A 4xx status other than 408, 425 and 429 is a permanent failure.
 pub(super) async fn attempt(client: &reqwest::Client, mut http: Http, secrets: Secrets) -> Outcome {
+    let then = std::mem::take(&mut http.then);
+    for request in [http].into_iter().chain(then) {
+        let outcome = attempt_one(client, request, secrets.clone()).await;
+        if outcome != Outcome::Delivered {
+            return outcome;
+        }
+    }
+    Outcome::Delivered
+}
+
+async fn attempt_one(client: &reqwest::Client, mut http: Http, secrets: Secrets) -> Outcome {
     let instead = http.instead.take();
     let outcome = within(limit(&http), send(client, http, secrets.clone())).await;
     match (instead, &outcome) {
@@ -160,10 +171,12 @@ async fn send(client: &reqwest::Client, http: Http, secrets: Secrets) -> Result<
     if status.is_success() {
         let Some(check) = check else { return Ok(()) };
         let body = head(&mut response, CAPTURE_LIMIT).await;
-        return check(&String::from_utf8_lossy(&body)).map_or(Ok(()), |rejection| {
-            let text = secrets.screen(&rejection.text);
-            Err(Outcome::Failed { retryable: rejection.is_temporary, text })
-        });
+        let body = String::from_utf8_lossy(&body);
+        let Some(rejection) = check(&body) else { return Ok(()) };
+        // The text also has words of ours, such as the name of the service, which may be in the URL.
+        let is_safe = secrets.screen(&body) == body;
+        let text = if is_safe { rejection.text } else { secrets.screen(&rejection.text) };
+        return Err(Outcome::Failed { retryable: rejection.is_temporary, text });
     }
     let after =
         response.headers().get("Retry-After").and_then(|after| after.to_str().ok()?.parse().ok());
@@ -182,7 +195,10 @@ fn is_retryable(status: u16) -> bool {
 }
 
 pub(crate) fn build(client: &reqwest::Client, http: Http) -> Result<reqwest::Request, String> {
-    let mut request = client.post(&http.url);
+    let mut request = match http.method {
+        Method::Post => client.post(&http.url),
+        Method::Put => client.put(&http.url),
+    };
     if let Some((user, password)) = &http.login {
         request = request.basic_auth(user, Some(password));
     }
