@@ -1,6 +1,6 @@
 //! Sends records to Kafka. Connections are reused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -95,7 +95,9 @@ impl Cluster {
         let KafkaRecord { topic, key, value, hash } = record;
         let partitions = connected.partitions(&topic).await.map_err(failed)?;
         if partitions.is_empty() {
-            return Err(retryable(format!("kafka has no topic {topic:?}")));
+            return Err(retryable(format!(
+                "kafka has no topic {topic:?}: create it, or set auto.create.topics.enable"
+            )));
         }
         let chosen = match hash {
             Some(hash) => hash as usize,
@@ -120,9 +122,14 @@ impl Connected {
         if let Some(partitions) = topics.get(topic) {
             return Ok(partitions.clone());
         }
-        let known = self.client.list_topics().await?;
+        let mut numbers = self.partition_numbers(topic).await?;
+        if numbers.is_empty() {
+            // A broker creates a topic when a client asks about it by name. The request fails until that is done.
+            let _ = self.client.partition_client(topic, 0, UnknownTopicHandling::Error).await;
+            numbers = self.partition_numbers(topic).await?;
+        }
         let mut partitions = Vec::new();
-        for number in known.into_iter().filter(|t| t.name == topic).flat_map(|t| t.partitions) {
+        for number in numbers {
             let unknown = UnknownTopicHandling::Error;
             partitions.push(self.client.partition_client(topic, number, unknown).await?);
         }
@@ -131,6 +138,11 @@ impl Connected {
             topics.insert(topic.to_owned(), partitions.clone());
         }
         Ok(partitions)
+    }
+
+    async fn partition_numbers(&self, topic: &str) -> Result<BTreeSet<i32>, Error> {
+        let known = self.client.list_topics().await?;
+        Ok(known.into_iter().find(|it| it.name == topic).map(|it| it.partitions).unwrap_or_default())
     }
 }
 
