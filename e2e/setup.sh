@@ -2,7 +2,7 @@
 # Installs the missing prerequisites for building and testing, plus any packages given as arguments. Silent if none is missing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-packages=(influxdb prometheus prometheus-alertmanager nftables musl-tools gcc libc6-dev python3 python3-venv iproute2 curl jq bc kcat mosquitto mosquitto-clients snmptrapd nginx-light shellcheck "$@")
+packages=(influxdb prometheus prometheus-alertmanager nftables musl-tools gcc libc6-dev python3 python3-venv iproute2 curl openssl jq bc kcat mosquitto mosquitto-clients snmptrapd nginx-light shellcheck "$@")
 missing=()
 for package in "${packages[@]}"; do
     dpkg-query -W -f '${Status}' "$package" 2>/dev/null | grep -q 'ok installed' || missing+=("$package")

@@ -67,7 +67,16 @@ pub enum TlsError {
     Client(#[from] reqwest::Error),
 }
 
-/// Formats an error and its causes on one line, outermost first. Skips a cause that the text already contains.
+/// Words in the errors of rustls, and what to do about them.
+const TLS_ADVICE: [(&str, &str); 4] = [
+    ("HandshakeFailure", "the server must offer ECDHE with AES-GCM or ChaCha20, and may need a client certificate"),
+    ("ProtocolVersion", "the server must offer TLS 1.2 or 1.3"),
+    ("UnsupportedCertVersion", "the server needs a certificate of X.509 version 3"),
+    ("BadSignature", "an RSA key needs at least 2048 bits"),
+];
+
+/// Formats an error and its causes on one line, outermost first. Skips a cause that the text already contains, and
+/// explains why a server with old TLS settings is refused.
 pub fn causes(error: &(dyn std::error::Error + 'static)) -> String {
     let mut text = error.to_string();
     let mut next = error.source();
@@ -79,7 +88,10 @@ pub fn causes(error: &(dyn std::error::Error + 'static)) -> String {
         }
         next = cause.source();
     }
-    text
+    match TLS_ADVICE.iter().find(|(word, advice)| text.contains(word) && !text.contains(advice)) {
+        Some((_, advice)) => format!("{text} ({advice})"),
+        None => text,
+    }
 }
 
 /// Builds a client with a connection pool and an optional request timeout. The client does not follow redirects;

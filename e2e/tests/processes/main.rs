@@ -21,6 +21,7 @@ mod memory;
 mod moving;
 mod nodes;
 mod notify;
+mod old_tls;
 mod problems;
 mod receivers;
 mod replays;

@@ -80,8 +80,14 @@ fn pair(certificate: &Path, key: &Path) -> anyhow::Result<Arc<CertifiedKey>> {
         |e: &dyn Display| anyhow::anyhow!("failed to read the key in {}: {e}", key.display());
     let private = text_file::read(key).map_err(|e| about(&e))?;
     let private = PrivateKeyDer::from_pem_slice(&private).map_err(|e| about(&e))?;
-    let pair = CertifiedKey::from_der(chain, private, &ring::default_provider());
-    let pair = pair.with_context(|| format!("{} and {}", certificate.display(), key.display()))?;
+    let both = || format!("{} and {}", certificate.display(), key.display());
+    let private = ring::sign::any_supported_type(&private).with_context(both)?;
+    let pair = CertifiedKey::new(chain, private);
+    match pair.keys_match() {
+        // rustls can present a certificate of X.509 version 1, but not read it.
+        Err(error) if error.to_string().contains("UnsupportedCertVersion") => {}
+        result => result.with_context(both)?,
+    }
     Ok(Arc::new(pair))
 }
 
