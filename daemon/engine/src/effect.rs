@@ -1,9 +1,11 @@
 //! The effects that a task produces, and the responses to its requests.
 
+use std::fmt;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use model::{Duration, Point, Str, Time};
+use alert::json::Document as _;
+use model::{Batch, Duration, Group, Point, Str, Time};
 
 use crate::series::Series;
 use crate::task::{FailedMessages, Failure};
@@ -47,7 +49,27 @@ pub enum Effect {
     /// Create a database before any later write to it.
     CreateDatabase(Arc<Destination>),
     /// Log the output of a `log` node with its `.prefix()`, or an error of any node.
-    Log { node: Str, level: LogLevel, prefix: Str, text: String },
+    Log { node: Str, level: LogLevel, prefix: Str, entry: LogEntry },
+}
+
+/// What a task logs. `Display` shows data as one series of a JSON result.
+#[derive(Debug)]
+pub enum LogEntry {
+    Text(String),
+    Point(Arc<Point>, Group),
+    Batch(Batch),
+}
+
+impl fmt::Display for LogEntry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut json = String::new();
+        match self {
+            Self::Text(text) => return f.write_str(text),
+            Self::Point(point, _) => point.write_json(&mut json),
+            Self::Batch(batch) => batch.write_json(&mut json),
+        }
+        f.write_str(&json)
+    }
 }
 
 impl Effect {

@@ -12,7 +12,7 @@ use std::time::Duration as Elapsed;
 use model::{Batch, BatchPoint, Duration, Group, Point, Str, Tags, Time};
 
 use crate::column::ColumnBatch;
-use crate::effect::{Answer, Effect, LogLevel, NodeRequest, Token};
+use crate::effect::{Answer, Effect, LogEntry, LogLevel, NodeRequest, Token};
 use crate::message::{GroupedPoint, Message, MessageRef, PointView};
 use crate::node::RunningNode;
 use crate::plan::{Link, PlannedNode};
@@ -449,7 +449,7 @@ impl Out<'_> {
                 of_node => format!("line {}: {text}", line.max(of_node)),
             };
             let text = failed.error.clone();
-            self.log(LogLevel::Error, Str::default(), text);
+            self.log(LogLevel::Error, Str::default(), LogEntry::Text(text));
         }
     }
 
@@ -477,8 +477,8 @@ impl Out<'_> {
         self.info.name.clone()
     }
 
-    pub(crate) fn log(&mut self, level: LogLevel, prefix: Str, text: String) {
-        self.effect(Effect::Log { node: self.name(), level, prefix, text });
+    pub(crate) fn log(&mut self, level: LogLevel, prefix: Str, entry: LogEntry) {
+        self.effect(Effect::Log { node: self.name(), level, prefix, entry });
     }
 
     /// Sends a request to the host. The node receives no messages until the response has arrived.

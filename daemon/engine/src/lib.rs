@@ -35,7 +35,7 @@ mod udf;
 mod tests;
 
 pub use effect::{
-    Answer, Destination, Effect, HttpPost, LogLevel, NodeRequest, Query, Resource, Scale, Token,
+    Answer, Destination, Effect, HttpPost, LogEntry, LogLevel, NodeRequest, Query, Resource, Scale, Token,
     Write, WriteCounters,
 };
 pub use graph::Sending;

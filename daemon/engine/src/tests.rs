@@ -256,8 +256,8 @@ impl Bench {
                     let _ = writeln!(self.log, "{asked} {cluster:?} {namespace}/{kind}/{name}");
                     self.open.push(token);
                 }
-                Effect::Log { node, level, prefix, text } => {
-                    let _ = writeln!(self.log, "{level:?} {node} {prefix}{text}");
+                Effect::Log { node, level, prefix, entry } => {
+                    let _ = writeln!(self.log, "{level:?} {node} {prefix}{entry}");
                 }
                 Effect::Raise { topic, body } => {
                     let _ = writeln!(self.log, "raise {topic} {} {}", body.id, body.level);

@@ -3,7 +3,7 @@
 //!
 //! Code logs with the `tracing` macros: `tracing::info!(service = "http", "http request")`. Without a
 //! `service` field, the top-level module name is used. A [`Secret`] prints as `[REDACTED]`. Third-party
-//! crates are logged at level warn and above.
+//! crates are logged at level warn and above. A field such as `json.tag = %value` is a JSON list or object named `tag`.
 
 mod follow;
 mod line;

@@ -24,7 +24,7 @@ use rpc::{LogPosition, StateReply, StateRequest};
 use tokio::sync::oneshot;
 
 pub(crate) use crash::CrashedTask;
-pub(crate) use log::log_line;
+pub(crate) use log::log_entry;
 pub(crate) use running::{Need, Remains, RunningTask, StartSupplier, Supply};
 
 use super::udf::Agent;
@@ -446,8 +446,8 @@ impl Loop {
                         agent.give(message);
                     }
                 }
-                Effect::Log { node, level, prefix, text } => {
-                    log_line("main", &running.id, &node, level, &prefix, &text);
+                Effect::Log { node, level, prefix, entry } => {
+                    log_entry("main", &running.id, &node, level, &prefix, &entry);
                 }
             }
         }

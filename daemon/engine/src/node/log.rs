@@ -4,9 +4,9 @@ use model::{Batch, Str};
 use tick::Signature;
 
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext};
-use crate::effect::LogLevel;
+use crate::effect::{LogEntry, LogLevel};
 use crate::graph::Out;
-use crate::message::{GroupedPoint, Message};
+use crate::message::GroupedPoint;
 
 pub(super) static KIND: NodeKind = NodeKind {
     properties: &PROPERTIES,
@@ -44,13 +44,14 @@ struct LogNode {
 
 impl RunningNode for LogNode {
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
-        out.log(self.level, self.prefix.clone(), Message::Point(point.clone()).to_json());
+        let entry = LogEntry::Point(point.point.clone(), point.group.clone());
+        out.log(self.level, self.prefix.clone(), entry);
         out.point(point);
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         if out.can_render(batch) {
-            out.log(self.level, self.prefix.clone(), Message::Batch(batch.clone()).to_json());
+            out.log(self.level, self.prefix.clone(), LogEntry::Batch(batch.clone()));
         }
         out.batch(batch);
     }

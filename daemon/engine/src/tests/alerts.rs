@@ -41,7 +41,7 @@ fn show(effect: &Effect, out: &mut String) {
         Effect::Restore { topic, id, state } => {
             writeln!(out, "restore {topic} {id} {}", state.level)
         }
-        Effect::Log { text, .. } => writeln!(out, "log {text}"),
+        Effect::Log { entry, .. } => writeln!(out, "log {entry}"),
         _ => Ok(()),
     };
 }

@@ -38,7 +38,7 @@ impl Host for Diary {
                 }
                 return Some(answer);
             }
-            Effect::Log { text, .. } => text,
+            Effect::Log { entry, .. } => entry.to_string(),
             other => format!("{other:?}"),
         };
         self.lines.push(format!("{} {text}", seconds(at)));

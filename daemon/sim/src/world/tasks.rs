@@ -254,8 +254,8 @@ impl World {
             Output::Effect(Effect::Restore { topic, id, state }) => {
                 self.input(n, Input::RestoreState { topic, id, state });
             }
-            Output::Effect(Effect::Log { node, text, .. }) => {
-                self.say(|| format!("m{n}: {task}/{node}: {text}"));
+            Output::Effect(Effect::Log { node, entry, .. }) => {
+                self.say(|| format!("m{n}: {task}/{node}: {entry}"));
             }
             Output::Effect(other) => unreachable!("the script has no effect like {other:?}"),
             Output::Tell(input) => self.input(n, input),

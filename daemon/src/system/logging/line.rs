@@ -3,6 +3,7 @@
 use std::fmt::{self, Write as _};
 
 use model::Time;
+use serde_json::Value as Json;
 use tracing::Event;
 use tracing::field::{Field, Visit};
 use tracing::span::Attributes;
@@ -35,8 +36,10 @@ impl Line {
             return Some(&self.fields.message);
         }
         let (_, value) = self.fields.others.iter().find(|(field, _)| *field == name)?;
-        let (FieldValue::Text(text) | FieldValue::Plain(text)) = value;
-        Some(text)
+        match value {
+            FieldValue::Text(text) | FieldValue::Plain(text) => Some(text),
+            FieldValue::Nested(_) => None,
+        }
     }
 
     pub(super) fn level(&self) -> tracing::Level {
@@ -70,10 +73,9 @@ fn render(format: Format, now: Time, level: &str, fields: &Fields) -> String {
             let _ = write!(line, "ts={ts} lvl={level} msg=");
             logfmt(&mut line, &fields.message);
             for (name, value) in &fields.others {
-                let _ = write!(line, " {name}=");
                 match value {
-                    FieldValue::Text(text) => logfmt(&mut line, text),
-                    FieldValue::Plain(text) => line.push_str(text),
+                    FieldValue::Text(text) | FieldValue::Plain(text) => pair(&mut line, name, text),
+                    FieldValue::Nested(value) => nested_pairs(&mut line, name, value),
                 }
             }
         }
@@ -87,6 +89,7 @@ fn render(format: Format, now: Time, level: &str, fields: &Fields) -> String {
                 match value {
                     FieldValue::Text(text) => json(&mut line, text),
                     FieldValue::Plain(text) => line.push_str(text),
+                    FieldValue::Nested(value) => line.push_str(&value.to_string()),
                 }
             }
             line.push('}');
@@ -114,6 +117,8 @@ enum FieldValue {
     Text(String),
     /// A number or a bool, unquoted in both formats.
     Plain(String),
+    /// A list or an object.
+    Nested(Json),
 }
 
 impl Fields {
@@ -133,7 +138,12 @@ impl Fields {
 
 impl Visit for Fields {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
-        self.put(field, FieldValue::Text(cut(format!("{value:?}"))));
+        let text = cut(format!("{value:?}"));
+        let Some(name) = field.name().strip_prefix("json.") else {
+            return self.put(field, FieldValue::Text(text));
+        };
+        let value = serde_json::from_str(&text).map_or(FieldValue::Text(text), FieldValue::Nested);
+        self.others.push((name, value));
     }
 
     fn record_str(&mut self, field: &Field, value: &str) {
@@ -167,6 +177,31 @@ fn cut(mut text: String) -> String {
         text.push('…');
     }
     text
+}
+
+fn pair(line: &mut String, name: &str, text: &str) {
+    line.push(' ');
+    logfmt(line, name);
+    line.push('=');
+    logfmt(line, text);
+}
+
+/// Appends `tag_host=a` for an object, and `dimension_0=host` for a list.
+fn nested_pairs(line: &mut String, name: &str, value: &Json) {
+    match value {
+        Json::Object(members) => {
+            for (key, member) in members {
+                nested_pairs(line, &format!("{name}_{key}"), member);
+            }
+        }
+        Json::Array(items) => {
+            for (at, item) in items.iter().enumerate() {
+                nested_pairs(line, &format!("{name}_{at}"), item);
+            }
+        }
+        Json::String(text) => pair(line, name, text),
+        other => pair(line, name, &other.to_string()),
+    }
 }
 
 /// Appends a logfmt value, quoted only if necessary.

@@ -25,6 +25,20 @@ fn untimed(text: &str) -> Vec<String> {
 }
 
 #[test]
+fn lists_and_objects_are_nested_in_json_and_flat_in_logfmt() {
+    for (format, expect) in [
+        (Format::Json, r#""tag":{"a b":"x","n":1},"dimension":["h"]}"#),
+        (Format::Logfmt, r#" "tag_a b"=x tag_n=1 dimension_0=h"#),
+    ] {
+        let text = log_to_file(format, Level::Info, |_| {
+            let (tags, dimensions) = (r#"{"a b": "x", "n": 1}"#, r#"["h"]"#);
+            tracing::info!(service = "s", json.tag = %tags, json.dimension = %dimensions, "point");
+        });
+        assert!(text.trim_end().ends_with(expect), "{text}");
+    }
+}
+
+#[test]
 fn lines_are_logfmt_and_quoted_only_where_needed() {
     let text = log_to_file(Format::Logfmt, Level::Info, |_| {
         let secret = Secret::new("hunter2");

@@ -15,7 +15,7 @@ use crate::cluster::member_handle::Backlog;
 use crate::input::loopback::LoopbackPoints;
 use crate::tasks::host::TaskHost;
 use crate::tasks::udf::Agent;
-use crate::tasks::workers::log_line;
+use crate::tasks::workers::log_entry;
 
 pub(super) struct ReplayHost<'a> {
     pub(super) job: &'a Job<'a>,
@@ -65,8 +65,8 @@ impl Host for ReplayHost<'_> {
                     agent.give(message);
                 }
             }
-            Effect::Log { node, level, prefix, text } => {
-                log_line(self.job.id, &self.job.task.id, &node, level, &prefix, &text);
+            Effect::Log { node, level, prefix, entry } => {
+                log_entry(self.job.id, &self.job.task.id, &node, level, &prefix, &entry);
             }
             // A replay keeps no state for the next one, and no history of inhibited alerts.
             Effect::Inhibited { .. } => {}

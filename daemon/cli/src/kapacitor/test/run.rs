@@ -208,8 +208,8 @@ impl Host for TestHost {
                 self.observed.written.extend(points.iter().cloned());
                 self.looped.extend(points);
             }
-            Effect::Log { node, level, prefix, text } => {
-                self.log(at, &node, level, format!("{node}: {prefix}{text}"));
+            Effect::Log { node, level, prefix, entry } => {
+                self.log(at, &node, level, format!("{node}: {prefix}{entry}"));
             }
             // Scripts with UDFs are rejected, and the other effects matter only to a member.
             Effect::Agent { .. } | Effect::Inhibited { .. } | Effect::CreateDatabase(_) => {}
