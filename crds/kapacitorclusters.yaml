@@ -559,7 +559,7 @@ spec:
                           type: boolean
                       type: object
                     urls:
-                      description: URLs, used in turn; each starts with http:// or https://. Do not include a user or password.
+                      description: URLs; the next is used when one fails. Each starts with http:// or https://. Do not include a user or password.
                       items:
                         maxLength: 500
                         pattern: ^https?://[!#-\[\]-~]+$

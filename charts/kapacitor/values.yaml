@@ -23,7 +23,7 @@ imagePullSecrets: []
 
 # The InfluxDB that points come from and that tasks use. Ignored without urls.
 influxdb:
-  # Addresses, used in turn, such as http://influxdb:8086.
+  # Addresses, such as http://influxdb:8086. The next is used when one fails.
   urls: []
   # Name used in scripts.
   name: main

@@ -20,7 +20,7 @@ pub struct Influxdb {
     /// Name used in scripts.
     #[schemars(length(max = 100), regex(pattern = r"^[-._a-zA-Z0-9]+$"))]
     pub name: String,
-    /// URLs, used in turn; each starts with http:// or https://. Do not include a user or password.
+    /// URLs; the next is used when one fails. Each starts with http:// or https://. Do not include a user or password.
     #[schemars(
         length(min = 1, max = 16),
         inner(length(max = 500), regex(pattern = r"^https?://[!#-\[\]-~]+$"))

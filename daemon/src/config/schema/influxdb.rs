@@ -13,7 +13,7 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         "name" = Text("default");
         /// Use this InfluxDB when a script does not name one. Required if several are enabled.
         "default" = Bool(false);
-        /// URLs of the server, used in turn.
+        /// URLs of the server. The next is used when one fails.
         "urls" = List(&["http://localhost:8086"]);
         /// User name.
         "username" = Text("");
