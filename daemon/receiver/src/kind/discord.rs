@@ -75,5 +75,39 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "avatar_url": c.text("avatar-url"),
         "embeds": [embed],
     });
-    Ok(Http::json("Discord", c.section.text("url"), &body).into())
+    Ok(Http::json("Discord", &waiting(c.section.text("url")), &body).into())
+}
+
+/// Without `wait`, Discord responds before it saves the message, and does not report a failure to do so.
+fn waiting(url: &str) -> String {
+    let url = url.trim();
+    if !url.contains("/webhooks/") || url.contains("wait=") {
+        return url.to_owned();
+    }
+    let separator = if url.contains('?') { '&' } else { '?' };
+    format!("{url}{separator}wait=true")
+}
+
+#[cfg(test)]
+mod tests {
+    use alert::Level;
+    use serde_json::json;
+
+    use crate::tests::sent;
+
+    #[test]
+    fn a_webhook_is_asked_to_confirm_the_message() {
+        for (path, expect) in [
+            ("api/webhooks/1/t", "api/webhooks/1/t?wait=true"),
+            ("api/v10/webhooks/1/t\n", "api/v10/webhooks/1/t?wait=true"),
+            ("api/webhooks/1/t?thread_id=2", "api/webhooks/1/t?thread_id=2&wait=true"),
+            ("api/webhooks/1/t?wait=false", "api/webhooks/1/t?wait=false"),
+            ("relay", "relay"),
+        ] {
+            let url = format!("http://d/{path}");
+            let section = json!({"enabled": true, "default": true, "url": url});
+            let request = sent("discord", json!({}), &section, Level::Critical);
+            assert!(request.starts_with(&format!("http://d/{expect}\n")), "{request}");
+        }
+    }
 }

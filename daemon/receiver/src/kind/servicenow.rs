@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 use super::bigpanda::text_of;
 use crate::parameter::{template, text, values};
 use crate::sample::{Sets, empty, sample};
-use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit, fit_key};
+use crate::{
+    ConfigSection, Context, HandlerKind, HandlerRequest, Http, Rejection, Script, fit, fit_key,
+};
 
 pub(super) static SERVICENOW: HandlerKind = HandlerKind {
     script: Some(Script::plain("serviceNow", "ServiceNowHandler")),
@@ -84,5 +86,45 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         record["additional_info"] = json!(info).to_string().into();
     }
     let http = Http::json("ServiceNow", c.url_for("password")?, &json!({"records": [record]}));
+    let http = Http { check: Some(check), ..http };
     Ok(http.login(c.text("username"), c.text("password")).into())
+}
+
+/// `em_event.do?JSONv2` reports failures in the body, and an instance that hibernates responds with a web page.
+fn check(body: &str) -> Option<Rejection> {
+    let rejection = |why: &str, is_temporary| Rejection {
+        text: format!("ServiceNow did not add the event: {why}"),
+        is_temporary,
+    };
+    if body.trim_start().starts_with('<') && body.contains("Instance Hibernating") {
+        return Some(rejection("the instance is hibernating", true));
+    }
+    let response: Value = serde_json::from_str(body).unwrap_or_default();
+    let reasons = ["/records/0/__error/reason", "/_error", "/error"];
+    let why = reasons.iter().find_map(|path| response.pointer(path)?.as_str());
+    // The response repeats the record, so it may be cut off.
+    let is_failure = why.is_some() || body.contains(r#""__error""#);
+    is_failure.then(|| rejection(why.unwrap_or("see the instance's log"), false))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn failures_in_the_body_are_found() {
+        for (body, expect) in [
+            ("", None),
+            (r#"{"result":{"Default Bulk Endpoint":"1 events were inserted"}}"#, None),
+            (r#"{"records":[{"__status":"success","description":"\"__error\""}]}"#, None),
+            (r#"{"records":[{"__error":{"reason":"a policy"}}]}"#, Some(("a policy", false))),
+            (r#"{"records":[{"__error":{"rea"#, Some(("see the instance's log", false))),
+            (r#"{"_error":"no rights","reason":null}"#, Some(("no rights", false))),
+            ("<title>Instance Hibernating page", Some(("the instance is hibernating", true))),
+        ] {
+            let expect = expect.map(|(why, is_temporary)| crate::Rejection {
+                text: format!("ServiceNow did not add the event: {why}"),
+                is_temporary,
+            });
+            assert_eq!(super::check(body), expect, "{body}");
+        }
+    }
 }

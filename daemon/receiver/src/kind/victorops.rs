@@ -1,11 +1,11 @@
 //! `victorops`: an alert in Splunk On-Call, formerly VictorOps.
 
 use alert::Level;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::parameter::text;
 use crate::sample::{Sets, empty, sample};
-use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit};
+use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Rejection, Script, fit};
 
 pub(super) static VICTOROPS: HandlerKind = HandlerKind {
     script: Some(Script::plain("victorOps", "VictorOpsHandler")),
@@ -51,5 +51,32 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     });
     let [url, key] = ["url", "api-key"].map(|name| c.section.text(name));
     let url = format!("{}/{key}/{}", url.trim_end_matches('/'), c.text("routing-key"));
-    Ok(Http::json("VictorOps", &url, &body).into())
+    Ok(Http { check: Some(check), ..Http::json("VictorOps", &url, &body) }.into())
+}
+
+/// The documentation defines a failure by `result`, and names no status for it.
+fn check(body: &str) -> Option<Rejection> {
+    let response: Value = serde_json::from_str(body).ok()?;
+    let why = response["message"].as_str().unwrap_or("no reason given");
+    (response["result"] == "failure").then(|| Rejection {
+        text: format!("VictorOps did not accept the alert: {why}"),
+        is_temporary: false,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_result_decides() {
+        for (body, expect) in [
+            ("", None),
+            (r#"{"result":"success","entity_id":"a"}"#, None),
+            (
+                r#"{"result":"failure","message":"no"}"#,
+                Some("VictorOps did not accept the alert: no"),
+            ),
+        ] {
+            assert_eq!(super::check(body).map(|it| it.text).as_deref(), expect, "{body}");
+        }
+    }
 }

@@ -117,7 +117,8 @@ fn check(body: &str) -> Option<Rejection> {
     let why = response["result"]["msg"].as_str().or(response["message"].as_str());
     is_failure.then(|| Rejection {
         text: format!("Zenoss did not add the event: {}", why.unwrap_or("no reason given")),
-        is_temporary: false,
+        // Zenoss could not reach its own queue.
+        is_temporary: why.is_some_and(|why| why.contains("Failed to create event")),
     })
 }
 
@@ -125,4 +126,18 @@ fn check(body: &str) -> Option<Rejection> {
 fn field(text: &str) -> Value {
     let structured = text.starts_with(['{', '[']).then(|| serde_json::from_str(text).ok());
     structured.flatten().unwrap_or_else(|| text.into())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_a_failure_of_the_queue_is_temporary() {
+        for (body, expect) in [
+            (r#"{"result":{"success":true,"msg":"Created event"}}"#, None),
+            (r#"{"result":{"success":false,"msg":"Failed to create event: down"}}"#, Some(true)),
+            (r#"{"type":"exception","message":"TypeError"}"#, Some(false)),
+        ] {
+            assert_eq!(super::check(body).map(|it| it.is_temporary), expect, "{body}");
+        }
+    }
 }
