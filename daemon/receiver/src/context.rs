@@ -1,5 +1,6 @@
 //! The input from which a handler builds its request: the event, its options and its section.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -31,6 +32,15 @@ pub struct Context<'a> {
 impl<'a> Context<'a> {
     pub(crate) fn body(&self) -> &'a Body {
         &self.event.body
+    }
+
+    /// The message, or the default one if it is blank. For services that refuse an empty text.
+    pub(crate) fn nonempty_message(&self) -> Cow<'a, str> {
+        let body = self.body();
+        if body.message.trim().is_empty() {
+            return Cow::Owned(format!("{} is {}", body.id, body.level));
+        }
+        Cow::Borrowed(&*body.message)
     }
 
     pub(crate) fn text(&self, name: &str) -> &'a str {

@@ -120,15 +120,18 @@ fn every_kind_is_documented() {
 #[test]
 fn an_empty_message_is_sent_and_data_without_groups_has_an_empty_group() {
     for (kind, options, url, expect) in [
-        ("pushover", json!({}), "http://x", "token=t&user=u&message=&priority=1"),
-        ("mqtt", json!({"topic": "t/{{ .Group }}."}), "tcp://x", "t/. 0"),
+        ("pushover", json!({}), "http://x", "&message=kiln%3Abay%3Da+is+CRITICAL&"),
+        ("telegram", json!({}), "http://x", r#""text":"kiln:bay=a is CRITICAL""#),
+        ("pagerduty", json!({}), "http://x", r#""description":"kiln:bay=a is CRITICAL""#),
+        ("pagerduty2", json!({}), "http://x", r#""summary":"kiln:bay=a is CRITICAL""#),
+        ("mqtt", json!({"topic": "t/{{ .Group }}."}), "tcp://x", "\nt/. 0\n"),
     ] {
         let mut body = Body { message: "".into(), ..body() };
         body.data.group = "".into();
         let section =
             json!({"enabled": true, "default": true, "url": url, "token": "t", "user-key": "u"});
         let sent = sent_of(kind, options, &section, body);
-        assert!(sent.lines().any(|line| line == expect), "{sent}");
+        assert!(sent.contains(expect), "{sent}");
     }
 }
 

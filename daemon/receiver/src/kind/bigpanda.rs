@@ -59,10 +59,20 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         alert.extend(data.fields.iter().map(|(key, field)| (key.to_string(), shown(field).into())));
     }
     alert.extend(c.values("attributes")?.into_iter().map(|(name, value)| (name, text_of(value))));
+    // An unset `host` leaves the tag or attribute of that name.
+    let host = c.rendered("host")?;
+    if !host.is_empty() || !alert.contains_key("host") {
+        alert.insert("host".to_owned(), host.into());
+    }
+    // BigPanda drops an alert without a primary property: docs.bigpanda.io/reference/alerts
+    let is_set =
+        |name: &str| alert.get(name).and_then(Value::as_str).is_some_and(|it| !it.is_empty());
+    if !["host", "service", "application", "device", "primary_property"].into_iter().any(is_set) {
+        alert.insert("primary_property".to_owned(), "check".into());
+    }
     let own = serde_json::json!({
         "app_key": c.text("app-key"),
         "status": status,
-        "host": c.rendered("host")?,
         "timestamp": c.seconds(),
         "check": &*c.body().id,
         // docs.bigpanda.io/reference/alert-object-2
@@ -104,4 +114,30 @@ pub(super) fn text_of(value: Value) -> Value {
 fn unescaped(html: &str) -> String {
     let entities = [("&lt;", "<"), ("&gt;", ">"), ("&#34;", "\""), ("&#39;", "'"), ("&amp;", "&")];
     entities.iter().fold(html.to_owned(), |text, (entity, c)| text.replace(entity, c))
+}
+
+#[cfg(test)]
+mod tests {
+    use alert::Level;
+    use serde_json::{Value, json};
+
+    use crate::tests::sent;
+
+    #[test]
+    fn every_alert_has_a_primary_property() {
+        let section = json!({"enabled": true, "url": "http://b", "app-key": "k", "token": "t"});
+        for (options, host, primary) in [
+            (json!({}), "", Some("check")),
+            (json!({"host": "h"}), "h", None),
+            (json!({"attributes": {"host": "a"}}), "a", None),
+            (json!({"attributes": {"service": "s"}}), "", None),
+            (json!({"primary-property": "task"}), "", Some("task")),
+        ] {
+            let request = sent("bigpanda", options, &section, Level::Critical);
+            let body: Value =
+                serde_json::from_str(request.lines().last().expect("a body")).expect("JSON");
+            assert_eq!(body["host"].as_str(), Some(host), "{body}");
+            assert_eq!(body["primary_property"].as_str(), primary, "{body}");
+        }
+    }
 }

@@ -36,15 +36,43 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         return Err("AlertLevel 'info' is currently ignored by the PagerDuty service".to_owned());
     }
     let event = if c.body().level == Level::Ok { "resolve" } else { "trigger" };
+    // An event is limited to 512 KB, and a character takes up to six bytes in JSON.
+    let details = c.body().details();
+    let is_too_large = json!(&*details).to_string().len() > 500_000;
+    let most = if is_too_large { 80_000 } else { usize::MAX };
     // Limits: v2.developer.pagerduty.com/docs/trigger-events
     let body = json!({
         "service_key": c.text("service-key"),
         "event_type": event,
         "incident_key": fit_key(&c.body().id, 255),
-        "description": fit(&c.body().message, 1024),
-        "details": &*c.body().details(),
+        "description": fit(&c.nonempty_message(), 1024),
+        "details": fit(&details, most),
         "client": "kapacitor",
         "client_url": c.api,
     });
     Ok(Http::json("PagerDuty", c.section.text("url"), &body).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use alert::{Body, Details, Event, sample};
+    use serde_json::json;
+
+    use crate::tests::sent_event;
+
+    #[test]
+    fn details_are_cut_only_if_the_event_would_be_too_large() {
+        let section = json!({"enabled": true, "url": "http://p"});
+        for (text, times, is_cut) in
+            [("a", 490_000, false), ("a", 600_000, true), ("\u{1}", 100_000, true)]
+        {
+            let details = Details::of_text(text.repeat(times).into());
+            let event = Event::new("t".into(), Arc::new(Body { details, ..sample::body() }));
+            let request = sent_event("pagerduty", json!({}), &section, event);
+            assert!(request.len() < 512_000, "{text:?} {times}");
+            assert_eq!(request.contains('…'), is_cut, "{text:?} {times}");
+        }
+    }
 }

@@ -80,7 +80,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "event_action": action,
         "dedup_key": fit_key(&c.body().id, 255),
         "payload": {
-            "summary": fit(&c.body().message, 1024),
+            "summary": fit(&c.nonempty_message(), 1024),
             "source": data.tags.get("host").map_or("unknown", |host| &**host),
             "severity": severity,
             "timestamp": format!("{:.9}", jiff::Timestamp::from_nanosecond(nanos).unwrap_or_default()),

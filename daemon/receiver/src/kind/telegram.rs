@@ -44,7 +44,8 @@ pub(super) static TELEGRAM: HandlerKind = HandlerKind {
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     // core.telegram.org/bots/api#sendmessage
-    let mut body = json!({"chat_id": c.rendered("chat-id")?, "text": fit(&c.body().message, 4096)});
+    let message = c.nonempty_message();
+    let mut body = json!({"chat_id": c.rendered("chat-id")?, "text": fit(&message, 4096)});
     for (option, member) in [
         ("disable-web-page-preview", "disable_web_page_preview"),
         ("disable-notification", "disable_notification"),
