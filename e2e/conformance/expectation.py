@@ -70,8 +70,8 @@ def match(e, a, b, at='$'):
             d = match(v, a[k], b, at + '.' + k)
             if d:
                 return d
-        # Our tasks and handlers also say who changed them last.
-        a = {k: v for k, v in a.items() if k != 'modified-by'}
+        # Our tasks and handlers also say who changed them last, and [smtp] has options for OAuth.
+        a = {k: v for k, v in a.items() if k != 'modified-by' and not k.startswith('oauth-')}
         if not sub and set(a) - set(e):
             return '%s: extra key %r' % (at, sorted(set(a) - set(e))[0])
         return None

@@ -66,13 +66,20 @@ pub struct Mail {
     pub host: String,
     /// Port 465 uses implicit TLS. Other ports use STARTTLS if the server offers it.
     pub port: u16,
-    pub login: Option<(String, String)>,
+    pub login: Option<MailLogin>,
     pub any_certificate: bool,
     pub from: String,
     /// Recipient addresses.
     pub to: Vec<String>,
     pub subject: String,
     pub html: String,
+}
+
+pub struct MailLogin {
+    pub user: String,
+    pub password: String,
+    /// Fetches the OAuth 2 access token that is sent in place of the password.
+    pub token_request: Option<Box<Http>>,
 }
 
 /// An HTTP request. A 2xx status means success, unless `check` objects.

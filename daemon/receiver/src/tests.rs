@@ -96,8 +96,11 @@ fn shown(request: HandlerRequest) -> String {
             format!("{}{hash}\n{}\n{}", record.topic, record.key, record.value)
         }
         HandlerRequest::Mail(mail) => {
-            let (user, password) = mail.login.unwrap_or_default();
-            let server = format!("{user}:{password}@{}:{}", mail.host, mail.port);
+            let login = mail.login.map(|it| match it.token_request {
+                Some(request) => format!("{}:({} {})", it.user, request.url, request.body),
+                None => format!("{}:{}", it.user, it.password),
+            });
+            let server = format!("{}@{}:{}", login.unwrap_or(":".to_owned()), mail.host, mail.port);
             let head = format!("{} -> {}\n{}", mail.from, mail.to.join(", "), mail.subject);
             format!("{server}\n{head}\n{}", mail.html)
         }

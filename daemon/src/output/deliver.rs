@@ -9,6 +9,7 @@ pub(crate) mod latency;
 pub(crate) mod log;
 mod mail;
 pub(crate) mod mqtt;
+pub(crate) mod oauth;
 mod relay;
 pub(crate) mod secrets;
 pub(crate) mod services;

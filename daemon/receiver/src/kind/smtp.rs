@@ -8,7 +8,7 @@ use crate::layout::{Link, escape_html};
 use crate::parameter::{option, templates, texts};
 use crate::sample::{Sets, sample};
 use crate::{
-    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Layout, Mail, Markup, Options,
+    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Mail, MailLogin, Markup, Options,
     Script,
 };
 
@@ -34,8 +34,15 @@ pub(super) static SMTP: HandlerKind = HandlerKind {
             "port" = Int(25);
             /// User name.
             "username" = Text("");
-            /// Password.
+            /// Password, or with oauth-token-url the client secret.
             "password" = Secret("");
+            /// Log in with OAuth 2 (XOAUTH2), and get the access token from this URL with the client
+            /// credentials grant. Microsoft 365 needs this.
+            "oauth-token-url" = Text("");
+            /// Client ID for oauth-token-url.
+            "oauth-client-id" = Text("");
+            /// Scopes for oauth-token-url, separated by spaces.
+            "oauth-scope" = Text("");
             /// Do not verify the server's certificate.
             "no-verify" = Bool(false);
             /// Sender address.
@@ -89,6 +96,12 @@ fn check_server(element: &Options) -> Result<(), String> {
     if !element.text("from").contains('@') {
         return Err(format!("invalid from email address: {:?}", element.text("from")));
     }
+    if !element.text("oauth-token-url").is_empty() {
+        element.check_url("oauth-token-url")?;
+        for key in ["username", "oauth-client-id", "password"] {
+            element.need(key, &format!("oauth-token-url needs {key}"))?;
+        }
+    }
     check_recipients(element)?;
     let parse = |text| Template::parse("toTemplates", text, Mode::Text).map(drop);
     element.texts("toTemplates").into_iter().try_for_each(parse)
@@ -103,7 +116,6 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         return Err("not sending email, no recipients defined".to_owned());
     }
     let server = c.section;
-    let (user, password) = (server.text("username"), server.text("password"));
     let (subject, html) = match Layout::of(c) {
         Some(layout) => (layout.title.clone(), page(c, &layout)),
         None => (c.body().message.to_string(), c.body().details().to_string()),
@@ -111,13 +123,28 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     Ok(HandlerRequest::Mail(Mail {
         host: server.text("host").to_owned(),
         port: u16::try_from(server.int("port")).unwrap_or_default(),
-        login: (!user.is_empty()).then(|| (user.to_owned(), password.to_owned())),
+        login: login(server),
         any_certificate: server.flag("no-verify"),
         from: server.text("from").to_owned(),
         to,
         subject,
         html,
     }))
+}
+
+fn login(server: &Options) -> Option<MailLogin> {
+    let [user, password, url] = ["username", "password", "oauth-token-url"].map(|it| server.text(it));
+    // RFC 6749, section 4.4.
+    let mut form = vec![
+        ("grant_type", "client_credentials"),
+        ("client_id", server.text("oauth-client-id")),
+        ("client_secret", password),
+        ("scope", server.text("oauth-scope")),
+    ];
+    form.retain(|(_, value)| !value.is_empty());
+    let token_request = (!url.is_empty()).then(|| Box::new(Http::form("OAuth", url, &form)));
+    let login = MailLogin { user: user.to_owned(), password: password.to_owned(), token_request };
+    (!user.is_empty()).then_some(login)
 }
 
 /// The mail of a handler with `notify`. Mail programs ignore style sheets, so each element has its own style.
@@ -184,6 +211,17 @@ mod tests {
         assert_eq!(sent(options), mail("a@x, a2@x"));
         let options = json!({"to": ["\"Doe, Ann\" <a@x>, b@x"], "to-templates": ["c@x,d@x"]});
         assert_eq!(sent(options), mail("\"Doe, Ann\" <a@x>, b@x, c@x, d@x"));
+    }
+
+    #[test]
+    fn with_oauth_the_password_is_the_client_secret() {
+        let section = json!({
+            "enabled": true, "host": "mx", "port": 587, "from": "k@x", "to": ["all@x"], "username": "k@x",
+            "password": "s&t", "oauth-token-url": "https://id/token", "oauth-client-id": "c",
+        });
+        let form = "grant_type=client_credentials&client_id=c&client_secret=s%26t";
+        let sent = sent("smtp", json!({}), &section, Level::Ok);
+        assert!(sent.starts_with(&format!("k@x:(https://id/token {form})@mx:587")), "{sent}");
     }
 
     #[test]

@@ -7,7 +7,7 @@ use crate::config::kubernetes::Account;
 use crate::config::{Config, InfluxDb};
 
 /// Options that determine where the secrets and data of a section go, or who can read them in transit.
-pub(super) const ADDRESSES: [&str; 17] = [
+pub(super) const ADDRESSES: [&str; 18] = [
     "addr",
     "api-servers",
     "brokers",
@@ -18,6 +18,7 @@ pub(super) const ADDRESSES: [&str; 17] = [
     "insecure-skip-verify",
     "kapacitor-hostname",
     "no-verify",
+    "oauth-token-url",
     "port",
     "recovery_url",
     "ssl-ca",

@@ -14,6 +14,7 @@ use super::http::Clients;
 use super::kafka::Producers;
 use super::latency::DeliveryLatency;
 use super::mqtt::Publisher;
+use super::oauth::TokenCache;
 use super::secrets::Secrets;
 use super::{ATTEMPT_LIMIT, exec, http, log, mail, permanent, retryable, tcp, udp};
 use crate::cluster::overrides::Overrides;
@@ -30,6 +31,7 @@ pub(crate) struct Services {
     pub(crate) hostname: String,
     pub(crate) kafka: Producers,
     pub(crate) mqtt: Publisher,
+    pub(crate) mail_token: TokenCache,
     pub(crate) crash_guard: CrashGuard,
     pub(crate) files: Arc<log::Files>,
     pub(crate) history: Recorder,
@@ -95,10 +97,18 @@ impl Services {
                 guard.check_address(&address).await?;
                 tcp::attempt(&address, guard, data.as_bytes(), answer).await
             }
-            HandlerRequest::Mail(mail) => {
+            HandlerRequest::Mail(mut mail) => {
                 guard.check_address(&format!("{}:{}", mail.host, mail.port)).await?;
+                let mut token = None;
+                if let Some(request) = mail.login.as_mut().and_then(|it| it.token_request.take()) {
+                    let client = self.client(&request, section).await?;
+                    match self.mail_token.get(&client, *request, &secrets).await {
+                        Ok(fetched) => token = Some(fetched),
+                        Err(failed) => return Ok(failed),
+                    }
+                }
                 // Boxed because this future is much larger than the others.
-                Box::pin(mail::attempt(&self.hostname, mail, guard)).await
+                Box::pin(mail::attempt(&self.hostname, mail, token, guard)).await
             }
             HandlerRequest::Udp { address, packet } => {
                 guard.check_address(&address).await?;

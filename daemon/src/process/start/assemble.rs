@@ -43,6 +43,7 @@ use crate::output::deliver::kafka::Producers;
 use crate::output::deliver::latency::DeliveryLatency;
 use crate::output::deliver::log::Files;
 use crate::output::deliver::mqtt::Publisher;
+use crate::output::deliver::oauth::TokenCache;
 use crate::output::deliver::services::Services;
 use crate::output::history_recorder::Recorder;
 use crate::process::member_outputs::{Notice, OutputExecutor};
@@ -308,6 +309,7 @@ fn services(
         hostname: config.hostname.clone(),
         kafka: Producers::default(),
         mqtt: Publisher::default(),
+        mail_token: TokenCache::default(),
         crash_guard: CrashGuard::open(&config.data_dir, Instant::now())?,
         files: Arc::new(Files::new(&config.data_dir)),
         history: Recorder::start(&config.data_dir, &config.alert),

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
+use receiver::MailLogin;
 use rustls::ServerConfig;
 use rustls_pki_types::PrivateKeyDer;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader};
@@ -24,14 +25,20 @@ async fn converse(mut stream: impl AsyncBufRead + AsyncWrite + Unpin, offer: &st
         let said = std::mem::take(&mut line).trim_end().to_owned();
         heard.lock().unwrap().push(said.clone());
         while offer == ENDLESS && stream.write_all(&[b'2'; 4096]).await.is_ok() {}
+        let count =
+            |start: &str| heard.lock().unwrap().iter().filter(|it| it.starts_with(start)).count();
         let answer = match said.split(' ').next().unwrap_or_default() {
             "." => "250 taken",
             _ if in_text => continue,
             "EHLO" => &hello,
+            // The challenge of RFC 2195.
+            "AUTH" if said == "AUTH CRAM-MD5" => "334 PDE4OTYuNjk3MTcwOTUyQHBvc3RvZmZpY2UucmVzdG9uLm1jaS5uZXQ+",
             "AUTH" => "235 welcome",
+            "MAIL" if offer.starts_with("AUTH") && count("AUTH") == 0 => "530 log in first",
             "DATA" => "354 go on",
             "RCPT" if said.contains("gone") => "550 unknown",
             "RCPT" if said.contains("away") => "450 not now",
+            "RCPT" if said.contains("late") && count(&said) == 1 => "450 not now",
             _ => "250 fine",
         };
         in_text = said == "DATA" || (in_text && said != ".");
@@ -62,6 +69,16 @@ async fn send_to(
     to: &[&str],
     subject: &str,
 ) -> (Outcome, Vec<String>) {
+    send_with(None, any_certificate, offer, to, subject).await
+}
+
+async fn send_with(
+    token: Option<&str>,
+    any_certificate: bool,
+    offer: &'static str,
+    to: &[&str],
+    subject: &str,
+) -> (Outcome, Vec<String>) {
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
     let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
     let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -86,14 +103,18 @@ async fn send_to(
     let mail = Mail {
         host: "127.0.0.1".to_owned(),
         port,
-        login: Some(("me".to_owned(), "sesame".to_owned())),
+        login: Some(MailLogin {
+            user: "tim".to_owned(),
+            password: "tanstaaftanstaaf".to_owned(),
+            token_request: None,
+        }),
         any_certificate,
         from: "k@x.example".to_owned(),
         to: to.iter().map(ToString::to_string).collect(),
         subject: subject.to_owned(),
         html: "<b>hot</b>".to_owned(),
     };
-    let outcome = attempt("box", mail, &Guard::default()).await;
+    let outcome = attempt("box", mail, token.map(str::to_owned), &Guard::default()).await;
     server.abort();
     let heard = heard.lock().unwrap().clone();
     (outcome, heard)
@@ -108,6 +129,34 @@ async fn a_login_follows_starttls() {
     assert!(at("RCPT TO:<a@x.example>") < at("RCPT TO:<b@x.example>"));
     assert!(at("Subject: it is CRITICAL") < at("<b>hot</b>"));
     assert!(at("Content-Type: text/html; charset=utf-8") < at("<b>hot</b>"));
+}
+
+#[tokio::test]
+async fn the_login_is_one_that_the_server_offers_or_else_the_error_says_why_not() {
+    // The token, the server's offer, and a line that it gets or a part of the error.
+    for (token, offer, expect) in [
+        (None, "AUTH CRAM-MD5", Ok("dGltIGI5MTNhNjAyYzdlZGE3YTQ5NWI0ZTZlNzMzNGQzODkw")),
+        (Some("t"), "AUTH LOGIN XOAUTH2", Ok("AUTH XOAUTH2 dXNlcj10aW0BYXV0aD1CZWFyZXIgdAEB")),
+        (None, "AUTH XOAUTH2", Err("not logged in: the server offers XOAUTH2; set oauth-token-url")),
+        (None, "AUTH NTLM", Err("offers NTLM, but not PLAIN, LOGIN or CRAM-MD5")),
+        (Some("t"), "AUTH PLAIN CRAM-MD5", Err("but not XOAUTH2")),
+    ] {
+        match (send_with(token, true, offer, &["a@x"], "hot").await, expect) {
+            ((Outcome::Delivered, heard), Ok(line)) => {
+                assert!(heard.iter().any(|said| said == line), "{heard:?}");
+            }
+            ((Outcome::Failed { text, .. }, _), Err(part)) => assert!(text.contains(part), "{text}"),
+            (other, _) => panic!("{offer}: {other:?}"),
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_a_deferred_recipient_gets_the_mail_again() {
+    let (outcome, heard) = send_to(true, "AUTH PLAIN", &["a@x", "late@x"], "hot").await;
+    assert_eq!(outcome, Outcome::Delivered);
+    let steps: Vec<_> = heard.iter().filter(|it| it.starts_with("RCPT") || *it == ".").collect();
+    assert_eq!(steps, ["RCPT TO:<a@x>", "RCPT TO:<late@x>", ".", "RCPT TO:<late@x>", "."]);
 }
 
 #[tokio::test]
@@ -142,7 +191,7 @@ async fn accepted_recipients_get_the_mail_and_the_others_are_reported() {
             &["a@x", "b@x"],
             Some((!TRIES_AGAIN, "gone@x: permanent error")),
         ),
-        (&["a@x", "away@x"], &["a@x"], Some((!TRIES_AGAIN, "away@x: transient error"))),
+        (&["a@x", "away@x"], &["a@x"], Some((!TRIES_AGAIN, "(450): not now (retried for 30 minutes)"))),
         (&["a@x", "bob"], &["a@x"], Some((!TRIES_AGAIN, "invalid mail address \"bob\""))),
         (&["gone@x", "away@x"], &[], Some((TRIES_AGAIN, "not now"))),
         (&["gone@x"], &[], Some((!TRIES_AGAIN, "unknown"))),
