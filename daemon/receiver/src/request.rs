@@ -98,6 +98,8 @@ pub struct Http {
     pub service: &'static str,
     /// Builds an error message from service name, status and response body.
     pub refusal: fn(&str, u16, &str) -> String,
+    /// The status with which the service limits the rate of requests.
+    pub rate_limited: u16,
     /// For a service that reports failures in the body of a 2xx response.
     pub check: Option<BodyCheck>,
     /// A fallback request, sent once if the error message contains the given text.
@@ -134,6 +136,7 @@ impl Http {
             any_certificate: false,
             service,
             refusal,
+            rate_limited: 429,
             check: None,
             instead: None,
             then: Vec::new(),

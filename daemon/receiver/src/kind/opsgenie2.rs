@@ -57,7 +57,7 @@ pub(super) static OPSGENIE2: HandlerKind = HandlerKind {
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let id = &*c.body().id;
-    let message = &*c.body().message;
+    let message = &*c.nonempty_message();
     // Limits: docs.opsgenie.com/docs/alert-api
     let alias = URL_SAFE.encode(id);
     let alias = fit_key(&alias, 512);
@@ -92,8 +92,14 @@ fn alert(c: &Context<'_>, alias: &str, id: &str, message: &str) -> Value {
         "Monitoring Tool": "Kapacitor",
         "Kapacitor Task Name": &*data.name,
     });
+    // All keys and values together may have 8000 characters.
+    let mut room = 7_500_usize;
     for (key, tag) in c.body().rows().iter().flat_map(|row| row.tags.iter()) {
-        details[&**key] = Value::from(&**tag);
+        let size = if details.get(&**key).is_some() { 0 } else { key.len() + tag.len() };
+        if size <= room {
+            room -= size;
+            details[&**key] = Value::from(&**tag);
+        }
     }
     let teams = c.texts_or("teams-list", "teams").into_iter();
     let users = c.texts_or("recipients-list", "recipients").into_iter();

@@ -50,7 +50,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "client": "kapacitor",
         "client_url": c.api,
     });
-    Ok(Http::json("PagerDuty", c.section.text("url"), &body).into())
+    Ok(Http { rate_limited: 403, ..Http::json("PagerDuty", c.section.text("url"), &body) }.into())
 }
 
 #[cfg(test)]

@@ -161,6 +161,7 @@ async fn send(client: &reqwest::Client, http: Http, secrets: Secrets) -> Result<
     let service = http.service;
     let refusal = http.refusal;
     let check = http.check;
+    let rate_limited = http.rate_limited;
     let request = build(client, http).map_err(|e| permanent(format!("failed to POST: {e}")))?;
     let secrets = secrets.with_request(&request);
     // Errors contain only the host, because path and query may contain a token.
@@ -186,6 +187,7 @@ async fn send(client: &reqwest::Client, http: Http, secrets: Secrets) -> Result<
         Some(seconds) if matches!(status.as_u16(), 429 | 503) => {
             Outcome::Busy { after: Duration::from_secs(seconds), text }
         }
+        _ if status == rate_limited => retryable(text),
         _ => Outcome::Failed { retryable: is_retryable(status.as_u16()), text },
     })
 }

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use axum::Router;
 use axum::extract::State;
-use axum::http::{Method, StatusCode, Uri};
+use axum::http::{self, StatusCode, Uri};
 use axum::response::{IntoResponse as _, Response};
 
 use super::*;
@@ -12,7 +12,7 @@ use super::*;
 type Heard = Arc<Mutex<Vec<String>>>;
 
 /// `/301` and similar paths redirect to `/new`. A body that contains `_` is rejected.
-async fn answer(State(heard): State<Heard>, method: Method, uri: Uri, body: String) -> Response {
+async fn answer(State(heard): State<Heard>, method: http::Method, uri: Uri, body: String) -> Response {
     heard.lock().unwrap().push(format!("{method} {uri} {body}"));
     match uri.path()[1..].parse::<u16>() {
         Ok(status) => {
@@ -62,4 +62,28 @@ async fn a_request_arrives_as_it_is_or_has_failed() {
 fn most_client_errors_are_not_retried() {
     assert_eq!([400, 404].map(is_retryable), [false; 2]);
     assert_eq!([302, 408, 425, 429, 500].map(is_retryable), [true; 5]);
+}
+
+#[tokio::test]
+async fn the_status_and_the_body_decide_whether_a_delivery_is_retried() {
+    let heard = Heard::default();
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let root = format!("http://{}", listener.local_addr().unwrap());
+    let router = Router::new().fallback(answer).with_state(heard.clone());
+    tokio::spawn(axum::serve(listener, router).into_future());
+    let client = connect::http_client(&Tls::default(), "test", None).unwrap();
+    let post = |path: &str| Http::text("x", &format!("{root}/{path}"), String::new());
+    let put = |path: &str| Http { method: Method::Put, ..post(path) };
+    let check: receiver::BodyCheck =
+        |_| Some(receiver::Rejection { text: "Zenoss refused".to_owned(), is_temporary: false });
+    for (request, expect) in [
+        (post("403"), "retryable: false"),
+        (Http { rate_limited: 403, ..post("403") }, "retryable: true"),
+        (Http { then: vec![put("204"), put("500"), put("never")], ..post("202") }, "retryable: true"),
+        (Http { check: Some(check), ..post("zenoss") }, "Zenoss refused"),
+    ] {
+        let outcome = format!("{:?}", attempt(&client, request, Secrets::default()).await);
+        assert!(outcome.contains(expect), "{expect}: {outcome}");
+    }
+    assert_eq!(heard.lock().unwrap()[2..], ["POST /202 ", "PUT /204 ", "PUT /500 ", "POST /zenoss "]);
 }
