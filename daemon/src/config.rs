@@ -123,6 +123,7 @@ fn finish(mut draft: Draft, flags: &Flags) -> Result<Config, ConfigErrors> {
     let mut config = build::build(&draft, flags);
     config.warnings.extend(check_permissions(&config));
     config.warnings.extend(check_protocols(&config));
+    config.warnings.extend(influxdb::check_udp(&config));
     let mut errors = draft.errors.into_inner();
     errors.sort_by_key(|error| match error.origin {
         Origin::File(_) => 0,

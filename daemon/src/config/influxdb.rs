@@ -21,6 +21,16 @@ pub(super) fn names_cluster_mode(draft: &Draft) -> bool {
     draft.elements("influxdb").iter().any(|v| is_set(v) && v.text("subscription-mode") == "cluster")
 }
 
+/// Returns a warning if an InfluxDB sends points by UDP. See issue 2837 of influxdata/kapacitor.
+pub(super) fn check_udp(config: &Config) -> Option<String> {
+    let is_udp = |it: &&InfluxDb| it.enabled && it.subscription_protocol == Protocol::Udp;
+    let name = &config.influxdb.iter().find(is_udp)?.name;
+    Some(format!(
+        "InfluxDB {name:?} sends points by UDP, and its versions 1.9 to 1.12 truncate them; \
+         with those, remove subscription-protocol from [[influxdb]]"
+    ))
+}
+
 /// Returns a warning for each InfluxDB that sends points by a protocol that the HTTP API does not serve.
 pub(crate) fn check_protocols(config: &Config) -> Vec<String> {
     let https = config.http.https.is_some();

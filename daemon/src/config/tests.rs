@@ -491,6 +491,8 @@ fn the_subscription_protocol_follows_the_http_api() {
         assert_eq!(config.influxdb[0].subscription_protocol, protocol, "{text}");
         let is_warned = config.warnings.iter().any(|w| w.contains("cannot arrive"));
         assert_eq!(is_warned, warned, "{text}: {:?}", config.warnings);
+        let warns_of_udp = config.warnings.iter().any(|w| w.contains("1.9 to 1.12 truncate"));
+        assert_eq!(warns_of_udp, protocol == Protocol::Udp, "{text}");
     }
 }
 
