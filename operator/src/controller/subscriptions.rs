@@ -10,10 +10,11 @@ use std::time::Duration;
 use connect::{Tls, Trust};
 use futures::future::join_all;
 use influx::subscription::{drop_statement, list};
-use influx::{Login, Settings};
+use influx::{Login, Settings, Version};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::runtime::events::EventType;
+use prometheus::IntCounter;
 
 use super::Reconciler;
 use super::snapshot::Snapshot;
@@ -161,19 +162,8 @@ impl Reconciler<'_> {
             let is_missing = error.reason == Reason::MissingDependency;
             failure(error.message, if is_missing { Duration::ZERO } else { patience })
         })?;
-        let dropped = async {
-            let client = influx::Client::new(settings)?;
-            for subscription in list(&client).await? {
-                if names.contains(&subscription.name) {
-                    client
-                        .query("", &drop_statement(&subscription.source, &subscription.name))
-                        .await?;
-                    self.context.metrics.subscriptions_dropped.inc();
-                }
-            }
-            Ok(())
-        };
-        dropped.await.map_err(|error: influx::Error| failure(error.to_string(), patience))
+        let dropped = drop_named(settings, &names, &self.context.metrics.subscriptions_dropped);
+        dropped.await.map_err(|error| failure(error.to_string(), patience))
     }
 
     /// Removes the finalizer, unless an InfluxDB is still worth waiting for.
@@ -251,6 +241,23 @@ impl Reconciler<'_> {
     }
 }
 
+async fn drop_named(
+    settings: Settings,
+    names: &BTreeSet<String>,
+    dropped: &IntCounter,
+) -> Result<(), influx::Error> {
+    let client = influx::Client::new(settings)?;
+    // Later versions have no subscriptions, and refuse the statements.
+    if client.ping().await? != Version::One {
+        return Ok(());
+    }
+    for subscription in list(&client).await?.iter().filter(|it| names.contains(&it.name)) {
+        client.query("", &drop_statement(&subscription.source, &subscription.name)).await?;
+        dropped.inc();
+    }
+    Ok(())
+}
+
 impl Snapshot {
     /// Has the members create their missing subscriptions now: an InfluxDB that seemed to leave may only have got
     /// another address. A member that fails to do so tries again at its next sync.
@@ -263,6 +270,29 @@ impl Snapshot {
             join_all(requests.collect::<Vec<_>>()).await.into_iter().filter_map(Result::err)
         {
             tracing::debug!(%error, "failed to sync the subscriptions of a member");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::Router;
+    use axum::routing::get;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn influxdb_2_and_3_are_not_asked_for_subscriptions() {
+        for (version, is_asked) in [("1.8.10", true), ("v2.7.12", false), ("3.4.1", false)] {
+            let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let urls = vec![format!("http://{}", listener.local_addr().unwrap())];
+            let ping = get(move || async move { [("X-Influxdb-Version", version)] });
+            tokio::spawn(axum::serve(listener, Router::new().route("/ping", ping)).into_future());
+            let counter = IntCounter::new("dropped", "dropped").unwrap();
+            let settings = Settings { urls, ..Settings::default() };
+            // The server refuses all queries.
+            let result = drop_named(settings, &BTreeSet::new(), &counter).await;
+            assert_eq!(result.is_err(), is_asked, "{version}");
         }
     }
 }
