@@ -59,6 +59,8 @@ pub struct KafkaRecord {
     pub value: String,
     /// The partition is this value modulo the number of partitions. `None`: round robin.
     pub hash: Option<u32>,
+    /// Fetches the access token for OAUTHBEARER.
+    pub token_request: Option<Box<Http>>,
 }
 
 /// An email and its SMTP server.
@@ -151,6 +153,13 @@ impl Http {
         let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
         let kind = "application/x-www-form-urlencoded";
         Self::text(service, url, body).header("Content-Type", kind)
+    }
+
+    /// Asks for an OAuth 2 access token with client credentials (RFC 6749, section 4.4). Empty fields are left out.
+    pub(crate) fn token_request(url: &str, fields: &[(&str, &str)]) -> Box<Self> {
+        let mut form = vec![("grant_type", "client_credentials")];
+        form.extend(fields.iter().copied().filter(|(_, value)| !value.is_empty()));
+        Box::new(Self::form("OAuth", url, &form))
     }
 
     /// Adds basic authentication, unless `user` is empty.

@@ -31,7 +31,7 @@ pub(super) fn is_option(section: &str, name: &str) -> bool {
     let prefixes: &[&str] = match section {
         "auth" => &["meta-"],
         "http" => &["pprof-enabled", "write-tracing"],
-        "kafka" => &["sasl-gssapi-", "sasl-oauth-", "sasl-version"],
+        "kafka" => &["sasl-gssapi-", "sasl-oauth-token-expiry-margin", "sasl-version"],
         "kubernetes" => &["namespace", "resource"],
         "rpc" => &["tls-"],
         _ => &[],

@@ -7,7 +7,7 @@ use template::{Mode, Template};
 
 use crate::parameter::{flag, text};
 use crate::sample::{Sets, sample};
-use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, KafkaRecord, Options, Script};
+use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, KafkaRecord, Options, Script};
 
 pub(super) static KAFKA: HandlerKind = HandlerKind {
     script: Some(Script::plain("kafka", "KafkaHandler")),
@@ -45,8 +45,23 @@ pub(super) static KAFKA: HandlerKind = HandlerKind {
             /// PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER. Empty: PLAIN if sasl-username is
             /// set.
             "sasl-mechanism" = Text("");
-            /// Access token for OAUTHBEARER.
+            /// A fixed access token for OAUTHBEARER. Without one, tokens are fetched with client
+            /// credentials.
             "sasl-access-token" = Secret("");
+            /// Who issues the tokens: custom, auth0 or azuread. Only azuread needs no sasl-oauth-token-url.
+            "sasl-oauth-service" = Text("");
+            /// URL to fetch tokens from.
+            "sasl-oauth-token-url" = Text("");
+            /// Tenant ID, for azuread.
+            "sasl-oauth-tenant-id" = Text("");
+            /// Client ID.
+            "sasl-oauth-client-id" = Text("");
+            /// Client secret.
+            "sasl-oauth-client-secret" = Secret("");
+            /// Scopes to ask for.
+            "sasl-oauth-scopes" = List(&[]);
+            /// Further fields of the request, such as audience.
+            "sasl-oauth-parameters" = Map;
         },
         ..ConfigSection::list("kafka", "id", "Alerts to Kafka.")
     }),
@@ -71,11 +86,39 @@ fn check_cluster(element: &Options) -> Result<(), String> {
         let known = MECHANISMS[1..].join(", ");
         return Err(format!("unsupported sasl-mechanism {mechanism:?}: expected one of {known}"));
     }
-    if mechanism == "OAUTHBEARER" {
-        let text = "OAUTHBEARER requires sasl-access-token: fetching tokens is not supported";
-        element.need("sasl-access-token", text)?;
+    if fetches_tokens(element) {
+        let issuer = if is_azure(element) { "sasl-oauth-tenant-id" } else { "sasl-oauth-token-url" };
+        for key in [issuer, "sasl-oauth-client-id", "sasl-oauth-client-secret"] {
+            element.need(key, &format!("OAUTHBEARER requires {key}, or else sasl-access-token"))?;
+        }
     }
-    Ok(())
+    element.check_url("sasl-oauth-token-url")
+}
+
+fn fetches_tokens(element: &Options) -> bool {
+    element.text("sasl-mechanism") == "OAUTHBEARER" && element.text("sasl-access-token").is_empty()
+}
+
+fn is_azure(element: &Options) -> bool {
+    element.text("sasl-oauth-service").eq_ignore_ascii_case("azuread")
+}
+
+fn token_request(element: &Options) -> Box<Http> {
+    let url = if is_azure(element) {
+        let tenant = element.text("sasl-oauth-tenant-id");
+        format!("https://login.microsoftonline.com/{tenant}/oauth2/v2.0/token")
+    } else {
+        element.text("sasl-oauth-token-url").to_owned()
+    };
+    let scope = element.texts("sasl-oauth-scopes").join(" ");
+    let mut fields = vec![
+        ("client_id", element.text("sasl-oauth-client-id")),
+        ("client_secret", element.text("sasl-oauth-client-secret")),
+        ("scope", &scope),
+    ];
+    let further = element.map("sasl-oauth-parameters");
+    fields.extend(further.map(|(name, value)| (&**name, value.as_str().unwrap_or_default())));
+    Http::token_request(&url, &fields)
 }
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
@@ -95,6 +138,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         key,
         value,
         hash,
+        token_request: fetches_tokens(c.section).then(|| token_request(c.section)),
     }))
 }
 
@@ -152,7 +196,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::tests::sent;
+    use crate::tests::{element, sent};
 
     #[test]
     fn hashes_are_those_of_other_clients() {
@@ -173,6 +217,22 @@ mod tests {
     fn murmur3_chooses_the_partitions_of_the_original() {
         let partition = |host| hash("murmur3", format!("m:h={host}").as_bytes()) % 5;
         assert_eq!(["host1", "host2", "host3"].map(partition), [3, 3, 2]);
+    }
+
+    #[test]
+    fn tokens_are_fetched_from_the_url_or_from_azure() {
+        let mut section = json!({
+            "sasl-oauth-token-url": "https://id/token", "sasl-oauth-tenant-id": "t",
+            "sasl-oauth-client-id": "c", "sasl-oauth-client-secret": "s",
+            "sasl-oauth-scopes": ["a", "b"], "sasl-oauth-parameters": {"audience": "k"},
+        });
+        let azure = "https://login.microsoftonline.com/t/oauth2/v2.0/token";
+        let form = "grant_type=client_credentials&client_id=c&client_secret=s&scope=a+b&audience=k";
+        for (service, url) in [("", "https://id/token"), ("AzureAD", azure)] {
+            section["sasl-oauth-service"] = service.into();
+            let request = token_request(&element(&section));
+            assert_eq!([request.url, request.body], [url, form]);
+        }
     }
 
     #[test]

@@ -134,15 +134,12 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
 
 fn login(server: &Options) -> Option<MailLogin> {
     let [user, password, url] = ["username", "password", "oauth-token-url"].map(|it| server.text(it));
-    // RFC 6749, section 4.4.
-    let mut form = vec![
-        ("grant_type", "client_credentials"),
+    let fields = [
         ("client_id", server.text("oauth-client-id")),
         ("client_secret", password),
         ("scope", server.text("oauth-scope")),
     ];
-    form.retain(|(_, value)| !value.is_empty());
-    let token_request = (!url.is_empty()).then(|| Box::new(Http::form("OAuth", url, &form)));
+    let token_request = (!url.is_empty()).then(|| Http::token_request(url, &fields));
     let login = MailLogin { user: user.to_owned(), password: password.to_owned(), token_request };
     (!user.is_empty()).then_some(login)
 }

@@ -7,7 +7,7 @@ use crate::config::kubernetes::Account;
 use crate::config::{Config, InfluxDb};
 
 /// Options that determine where the secrets and data of a section go, or who can read them in transit.
-pub(super) const ADDRESSES: [&str; 18] = [
+pub(super) const ADDRESSES: [&str; 19] = [
     "addr",
     "api-servers",
     "brokers",
@@ -21,6 +21,7 @@ pub(super) const ADDRESSES: [&str; 18] = [
     "oauth-token-url",
     "port",
     "recovery_url",
+    "sasl-oauth-token-url",
     "ssl-ca",
     "subscription-path",
     "url",

@@ -38,7 +38,11 @@ struct Cluster {
     connected: AsyncMutex<Option<Arc<Connected>>>,
     /// The round-robin counter for records without a hash.
     next: AtomicUsize,
+    /// The access token for the next connection to a broker.
+    token: SharedToken,
 }
+
+type SharedToken = Arc<parking_lot::Mutex<String>>;
 
 struct Connected {
     client: Client,
@@ -48,15 +52,18 @@ struct Connected {
 }
 
 impl Producers {
+    /// `token` is a fetched OAuth access token.
     pub(super) async fn attempt(
         &self,
         record: KafkaRecord,
+        token: Option<String>,
         section: &Options,
         guard: &Guard,
     ) -> Outcome {
         let timeout = section.duration("timeout").to_std();
         let limit = if timeout.is_zero() { TIMEOUT } else { timeout.min(ATTEMPT_LIMIT) };
         let cluster = self.cluster(section);
+        *cluster.token.lock() = token.unwrap_or_else(|| section.text("sasl-access-token").to_owned());
         let outcome = within(limit, cluster.send(record, section, guard)).await;
         if !matches!(outcome, Outcome::Delivered) {
             // Reconnect, because the partition leaders may have changed.
@@ -89,10 +96,13 @@ impl Cluster {
             let mut connected = self.connected.lock().await;
             match &*connected {
                 Some(connected) => connected.clone(),
-                None => connected.insert(Arc::new(connect(section, guard).await?)).clone(),
+                None => {
+                    let new = connect(section, self.token.clone(), guard).await?;
+                    connected.insert(Arc::new(new)).clone()
+                }
             }
         };
-        let KafkaRecord { topic, key, value, hash } = record;
+        let KafkaRecord { topic, key, value, hash, .. } = record;
         let partitions = connected.partitions(&topic).await.map_err(failed)?;
         if partitions.is_empty() {
             return Err(retryable(format!(
@@ -146,7 +156,7 @@ impl Connected {
     }
 }
 
-async fn connect(section: &Options, guard: &Guard) -> Result<Connected, Outcome> {
+async fn connect(section: &Options, token: SharedToken, guard: &Guard) -> Result<Connected, Outcome> {
     let brokers = section.texts("brokers").into_iter().map(str::to_owned).collect();
     let backoff = BackoffConfig { max_backoff: Duration::from_secs(1), ..BackoffConfig::default() };
     let mut builder = ClientBuilder::new(brokers)
@@ -156,7 +166,7 @@ async fn connect(section: &Options, guard: &Guard) -> Result<Connected, Outcome>
     if section.flag("use-ssl") {
         builder = builder.tls_config(tls_config(section).map_err(permanent)?);
     }
-    if let Some(sasl) = sasl(section) {
+    if let Some(sasl) = sasl(section, token) {
         builder = builder.sasl_config(sasl);
     }
     let mut relay = None;
@@ -170,9 +180,8 @@ async fn connect(section: &Options, guard: &Guard) -> Result<Connected, Outcome>
     Ok(Connected { client, _relay: relay, topics: AsyncMutex::default() })
 }
 
-fn sasl(section: &Options) -> Option<SaslConfig> {
-    let [user, password, token] =
-        ["sasl-username", "sasl-password", "sasl-access-token"].map(|k| section.text(k).to_owned());
+fn sasl(section: &Options, token: SharedToken) -> Option<SaslConfig> {
+    let [user, password] = ["sasl-username", "sasl-password"].map(|k| section.text(k).to_owned());
     let login = Credentials::new(user, password);
     Some(match section.text("sasl-mechanism") {
         "SCRAM-SHA-256" => SaslConfig::ScramSha256(login),
@@ -182,7 +191,7 @@ fn sasl(section: &Options) -> Option<SaslConfig> {
             let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
             SaslConfig::Oauthbearer(OauthBearerCredentials {
                 callback: Arc::new(move || {
-                    let token = token.clone();
+                    let token = token.lock().clone();
                     Box::pin(async move { Ok(token) })
                 }),
                 authz_id: None,

@@ -17,9 +17,9 @@ const MAX_RESPONSE: usize = 64 << 10;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The last token. It is used for half of its lifetime, so that it stays valid while a delivery is retried.
+/// Each token is used for half of its lifetime, so that it stays valid while a delivery is retried.
 #[derive(Default)]
-pub(crate) struct TokenCache(Mutex<Option<CachedToken>>);
+pub(crate) struct TokenCache(Mutex<Vec<CachedToken>>);
 
 struct CachedToken {
     /// The URL and the body of its request.
@@ -39,18 +39,18 @@ impl TokenCache {
         let get = async {
             let key = (request.url.clone(), request.body.clone());
             let mut cached = self.0.lock().await;
-            let is_usable = |it: &&CachedToken| it.request == key && clock::elapsed() < it.renew_at;
-            if let Some(it) = cached.as_ref().filter(is_usable) {
+            cached.retain(|it| clock::elapsed() < it.renew_at);
+            if let Some(it) = cached.iter().find(|it| it.request == key) {
                 return Ok(it.token.clone());
             }
             let (token, lifetime) = fetch(client, request, secrets).await?;
             let renew_at = clock::elapsed() + lifetime / 2;
-            *cached = Some(CachedToken { request: key, token: token.clone(), renew_at });
+            cached.push(CachedToken { request: key, token: token.clone(), renew_at });
             Ok(token)
         };
         let token = tokio::time::timeout(TIMEOUT, get).await;
         let token = token.unwrap_or_else(|_| Err(format!("no response within {TIMEOUT:?}")));
-        token.map_err(|why| retryable(format!("failed to get a token from oauth-token-url: {why}")))
+        token.map_err(|why| retryable(format!("failed to get an OAuth token: {why}")))
     }
 }
 
@@ -100,7 +100,7 @@ mod tests {
         tokio::spawn(axum::serve(listener, axum::Router::new().fallback(answer)).into_future());
         let client = connect::http_client(&connect::Tls::default(), "test", None).unwrap();
         let cache = TokenCache::default();
-        let refused = "failed to get a token from oauth-token-url: 401 Unauthorized: invalid_client";
+        let refused = "failed to get an OAuth token: 401 Unauthorized: invalid_client";
         for (body, expect) in [
             ("3600", Ok("0")),
             ("3600", Ok("0")),

@@ -31,7 +31,7 @@ pub(crate) struct Services {
     pub(crate) hostname: String,
     pub(crate) kafka: Producers,
     pub(crate) mqtt: Publisher,
-    pub(crate) mail_token: TokenCache,
+    pub(crate) tokens: TokenCache,
     pub(crate) crash_guard: CrashGuard,
     pub(crate) files: Arc<log::Files>,
     pub(crate) history: Recorder,
@@ -99,16 +99,12 @@ impl Services {
             }
             HandlerRequest::Mail(mut mail) => {
                 guard.check_address(&format!("{}:{}", mail.host, mail.port)).await?;
-                let mut token = None;
-                if let Some(request) = mail.login.as_mut().and_then(|it| it.token_request.take()) {
-                    let client = self.client(&request, section).await?;
-                    match self.mail_token.get(&client, *request, &secrets).await {
-                        Ok(fetched) => token = Some(fetched),
-                        Err(failed) => return Ok(failed),
-                    }
+                let request = mail.login.as_mut().and_then(|it| it.token_request.take());
+                match self.token(request, section, &secrets).await {
+                    // Boxed because this future is much larger than the others.
+                    Ok(token) => Box::pin(mail::attempt(&self.hostname, mail, token, guard)).await,
+                    Err(failed) => failed,
                 }
-                // Boxed because this future is much larger than the others.
-                Box::pin(mail::attempt(&self.hostname, mail, token, guard)).await
             }
             HandlerRequest::Udp { address, packet } => {
                 guard.check_address(&address).await?;
@@ -118,11 +114,14 @@ impl Services {
                 guard.check_address(&format!("{}:{}", message.host, message.port)).await?;
                 self.mqtt.attempt(message, section, guard).await
             }
-            HandlerRequest::Kafka(record) => {
+            HandlerRequest::Kafka(mut record) => {
                 for broker in section.texts("brokers") {
                     guard.check_address(broker).await?;
                 }
-                self.kafka.attempt(record, section, guard).await
+                match self.token(record.token_request.take(), section, &secrets).await {
+                    Ok(token) => self.kafka.attempt(record, token, section, guard).await,
+                    Err(failed) => failed,
+                }
             }
             HandlerRequest::Exec { program, arguments, input } => {
                 exec::attempt(&program, &arguments, input.as_bytes()).await
@@ -131,6 +130,21 @@ impl Services {
                 log::attempt(&self.files, (path, privileged), mode, text).await
             }
         })
+    }
+
+    /// Returns the OAuth access token for a login that needs one.
+    async fn token(
+        &self,
+        request: Option<Box<Http>>,
+        section: &Options,
+        secrets: &Secrets,
+    ) -> Result<Option<String>, Outcome> {
+        let Some(request) = request else { return Ok(None) };
+        // The TLS options of the section are for its own server.
+        let guard = self.overrides.guard_for(section, Some(&request.url));
+        guard.check_url(&request.url).await.map_err(permanent)?;
+        let client = self.clients.client(&request, Options::none(), guard).map_err(permanent)?;
+        self.tokens.get(&client, *request, secrets).await.map(Some)
     }
 
     /// A member that may be offline first connects to the receiver, to find out: see [`replica::Clearance`]. HTTP

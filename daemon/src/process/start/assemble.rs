@@ -309,7 +309,7 @@ fn services(
         hostname: config.hostname.clone(),
         kafka: Producers::default(),
         mqtt: Publisher::default(),
-        mail_token: TokenCache::default(),
+        tokens: TokenCache::default(),
         crash_guard: CrashGuard::open(&config.data_dir, Instant::now())?,
         files: Arc::new(Files::new(&config.data_dir)),
         history: Recorder::start(&config.data_dir, &config.alert),
