@@ -69,7 +69,10 @@ pub enum TlsError {
 
 /// Words in the errors of rustls, and what to do about them.
 const TLS_ADVICE: [(&str, &str); 4] = [
-    ("HandshakeFailure", "the server must offer ECDHE with AES-GCM or ChaCha20, and may need a client certificate"),
+    (
+        "HandshakeFailure",
+        "the server must offer ECDHE with AES-GCM or ChaCha20, and may need a client certificate",
+    ),
     ("ProtocolVersion", "the server must offer TLS 1.2 or 1.3"),
     ("UnsupportedCertVersion", "the server needs a certificate of X.509 version 3"),
     ("BadSignature", "an RSA key needs at least 2048 bits"),

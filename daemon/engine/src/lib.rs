@@ -35,8 +35,8 @@ mod udf;
 mod tests;
 
 pub use effect::{
-    Answer, Destination, Effect, HttpPost, LogEntry, LogLevel, NodeRequest, Query, Resource, Scale, Token,
-    Write, WriteCounters,
+    Answer, Destination, Effect, HttpPost, LogEntry, LogLevel, NodeRequest, Query, Resource, Scale,
+    Token, Write, WriteCounters,
 };
 pub use graph::Sending;
 pub use inhibit::{Inhibitor, Inhibitors};

@@ -30,7 +30,9 @@ pub use kind::{HandlerKind, KINDS, KindError, Script, Work, keeps_incidents, pos
 use layout::{Layout, Markup};
 pub use options::Options;
 pub use parameter::{Form, Parameter, whole_number, written_duration};
-pub use request::{BodyCheck, HandlerRequest, Http, KafkaRecord, Mail, MailLogin, Method, MqttMessage, Rejection};
+pub use request::{
+    BodyCheck, HandlerRequest, Http, KafkaRecord, Mail, MailLogin, Method, MqttMessage, Rejection,
+};
 use sample::Sample;
 use schema::ConfigSection;
 pub use sections::Sections;

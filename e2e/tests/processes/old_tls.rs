@@ -65,6 +65,9 @@ fn old_certificates_work_without_verification_and_what_is_refused_is_explained()
         member.send("POST", "/config/slack/", &options).expect("changed");
         let tested = member.ask("POST", "/service-tests/slack", b"{}").expect("a response").json();
         let message = tested["message"].as_str().unwrap_or_default();
-        assert!(tested["success"] == expect.is_empty() && message.contains(expect), "{url}: {tested}");
+        assert!(
+            tested["success"] == expect.is_empty() && message.contains(expect),
+            "{url}: {tested}"
+        );
     }
 }

@@ -7,7 +7,9 @@ use template::{Mode, Template};
 
 use crate::parameter::{flag, text};
 use crate::sample::{Sets, sample};
-use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, KafkaRecord, Options, Script};
+use crate::{
+    ConfigSection, Context, HandlerKind, HandlerRequest, Http, KafkaRecord, Options, Script,
+};
 
 pub(super) static KAFKA: HandlerKind = HandlerKind {
     script: Some(Script::plain("kafka", "KafkaHandler")),
@@ -87,7 +89,8 @@ fn check_cluster(element: &Options) -> Result<(), String> {
         return Err(format!("unsupported sasl-mechanism {mechanism:?}: expected one of {known}"));
     }
     if fetches_tokens(element) {
-        let issuer = if is_azure(element) { "sasl-oauth-tenant-id" } else { "sasl-oauth-token-url" };
+        let issuer =
+            if is_azure(element) { "sasl-oauth-tenant-id" } else { "sasl-oauth-token-url" };
         for key in [issuer, "sasl-oauth-client-id", "sasl-oauth-client-secret"] {
             element.need(key, &format!("OAUTHBEARER requires {key}, or else sasl-access-token"))?;
         }

@@ -12,7 +12,8 @@ use tick::{ArgType, Signature};
 use crate::parameter::{flag, option, texts};
 use crate::sample::{Sets, sample};
 use crate::{
-    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Method, Script, fit, fit_key, request,
+    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Method, Script, fit, fit_key,
+    request,
 };
 
 pub(super) static OPSGENIE2: HandlerKind = HandlerKind {

@@ -8,8 +8,8 @@ use crate::layout::{Link, escape_html};
 use crate::parameter::{option, templates, texts};
 use crate::sample::{Sets, sample};
 use crate::{
-    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Mail, MailLogin, Markup, Options,
-    Script,
+    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Mail, MailLogin,
+    Markup, Options, Script,
 };
 
 pub(super) static SMTP: HandlerKind = HandlerKind {
@@ -133,7 +133,8 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
 }
 
 fn login(server: &Options) -> Option<MailLogin> {
-    let [user, password, url] = ["username", "password", "oauth-token-url"].map(|it| server.text(it));
+    let [user, password, url] =
+        ["username", "password", "oauth-token-url"].map(|it| server.text(it));
     let fields = [
         ("client_id", server.text("oauth-client-id")),
         ("client_secret", password),

@@ -63,7 +63,8 @@ impl Producers {
         let timeout = section.duration("timeout").to_std();
         let limit = if timeout.is_zero() { TIMEOUT } else { timeout.min(ATTEMPT_LIMIT) };
         let cluster = self.cluster(section);
-        *cluster.token.lock() = token.unwrap_or_else(|| section.text("sasl-access-token").to_owned());
+        *cluster.token.lock() =
+            token.unwrap_or_else(|| section.text("sasl-access-token").to_owned());
         let outcome = within(limit, cluster.send(record, section, guard)).await;
         if !matches!(outcome, Outcome::Delivered) {
             // Reconnect, because the partition leaders may have changed.
@@ -152,11 +153,19 @@ impl Connected {
 
     async fn partition_numbers(&self, topic: &str) -> Result<BTreeSet<i32>, Error> {
         let known = self.client.list_topics().await?;
-        Ok(known.into_iter().find(|it| it.name == topic).map(|it| it.partitions).unwrap_or_default())
+        Ok(known
+            .into_iter()
+            .find(|it| it.name == topic)
+            .map(|it| it.partitions)
+            .unwrap_or_default())
     }
 }
 
-async fn connect(section: &Options, token: SharedToken, guard: &Guard) -> Result<Connected, Outcome> {
+async fn connect(
+    section: &Options,
+    token: SharedToken,
+    guard: &Guard,
+) -> Result<Connected, Outcome> {
     let brokers = section.texts("brokers").into_iter().map(str::to_owned).collect();
     let backoff = BackoffConfig { max_backoff: Duration::from_secs(1), ..BackoffConfig::default() };
     let mut builder = ClientBuilder::new(brokers)

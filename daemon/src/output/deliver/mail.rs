@@ -38,11 +38,21 @@ struct Outgoing {
 }
 
 /// `name` is the host name of this member, and `token` the OAuth access token, if the login needs one.
-pub(super) async fn attempt(name: &str, mail: Mail, token: Option<String>, guard: &Guard) -> Outcome {
+pub(super) async fn attempt(
+    name: &str,
+    mail: Mail,
+    token: Option<String>,
+    guard: &Guard,
+) -> Outcome {
     deliver(name, mail, token, guard).await.err().unwrap_or(Outcome::Delivered)
 }
 
-async fn deliver(name: &str, mail: Mail, token: Option<String>, guard: &Guard) -> Result<(), Outcome> {
+async fn deliver(
+    name: &str,
+    mail: Mail,
+    token: Option<String>,
+    guard: &Guard,
+) -> Result<(), Outcome> {
     let from = mailbox(&mail.from).map_err(permanent)?;
     let mut left_out = Vec::new();
     let to = mail.to.iter().filter_map(|to| mailbox(to).map_err(|why| left_out.push(why)).ok());
@@ -58,7 +68,8 @@ async fn deliver(name: &str, mail: Mail, token: Option<String>, guard: &Guard) -
         if is_temporary { retryable(text) } else { permanent(text) }
     })?;
 
-    let (deferred, rejected): (Vec<_>, Vec<_>) = refused.into_iter().partition(|it| it.is_temporary);
+    let (deferred, rejected): (Vec<_>, Vec<_>) =
+        refused.into_iter().partition(|it| it.is_temporary);
     left_out.extend(rejected.iter().map(Refused::to_string));
     if !deferred.is_empty() {
         left_out.extend(wait_for_retries(outgoing, deferred).await);
@@ -88,7 +99,8 @@ async fn wait_for_retries(outgoing: Outgoing, deferred: Vec<Refused>) -> Vec<Str
 impl Outgoing {
     /// Returns the recipients that the server has refused. Fails if no one has the mail.
     async fn send(&self, to: &[Address]) -> Result<Vec<Refused>, Failure> {
-        let sent = tokio::time::timeout(ATTEMPT_LIMIT, self.server.send(&self.from, to, &self.text));
+        let sent =
+            tokio::time::timeout(ATTEMPT_LIMIT, self.server.send(&self.from, to, &self.text));
         let text = format!("no response within {ATTEMPT_LIMIT:?}");
         sent.await.unwrap_or(Err(Failure { is_temporary: true, text }))
     }

@@ -90,7 +90,9 @@ mod tests {
         let answer = move |body: String| async move {
             let token = count.fetch_add(1, Ordering::Relaxed).to_string();
             let (status, answer) = match body.parse::<u64>() {
-                Ok(seconds) => (StatusCode::OK, json!({"access_token": token, "expires_in": seconds})),
+                Ok(seconds) => {
+                    (StatusCode::OK, json!({"access_token": token, "expires_in": seconds}))
+                }
                 Err(_) => (StatusCode::UNAUTHORIZED, json!({"error": "invalid_client"})),
             };
             (status, answer.to_string())

@@ -12,7 +12,12 @@ use super::*;
 type Heard = Arc<Mutex<Vec<String>>>;
 
 /// `/301` and similar paths redirect to `/new`. A body that contains `_` is rejected.
-async fn answer(State(heard): State<Heard>, method: http::Method, uri: Uri, body: String) -> Response {
+async fn answer(
+    State(heard): State<Heard>,
+    method: http::Method,
+    uri: Uri,
+    body: String,
+) -> Response {
     heard.lock().unwrap().push(format!("{method} {uri} {body}"));
     match uri.path()[1..].parse::<u16>() {
         Ok(status) => {
@@ -79,11 +84,17 @@ async fn the_status_and_the_body_decide_whether_a_delivery_is_retried() {
     for (request, expect) in [
         (post("403"), "retryable: false"),
         (Http { rate_limited: 403, ..post("403") }, "retryable: true"),
-        (Http { then: vec![put("204"), put("500"), put("never")], ..post("202") }, "retryable: true"),
+        (
+            Http { then: vec![put("204"), put("500"), put("never")], ..post("202") },
+            "retryable: true",
+        ),
         (Http { check: Some(check), ..post("zenoss") }, "Zenoss refused"),
     ] {
         let outcome = format!("{:?}", attempt(&client, request, Secrets::default()).await);
         assert!(outcome.contains(expect), "{expect}: {outcome}");
     }
-    assert_eq!(heard.lock().unwrap()[2..], ["POST /202 ", "PUT /204 ", "PUT /500 ", "POST /zenoss "]);
+    assert_eq!(
+        heard.lock().unwrap()[2..],
+        ["POST /202 ", "PUT /204 ", "PUT /500 ", "POST /zenoss "]
+    );
 }

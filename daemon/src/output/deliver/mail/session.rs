@@ -78,7 +78,11 @@ impl Server {
     ) -> Result<Vec<Refused>, Failure> {
         let failed = |error: Error| Failure {
             is_temporary: !error.downcast_ref().is_some_and(smtp::Error::is_permanent),
-            text: format!("failed to send mail through {}: {}", self.host, connect::causes(&*error)),
+            text: format!(
+                "failed to send mail through {}: {}",
+                self.host,
+                connect::causes(&*error)
+            ),
         };
         let mut connection = self.open().await.map_err(failed)?;
         // The server may accept the mail without a login.
@@ -100,7 +104,8 @@ impl Server {
         } else {
             Box::new(Limited { stream, left: MAX_RESPONSES })
         };
-        let mut connection = AsyncSmtpConnection::connect_with_transport(stream, &self.hello).await?;
+        let mut connection =
+            AsyncSmtpConnection::connect_with_transport(stream, &self.hello).await?;
         if self.port != IMPLICIT_TLS && connection.can_starttls() {
             let tls = TlsParameters::builder(self.host.clone())
                 .dangerous_accept_invalid_certs(self.any_certificate)
@@ -128,7 +133,8 @@ impl Server {
         }
         // lettre forgets the mechanisms that it does not have, so ask again.
         let extensions = connection.command(Ehlo::new(self.hello.clone())).await?;
-        let offer = extensions.message().find_map(|it| it.strip_prefix("AUTH ")).unwrap_or_default();
+        let offer =
+            extensions.message().find_map(|it| it.strip_prefix("AUTH ")).unwrap_or_default();
         if self.token.is_none() && offer.split(' ').any(|it| it == "CRAM-MD5") {
             cram_md5(connection, user, password).await?;
             return Ok(None);
@@ -137,7 +143,9 @@ impl Server {
             _ if is_offered => "the server offers no STARTTLS".to_owned(),
             "" => "the server offers no login".to_owned(),
             _ if self.token.is_some() => format!("the server offers {offer}, but not XOAUTH2"),
-            _ if offer.contains("XOAUTH2") => format!("the server offers {offer}; set oauth-token-url"),
+            _ if offer.contains("XOAUTH2") => {
+                format!("the server offers {offer}; set oauth-token-url")
+            }
             _ => format!("the server offers {offer}, but not PLAIN, LOGIN or CRAM-MD5"),
         }))
     }

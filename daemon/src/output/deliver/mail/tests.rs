@@ -32,7 +32,9 @@ async fn converse(mut stream: impl AsyncBufRead + AsyncWrite + Unpin, offer: &st
             _ if in_text => continue,
             "EHLO" => &hello,
             // The challenge of RFC 2195.
-            "AUTH" if said == "AUTH CRAM-MD5" => "334 PDE4OTYuNjk3MTcwOTUyQHBvc3RvZmZpY2UucmVzdG9uLm1jaS5uZXQ+",
+            "AUTH" if said == "AUTH CRAM-MD5" => {
+                "334 PDE4OTYuNjk3MTcwOTUyQHBvc3RvZmZpY2UucmVzdG9uLm1jaS5uZXQ+"
+            }
             "AUTH" => "235 welcome",
             "MAIL" if offer.starts_with("AUTH") && count("AUTH") == 0 => "530 log in first",
             "DATA" => "354 go on",
@@ -137,7 +139,11 @@ async fn the_login_is_one_that_the_server_offers_or_else_the_error_says_why_not(
     for (token, offer, expect) in [
         (None, "AUTH CRAM-MD5", Ok("dGltIGI5MTNhNjAyYzdlZGE3YTQ5NWI0ZTZlNzMzNGQzODkw")),
         (Some("t"), "AUTH LOGIN XOAUTH2", Ok("AUTH XOAUTH2 dXNlcj10aW0BYXV0aD1CZWFyZXIgdAEB")),
-        (None, "AUTH XOAUTH2", Err("not logged in: the server offers XOAUTH2; set oauth-token-url")),
+        (
+            None,
+            "AUTH XOAUTH2",
+            Err("not logged in: the server offers XOAUTH2; set oauth-token-url"),
+        ),
         (None, "AUTH NTLM", Err("offers NTLM, but not PLAIN, LOGIN or CRAM-MD5")),
         (Some("t"), "AUTH PLAIN CRAM-MD5", Err("but not XOAUTH2")),
     ] {
@@ -145,7 +151,9 @@ async fn the_login_is_one_that_the_server_offers_or_else_the_error_says_why_not(
             ((Outcome::Delivered, heard), Ok(line)) => {
                 assert!(heard.iter().any(|said| said == line), "{heard:?}");
             }
-            ((Outcome::Failed { text, .. }, _), Err(part)) => assert!(text.contains(part), "{text}"),
+            ((Outcome::Failed { text, .. }, _), Err(part)) => {
+                assert!(text.contains(part), "{text}")
+            }
             (other, _) => panic!("{offer}: {other:?}"),
         }
     }
@@ -191,7 +199,11 @@ async fn accepted_recipients_get_the_mail_and_the_others_are_reported() {
             &["a@x", "b@x"],
             Some((!TRIES_AGAIN, "gone@x: permanent error")),
         ),
-        (&["a@x", "away@x"], &["a@x"], Some((!TRIES_AGAIN, "(450): not now (retried for 30 minutes)"))),
+        (
+            &["a@x", "away@x"],
+            &["a@x"],
+            Some((!TRIES_AGAIN, "(450): not now (retried for 30 minutes)")),
+        ),
         (&["a@x", "bob"], &["a@x"], Some((!TRIES_AGAIN, "invalid mail address \"bob\""))),
         (&["gone@x", "away@x"], &[], Some((TRIES_AGAIN, "not now"))),
         (&["gone@x"], &[], Some((!TRIES_AGAIN, "unknown"))),
