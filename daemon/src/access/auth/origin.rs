@@ -3,6 +3,7 @@
 //!
 //! Chronograf's server passes on the `Origin` of its own page. Its requests are JSON, which a browser sends to another
 //! address only with permission (a preflight request). A foreign page does not get that permission.
+//! Before 1.11.1, its test button sends plain text. Then only `Sec-Fetch-Site` tells it from a foreign page.
 //!
 //! A page from the member's own address may do everything. The address must be an IP address or a name
 //! of the member: an attacker can point another name here for a while (DNS rebinding).
@@ -45,8 +46,8 @@ impl Origins {
         let changes = !matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
         let of = origin.to_str().ok().and_then(|origin| origin.split_once("://"));
         let is_same_address = of.is_some_and(|(_, of)| of.eq_ignore_ascii_case(host));
-        let is_safe =
-            if is_same_address { self.is_ours(host) } else { needs_preflight(method, headers) };
+        let is_passed_on = needs_preflight(method, headers) || is_for_own_server(headers);
+        let is_safe = if is_same_address { self.is_ours(host) } else { is_passed_on };
         !changes || self.allows(origin) || is_safe
     }
 
@@ -69,6 +70,11 @@ fn needs_preflight(method: &Method, headers: &HeaderMap) -> bool {
     let is_json = kind
         .is_some_and(|it| it.split(';').next() == Some("application/json") && !it.contains(','));
     method != Method::POST || is_json || headers.contains_key("x-requested-with")
+}
+
+/// True if the browser says that the page called its own server. Such a page could send JSON, too.
+fn is_for_own_server(headers: &HeaderMap) -> bool {
+    headers.get("sec-fetch-site").is_some_and(|site| site == "same-origin")
 }
 
 #[cfg(test)]
@@ -111,12 +117,15 @@ mod tests {
         for (host, name, value, may) in [
             ("host-a:9092", "content-type", "application/json;charset=UTF-8", true),
             ("host-a:9092", "x-requested-with", "XMLHttpRequest", true),
+            ("host-a:9092", "sec-fetch-site", "same-origin", true),
+            ("host-a:9092", "sec-fetch-site", "same-site", false),
             ("host-a:9092", "content-type", "text/plain; application/json", false),
             ("host-a:9092", "content-type", "application/json;, text/plain", false),
             // Any proxy adds this, also to the requests of a foreign page.
             ("host-a:9092", "x-forwarded-for", "192.0.2.1", false),
             // DNS rebinding: the browser takes this member for the page's own server.
             ("chronograf:8888", "content-type", "application/json", false),
+            ("chronograf:8888", "sec-fetch-site", "same-origin", false),
         ] {
             let headers = HeaderMap::from_iter([(name.parse().unwrap(), value.parse().unwrap())]);
             assert_eq!(
