@@ -59,7 +59,7 @@ pub fn update(
     update: Update,
 ) -> Result<(Overrides, Option<String>), String> {
     let invalid = |text: &str| Err(format!("invalid update action: {text}"));
-    let [set, add] = [update.set, update.add].map(Option::unwrap_or_default);
+    let [mut set, add] = [update.set, update.add].map(Option::unwrap_or_default);
     let [delete, remove] = [update.delete, update.remove].map(Option::unwrap_or_default);
     let changes_list = !add.is_empty() || !remove.is_empty();
     if changes_list && (!set.is_empty() || !delete.is_empty()) {
@@ -84,6 +84,7 @@ pub fn update(
             if let Some(section) = overridable(name)
                 && let Some(current) = entry.applied_to(section, base, element)
             {
+                secrets::drop_placeholders(section, &mut set, &current);
                 secrets::check(section, &set, &current)?;
             }
             entry.options.extend(set);

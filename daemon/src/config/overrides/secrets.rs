@@ -39,6 +39,16 @@ pub(super) fn check(
     Err(format!("changing {address} requires setting {secret} again"))
 }
 
+/// The API shows a secret that is not set as `false`, and Chronograf's form for mail sends that back as the password.
+pub(super) fn drop_placeholders(
+    section: &ConfigSection,
+    options: &mut Map<String, Json>,
+    current: &Options,
+) {
+    let is_unset = |key: &ConfigKey| key.is_secret() && is_empty(key, &current.0[key.name]);
+    options.retain(|name, value| *value != "false" || !section.key(name).is_some_and(is_unset));
+}
+
 fn is_address(key: &ConfigKey) -> bool {
     ADDRESSES.contains(&key.name)
 }
