@@ -51,8 +51,13 @@ impl HandlerKind {
         self.test.iter().map(|sample| (sample.name.to_owned(), sample.value())).collect()
     }
 
+    /// True if its section is a `[table]` with this key.
+    fn has_key(&self, name: &str) -> bool {
+        self.section.as_ref().is_some_and(|it| it.id_key.is_none() && it.key(name).is_some())
+    }
+
     /// Builds the event and handler options of a service test. Options missing from `given` have
-    /// their defaults.
+    /// their defaults, unless the section sets them: a test is meant to try those settings.
     pub fn sample(
         &'static self,
         given: &Map<String, Value>,
@@ -73,6 +78,7 @@ impl HandlerKind {
                 Sets::Message => body.message = text()?.into(),
                 Sets::Details => body.details = Details::of_text(text()?.into()),
                 Sets::Level => body.level = text()?.parse().map_err(|e| format!("{e}"))?,
+                Sets::Option(name) if !given.contains_key(sample.name) && self.has_key(name) => {}
                 Sets::Option(name) => {
                     options.insert(name.to_owned(), value);
                 }
