@@ -3,6 +3,7 @@
 
 mod auth;
 mod backup;
+mod chronograf;
 mod cluster;
 mod daemon;
 mod ending;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use e2e::cluster::{all_have_raised_and_sent, cluster_of};
 use e2e::program::{need, root};
 use e2e::{Member, Process, host, until};
+use serde_json::json;
 
 const SOON: Duration = Duration::from_secs(30);
 /// The consumer's output for one record.
@@ -29,6 +30,13 @@ fn an_alert_is_a_record_with_its_id_as_key() {
         Ok::<_, String>(())
     });
     takes_an_alert(&brokers, &consumer);
+
+    // Chronograf's test button names only the cluster. It reaches the broker, and needs the topic `test` there.
+    let Some(member) = Member::start() else { return };
+    let form = json!({"set": {"enabled": true, "brokers": [brokers]}});
+    member.send("POST", "/config/kafka/default", &form).expect("saved");
+    let tested = member.send("POST", "/service-tests/kafka", &json!({"cluster": "default"}));
+    assert_eq!(tested.expect("a response").json()["message"], "kafka has no topic \"test\"");
 }
 
 #[test]

@@ -4,6 +4,7 @@ mod alertmanager;
 mod alerts;
 mod apply;
 mod changes;
+mod chronograf;
 mod cluster;
 mod corpus;
 mod durable;
