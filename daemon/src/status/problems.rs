@@ -86,6 +86,8 @@ struct ProblemList {
     me: Option<MemberId>,
     /// By index in [`KINDS`] and subject. Includes problems that are too young to be reported.
     own: BTreeMap<(usize, String), Problem>,
+    /// Those that are reported without a delay.
+    finals: BTreeSet<(usize, String)>,
     delivered: BTreeMap<String, Time>,
     others: BTreeMap<MemberId, Report>,
     /// The time of another member's last delivery for each handler that failed here.
@@ -154,8 +156,10 @@ impl ProblemList {
         self.now = now;
         self.delivered_by_others.retain(|_, at| now.since(*at).to_std() < REMEMBERED);
         let before = std::mem::take(&mut self.own);
-        for (kind, Symptom { subject, count, text, remedy }) in found {
+        self.finals.clear();
+        for (kind, Symptom { subject, count, text, remedy, is_final }) in found {
             let key = (kind, subject);
+            self.finals.extend(is_final.then(|| key.clone()));
             let since = before.get(&key).map_or(now, |problem| problem.since.min(now));
             let text = text.chars().take(MAX_TEXT).collect();
             let kind = KINDS[kind].name.to_owned();
@@ -167,8 +171,9 @@ impl ProblemList {
 
     /// This member's problems that have lasted long enough to be reported.
     fn lasting(&self) -> impl Iterator<Item = (usize, &Problem)> {
-        let is_lasting = |((kind, _), problem): &(&(usize, String), &Problem)| {
-            self.now.since(problem.since).to_std() >= KINDS[*kind].delay
+        let is_lasting = |(key, problem): &(&(usize, String), &Problem)| {
+            self.finals.contains(key)
+                || self.now.since(problem.since).to_std() >= KINDS[key.0].delay
         };
         self.own.iter().filter(is_lasting).map(|((kind, _), problem)| (*kind, problem))
     }

@@ -41,6 +41,8 @@ pub(super) struct Symptom {
     pub(super) count: u64,
     pub(super) text: String,
     pub(super) remedy: String,
+    /// True if waiting cannot undo it. It is then reported without the delay of its kind.
+    pub(super) is_final: bool,
 }
 
 /// The kind for handlers that fail to deliver.
@@ -90,7 +92,8 @@ pub(super) const KINDS: [ProblemKind; 31] = [
 ];
 
 fn symptom(subject: impl Into<String>, text: impl Into<String>, remedy: &str) -> Symptom {
-    Symptom { subject: subject.into(), count: 1, text: text.into(), remedy: remedy.to_owned() }
+    let remedy = remedy.to_owned();
+    Symptom { subject: subject.into(), count: 1, text: text.into(), remedy, is_final: false }
 }
 
 fn receivers(seen: &Observation<'_>) -> Vec<Symptom> {
@@ -100,7 +103,11 @@ fn receivers(seen: &Observation<'_>) -> Vec<Symptom> {
         let given_up =
             if lost > 0 { format!(" ({lost} refused or given up)") } else { String::new() };
         let text = format!("{handler} cannot deliver alerts{given_up}: {}", counters.error);
-        Symptom { count: lost.max(1), ..symptom(handler, text, remedy) }
+        Symptom {
+            count: lost.max(1),
+            is_final: counters.is_final,
+            ..symptom(handler, text, remedy)
+        }
     });
     found.collect()
 }

@@ -117,6 +117,8 @@ pub(super) struct HandlerFailure {
     pub(super) error: String,
     /// Alerts that were refused or given up.
     pub(super) lost: u64,
+    /// True if the error has lost an alert, and no retry is pending.
+    pub(super) is_final: bool,
 }
 
 impl MemberFacts {
@@ -146,7 +148,9 @@ impl MemberFacts {
                 let was_cut_off =
                     reconnected.is_some_and(|end| counters.last_attempt <= end + ATTEMPT_LIMIT);
                 if !was_cut_off || lost > 0 || counters.pending > 0 {
-                    failing_handlers.insert(subject(), HandlerFailure { at, error, lost });
+                    let is_final = lost > 0 && counters.pending == 0;
+                    failing_handlers
+                        .insert(subject(), HandlerFailure { at, error, lost, is_final });
                 }
             } else if counters.delivered > 0
                 && !failing_elsewhere.is_empty()

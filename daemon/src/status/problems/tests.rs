@@ -16,7 +16,7 @@ fn kind(name: &str) -> usize {
 
 fn symptom(subject: &str) -> Symptom {
     let [subject, text, remedy] = [subject; 3].map(str::to_owned);
-    Symptom { subject, count: 1, text, remedy }
+    Symptom { subject, count: 1, text, remedy, is_final: false }
 }
 
 /// The list on a member: subject, first second, members.
@@ -52,6 +52,15 @@ fn a_problem_keeps_its_time_while_it_lasts_and_short_ones_are_not_shown() {
             expect.into_iter().map(|(name, since)| (name.to_owned(), since, "m1".to_owned()));
         assert_eq!(shown(&list), expect.collect::<Vec<_>>(), "second {now}");
     }
+}
+
+#[test]
+fn a_lost_alert_is_shown_at_once() {
+    let mut list = ProblemList::default();
+    list.set_members(id(1), up(&[1]), &[id(1)]);
+    let lost = Symptom { is_final: true, ..symptom("pager") };
+    list.update(second(0), [(kind("receiver"), lost)].into_iter());
+    assert_eq!(shown(&list), [("pager".to_owned(), 0, "m1".to_owned())]);
 }
 
 #[test]
