@@ -31,12 +31,12 @@ fn an_alert_is_a_record_with_its_id_as_key() {
     });
     takes_an_alert(&brokers, &consumer);
 
-    // Chronograf's test button names only the cluster. It reaches the broker, and needs the topic `test` there.
+    // Chronograf's test button names only the cluster. It writes to the topic `test`, which does not exist yet.
     let Some(member) = Member::start() else { return };
     let form = json!({"set": {"enabled": true, "brokers": [brokers]}});
     member.send("POST", "/config/kafka/default", &form).expect("saved");
     let tested = member.send("POST", "/service-tests/kafka", &json!({"cluster": "default"}));
-    assert_eq!(tested.expect("a response").json()["message"], "kafka has no topic \"test\"");
+    assert_eq!(tested.expect("a response").json(), json!({"success": true, "message": ""}));
 }
 
 #[test]

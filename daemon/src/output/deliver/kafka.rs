@@ -1,6 +1,6 @@
 //! Sends records to Kafka. Connections are reused.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -22,6 +22,9 @@ use crate::system::clock;
 
 /// The default timeout of an attempt.
 const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long an attempt waits for a new topic.
+const CREATION_WAIT: Duration = Duration::from_secs(3);
 
 /// Maximum size of a response; enough for a list of 100 000 partitions.
 const MAX_RESPONSE: usize = 4 << 20;
@@ -104,7 +107,11 @@ impl Cluster {
             }
         };
         let KafkaRecord { topic, key, value, hash, .. } = record;
-        let partitions = connected.partitions(&topic).await.map_err(failed)?;
+        let mut partitions = connected.partitions(&topic).await.map_err(failed)?;
+        if partitions.is_empty() {
+            connected.ask_for(&topic).await;
+            partitions = connected.partitions(&topic).await.map_err(failed)?;
+        }
         if partitions.is_empty() {
             return Err(retryable(format!(
                 "kafka has no topic {topic:?}: create it, or set auto.create.topics.enable"
@@ -133,14 +140,9 @@ impl Connected {
         if let Some(partitions) = topics.get(topic) {
             return Ok(partitions.clone());
         }
-        let mut numbers = self.partition_numbers(topic).await?;
-        if numbers.is_empty() {
-            // A broker creates a topic when a client asks about it by name. The request fails until that is done.
-            let _ = self.client.partition_client(topic, 0, UnknownTopicHandling::Error).await;
-            numbers = self.partition_numbers(topic).await?;
-        }
+        let known = self.client.list_topics().await?;
         let mut partitions = Vec::new();
-        for number in numbers {
+        for number in known.into_iter().filter(|t| t.name == topic).flat_map(|t| t.partitions) {
             let unknown = UnknownTopicHandling::Error;
             partitions.push(self.client.partition_client(topic, number, unknown).await?);
         }
@@ -151,13 +153,10 @@ impl Connected {
         Ok(partitions)
     }
 
-    async fn partition_numbers(&self, topic: &str) -> Result<BTreeSet<i32>, Error> {
-        let known = self.client.list_topics().await?;
-        Ok(known
-            .into_iter()
-            .find(|it| it.name == topic)
-            .map(|it| it.partitions)
-            .unwrap_or_default())
+    /// A broker that may create topics does so when a client asks about one by name.
+    async fn ask_for(&self, topic: &str) {
+        let asked = self.client.partition_client(topic, 0, UnknownTopicHandling::Retry);
+        let _ = tokio::time::timeout(CREATION_WAIT, asked).await;
     }
 }
 
