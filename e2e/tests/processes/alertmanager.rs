@@ -94,7 +94,7 @@ fn alertmanager_has_the_alerts_that_are_on_also_after_its_restart() {
     is_paged(&pager, "a", "resolved");
 
     for member in &members {
-        member.ask("DELETE", "/tasks/oven", b"").expect("a response");
+        member.send("DELETE", "/tasks/oven", &json!({})).expect("deleted");
     }
     has(address, &[]);
 }

@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 use e2e::Member;
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 
 const SOON: Duration = Duration::from_secs(30);
 
@@ -38,7 +38,9 @@ fn the_log_view_gets_the_lines_of_its_task_at_once() {
         for key in ["ts", "lvl", "service", "msg"] {
             assert!(entry[key].is_string(), "{key} of {line}");
         }
-        if line.contains("marked") {
+        if entry["msg"] == "point" {
+            let shown = json!([entry["service"], entry["prefix"], entry["tag"], entry["field"]]);
+            assert_eq!(shown, json!(["kapacitor", "marked", {"host": "a"}, {"load": 2}]));
             return;
         }
     }

@@ -12,8 +12,8 @@ use serde_json::json;
 /// Writes `NAME.key` and `NAME.crt`. Without extensions, the certificate has X.509 version 1.
 fn certify(directory: &Path, name: &str, bits: u32, extensions: &str) {
     let script = format!(
-        "openssl req -new -newkey rsa:{bits} -nodes -subj /CN=lab -keyout {name}.key | \
-         openssl x509 -req -signkey {name}.key -days 30 -out {name}.crt {extensions}"
+        "openssl req -new -newkey rsa:{bits} -nodes -subj /CN=lab -keyout {name}.key -out request && \
+         openssl x509 -req -in request -signkey {name}.key -days 30 -out {name}.crt {extensions}"
     );
     let output = Command::new("bash").args(["-c", &script]).current_dir(directory).output();
     let output = output.expect("bash runs");
@@ -63,7 +63,8 @@ fn old_certificates_work_without_verification_and_what_is_refused_is_explained()
         let url = format!("https://{host}:{port}/");
         let options = json!({"set": {"enabled": true, "url": url, "insecure-skip-verify": skips}});
         member.send("POST", "/config/slack/", &options).expect("changed");
-        let tested = member.ask("POST", "/service-tests/slack", b"{}").expect("a response").json();
+        let tested =
+            member.send("POST", "/service-tests/slack", &json!({})).expect("a response").json();
         let message = tested["message"].as_str().unwrap_or_default();
         assert!(
             tested["success"] == expect.is_empty() && message.contains(expect),
