@@ -36,7 +36,7 @@ pub(crate) fn log_entry(
             db = &*point.database,
             rp = &*point.retention_policy,
             group = group.id(),
-            json.dimension = %Json::from_iter(group.dimensions().tags.iter().map(|it| &**it)),
+            json.dimension = %group.dimensions().tags.iter().map(|it| &**it).collect::<Json>(),
             json.tag = %tags_json(&point.tags),
             json.field = %fields_json(&point.fields),
             time = %point.time,

@@ -152,7 +152,7 @@ async fn the_login_is_one_that_the_server_offers_or_else_the_error_says_why_not(
                 assert!(heard.iter().any(|said| said == line), "{heard:?}");
             }
             ((Outcome::Failed { text, .. }, _), Err(part)) => {
-                assert!(text.contains(part), "{text}")
+                assert!(text.contains(part), "{text}");
             }
             (other, _) => panic!("{offer}: {other:?}"),
         }
