@@ -1,11 +1,11 @@
-//! Servers with old certificates and ciphers, made by OpenSSL and served by nginx.
+//! Old certificates and ciphers, made by OpenSSL and served by nginx or by a member.
 
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use e2e::program::need;
+use e2e::program::{need, run};
 use e2e::{Member, Process, host, until};
 use serde_json::json;
 
@@ -71,4 +71,21 @@ fn old_certificates_work_without_verification_and_what_is_refused_is_explained()
             "{url}: {tested}"
         );
     }
+}
+
+#[test]
+fn a_member_serves_https_with_a_certificate_of_version_1() {
+    let (Some(_), Some(_)) = (need("openssl"), need("kapacitor")) else { return };
+    let Some(mut member) = Member::prepare() else { return };
+    certify(member.directory(), "v1", 2048, "");
+    for (option, file) in [("https-certificate", "v1.crt"), ("https-private-key", "v1.key")] {
+        let path = member.directory().join(file).display().to_string();
+        member.set("[http]", option, &format!("{path:?}"));
+    }
+    member.set("[http]", "https-enabled", "true").spawn();
+    let url = format!("https://{}", member.http());
+    until(Duration::from_secs(30), "the API responds over HTTPS", || {
+        let said = run("kapacitor", &["-url", &url, "-skipVerify", "list", "tasks"]);
+        if said.code == Some(0) { Ok(()) } else { Err(said.err) }
+    });
 }

@@ -172,6 +172,22 @@ mod tests {
     }
 
     #[test]
+    fn a_login_or_a_token_is_sent() {
+        for (mut options, expect) in [
+            (json!({}), &[][..]),
+            (json!({"username": "ann", "password": "sesame"}), &["ann:sesame"]),
+            (json!({"token": "sesame"}), &["Authorization: Bearer sesame"]),
+        ] {
+            options["url"] = "http://am".into();
+            let event = Event::new("t".into(), Arc::new(body()));
+            let sent = sent_event("alertmanager", options, &Value::Null, event);
+            let is_login =
+                |line: &&str| line.starts_with("Authorization") || line.contains("sesame");
+            assert_eq!(sent.lines().filter(is_login).collect::<Vec<_>>(), expect);
+        }
+    }
+
+    #[test]
     fn mistakes_are_refused() {
         for (options, expect) in [
             (json!({}), "url is required"),

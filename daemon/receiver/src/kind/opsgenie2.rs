@@ -138,7 +138,8 @@ mod tests {
     use alert::sample::body;
 
     use super::*;
-    use crate::tests::sent_event;
+    use crate::schema::KeyType;
+    use crate::tests::{sent, sent_event};
 
     #[test]
     fn a_new_level_updates_the_open_alert() {
@@ -154,6 +155,45 @@ mod tests {
             let sent = sent_event("opsgenie2", json!({}), &section, event);
             let puts: Vec<&str> = sent.lines().filter(|it| it.starts_with("Put ")).collect();
             assert_eq!(puts, expect, "from {previous}");
+        }
+    }
+
+    #[test]
+    fn a_recovery_closes_the_alert_by_default() {
+        let key = OPSGENIE2.section.as_ref().and_then(|it| it.key("recovery_action"));
+        let Some(KeyType::Text(default)) = key.map(|it| it.kind) else { panic!("not a text") };
+        let section = json!({"enabled": true, "url": "http://og", "recovery_action": default});
+        for (options, action) in
+            [(json!({}), "close"), (json!({"recovery_action": "notes"}), "notes")]
+        {
+            let sent = sent("opsgenie2", options, &section, Level::Ok);
+            let url = format!("http://og/a2lsbjpiYXk9YQ==/{action}?identifierType=alias\n");
+            assert!(sent.starts_with(&url), "{sent}");
+        }
+    }
+
+    #[test]
+    fn tags_that_exceed_the_limit_of_the_details_are_left_out() {
+        let section = json!({"enabled": true, "url": "http://og"});
+        // The sizes of the tags a, b and c, and those that are sent.
+        for (sizes, expect) in [
+            ([1, 1, 1], "abc"),
+            ([4_000, 4_000, 1], "ac"),
+            ([7_499, 1, 1], "a"),
+            ([7_500, 1, 1], "bc"),
+        ] {
+            let names = ["a", "b", "c"];
+            let mut body = body();
+            let tags = names.into_iter().zip(sizes);
+            body.data.tags =
+                tags.map(|(name, size)| (name.into(), "x".repeat(size).into())).collect();
+            let event = Event::new("t".into(), Arc::new(body));
+            let sent = sent_event("opsgenie2", json!({}), &section, event);
+            let alert: Value =
+                serde_json::from_str(sent.lines().last().expect("a body")).expect("JSON");
+            let kept = names.into_iter().filter(|name| alert["details"][*name].is_string());
+            assert_eq!(kept.collect::<String>(), expect, "{sizes:?}");
+            assert!(alert["details"].to_string().len() <= 8_000, "{sizes:?}");
         }
     }
 }

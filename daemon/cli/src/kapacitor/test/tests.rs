@@ -8,7 +8,7 @@ use expect_test::{Expect, expect};
 
 use super::suite::Suite;
 use super::suites::Suites;
-use crate::fake_member;
+use crate::fake_member::{self, FakeMember};
 use crate::tool::Outcome;
 
 /// The root of the project.
@@ -404,6 +404,19 @@ fn usage_errors_and_missing_files_have_other_exit_codes() {
         let outcome = run(folder.path(), words);
         assert_eq!(outcome.code, code, "{words:?}: {}", outcome.err);
         assert!(outcome.err.contains(expect), "{words:?}: {}", outcome.err);
+    }
+}
+
+#[test]
+fn the_login_in_the_url_reaches_influxdb() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let script = "dbrp \"db\".\"rp\"\nstream|from().measurement('m')|log()";
+    std::fs::write(folder.path().join("a.tick"), script).expect("written");
+    for (login, expect) in [("", ""), ("u:p@", "Basic dTpw"), ("token:a-b_c==@", "Token a-b_c==")] {
+        let influxdb = FakeMember::start(|_| (401, "", String::new()));
+        let url = format!("http://{login}{}", influxdb.address);
+        let outcome = run(folder.path(), &["test", "a.tick", "-from", &url]);
+        assert_eq!(influxdb.last().authorization, expect, "{}", outcome.err);
     }
 }
 
