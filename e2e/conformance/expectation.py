@@ -29,6 +29,14 @@ def same_mistake(want, have):
     return have.startswith((go[1] or go[2]) if go else want.rstrip())
 
 
+def without_zenoss_key(a):
+    """Our [zenoss] has one more secret, api-key."""
+    if a.get('link') != {'rel': 'self', 'href': '/kapacitor/v1/config/zenoss/'}:
+        return a
+    options = {k: v for k, v in a['options'].items() if k != 'api-key'}
+    return {**a, 'options': options, 'redacted': [k for k in a['redacted'] if k != 'api-key']}
+
+
 def match(e, a, b, at='$'):
     """None when the actual value a fits the expectation e, else the first difference."""
     if isinstance(e, str) and e.startswith('$'):
@@ -61,6 +69,7 @@ def match(e, a, b, at='$'):
     if isinstance(e, dict):
         if not isinstance(a, dict):
             return '%s: want object got %s' % (at, json.dumps(a)[:200])
+        a = without_zenoss_key(a)
         sub = e.get('$subset')
         for k, v in e.items():
             if k == '$subset':

@@ -33,7 +33,7 @@ const SERVICES: &[Service] = &[
     ("[teams]", "channel-url", &[], &[], "teams()"),
     ("[telegram]", "url", &["chat-id"], &["token"], "telegram()"),
     ("[victorops]", "url", &["routing-key"], &["api-key"], "victorOps()"),
-    ("[zenoss]", "url", &["username"], &["password"], "zenoss()"),
+    ("[zenoss]", "url", &["username"], &["password", "api-key"], "zenoss()"),
 ];
 
 /// The value of every secret. It may appear only in the file and in requests.

@@ -31,6 +31,8 @@ pub(super) static ZENOSS: HandlerKind = HandlerKind {
         "username" = Text("");
         /// Password.
         "password" = Secret("");
+        /// API key, which Zenoss Cloud needs instead of a user name and password.
+        "api-key" = Secret("");
         /// Router to call.
         "action" = Text("EventsRouter");
         /// Router method to call.
@@ -107,6 +109,10 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "tid": tid.unwrap_or(1),
     });
     let http = Http { check: Some(check), ..Http::json("Zenoss", c.section.text("url"), &body) };
+    let http = match c.section.text("api-key") {
+        "" => http,
+        key => http.header("z-api-key", key),
+    };
     Ok(http.login(c.section.text("username"), c.section.text("password")).into())
 }
 
@@ -130,6 +136,20 @@ fn field(text: &str) -> Value {
 
 #[cfg(test)]
 mod tests {
+    use alert::Level;
+    use serde_json::json;
+
+    use crate::tests::sent;
+
+    #[test]
+    fn an_api_key_is_sent_if_it_is_set() {
+        for (key, expect) in [("", None), ("sesame", Some("z-api-key: sesame"))] {
+            let section = json!({"enabled": true, "url": "https://z", "api-key": key});
+            let sent = sent("zenoss", json!({}), &section, Level::Critical);
+            assert_eq!(sent.lines().find(|line| line.starts_with("z-api-key")), expect);
+        }
+    }
+
     #[test]
     fn only_a_failure_of_the_queue_is_temporary() {
         for (body, expect) in [
