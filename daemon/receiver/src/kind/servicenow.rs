@@ -60,7 +60,8 @@ pub(super) static SERVICENOW: HandlerKind = HandlerKind {
 const TEXT: usize = 100;
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
-    let severity = c.by_level(["5", "5", "4", "1"]);
+    // Only 0, Clear, closes an alert. 5 is called OK, but creates one.
+    let severity = c.by_level(["0", "5", "4", "1"]);
     let mut record = json!({
         "source": fit(c.text("source"), TEXT),
         "severity": severity,
@@ -109,6 +110,22 @@ fn check(body: &str) -> Option<Rejection> {
 
 #[cfg(test)]
 mod tests {
+    use alert::Level;
+    use serde_json::json;
+
+    use crate::tests::sent;
+
+    #[test]
+    fn only_a_recovery_clears_the_alert() {
+        let section = json!({"enabled": true, "url": "https://s"});
+        for (level, severity) in
+            [(Level::Ok, 0), (Level::Info, 5), (Level::Warning, 4), (Level::Critical, 1)]
+        {
+            let sent = sent("servicenow", json!({}), &section, level);
+            assert!(sent.contains(&format!(r#""severity":"{severity}""#)), "{sent}");
+        }
+    }
+
     #[test]
     fn failures_in_the_body_are_found() {
         for (body, expect) in [
