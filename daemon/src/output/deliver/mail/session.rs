@@ -1,6 +1,7 @@
 //! One connection to an SMTP server: TLS, the login, and one mail.
 
 use std::net::{IpAddr, SocketAddr};
+use std::os::fd::AsFd as _;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -13,14 +14,16 @@ use hmac::{Hmac, Mac as _};
 use lettre::Address;
 use lettre::transport::smtp;
 use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS, Mechanism};
-use lettre::transport::smtp::client::{AsyncSmtpConnection, AsyncTokioStream, TlsParameters};
-use lettre::transport::smtp::commands::{Data, Ehlo, Mail as MailFrom, Rcpt};
+use lettre::transport::smtp::client::{AsyncSmtpConnection, AsyncTokioStream};
+use lettre::transport::smtp::commands::{Data, Ehlo, Mail as MailFrom, Rcpt, Starttls};
 use lettre::transport::smtp::extension::{ClientId, Extension, MailParameter};
 use md5::Md5;
 use receiver::{Mail, MailLogin};
 use rustls_pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
 use crate::config::address::join;
 
@@ -29,6 +32,9 @@ const IMPLICIT_TLS: u16 = 465;
 
 /// Maximum total size of the server's responses; enough for a thousand recipients.
 const MAX_RESPONSES: usize = 64 << 10;
+
+/// lettre waits for a greeting on each new stream, but a server sends none after STARTTLS.
+const GREETING: &[u8] = b"220 ready\r\n";
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
@@ -84,9 +90,9 @@ impl Server {
                 connect::causes(&*error)
             ),
         };
-        let mut connection = self.open().await.map_err(failed)?;
+        let (mut connection, is_encrypted) = self.open().await.map_err(failed)?;
         // The server may accept the mail without a login.
-        let why_anonymous = self.log_in(&mut connection).await.map_err(failed)?;
+        let why_anonymous = self.log_in(&mut connection, is_encrypted).await.map_err(failed)?;
         transfer(connection, from, to, text).await.map_err(|error| {
             let mut failure = failed(error);
             failure.text.extend(why_anonymous.map(|why| format!(" (not logged in: {why})")));
@@ -94,38 +100,58 @@ impl Server {
         })
     }
 
-    async fn open(&self) -> Result<AsyncSmtpConnection, Error> {
+    /// Returns the connection, and whether it is encrypted.
+    ///
+    /// The STARTTLS of lettre cannot use our TLS configuration, and refuses old certificates even with `no-verify`. So we
+    /// keep a second handle of the socket, and start TLS on that.
+    async fn open(&self) -> Result<(AsyncSmtpConnection, bool), Error> {
         let stream = self.guard.connect(&join(&self.host, self.port)).await?;
-        let stream: Box<dyn AsyncTokioStream> = if self.port == IMPLICIT_TLS {
-            let trust = if self.any_certificate { Trust::All } else { Trust::System };
-            let tls = TlsConnector::from(Arc::new(connect::client_config(&trust.into())?));
-            let stream = tls.connect(ServerName::try_from(self.host.clone())?, stream).await?;
-            Box::new(Limited { stream, left: MAX_RESPONSES })
-        } else {
-            Box::new(Limited { stream, left: MAX_RESPONSES })
-        };
-        let mut connection =
-            AsyncSmtpConnection::connect_with_transport(stream, &self.hello).await?;
-        if self.port != IMPLICIT_TLS && connection.can_starttls() {
-            let tls = TlsParameters::builder(self.host.clone())
-                .dangerous_accept_invalid_certs(self.any_certificate)
-                .dangerous_accept_invalid_hostnames(self.any_certificate)
-                .build()?;
-            connection.starttls(tls, &self.hello).await?;
+        if self.port == IMPLICIT_TLS {
+            let stream = self.encrypt(stream).await?;
+            return Ok((self.greet(stream).await?, true));
         }
-        Ok(connection)
+        let socket = stream.as_fd().try_clone_to_owned()?;
+        let mut plain = self.greet(stream).await?;
+        if !plain.can_starttls() {
+            return Ok((plain, false));
+        }
+        plain.command(Starttls).await?;
+        drop(plain);
+        let stream = self.encrypt(TcpStream::from_std(socket.into())?).await?;
+        let (reader, writer) = tokio::io::split(stream);
+        let stream = tokio::io::join(GREETING.chain(reader), writer);
+        Ok((self.greet(stream).await?, true))
+    }
+
+    async fn encrypt(&self, stream: TcpStream) -> Result<TlsStream<TcpStream>, Error> {
+        let trust = if self.any_certificate { Trust::All } else { Trust::System };
+        let tls = TlsConnector::from(Arc::new(connect::client_config(&trust.into())?));
+        let name = ServerName::try_from(self.host.clone())?;
+        Ok(tls.connect(name, stream).await?)
+    }
+
+    /// Reads the server's greeting, and asks for its extensions.
+    async fn greet<S>(&self, stream: S) -> Result<AsyncSmtpConnection, smtp::Error>
+    where
+        S: AsyncRead + AsyncWrite + Send + Sync + Unpin + fmt::Debug + 'static,
+    {
+        let stream = Box::new(Limited { stream, left: MAX_RESPONSES });
+        AsyncSmtpConnection::connect_with_transport(stream, &self.hello).await
     }
 
     /// Returns the reason if there is a login, but no way to use it.
-    async fn log_in(&self, connection: &mut AsyncSmtpConnection) -> Result<Option<String>, Error> {
+    async fn log_in(
+        &self,
+        connection: &mut AsyncSmtpConnection,
+        is_encrypted: bool,
+    ) -> Result<Option<String>, Error> {
         let Some(MailLogin { user, password, .. }) = &self.login else { return Ok(None) };
         let (mechanisms, secret) = match &self.token {
             Some(token) => (&[Mechanism::Xoauth2][..], token),
             None => (DEFAULT_MECHANISMS, password),
         };
         // Never send a secret unencrypted to another host.
-        let is_safe =
-            self.port == IMPLICIT_TLS || connection.is_encrypted() || is_this_host(&self.host);
+        let is_safe = is_encrypted || is_this_host(&self.host);
         let is_offered = connection.server_info().get_auth_mechanism(mechanisms).is_some();
         if is_offered && is_safe {
             connection.auth(mechanisms, &Credentials::new(user.clone(), secret.clone())).await?;

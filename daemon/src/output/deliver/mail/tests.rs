@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use receiver::MailLogin;
 use rustls::ServerConfig;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls_pki_types::PrivateKeyDer;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -59,6 +60,25 @@ async fn play(mut stream: TcpStream, tls: TlsAcceptor, offer: &str, heard: Heard
     }
 }
 
+/// Shows a self-signed certificate that claims this version of X.509.
+fn acceptor(version: u8) -> TlsAcceptor {
+    const VERSION_3: [u8; 5] = [0xa0, 3, 2, 1, 2];
+    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+    let mut certificate = made.cert.der().to_vec();
+    let at = certificate.windows(VERSION_3.len()).position(|it| it == VERSION_3).unwrap();
+    certificate[at + 4] = version - 1;
+    let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let key = provider.key_provider.load_private_key(key).unwrap();
+    let pair = CertifiedKey::new(vec![certificate.into()], key);
+    let config = ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(pair)));
+    TlsAcceptor::from(Arc::new(config))
+}
+
 /// Sends one mail to a server with a self-signed certificate, which offers this extension after
 /// STARTTLS. Returns the outcome and the lines that the server received.
 async fn send(any_certificate: bool, offer: &'static str) -> (Outcome, Vec<String>) {
@@ -81,16 +101,8 @@ async fn send_with(
     to: &[&str],
     subject: &str,
 ) -> (Outcome, Vec<String>) {
-    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
-    let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config = ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_no_client_auth()
-        .with_single_cert(vec![made.cert.der().clone()], key)
-        .unwrap();
-    let tls = TlsAcceptor::from(Arc::new(config));
+    // A client that accepts any certificate must accept an old one, too.
+    let tls = acceptor(if any_certificate { 1 } else { 3 });
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let heard = Heard::default();
