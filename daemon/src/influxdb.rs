@@ -77,7 +77,7 @@ impl InfluxDbs {
     }
 
     /// The names that scripts may use, including the empty name for the default.
-    pub(crate) fn names(&self) -> BTreeSet<Str> {
+    pub(crate) fn names(&self) -> Box<[Str]> {
         let clients = self.now();
         let default = clients.get("").map(|_| Str::from(""));
         clients.by_name.keys().cloned().chain(default).collect()

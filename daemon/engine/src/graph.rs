@@ -13,6 +13,7 @@ use model::{Batch, BatchPoint, Duration, Group, Point, Str, Tags, Time};
 
 use crate::column::ColumnBatch;
 use crate::effect::{Answer, Effect, LogEntry, LogLevel, NodeRequest, Token};
+use crate::inbox::Inbox;
 use crate::message::{GroupedPoint, Message, MessageRef, PointView};
 use crate::node::RunningNode;
 use crate::plan::{Link, PlannedNode};
@@ -99,7 +100,7 @@ impl Emitting {
 #[derive(Default)]
 pub(crate) struct Context {
     pub(crate) effects: VecDeque<Effect>,
-    pub(crate) dropped: Dropped,
+    pub(crate) dropped: Option<Box<Dropped>>,
     /// Measure the execution time of nodes. Costs two clock reads per message and node.
     pub(crate) timed: bool,
     pub(crate) sending: Sending,
@@ -132,9 +133,7 @@ impl Context {
 pub(crate) struct Slot {
     pub(crate) node: Box<dyn RunningNode>,
     pub(crate) info: NodeInfo,
-    pub(crate) inbox: VecDeque<Message>,
-    /// The node has no state from earlier, and may still get its history.
-    pub(crate) is_empty: bool,
+    pub(crate) inbox: Inbox,
 }
 
 #[derive(Default)]
@@ -148,6 +147,8 @@ pub(crate) struct NodeInfo {
     /// How far ahead of the clock its data may be.
     lead: Duration,
     quiet: bool,
+    /// The node has no state from earlier, and may still get its history.
+    pub(crate) is_empty: bool,
     /// Messages received.
     pub(crate) collected: u64,
     /// Messages sent to each child.
@@ -193,9 +194,10 @@ impl Slot {
             watchers: planned.watchers.clone(),
             lead: Duration(lead.0.saturating_add(planned.lead.0)),
             quiet: planned.quiet,
+            is_empty: true,
             ..NodeInfo::default()
         };
-        Self { node, info, inbox: VecDeque::new(), is_empty: true }
+        Self { node, info, inbox: Inbox::default() }
     }
 
     /// True if the node waits for a response or has queued messages.
@@ -232,7 +234,7 @@ impl Graph {
         let (node, mut out) = self.node(id, world);
         node.answer(answer, &mut out);
         while self.slots[id].info.waiting.is_none()
-            && let Some(message) = self.slots[id].inbox.pop_front()
+            && let Some(message) = self.slots[id].inbox.pop()
         {
             self.slots[id].info.collected += 1;
             dispatch(self.node(id, world), message.borrowed());
@@ -261,7 +263,7 @@ fn first<'a>(
 /// Delivers a message to the first node of `slots`, or queues it there.
 fn deliver(slots: &mut [Slot], message: MessageRef<'_>, context: &mut Context, world: &dyn World) {
     if slots[0].is_busy() {
-        return slots[0].inbox.push_back(message.owned());
+        return slots[0].inbox.push(message.owned());
     }
     visit(slots, context, world, |node| dispatch(node, message));
 }
@@ -535,7 +537,7 @@ impl Out<'_> {
         let at = self.now();
         if !self.info.quiet {
             let series = DroppedSeries { name: name.clone(), ahead: time.since(at), at };
-            self.context.dropped.add(series);
+            self.context.dropped.get_or_insert_default().add(series);
         }
         name
     }

@@ -16,6 +16,7 @@ mod column;
 mod effect;
 mod graph;
 mod group;
+mod inbox;
 mod inhibit;
 mod lambda;
 mod message;

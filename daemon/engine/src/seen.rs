@@ -37,13 +37,21 @@ pub struct Seen {
     last: FxHashMap<u64, Time>,
     /// The size of `last` after old series were last dropped.
     kept: usize,
-    /// The first and last time that was read of each series. These points may still arrive live.
-    read: FxHashMap<u64, (Time, Time)>,
-    /// When the last read ended.
-    read_at: Option<Time>,
+    read: Option<Box<ReadPoints>>,
 }
 
-codec!(Seen { is_fed_directly, last, kept, read, read_at });
+codec!(Seen { is_fed_directly, last, kept, read });
+
+/// The points that were read from InfluxDB, and may still arrive live.
+#[derive(Clone, Default)]
+struct ReadPoints {
+    /// The first and last time of each series.
+    times: FxHashMap<u64, (Time, Time)>,
+    /// When the last read ended.
+    ended: Option<Time>,
+}
+
+codec!(ReadPoints { times, ended });
 
 impl Seen {
     /// The time of the newest point of a series, if that is recent.
@@ -68,24 +76,26 @@ impl Seen {
     /// Records a point that was read from InfluxDB.
     pub fn add_read(&mut self, series: SeriesKey, time: Time, now: Time) {
         self.add(series, time, now);
-        let (_, last) = self.read.entry(series.0).or_insert((time, time));
+        let read = self.read.get_or_insert_default();
+        let (_, last) = read.times.entry(series.0).or_insert((time, time));
         *last = time.max(*last);
     }
 
     pub fn end_read(&mut self, now: Time) {
-        self.read_at = Some(now);
+        if let Some(read) = &mut self.read {
+            read.ended = Some(now);
+        }
     }
 
     /// True if a point that was read from InfluxDB may still arrive live.
     pub fn expects_copies(&mut self, now: Time) -> bool {
-        if self.read_at.take_if(|at| now > at.plus(IN_TRANSIT)).is_some() {
-            self.read = FxHashMap::default();
-        }
-        !self.read.is_empty()
+        self.read.take_if(|read| read.ended.is_some_and(|at| now > at.plus(IN_TRANSIT)));
+        self.read.is_some()
     }
 
     /// True if the task has had this live point from InfluxDB.
     pub fn was_read(&self, series: SeriesKey, time: Time) -> bool {
-        self.read.get(&series.0).is_some_and(|(first, last)| (*first..=*last).contains(&time))
+        let times = self.read.as_ref().and_then(|read| read.times.get(&series.0));
+        times.is_some_and(|(first, last)| (*first..=*last).contains(&time))
     }
 }

@@ -80,7 +80,7 @@ impl Sideloads for NoSideloads {
 pub struct Settings {
     pub task_id: Str,
     /// The task's databases and retention policies.
-    pub dbrps: Vec<(Str, Str)>,
+    pub dbrps: Arc<[(Str, Str)]>,
     /// The member that runs the task.
     pub server: Arc<alert::ServerInfo>,
     /// Align windows even without `.align()`, so that the members of a cluster agree.
@@ -91,16 +91,16 @@ pub struct Settings {
     /// The handler sections of the configuration, for global handlers and `[[httppost]]` endpoints.
     pub sections: Arc<receiver::Sections>,
     /// Names of the enabled `[[influxdb]]` sections. The default one is also listed as the empty name.
-    pub influxdbs: BTreeSet<Str>,
+    pub influxdbs: Box<[Str]>,
     /// The default templates of `deadman` nodes.
-    pub deadman: DeadmanTexts,
+    pub deadman: Arc<DeadmanTexts>,
     pub sideloads: Arc<dyn Sideloads>,
     /// Shared by all tasks of the member.
     pub inhibitors: crate::Inhibitors,
     /// The id of the replay that the task runs in; `None` for a live task.
     pub replay: Option<Str>,
     /// Handler kinds disabled with `-disable-handlers`.
-    pub disabled_handlers: BTreeSet<Str>,
+    pub disabled_handlers: Arc<BTreeSet<Str>>,
     /// The zone of `hour()`, `day()` and similar functions.
     pub zone: TimeZone,
     /// The seed of `rand()`.
@@ -114,17 +114,17 @@ impl Settings {
     pub fn new(task_id: Str, dbrps: Vec<(Str, Str)>) -> Self {
         Self {
             task_id,
-            dbrps,
+            dbrps: dbrps.into(),
             server: Arc::default(),
             align_windows: false,
             has_run: false,
             sections: Arc::default(),
-            influxdbs: BTreeSet::new(),
-            deadman: DeadmanTexts::default(),
+            influxdbs: Box::default(),
+            deadman: Arc::default(),
             sideloads: Arc::new(NoSideloads),
             inhibitors: crate::Inhibitors::default(),
             replay: None,
-            disabled_handlers: BTreeSet::new(),
+            disabled_handlers: Arc::default(),
             zone: TimeZone::UTC,
             seed: 1,
             max_result_bytes: usize::MAX,
@@ -135,7 +135,7 @@ impl Settings {
     pub(crate) fn check_influxdb(&self, name: &str, if_none: &str) -> Result<(), String> {
         ensure(!self.influxdbs.is_empty(), if_none)?;
         let error = format!("failed to get InfluxDB client: no such InfluxDB config {name}");
-        ensure(self.influxdbs.contains(name), error)
+        ensure(self.influxdbs.iter().any(|it| **it == *name), error)
     }
 }
 
@@ -156,7 +156,7 @@ pub struct Outage {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TaskInput {
     /// The writes to these databases and retention policies.
-    Writes(Vec<(Str, Str)>),
+    Writes(Arc<[(Str, Str)]>),
     /// Queries to the InfluxDBs with these names; empty for the default one.
     Queries(Vec<Str>),
 }
@@ -187,7 +187,7 @@ pub trait World {
 /// A task as a state machine. The module documentation gives the order of calls.
 pub struct Task {
     plan: Plan,
-    dbrps: Vec<(Str, Str)>,
+    dbrps: Arc<[(Str, Str)]>,
     graph: Graph,
     pub seen: Seen,
     /// The group of points before `from` has grouped them.

@@ -63,10 +63,10 @@ impl World for Topics {
 fn settings() -> Settings {
     Settings {
         influxdbs: ["".into(), "far".into()].into(),
-        deadman: DeadmanTexts {
+        deadman: Arc::new(DeadmanTexts {
             id: "{{ .Group }}:NODE_NAME".into(),
             message: "{{ .ID }} {{ .Level }} after INTERVAL".into(),
-        },
+        }),
         ..Settings::new("t".into(), vec![("d".into(), "r".into())])
     }
 }

@@ -368,6 +368,8 @@ fn value_hash(value: Option<&Str>) -> u64 {
 /// Adds a write to a history. Keeping the newest [`HISTORY`] writes of a union makes merging associative.
 fn remember(history: &mut Vec<PastWrite>, past: PastWrite) {
     if let Err(at) = history.binary_search_by(|other| past.cmp(other)) {
+        // Most keys are written once.
+        history.reserve_exact(1);
         history.insert(at, past);
         history.truncate(HISTORY);
     }

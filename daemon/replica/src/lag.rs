@@ -54,24 +54,33 @@ impl fmt::Display for Cause {
 /// The recent times at which a task fell behind.
 #[derive(Clone, Debug, Default)]
 pub struct Lag {
-    /// The beginnings of the latest episodes, oldest first.
-    episodes: VecDeque<Duration>,
-    last: Option<Box<(Duration, Cause)>>,
+    /// `None` if it has never fallen behind.
+    falls: Option<Box<Falls>>,
     copy_pause: Duration,
     /// The next copy starts no earlier than this.
     pub(crate) copy_after: Duration,
 }
 
+#[derive(Clone, Debug)]
+struct Falls {
+    /// The beginnings of the latest episodes, oldest first.
+    episodes: VecDeque<Duration>,
+    last: Duration,
+    cause: Cause,
+}
+
 impl Lag {
     pub(crate) fn fell_behind(&mut self, now: Duration, cause: Cause) {
-        if self.last.replace(Box::new((now, cause))).is_none_or(|last| last.0 + SAME_EPISODE < now)
-        {
+        let is_new = self.falls.as_ref().is_none_or(|falls| falls.last + SAME_EPISODE < now);
+        let mut episodes = self.falls.take().map(|falls| falls.episodes).unwrap_or_default();
+        if is_new {
             self.copy_pause = Duration::ZERO;
-            if self.episodes.len() == TOO_OFTEN {
-                self.episodes.pop_front();
+            if episodes.len() == TOO_OFTEN {
+                episodes.pop_front();
             }
-            self.episodes.push_back(now);
+            episodes.push_back(now);
         }
+        self.falls = Some(Box::new(Falls { episodes, last: now, cause }));
     }
 
     pub(crate) fn copied(&mut self, now: Duration) {
@@ -81,10 +90,10 @@ impl Lag {
 
     /// The latest cause, if the task has kept falling behind for over a minute, or does so again and again.
     pub fn lasting_cause(&self, now: Duration) -> Option<&Cause> {
-        let (last, cause) = self.last.as_deref()?;
-        let began = *self.episodes.back()?;
+        let Falls { episodes, last, cause } = self.falls.as_deref()?;
+        let began = *episodes.back()?;
         let is_long = began + SAME_EPISODE < *last && now < *last + SAME_EPISODE;
-        let is_frequent = self.episodes.len() == TOO_OFTEN && now < self.episodes[0] + REMEMBERED;
+        let is_frequent = episodes.len() == TOO_OFTEN && now < episodes[0] + REMEMBERED;
         (is_long || is_frequent).then_some(cause)
     }
 }

@@ -47,7 +47,7 @@ struct Lane {
 
 struct Request {
     read: Read,
-    dbrps: Vec<Dbrp>,
+    dbrps: Arc<[Dbrp]>,
     wanted: Vec<Filter>,
     slices: mpsc::Sender<Slice>,
 }

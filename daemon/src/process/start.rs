@@ -88,6 +88,8 @@ async fn start_parts(
     let sockets = Sockets::bind(&config).await?;
     let addrs = sockets.addrs()?;
     let restored = restore::restore(&config, &store, &stored, addrs.advertised(&config))?;
+    // Its memory is needed for the tasks.
+    drop(stored);
     let cluster = restored.member.cluster();
     let state = restored.member.state();
     let written = shared::written(&restored.member);

@@ -34,7 +34,7 @@ const JOURNAL_KEY: &[u8] = b"journal";
 const SAVED_JOURNAL: &str = "saved-journal";
 
 /// Page cache size. Definitions are small and rarely read.
-const CACHE_BYTES: usize = 2 * 1024 * 1024;
+const CACHE_BYTES: usize = 512 * 1024;
 
 /// The magic number at byte 16 of a BoltDB file.
 const BOLT_MAGIC: [u8; 4] = 0xED0C_DAED_u32.to_le_bytes();

@@ -1,5 +1,7 @@
 //! Creates, changes, reloads and deletes single tasks, as the API asks for it.
 
+use std::collections::BTreeMap;
+
 use super::definition::{Management, TaskDefinition, TaskRequest, TaskStatus, check_id, id_or_new};
 use super::{Edit, TaskError, TaskResult, Tasks, script, vars};
 use crate::access::auth::host::HostRight;
@@ -68,7 +70,7 @@ impl Tasks {
             privileged: right.is_full,
             managed: None,
             set: String::new(),
-            later_fields: serde_json::Map::new(),
+            later_fields: BTreeMap::new(),
         })
     }
 

@@ -1,5 +1,7 @@
 //! Tasks and templates as users define them and as they are stored.
 
+use std::collections::BTreeMap;
+
 pub(crate) use client::definition::{
     TASK_KEYS, TEMPLATE_KEYS, TaskKind, TaskRequest, TaskStatus, check_keys,
 };
@@ -37,13 +39,13 @@ pub(crate) struct TaskDefinition {
     /// True if all authors of its script and vars had the permission `exec`.
     pub(crate) privileged: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) managed: Option<Management>,
+    pub(crate) managed: Option<Box<Management>>,
     /// The set of `kapacitor apply` that it belongs to, or empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) set: String,
     /// The fields that a later release has added. They have no effect here, but an edit keeps them.
     #[serde(flatten)]
-    pub(crate) later_fields: Map<String, Json>,
+    pub(crate) later_fields: BTreeMap<String, Json>,
 }
 
 /// Marks a definition that a controller manages (`/managed`).
@@ -59,7 +61,7 @@ pub(crate) struct Management {
 
 impl Management {
     /// Records a change by hand, so that the controller sends the definition again.
-    pub(super) fn edited(managed: &mut Option<Self>) {
+    pub(super) fn edited(managed: &mut Option<Box<Self>>) {
         if let Some(managed) = managed {
             managed.revision.clear();
         }
@@ -115,13 +117,13 @@ pub(crate) struct TaskTemplate {
     /// True if its author had the permission `exec`. Otherwise its tasks do not have it either.
     pub(crate) privileged: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) managed: Option<Management>,
+    pub(crate) managed: Option<Box<Management>>,
     /// The set of `kapacitor apply` that it belongs to, or empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) set: String,
     /// The fields that a later release has added. They have no effect here, but an edit keeps them.
     #[serde(flatten)]
-    pub(crate) later_fields: Map<String, Json>,
+    pub(crate) later_fields: BTreeMap<String, Json>,
 }
 
 /// Validates the id of a new task, template, recording or replay. Generates one if it is empty.

@@ -228,7 +228,7 @@ impl Host for TaskHost {
         if task.writes_history
             && let Some(write) = chronograf::points(&events)
         {
-            self.cluster_writer.write(&task.id, write);
+            self.cluster_writer.write(task.id(), write);
         }
         self.member.raise(events, task.backlog.clone());
     }
@@ -245,11 +245,11 @@ impl Host for TaskHost {
     }
 
     fn loopback(&self, task: &RunningTask, written: LoopbackPoints) {
-        self.write_back(&task.id, written);
+        self.write_back(task.id(), written);
     }
 
     fn write(&self, task: &RunningTask, write: Write) {
-        self.cluster_writer.write(&task.id, write);
+        self.cluster_writer.write(task.id(), write);
     }
 
     fn create_database(&self, to: &Arc<Destination>) {
@@ -265,7 +265,7 @@ impl Host for TaskHost {
     }
 
     fn copied(&self, task: &RunningTask) {
-        self.cluster_writer.forget(&task.id);
+        self.cluster_writer.forget(task.id());
     }
 
     fn log(&self) -> &SharedLog {

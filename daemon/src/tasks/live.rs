@@ -84,7 +84,7 @@ impl Tasks {
         wanted: WantedFields,
     ) -> BTreeMap<Str, LiveFields> {
         let look = move |running: &RunningTask| {
-            let id = &running.id;
+            let id = running.id();
             let task = running.task();
             let now = clock::now();
             let WantedFields { stats, dot, labels, .. } = wanted;

@@ -97,7 +97,8 @@ impl Tasks {
                     ));
                 }
                 new.created = self.template(&id).map_or(new.created, |old| old.created);
-                new.managed = Some(Management { revision, prefix: String::new(), influxdb: None });
+                new.managed =
+                    Some(Box::new(Management { revision, prefix: String::new(), influxdb: None }));
                 Edit::PutTemplate(new)
             }
             ManagedChange::Task(task) => Edit::PutTask(self.build_managed(task, right)?),
@@ -134,7 +135,7 @@ impl Tasks {
         let mut new = TaskDefinition { template_id, ..self.build(request, right)? };
         let plan = self.check_script(&new)?.plan;
         let influxdb = influxdb.filter(|_| plan.influxdbs().next().is_some());
-        new.managed = Some(Management { revision, prefix, influxdb });
+        new.managed = Some(Box::new(Management { revision, prefix, influxdb }));
         confine(plan, &new)?;
         self.check_before_storing(&new)?;
         if let Some((old, _)) = self.task(&new.id) {

@@ -71,7 +71,7 @@ impl Tasks {
             let deadline = std::cell::OnceCell::new();
             let look = move |running: &RunningTask| {
                 let deadline = *deadline.get_or_init(|| Instant::now() + TIME_SLICE);
-                let mut measurement = before[&running.id];
+                let mut measurement = before[running.id()];
                 while !measurement.is_complete() && Instant::now() < deadline {
                     running.replica.growing_task().measure(&mut measurement);
                 }

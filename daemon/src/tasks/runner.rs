@@ -33,7 +33,6 @@ use super::workers::{Job, Remains, RunningTask, Worker};
 use super::{TaskError, TaskResult, managed, script, udf};
 use crate::cluster::call::Caller;
 use crate::cluster::member_handle::MemberHandle;
-use crate::config::Deadman;
 use crate::influxdb::InfluxDbs;
 use crate::influxdb::cluster_writer::ClusterWriter;
 use crate::input::catch_up::Reader;
@@ -63,7 +62,6 @@ pub(crate) struct ClusterInfo {
 }
 
 /// The way to a running task.
-#[derive(Clone)]
 pub(super) struct TaskHandle {
     pub(super) key: TaskKey,
     /// See [`RunningTask::start`].
@@ -74,7 +72,7 @@ pub(super) struct TaskHandle {
     /// See [`TaskDefinition::reloads`].
     pub(super) reloads: u32,
     /// The agents of its user-defined functions.
-    pub(super) agents: Arc<Mutex<Vec<Arc<udf::AgentStatus>>>>,
+    pub(super) agents: Mutex<Box<[Arc<udf::AgentStatus>]>>,
 }
 
 /// The reason why a task starts on this member.
@@ -109,10 +107,12 @@ pub(crate) struct TaskContext {
     pub(crate) catch_up: model::Duration,
     /// `[alert] delay-per-member`
     pub(crate) delay_per_member: Duration,
-    pub(crate) disabled_handlers: BTreeSet<Str>,
+    pub(crate) disabled_handlers: Arc<BTreeSet<Str>>,
     pub(crate) zone: TimeZone,
     pub(crate) functions: Arc<udf::Functions>,
-    pub(crate) deadman: Deadman,
+    /// See [`engine::Definition::deadman`].
+    pub(crate) global_deadman: Option<(f64, model::Duration)>,
+    pub(crate) deadman_texts: Arc<DeadmanTexts>,
     pub(crate) sideloads: Arc<Sideloads>,
     /// `[alert] history-influxdb`
     pub(crate) history_influxdb: bool,
@@ -131,7 +131,7 @@ pub(crate) struct Runner {
     pub(crate) context: TaskContext,
     inhibitors: Inhibitors,
     /// The running tasks.
-    pub(super) handles: Mutex<BTreeMap<String, TaskHandle>>,
+    pub(super) handles: Mutex<BTreeMap<String, Arc<TaskHandle>>>,
     pub(super) paused: Mutex<BTreeMap<String, PausedTask>>,
     /// Where the tasks that started with this member write their points, by task id.
     pub(super) outputs: Mutex<Vec<(String, Filter)>>,
@@ -185,12 +185,12 @@ impl Runner {
         TaskKey(self.next_key.fetch_add(1, Ordering::Relaxed))
     }
 
-    pub(super) fn handle(&self, id: &str) -> Option<TaskHandle> {
+    pub(super) fn handle(&self, id: &str) -> Option<Arc<TaskHandle>> {
         self.handles.lock().get(id).cloned()
     }
 
     /// Removes a task from the running ones.
-    pub(super) fn take_handle(&self, id: &str) -> Option<TaskHandle> {
+    pub(super) fn take_handle(&self, id: &str) -> Option<Arc<TaskHandle>> {
         self.handles.lock().remove(id)
     }
 
@@ -253,7 +253,7 @@ impl Runner {
     /// Plans a task for running, including the switch of `[deadman] global`.
     pub(crate) fn plan(&self, task: &TaskDefinition) -> TaskResult<Plan> {
         let functions = self.context.functions.known();
-        let deadman = self.context.deadman.global;
+        let deadman = self.context.global_deadman;
         let checked = script::evaluate(&task.script, Some(&task.vars), &functions, deadman);
         let checked = checked.map_err(|error| TaskError::Failed(error.to_string()))?;
         managed::confine(checked.plan, task)
@@ -261,7 +261,6 @@ impl Runner {
 
     pub(crate) fn settings(&self, task: &TaskDefinition) -> Settings {
         let cluster = self.cluster();
-        let Deadman { id, message, .. } = &self.context.deadman;
         Settings {
             task_id: task.id.as_str().into(),
             dbrps: task
@@ -275,7 +274,7 @@ impl Runner {
                 || task.last_enabled.is_some_and(|at| at.plus(NEW_FOR) < clock::now()),
             sections: self.context.services.sections(),
             influxdbs: self.context.influxdbs.names(),
-            deadman: DeadmanTexts { id: id.clone(), message: message.clone() },
+            deadman: self.context.deadman_texts.clone(),
             sideloads: self.context.sideloads.clone(),
             inhibitors: self.inhibitors.clone(),
             replay: None,
@@ -358,15 +357,15 @@ impl Runner {
         }
         let queue = paused.as_ref().map(|it| (it.handle.key, it.handle.feed.clone()));
         let (key, feed) = queue.unwrap_or_else(|| (self.new_key(), Arc::default()));
-        let handle = TaskHandle {
+        let handle = Arc::new(TaskHandle {
             key,
             start: self.next_start.fetch_add(1, Ordering::Relaxed),
             worker: self.workers[self.worker_index(key)].clone(),
             feed: feed.clone(),
             spec: spec.clone(),
             reloads: definition.reloads,
-            agents: Arc::default(),
-        };
+            agents: Mutex::default(),
+        });
         let inline = inline_handlers(&task, definition);
         let inherited = block_in_place(|| self.inherit((definition, &spec), paused, replaced));
         let has_inherited = inherited.is_some();

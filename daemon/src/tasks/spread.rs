@@ -28,7 +28,7 @@ pub(super) struct LocalTies {
     /// It uses inhibition or `kapacitorLoopback`, or reads `[stats]`.
     is_tied: bool,
     topics: Vec<Str>,
-    reads: Vec<(Str, Str)>,
+    reads: Arc<[(Str, Str)]>,
     loops_back_to: Vec<(Str, Str)>,
 }
 

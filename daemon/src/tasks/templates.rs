@@ -1,5 +1,7 @@
 //! Changes templates, and the tasks that were created from them.
 
+use std::collections::BTreeMap;
+
 use super::definition::{
     Management, TaskDefinition, TaskRequest, TaskStatus, TaskTemplate, check_id, id_or_new,
 };
@@ -43,7 +45,7 @@ impl Tasks {
             privileged,
             managed: None,
             set: String::new(),
-            later_fields: serde_json::Map::new(),
+            later_fields: BTreeMap::new(),
         })
     }
 

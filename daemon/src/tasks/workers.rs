@@ -55,7 +55,7 @@ pub(crate) enum Job {
     /// Start a task, with any points that were held for its key.
     Start(Box<RunningTask>),
     /// The outcome of a task's [`Need`], with new agents if it is a state. See [`RunningTask::start`].
-    Supply { key: TaskKey, start: u64, supply: Supply, agents: Option<Vec<Agent>> },
+    Supply { key: TaskKey, start: u64, supply: Supply, agents: Option<Box<[Agent]>> },
     /// Answer another member's request for the state of a task. All writes up to `last` were given before.
     Serve { key: TaskKey, from: MemberId, request: StateRequest, last: LogPosition, served: Served },
     /// Points for a task, which its feed has admitted.
@@ -180,7 +180,7 @@ impl Worker {
         let look = Box::new(move |tasks: &RunningTasks| {
             let seen = keys.iter().filter_map(|&key| {
                 let running = tasks.get(&key)?;
-                let seen = panics::catch(|| (running.id.clone(), look(running)));
+                let seen = panics::catch(|| (running.id().clone(), look(running)));
                 seen.map_err(|panic| worker.give(Job::Crash { key, panic })).ok()
             });
             let _ = answer.send(seen.collect());
@@ -447,7 +447,7 @@ impl Loop {
                     }
                 }
                 Effect::Log { node, level, prefix, entry } => {
-                    log_entry("main", &running.id, &node, level, &prefix, &entry);
+                    log_entry("main", running.id(), &node, level, &prefix, &entry);
                 }
             }
         }
@@ -522,17 +522,17 @@ impl RunningTask {
                 let from = gap.from;
                 let until = gap.until;
                 let why = &gap.why;
-                tracing::warn!(service = "tasks", task = %self.id, %from, %until, why, "failed to read missed points from InfluxDB");
+                tracing::warn!(service = "tasks", task = %self.id(), %from, %until, why, "failed to read missed points from InfluxDB");
                 self.gap = Some(Box::new(gap));
             }
             Output::Tell(input) => host.tell(input),
             Output::Copied => host.copied(self),
             Output::FellBehind(cause @ Cause::Gap(_)) => {
-                tracing::debug!(service = "tasks", task = %self.id, %cause, "the task is behind");
+                tracing::debug!(service = "tasks", task = %self.id(), %cause, "the task is behind");
             }
             Output::FellBehind(cause) => {
                 let text = "the task is behind, and waits for the state of another member";
-                tracing::warn!(service = "tasks", task = %self.id, %cause, "{text}");
+                tracing::warn!(service = "tasks", task = %self.id(), %cause, "{text}");
             }
             Output::Effect(effect) => return Some(effect),
         }

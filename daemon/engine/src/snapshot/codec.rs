@@ -271,6 +271,10 @@ impl<T: Codec> Codec for Box<T> {
     fn heap_bytes(&self) -> usize {
         size_of::<T>() + T::heap_bytes(self)
     }
+
+    fn measure(&self, measurement: &mut Measurement) {
+        T::measure(self, measurement);
+    }
 }
 
 /// Implements [`Codec`] for a list, given a function that returns its capacity on the heap.

@@ -41,6 +41,7 @@ impl Dropped {
 impl Task {
     /// The data that was dropped because of its times, except in nodes with `.quiet()`.
     pub fn dropped(&self) -> &Dropped {
-        &self.graph.context.dropped
+        static NOTHING: Dropped = Dropped { count: 0, series: Vec::new() };
+        self.graph.context.dropped.as_deref().unwrap_or(&NOTHING)
     }
 }

@@ -30,7 +30,7 @@ impl Task {
                 return Err(SnapshotError::OtherNodes);
             }
             slot.node.restore(&mut from)?;
-            slot.is_empty = false;
+            slot.info.is_empty = false;
         }
         let resumption = Resumption { origin, taken: times.taken, now, groups: &from.groups };
         self.graph.slots.iter_mut().for_each(|slot| slot.node.resume(&resumption));

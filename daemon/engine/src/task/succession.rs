@@ -35,8 +35,8 @@ impl Task {
                 // A streak was only followed back as far as the old thresholds needed.
                 let is_streak =
                     matches!(self.plan.nodes[id].definition.lookback(), Lookback::Streak { .. });
-                slot.is_empty =
-                    old.graph.slots[old_id].is_empty || (is_streak && needs[id] > needed[old_id]);
+                slot.info.is_empty = old.graph.slots[old_id].info.is_empty
+                    || (is_streak && needs[id] > needed[old_id]);
                 if let Some(alert) = old.plan.nodes[old_id].get::<Alert>() {
                     slot.node.succeed(alert);
                 }
@@ -56,7 +56,7 @@ impl Task {
             return Duration(0);
         }
         let nodes = self.plan.lookbacks().into_iter().zip(&self.graph.slots);
-        nodes.filter(|(_, slot)| slot.is_empty).map(|(time, _)| time).max().unwrap_or_default()
+        nodes.filter(|(_, slot)| slot.info.is_empty).map(|(time, _)| time).max().unwrap_or_default()
     }
 
     /// Takes the nodes that have no state from `past`: a task of the same plan that has had the history.
@@ -65,11 +65,11 @@ impl Task {
         for (slot, past) in
             self.graph.slots.iter_mut().zip(past.into_iter().flat_map(|it| it.graph.slots))
         {
-            if slot.is_empty {
+            if slot.info.is_empty {
                 slot.node = past.node;
             }
         }
-        self.graph.slots.iter_mut().for_each(|slot| slot.is_empty = false);
+        self.graph.slots.iter_mut().for_each(|slot| slot.info.is_empty = false);
     }
 
     /// Sets what the task sends for its next input. After [`Sending::Nothing`], each alert sends its level if that

@@ -335,7 +335,7 @@ fn handlers_of_the_script_become_specs_of_the_anonymous_topic() {
                   .header('a','b').timeout(5s).captureResponse().id('x').exec('p','1','2').log('/b')\
                   .tcp('h:1').mqtt('broker').topic('line/1')";
     let mut settings = settings();
-    settings.disabled_handlers.insert("tcp".into());
+    settings.disabled_handlers = std::sync::Arc::new(["tcp".into()].into());
     let bench = Bench::start(script, &settings).expect("starts");
     let handlers = bench.task.handlers();
     let (topic, specs) = &handlers[0];

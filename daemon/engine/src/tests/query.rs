@@ -1,6 +1,6 @@
 //! Batch tasks in virtual time: their queries, schedules and results.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use expect_test::{Expect, expect};
 use model::{BatchPoint, Dimensions, Duration, Fields, Tags, Time, Value};
@@ -228,8 +228,7 @@ fn in_a_replay_the_task_is_given_its_batches() {
     let dimensions = Dimensions { by_name: false, tags: vec!["host".into()] };
     let batch = series[0].clone().into_batch(&dimensions, time("01:49:00"));
     // Recordings need no InfluxDB.
-    let settings =
-        Settings { replay: Some("again".into()), influxdbs: BTreeSet::new(), ..settings() };
+    let settings = Settings { replay: Some("again".into()), influxdbs: [].into(), ..settings() };
     let mut bench = Bench::of(&plan, &settings).expect("it starts");
     assert_eq!((bench.task.queries(), bench.task.poll_timeout()), (2, None));
     for query in 0..3 {

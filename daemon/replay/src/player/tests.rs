@@ -56,8 +56,8 @@ fn at(seconds: i64) -> Time {
 
 fn start(task_type: TaskType, script: &str) -> Player {
     let settings = Settings {
-        influxdbs: BTreeSet::from(["".into()]),
-        deadman: DeadmanTexts { id: "{{ .Group }}".into(), message: "".into() },
+        influxdbs: ["".into()].into(),
+        deadman: DeadmanTexts { id: "{{ .Group }}".into(), message: "".into() }.into(),
         ..Settings::new("t".into(), vec![("d".into(), "r".into())])
     };
     let vars = &BTreeMap::new();

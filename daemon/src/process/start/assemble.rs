@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use alert::ServerInfo;
+use engine::DeadmanTexts;
 use member::{Member, Readiness};
 use model::Str;
 use rpc::ClusterState;
@@ -200,10 +201,14 @@ impl Base {
             catch_up: model::Duration(config.catch_up.as_nanos() as i64),
             subscriptions,
             delay_per_member: config.alert.delay_per_member,
-            disabled_handlers: disabled.iter().map(|kind| Str::from(kind.as_str())).collect(),
+            disabled_handlers: Arc::new(disabled.iter().map(|it| Str::from(it.as_str())).collect()),
             zone: clock::zone(),
             functions: Functions::open(&config.functions, runs_programs, interval, store.clone()),
-            deadman: config.deadman.clone(),
+            global_deadman: config.deadman.global,
+            deadman_texts: Arc::new(DeadmanTexts {
+                id: config.deadman.id.clone(),
+                message: config.deadman.message.clone(),
+            }),
             memory_limit,
             history_influxdb: config.alert.history_influxdb,
             statistics: config.stats.enabled.then(|| {

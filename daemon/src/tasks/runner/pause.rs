@@ -21,7 +21,7 @@ pub(crate) const KEPT_FOR: model::Duration = model::Duration::from_secs(300);
 
 /// A task that has stopped, and whose worker holds its points for the next start.
 pub(crate) struct PausedTask {
-    pub(super) handle: TaskHandle,
+    pub(super) handle: Arc<TaskHandle>,
     /// `None` if it was still starting.
     pub(super) state: Option<Box<State>>,
     pub(super) since: model::Time,

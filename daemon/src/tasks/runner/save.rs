@@ -1,6 +1,7 @@
 //! Saves the state of tasks on the disk: periodically, and when the member stops.
 
 use std::io;
+use std::sync::Arc;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -22,7 +23,7 @@ impl Runner {
     pub(crate) async fn suspend_all(&self, deadline: Instant) {
         self.save_paused(|_, _| true).await;
         let handles = std::mem::take(&mut *self.handles.lock());
-        let suspend = |(id, handle): (String, TaskHandle)| async move {
+        let suspend = |(id, handle): (String, Arc<TaskHandle>)| async move {
             self.ingest.disconnect(handle.key);
             let remains = handle.end(Stop::Suspend, deadline).await;
             (id, handle.spec.key, remains)
@@ -69,9 +70,9 @@ impl Runner {
         };
         for id in self.running() {
             let _saving = self.saving.lock().await;
-            let Some(TaskHandle { key, start, worker, spec, .. }) = self.handle(&id) else {
-                continue;
-            };
+            let Some(handle) = self.handle(&id) else { continue };
+            let TaskHandle { key, start, ref worker, ref spec, .. } = *handle;
+            let state_key = spec.key;
             let is_forced = is_refresh && spec.catch_up.0 > 0;
             let changed = move |running: &RunningTask| {
                 let is_due =
@@ -80,7 +81,7 @@ impl Runner {
             };
             if let Some(snapshot) = worker.look(key, changed).await.flatten() {
                 result = result
-                    .and(self.on_disk(move |files| files.write(&id, spec.key, snapshot)).await);
+                    .and(self.on_disk(move |files| files.write(&id, state_key, snapshot)).await);
             }
         }
         warn_if_unsaved(result);

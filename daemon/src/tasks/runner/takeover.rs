@@ -69,7 +69,7 @@ impl Runner {
     /// Returns what supplies the needs of a task whenever it is quiet. `first` is its phase at the first time.
     pub(super) fn supplier(
         self: &Arc<Self>,
-        handle: TaskHandle,
+        handle: Arc<TaskHandle>,
         first: Supplying,
     ) -> StartSupplier {
         let runner = self.clone();
@@ -85,7 +85,7 @@ impl Runner {
 
     async fn supply(
         self: Arc<Self>,
-        handle: TaskHandle,
+        handle: Arc<TaskHandle>,
         mut needs: mpsc::UnboundedReceiver<Need>,
         mut phase: Supplying,
     ) {
@@ -142,14 +142,14 @@ impl Runner {
         restored.map_err(|error| warn_unreadable(spec, error)).ok()
     }
 
-    pub(super) fn start_agents(&self, handle: &TaskHandle) -> Vec<Agent> {
+    pub(super) fn start_agents(&self, handle: &TaskHandle) -> Box<[Agent]> {
         let worker = handle.worker.clone();
         let spec = &handle.spec;
         let wake: Wake = Arc::new(move || worker.give(Job::Wake));
         let agents =
             self.context.functions.start(&spec.settings.task_id, spec.plan.agents(), &wake);
         *handle.agents.lock() = agents.iter().map(|agent| agent.status.clone()).collect();
-        agents
+        agents.into()
     }
 
     async fn ask(

@@ -66,12 +66,12 @@ impl Loop {
     /// stop gets no snapshot.
     pub(super) fn crash(&mut self, key: TaskKey, panic: Panic) {
         let Some(mut running) = self.tasks.remove(&key) else { return };
+        let id = running.id().clone();
         self.busy.remove(&key);
         self.timeouts.retain(|(_, task)| *task != key);
         running.feed.release(running.replica.take_freed());
         release(&running.replica.into_parts().1, &running.feed);
         self.held.insert(key, (VecDeque::new(), running.feed.clone()));
-        let id = running.id.clone();
         let start = running.start;
         let worker = Worker { jobs: self.own.clone() };
         self.host.crashed(CrashedTask { id, key, start, worker, panic });

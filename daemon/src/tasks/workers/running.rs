@@ -51,12 +51,11 @@ pub(crate) struct RunningTask {
     pub(crate) key: TaskKey,
     /// Distinguishes successive starts with the same key.
     pub(crate) start: u64,
-    pub(crate) id: Str,
     pub(crate) replica: Replica,
     pub(crate) feed: Arc<Feed>,
     pub(crate) backlog: Arc<Backlog>,
     /// The agents of its user-defined functions.
-    pub(crate) agents: Vec<Agent>,
+    pub(crate) agents: Box<[Agent]>,
     /// The version of its definition.
     pub(crate) version: u64,
     /// Its alerts are also written to InfluxDB, for Chronograf.
@@ -67,7 +66,7 @@ pub(crate) struct RunningTask {
     pub(crate) gap: Option<Box<Gap>>,
     start_supplier: StartSupplier,
     /// It runs only while the task is quiet, to save memory.
-    pub(super) supplier: Option<Supplier>,
+    pub(super) supplier: Option<Box<Supplier>>,
     /// Distinguishes the requests of successive states.
     pub(super) run: u64,
     pub(super) stopping: Option<(Stop, oneshot::Sender<Remains>)>,
@@ -85,11 +84,10 @@ impl RunningTask {
         Self {
             key,
             start: 0,
-            id: replica.spec().settings.task_id.clone(),
             replica,
             feed,
             backlog: Arc::default(),
-            agents: Vec::new(),
+            agents: Box::default(),
             version: 0,
             writes_history: false,
             is_saved: Cell::new(true),
@@ -107,10 +105,14 @@ impl RunningTask {
         let supplier = self.supplier.get_or_insert_with(|| {
             // A channel of tokio would take 4 kB for each task.
             let (needs, receiver) = mpsc::unbounded();
-            Supplier { needs, _task: (self.start_supplier)(receiver) }
+            Box::new(Supplier { needs, _task: (self.start_supplier)(receiver) })
         });
         // The receiver is gone only if the member is stopping.
         let _ = supplier.needs.unbounded_send(need);
+    }
+
+    pub(crate) fn id(&self) -> &Str {
+        &self.replica.spec().settings.task_id
     }
 
     pub(crate) fn task(&self) -> &Task {

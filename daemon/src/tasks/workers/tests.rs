@@ -152,7 +152,7 @@ async fn a_panic_while_a_task_is_read_removes_only_that_task_and_frees_its_queue
             (key, feed)
         });
     assert_eq!(worker.look(a, |_| panic!("a bug")).await, None::<()>);
-    let seen = worker.look_at(vec![a, b, c], |running| assert_ne!(&*running.id, "b"));
+    let seen = worker.look_at(vec![a, b, c], |running| assert_ne!(&**running.id(), "b"));
     assert_eq!(seen.await, Ok(vec![("c".into(), ())]));
     assert_eq!(worker.look_at(vec![a, b, c], |_| ()).await, Ok(vec![("c".into(), ())]));
     assert_eq!([feed_a, feed_b, feed_c].map(|feed| feed.waiting()), [0, 0, 1000]);
@@ -176,7 +176,7 @@ async fn a_task_whose_agent_is_full_keeps_its_points() {
     let (node, function) = ("f2".into(), "f".into());
     let spec = engine::AgentSpec { node, function, options: Vec::new() };
     let wake: crate::tasks::udf::Wake = Arc::new(|| {});
-    start.agents = functions.start(&"t".into(), vec![spec], &wake);
+    start.agents = functions.start(&"t".into(), vec![spec], &wake).into();
     worker.give(Job::Start(Box::new(start)));
     worker.give(Job::Points { key, points: points(20_000, 1, &feed) });
     let taken = |running: &RunningTask| running.task().stats(Time(0)).nodes[2].collected;

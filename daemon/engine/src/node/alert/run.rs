@@ -50,11 +50,10 @@ pub(super) struct Evaluator {
     task: Str,
     server: Arc<ServerInfo>,
     source: Source,
-    /// The anonymous topic, if there are inline handlers.
-    anonymous: Option<Str>,
     handlers: Box<[HandlerSpec]>,
     inhibitors: Inhibitors,
-    positions: Positions,
+    /// `None` until the first event.
+    positions: Option<Box<Positions>>,
     /// While the task sends nothing: the last event of each id.
     withheld: Option<BTreeMap<Str, Arc<Body>>>,
     /// Events by level.
@@ -100,12 +99,11 @@ impl AlertNode {
             templates,
             task: settings.task_id.clone(),
             server: Arc::clone(&settings.server),
-            anonymous: (!handlers.is_empty()).then(|| source.name().clone()),
             alert,
             source,
             handlers: handlers.into(),
             inhibitors: settings.inhibitors.clone(),
-            positions: Positions::default(),
+            positions: None,
             withheld: None,
             triggered: [0; 4],
             inhibited: 0,
@@ -272,7 +270,7 @@ impl RunningNode for AlertNode {
     }
 
     fn handlers(&self) -> Option<(Str, Vec<HandlerSpec>)> {
-        Some((self.evaluator.anonymous.clone()?, self.evaluator.handlers.to_vec()))
+        Some((self.evaluator.anonymous()?.clone(), self.evaluator.handlers.to_vec()))
     }
 }
 
@@ -399,7 +397,7 @@ impl Evaluator {
     fn fire(&mut self, state: &mut AlertState, body: Body, out: &mut Out<'_>) -> Arc<Body> {
         if body.quiet {
             self.inhibited += 1;
-            if let Some(topic) = self.named().or(self.anonymous.as_ref()).cloned() {
+            if let Some(topic) = self.named().or(self.anonymous()).cloned() {
                 out.effect(Effect::Inhibited { topic, body: Arc::new(body.clone()) });
             }
             if !state.history.recovery_is_unpublished() {
@@ -468,7 +466,8 @@ impl Evaluator {
     /// Sends an event to the node's topics.
     fn raise(&mut self, mut body: Body, out: &mut Out<'_>) -> Arc<Body> {
         if self.topics().next().is_some() {
-            body.position = self.positions.next(&body.id, body.time, out.now());
+            body.position =
+                self.positions.get_or_insert_default().next(&body.id, body.time, out.now());
         }
         let body = Arc::new(body);
         match &mut self.withheld {
@@ -478,12 +477,21 @@ impl Evaluator {
         body
     }
 
+    /// The anonymous topic, if there are inline handlers.
+    fn anonymous(&self) -> Option<&Str> {
+        (!self.handlers.is_empty()).then(|| self.source.name())
+    }
+
+    fn last_position(&self, id: &str) -> Option<Position> {
+        self.positions.as_ref()?.last(id)
+    }
+
     fn named(&self) -> Option<&Str> {
         Some(&self.alert.topic).filter(|topic| !topic.is_empty())
     }
 
     fn topics(&self) -> impl Iterator<Item = &Str> {
-        self.anonymous.iter().chain(self.named())
+        self.anonymous().into_iter().chain(self.named())
     }
 
     /// Sends the last event of the history to the topics that have another level.

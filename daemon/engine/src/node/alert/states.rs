@@ -79,8 +79,10 @@ pub(super) struct States {
     name: Option<Str>,
     groups: Groups<Tracked>,
     /// By alert id, for data whose id is not determined by its group.
-    ids: Groups<FxHashMap<Str, Tracked>>,
+    ids: Option<Box<Groups<StatesById>>>,
 }
+
+type StatesById = FxHashMap<Str, Tracked>;
 
 codec!(States { name, groups, ids });
 
@@ -97,7 +99,7 @@ impl States {
             self.groups.entry(point.group, Tracked::default)
         } else {
             let id = node.id(point);
-            let ids = self.ids.entry(point.group, FxHashMap::default);
+            let ids = self.ids.get_or_insert_default().entry(point.group, FxHashMap::default);
             if ids.len() >= MAX_IDS && !ids.contains_key(&id) {
                 ids.clear();
             }
@@ -113,14 +115,14 @@ impl States {
 
     /// Returns true if the group was known.
     pub(super) fn remove(&mut self, group: &Group) -> bool {
-        let had_ids = self.ids.remove(group).is_some();
+        let had_ids = self.ids.as_mut().is_some_and(|ids| ids.remove(group).is_some());
         self.groups.remove(group).is_some() || had_ids
     }
 
     /// Removes the group with this id.
     pub(super) fn forget(&mut self, id: &str) {
         let groups = self.groups.iter().map(|(group, _)| group);
-        let mut groups = groups.chain(self.ids.iter().map(|(group, _)| group));
+        let mut groups = groups.chain(self.ids().map(|(group, _)| group));
         let group = groups.find(|group| group.id() == id).cloned();
         drop(groups);
         if let Some(group) = group {
@@ -129,24 +131,29 @@ impl States {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.groups.len() + self.ids.iter().map(|(_, ids)| ids.len()).sum::<usize>()
+        self.groups.len() + self.ids().map(|(_, ids)| ids.len()).sum::<usize>()
     }
 
     /// The states that may belong to this alert id.
     pub(super) fn candidates(&self, id: &str) -> impl Iterator<Item = &AlertState> {
-        let by_id = self.ids.iter().filter_map(move |(_, ids)| ids.get(id));
+        let by_id = self.ids().filter_map(move |(_, ids)| ids.get(id));
         let all = self.groups.iter().map(|(_, tracked)| tracked).chain(by_id);
         all.filter_map(|tracked| tracked.slot.as_deref())
     }
 
     pub(super) fn pending(&self) -> impl Iterator<Item = &Pending> {
-        let by_id = self.ids.iter().flat_map(|(_, ids)| ids.values());
+        let by_id = self.ids().flat_map(|(_, ids)| ids.values());
         let all = self.groups.iter().map(|(_, tracked)| tracked).chain(by_id);
         all.filter_map(|tracked| tracked.slot.as_ref()?.pending.as_deref())
     }
 
     pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Tracked> {
-        let by_id = self.ids.iter_mut().flat_map(|(_, ids)| ids.values_mut());
+        let ids = self.ids.iter_mut().flat_map(|groups| groups.iter_mut());
+        let by_id = ids.flat_map(|(_, ids)| ids.values_mut());
         self.groups.iter_mut().map(|(_, tracked)| tracked).chain(by_id)
+    }
+
+    fn ids(&self) -> impl Iterator<Item = (&Group, &StatesById)> {
+        self.ids.iter().flat_map(|groups| groups.iter())
     }
 }

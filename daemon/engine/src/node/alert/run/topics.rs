@@ -25,12 +25,12 @@ impl Evaluator {
         }
         let id = self.id(point);
         let mut stored = |topic: Option<&Str>| self.claim(topic?, &id, point, out);
-        let (state, outdated) = match (stored(self.anonymous.as_ref()), stored(self.named())) {
+        let (state, outdated) = match (stored(self.anonymous()), stored(self.named())) {
             (Some(own), Some(named)) if own.level != named.level => {
                 (Some(own), self.named().cloned())
             }
             (Some(own), _) => (Some(own), None),
-            (None, named) => (named.filter(|it| it.level != Level::Ok), self.anonymous.clone()),
+            (None, named) => (named.filter(|it| it.level != Level::Ok), self.anonymous().cloned()),
         };
         let active = state.as_ref().filter(|state| state.level != Level::Ok);
         let active = active.map(|state| (state.level, out.plausible(state.time)));
@@ -99,7 +99,7 @@ impl Evaluator {
         };
         let sent = out.topic_state(topic, &id).filter(|it| is_own(&it.origin))?;
         let published = slot.as_ref().map_or(Level::Ok, |state| state.history.published());
-        if sent.level == published || self.positions.last(&id).is_some_and(|it| sent.time < it.time)
+        if sent.level == published || self.last_position(&id).is_some_and(|it| sent.time < it.time)
         {
             return None;
         }
@@ -121,7 +121,7 @@ impl Evaluator {
         let is_orphan = out.topic_state(topic, &id).is_some_and(|sent| {
             sent.origin.source == self.source
                 && sent.origin.tags.is_empty()
-                && self.positions.last(&id).is_none_or(|own| own.time <= sent.time)
+                && self.last_position(&id).is_none_or(|own| own.time <= sent.time)
         });
         if is_orphan {
             let mut slot = None;
