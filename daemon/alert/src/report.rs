@@ -33,6 +33,9 @@ pub struct ReportedAlert {
     pub position: Position,
     /// When it was last in a message.
     pub at: Time,
+    /// The tags that it was sent with, if the receiver identifies alerts by them.
+    #[serde(default)]
+    pub tags: Option<Tags>,
 }
 
 impl GroupKey {

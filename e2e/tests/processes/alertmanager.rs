@@ -75,9 +75,10 @@ fn alertmanager_has_the_alerts_that_are_on_also_after_its_restart() {
         members[0].ask("POST", path, lines.as_bytes()).expect("a response").success().expect("204");
     };
 
-    write("oven,bay=a t=250\noven,bay=b t=350");
+    // The tag `door` changes while the alert is on.
+    write("oven,bay=a,door=shut t=250\noven,bay=b t=350");
     has(address, &["a warning", "b critical"]);
-    write("oven,bay=a t=350");
+    write("oven,bay=a,door=ajar t=350");
     has(address, &["a critical", "b critical"]);
     is_paged(&pager, "a", "firing");
 
@@ -89,7 +90,7 @@ fn alertmanager_has_the_alerts_that_are_on_also_after_its_restart() {
     write("oven,bay=c t=350");
     until(SOON, "it pages again", || if pager.count() > before { Ok(()) } else { Err("nothing") });
     is_paged(&pager, "c", "firing");
-    write("oven,bay=a t=20");
+    write("oven,bay=a,door=open t=20");
     has(address, &["b critical", "c critical"]);
     is_paged(&pager, "a", "resolved");
 

@@ -76,6 +76,7 @@ fn check_records(recording: &mut Recording) {
         level: Level::Critical,
         position: POSITION,
         at: Time(4),
+        tags: None,
     }];
     let key = Some([("dc".into(), "x".into())].into_iter().collect());
     let report = Report {
@@ -88,7 +89,10 @@ fn check_records(recording: &mut Recording) {
     };
     recording.check_bytes("key of a group", &report.group_key().0.to_le_bytes());
     recording.check_bytes("hash of a report", &report.hash().to_le_bytes());
+    let mut with_tags = report.clone();
+    with_tags.alerts[0].tags = report.key.clone();
     recording.check("report", &Record::Report(report));
+    recording.check("report with tags", &Record::Report(with_tags));
     let range = (Position::FIRST, POSITION);
     recording.check("withdrawn", &Record::Withdrawn("cpu".into(), "a".into(), range));
 }

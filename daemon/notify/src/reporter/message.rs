@@ -41,12 +41,28 @@ struct Line {
     was_missed: bool,
 }
 
+impl Line {
+    /// Gives the alert the tags that the receiver has. With others, it would be another alert there.
+    fn keep_tags(&mut self, group: &Group) {
+        let reported = group.reported(&self.event.body.id).filter(|it| it.level != Level::Ok);
+        if let Some(tags) = reported.and_then(|it| it.tags.clone()) {
+            Arc::make_mut(&mut Arc::make_mut(&mut self.event).body).data.tags = tags;
+        }
+    }
+}
+
 pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Option<Message> {
     let mut lines = lines(facts, policy, group);
     if lines.is_empty() {
         return None;
     }
-    let report = report(facts.now, group, &lines);
+    let keeps_tags = policy.refresh.is_some();
+    if keeps_tags {
+        for line in &mut lines {
+            line.keep_tags(group);
+        }
+    }
+    let report = report(facts.now, group, &lines, keeps_tags);
     lines.sort_by_key(|line| (Reverse(line.event.body.level), line.news.is_none()));
     let news: Vec<_> = lines.iter().filter_map(|line| line.news.clone()).collect();
     let listed = |line: Line| GroupedAlert {
@@ -164,12 +180,13 @@ fn unknown(now: Time, group: &Group, alert: &ReportedAlert) -> Arc<Event> {
     Arc::new(Event::new(group.handler.topic.clone(), Arc::new(body)))
 }
 
-fn report(now: Time, group: &Group, lines: &[Line]) -> Report {
+fn report(now: Time, group: &Group, lines: &[Line], keeps_tags: bool) -> Report {
     let previous = group.report.as_ref();
     let at = previous.map_or(now, |it| it.at.plus(Duration(1)).max(now));
     let listed = lines.iter().map(|line| {
-        let Body { id, level, position, .. } = &*line.event.body;
-        ReportedAlert { id: id.clone(), level: *level, position: *position, at }
+        let Body { id, level, position, data, .. } = &*line.event.body;
+        let tags = keeps_tags.then(|| data.tags.clone());
+        ReportedAlert { id: id.clone(), level: *level, position: *position, at, tags }
     });
     // Members that lag behind must still learn that these have ended.
     let is_recent = |it: &&ReportedAlert| it.level == Level::Ok && at < it.at.plus(MAX_LAG);
