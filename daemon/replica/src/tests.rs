@@ -278,6 +278,20 @@ fn a_write_counts_once_however_often_and_late_it_comes() {
 }
 
 #[test]
+fn a_member_that_has_restarted_agrees_on_whether_a_write_is_a_repeat() {
+    let mut cluster = Cluster::start(2);
+    cluster.write(25, &[0, 1]);
+    cluster.hosts[0] = Cluster::starting(1, cluster.now).hosts.remove(0);
+    cluster.hosts[0].log = WriteLog::new(2);
+    for (seconds, sum) in [(40, 69), (30, 99)] {
+        cluster.write(seconds, &[0, 1]);
+        (0..2).for_each(|n| cluster.deliver(n, 1, WriteKind::Cluster));
+        cluster.run(SECOND);
+        assert_eq!(cluster.sums(), [sum; 2]);
+    }
+}
+
+#[test]
 fn if_all_members_are_behind_the_one_that_missed_least_goes_on() {
     let mut cluster = Cluster::start(3);
     for (number, to) in [(4, [1, 2]), (5, [1, 2]), (6, [0, 1]), (7, [0, 2]), (8, [0, 2])] {

@@ -56,6 +56,8 @@ impl Logged {
 #[derive(Debug)]
 struct Known {
     dbrp: usize,
+    /// When this member learned of it.
+    added: Duration,
     /// When it arrived at the first member.
     first_seen: Duration,
     /// When it arrived here, if it has.
@@ -136,6 +138,10 @@ impl WriteLog {
             return Some(Logged { number: self.last.number, fingerprint, arrived: now, kind });
         }
         self.expire(now);
+        // All members must agree on whether it is a repeat, also one that has learned of it later.
+        if self.known.get(&fingerprint).is_some_and(|known| known.first_seen + RETENTION < now) {
+            self.forget(fingerprint);
+        }
         let index = self.index_of(dbrp);
         if kind == WriteKind::Subscription {
             self.note_heard(now, index);
@@ -200,6 +206,7 @@ impl WriteLog {
                 Default::default();
             Known {
                 dbrp,
+                added: now,
                 first_seen: now,
                 arrived,
                 overdue_since,
@@ -229,11 +236,17 @@ impl WriteLog {
             && is_old(at, self.expiry.len())
         {
             self.expiry.pop_front();
-            if let Some(Known { dbrp, overdue_since: Some(since), .. }) =
-                self.known.remove(&fingerprint)
-            {
-                self.writes[dbrp].overdue.remove(&(since, fingerprint));
+            if self.known.get(&fingerprint).is_some_and(|known| known.added == at) {
+                self.forget(fingerprint);
             }
+        }
+    }
+
+    fn forget(&mut self, fingerprint: u64) {
+        if let Some(Known { dbrp, overdue_since: Some(since), .. }) =
+            self.known.remove(&fingerprint)
+        {
+            self.writes[dbrp].overdue.remove(&(since, fingerprint));
         }
     }
 
