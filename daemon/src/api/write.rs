@@ -40,7 +40,8 @@ pub(super) async fn write(
             let text = format!("{user:?} user is not authorized to write to database {database:?}");
             return Err(ApiError::new(StatusCode::UNAUTHORIZED, text));
         }
-        let packed = headers.get(header::CONTENT_ENCODING).is_some_and(|v| v == "gzip");
+        let encoding = headers.get(header::CONTENT_ENCODING);
+        let packed = encoding.is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"gzip"));
         let write = Write {
             database: database.clone(),
             retention_policy,
