@@ -1,10 +1,11 @@
 //! Recognises a backlog: points that a writer has kept while it could not reach the cluster.
 
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use member::Now;
-use model::Time;
+use model::{Point, Time};
 
 /// Points of this age begin a backlog. Some sources always lag by ten minutes. InfluxDB 2 keeps points for a week, so
 /// older ones are an import or a test.
@@ -22,14 +23,26 @@ pub(crate) struct Backlog {
 }
 
 impl Backlog {
-    /// True if a point with this time belongs to a backlog.
-    pub(crate) fn includes(&mut self, now: Now, time: Time) -> bool {
-        let youngest = if now.elapsed < self.ends { CONTINUES } else { BEGINS.start };
-        let includes = (youngest..BEGINS.end).contains(&now.wall.since(time).to_std());
+    /// Tells if the first point belongs to a backlog, and counts the points at the start for which that is the same.
+    pub(crate) fn first_run(&mut self, now: Now, points: &[Arc<Point>]) -> (bool, usize) {
+        let is_late = points.first().is_some_and(|first| self.includes(now, first.time));
+        let times = self.times(now);
+        (is_late, points.iter().take_while(|it| times.contains(&it.time) == is_late).count())
+    }
+
+    fn includes(&mut self, now: Now, time: Time) -> bool {
+        let includes = self.times(now).contains(&time);
         if includes {
             self.ends = now.elapsed + PAUSE;
         }
         includes
+    }
+
+    /// The times of the points that belong to a backlog.
+    fn times(&self, now: Now) -> Range<Time> {
+        let youngest = if now.elapsed < self.ends { CONTINUES } else { BEGINS.start };
+        let ago = |age: Duration| now.wall.minus(model::Duration(age.as_nanos() as i64));
+        ago(BEGINS.end)..ago(youngest)
     }
 }
 

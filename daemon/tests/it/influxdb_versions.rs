@@ -139,6 +139,29 @@ async fn influxdb_2_can_check_a_replication_with_an_empty_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn old_and_live_points_in_one_write_are_told_apart() {
+    let member = Daemon::start().await;
+    let file = member.path("alerts.log");
+    member.define_log_handler("cpu", "h", &file).await;
+    let script = "stream|from().groupBy('host')|alert().id('{{ .Group }}').topic('cpu')\
+        .crit(lambda: \"value\" > 90)";
+    member.define("t", script).await;
+    let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
+    for (n, hosts) in (0..).zip([["old", "live"], ["live", "old"], ["old", "live"]]) {
+        let time = |host| now + n - if host == "old" { 3600 } else { 10 };
+        let lines = hosts.map(|host| format!("cpu,host={host} value=99 {}", time(host)));
+        let path = "/api/v2/write?bucket=telegraf&precision=s";
+        request(member.http(), "POST", path, &[], lines.join("\n").as_bytes()).await.success();
+    }
+    until("only the live alert is repeated", async || {
+        let mut ids: Vec<_> = alerts_in(&file).into_iter().map(|(id, _)| id).collect();
+        ids.sort();
+        same(&ids.join(" ").as_str(), &"host=live host=live host=live host=old")
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_backlog_of_hours_sends_only_changes_of_level() {
     let member = Daemon::start().await;
     let file = member.path("alerts.log");

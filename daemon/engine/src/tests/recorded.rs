@@ -123,7 +123,8 @@ fn check(case: &Json, between: fn(&mut Bench)) -> Result<String, String> {
     let pair = |v: &Json| (text(&v["db"]).into(), text(&v["rp"]).into());
     let mut dbrps = vec![pair(case)];
     dbrps.extend(list(&case["dbrps"]).iter().map(pair));
-    let settings = Settings { dbrps, task_id: text(&case["db"]).into(), ..settings() };
+    let settings =
+        Settings { dbrps: dbrps.into(), task_id: text(&case["db"]).into(), ..settings() };
     let program = tick::parse(&script);
     let kind = match program.as_ref().map(tick::ast::Program::task_type) {
         Ok(None) => Err("invalid task type: invalid".to_owned()),

@@ -71,8 +71,9 @@ impl Replica {
         let rest = &next.points[self.done..];
         let task = &mut self.state.task;
         let points = &rest[..rest.len().min(limit)];
+        let (is_late, alike) = self.backlog.first_run(now, points);
+        let points = &points[..alike];
         task.seen.is_fed_directly = next.write.kind != WriteKind::Subscription;
-        let is_late = points.first().is_some_and(|first| self.backlog.includes(now, first.time));
         if is_late {
             task.set_sending(Sending::Late, now.wall, world);
         }
