@@ -115,7 +115,7 @@ pub(crate) struct RunState {
     ties: Option<Arc<LocalTies>>,
     /// The reason why an enabled task is not running.
     pub(crate) error: String,
-    crashes: Option<TaskCrashes>,
+    crashes: Option<Box<TaskCrashes>>,
     /// The size of its state when it was last measured.
     bytes: usize,
 }
@@ -163,11 +163,13 @@ impl Tasks {
         shared: Option<Arc<SharedChanges>>,
         spreads: bool,
     ) -> Result<Self, StoreError> {
-        let tasks =
-            store.list(TASKS)?.into_iter().map(|(id, t)| (id, (t.into(), RunState::default())));
+        let mut tasks = BTreeMap::new();
+        for (id, task) in store.list(Table::<Arc<TaskDefinition>>::new(TASKS.name))? {
+            tasks.insert(id, (task, RunState::default()));
+        }
         let templates = store.list(TEMPLATES)?.into_iter().collect();
         let replaced = store.list(REPLACED)?.into_iter().collect();
-        let definitions = Mutex::new(Definitions { tasks: tasks.collect(), templates, replaced });
+        let definitions = Mutex::new(Definitions { tasks, templates, replaced });
         Ok(Self {
             store,
             runner: Arc::new(runner),
@@ -261,8 +263,11 @@ impl Tasks {
         self.definitions.lock().tasks.values().cloned().collect()
     }
 
-    fn enabled(&self) -> impl Iterator<Item = Arc<TaskDefinition>> {
-        self.tasks().into_iter().map(|(task, _)| task).filter(|t| t.status == TaskStatus::Enabled)
+    pub(crate) fn enabled(&self) -> impl Iterator<Item = Arc<TaskDefinition>> {
+        let known = self.definitions.lock();
+        let all = known.tasks.values().map(|(task, _)| task);
+        let enabled: Vec<_> = all.filter(|it| it.status == TaskStatus::Enabled).cloned().collect();
+        enabled.into_iter()
     }
 
     /// Returns the number of running tasks, and of all tasks.

@@ -167,6 +167,8 @@ pub fn stored_boot(stored: &Stored) -> Result<Option<BootGeneration>, Damaged> {
 }
 
 /// All specs, including tombstones.
-pub fn stored_specs(stored: &Stored) -> Result<Vec<(SpecKey, SpecState)>, Damaged> {
-    stored.rows_of(SPECS).map(|bytes| decode("a spec", bytes)).collect()
+pub fn stored_specs(
+    stored: &Stored,
+) -> impl Iterator<Item = Result<(SpecKey, SpecState), Damaged>> {
+    stored.rows_of(SPECS).map(|bytes| decode("a spec", bytes))
 }

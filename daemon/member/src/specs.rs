@@ -98,7 +98,8 @@ struct Slot {
 #[derive(Clone, Debug)]
 pub struct Specs {
     me: MemberId,
-    slots: BTreeMap<SpecKey, Slot>,
+    /// Boxed, because up to half of the places in a tree are empty.
+    slots: BTreeMap<SpecKey, Box<Slot>>,
     /// The same keys in the order of the sync procedure.
     row_keys: BTreeMap<RowKey, SpecKey>,
     /// The size of all names and values.
@@ -168,7 +169,7 @@ impl Specs {
     }
 
     fn conflict(&self, key: &SpecKey) -> Option<Conflict> {
-        let Slot { state, lost, .. } = self.slots.get(key)?;
+        let Slot { state, lost, .. } = &**self.slots.get(key)?;
         let winner = state.stamp;
         let loser = state.lost?;
         Some(Conflict { key: key.clone(), winner, loser, lost: lost.clone() })
@@ -228,7 +229,7 @@ impl Specs {
     ) -> Result<Merged, SpecError> {
         normalize(&mut theirs);
         self.check_limits(key, &theirs)?;
-        let Some(Slot { state: ours, lost, .. }) = self.slots.get(key) else {
+        let Some(Slot { state: ours, lost, .. }) = self.slots.get(key).map(Box::as_ref) else {
             self.put(key.clone(), theirs, None);
             return Ok(Merged { changed: true, replaced: true, conflict: self.conflict(key) });
         };
@@ -275,7 +276,7 @@ impl Specs {
         self.bytes += size(&key, &state);
         self.digest ^= hash.unwrap_or(0);
         self.row_keys.insert(row_key(&key), key.clone());
-        self.slots.insert(key, Slot { state, hash, lost });
+        self.slots.insert(key, Box::new(Slot { state, hash, lost }));
     }
 
     fn remove(&mut self, key: &SpecKey) {

@@ -92,7 +92,7 @@ async fn start_parts(
     drop(stored);
     let cluster = restored.member.cluster();
     let state = restored.member.state();
-    let written = shared::written(&restored.member);
+    let written = shared::WriteTimes::of(&restored.member);
     let rpc_address = restored.addresses.rpc.clone();
 
     let (notices, notice_inbox) = mpsc::unbounded_channel();

@@ -9,7 +9,6 @@ use serde_json::{Value as Json, json};
 
 use crate::app::App;
 use crate::system::{clock, memory};
-use crate::tasks::definition::TaskStatus;
 
 /// Sends all statistics to the tasks of their database, once per interval.
 pub(crate) async fn feed(app: Arc<App>) {
@@ -39,11 +38,11 @@ pub(crate) async fn feed(app: Arc<App>) {
 
 /// The numbers that describe the member as a whole.
 pub(crate) fn totals(app: &App) -> Json {
-    let tasks = app.tasks.tasks();
-    let enabled = tasks.iter().filter(|(task, _)| task.status == TaskStatus::Enabled).count();
+    let enabled = app.tasks.enabled().count();
+    let (_, tasks) = app.tasks.counts();
     let linked: usize = app.subscriptions.health().values().map(|it| it.linked).sum();
     json!({
-        "num_enabled_tasks": enabled, "num_subscriptions": linked, "num_tasks": tasks.len(),
+        "num_enabled_tasks": enabled, "num_subscriptions": linked, "num_tasks": tasks,
         "uptime": clock::elapsed().as_secs_f64(),
     })
 }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use redb::{
-    Database as Redb, Durability, ReadableDatabase as _, ReadableTable as _, TableDefinition,
-    TableError, TableHandle as _,
+    Database as Redb, Durability, ReadableDatabase as _, ReadableTable as _,
+    ReadableTableMetadata as _, TableDefinition, TableError, TableHandle as _,
 };
 
 use super::journal::Record;
@@ -78,16 +78,25 @@ impl Database {
 
     /// All rows of a table, ordered by key. A missing table is empty.
     pub(super) fn rows(&self, table: &str) -> Result<Vec<Row>, StoreError> {
+        self.map_rows(table, |key, value| (key.to_vec(), value.to_vec()))
+    }
+
+    /// Like [`Self::rows`], and converts each row without copying it first.
+    pub(super) fn map_rows<T>(
+        &self,
+        table: &str,
+        convert: impl Fn(&[u8], &[u8]) -> T,
+    ) -> Result<Vec<T>, StoreError> {
         self.read(|redb| {
             let read = redb.begin_read()?;
             let table = match read.open_table(Bytes::new(table)) {
                 Err(TableError::TableDoesNotExist(_)) => return Ok(Vec::new()),
                 other => other?,
             };
-            let mut rows = Vec::new();
+            let mut rows = Vec::with_capacity(table.len()? as usize);
             for row in table.iter()? {
                 let (key, value) = row?;
-                rows.push((key.value().to_vec(), value.value().to_vec()));
+                rows.push(convert(key.value(), value.value()));
             }
             Ok(rows)
         })

@@ -159,12 +159,10 @@ impl Store {
         &self,
         table: Table<V>,
     ) -> Result<Vec<(String, V)>, StoreError> {
-        self.rows(table.name)?
-            .into_iter()
-            .map(|(key, value)| {
-                Ok((String::from_utf8_lossy(&key).into_owned(), decode(table, &key, &value)?))
-            })
-            .collect()
+        let read = |key: &[u8], value: &[u8]| {
+            Ok((String::from_utf8_lossy(key).into_owned(), decode(table, key, value)?))
+        };
+        self.database.map_rows(table.name, read)?.into_iter().collect()
     }
 
     /// Writes all definitions and the journal into one file while the member runs. Replacing the database

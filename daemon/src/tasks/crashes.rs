@@ -67,7 +67,7 @@ impl Tasks {
         let pause = backoff(crashes.count(now));
         tracing::error!(service = "tasks", task = %id, error, ?pause, "the task crashed");
         self.update_run_state(&id, |state| {
-            state.crashes = Some(TaskCrashes { crashes, panic });
+            state.crashes = Some(Box::new(TaskCrashes { crashes, panic }));
             if is_current {
                 state.executing = false;
                 state.error = format!("it crashed and starts again within {pause:?}: {error}");
@@ -95,7 +95,7 @@ impl Tasks {
         let tasks = &self.definitions.lock().tasks;
         let all = tasks.iter().filter_map(|(id, (_, state))| Some((id, state.crashes.as_ref()?)));
         all.filter(|(_, it)| it.crashes.count(now) > 0)
-            .map(|(id, it)| (id.clone(), it.clone()))
+            .map(|(id, it)| (id.clone(), TaskCrashes::clone(it)))
             .collect()
     }
 }

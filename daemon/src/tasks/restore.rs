@@ -48,7 +48,8 @@ fn specs(backup: &Backup) -> TaskResult<Vec<(SpecKey, Option<Str>)>> {
         let rows = backup.rows(table)?.into_iter();
         stored.rows.extend(rows.map(|(key, value)| (StoreKey { table, key }, value)));
     }
-    let all = member::stored_specs(&stored).map_err(|e| TaskError::Invalid(e.to_string()))?;
+    let all: Result<Vec<_>, _> = member::stored_specs(&stored).collect();
+    let all = all.map_err(|e| TaskError::Invalid(e.to_string()))?;
     let wanted = all.into_iter().filter(|(key, state)| is_restored(key, state));
     Ok(wanted.map(|(key, state)| (key, state.value)).collect())
 }

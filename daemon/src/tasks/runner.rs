@@ -1,5 +1,6 @@
 //! Turns definitions into running tasks on the workers, and stops them.
 
+mod dbrp_lists;
 pub(crate) mod pause;
 mod save;
 pub(crate) mod snapshots;
@@ -23,6 +24,7 @@ use tokio::task::block_in_place;
 use tokio::time::{Instant, timeout, timeout_at};
 use xxhash_rust::xxh3::xxh3_64;
 
+use self::dbrp_lists::DbrpLists;
 use self::pause::PausedTask;
 use self::snapshots::SnapshotFiles;
 use self::takeover::{Supplying, Takeovers};
@@ -130,6 +132,7 @@ pub(crate) struct Runner {
     cluster: Mutex<ClusterInfo>,
     pub(crate) context: TaskContext,
     inhibitors: Inhibitors,
+    dbrps: DbrpLists,
     /// The running tasks.
     pub(super) handles: Mutex<BTreeMap<String, Arc<TaskHandle>>>,
     pub(super) paused: Mutex<BTreeMap<String, PausedTask>>,
@@ -161,6 +164,7 @@ impl Runner {
             cluster: Mutex::new(cluster),
             context,
             inhibitors: Inhibitors::default(),
+            dbrps: DbrpLists::default(),
             handles: Mutex::default(),
             paused: Mutex::default(),
             outputs: Mutex::default(),
@@ -263,11 +267,7 @@ impl Runner {
         let cluster = self.cluster();
         Settings {
             task_id: task.id.as_str().into(),
-            dbrps: task
-                .dbrps
-                .iter()
-                .map(|d| (d.db.as_str().into(), d.rp.as_str().into()))
-                .collect(),
+            dbrps: self.dbrps.share(&task.dbrps),
             server: cluster.server,
             align_windows: cluster.align_windows,
             has_run: task.has_run

@@ -4,7 +4,7 @@
 //! applied here. Definitions from the load directory belong to the member that has the directory:
 //! they are not in the map, and the map never replaces them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::mem;
 
 use member::{Command, Member};
@@ -91,10 +91,25 @@ pub(crate) fn as_template(text: &str) -> Option<String> {
     Some(json!({"id": template.id, "script": template.script}).to_string())
 }
 
-/// Returns the time at which each definition in the map was written.
-pub(crate) fn written(member: &Member) -> BTreeMap<SpecKey, Time> {
-    let specs = member.specs().iter().filter(|(key, _)| key.is_definition());
-    specs.map(|(key, state)| (key.clone(), Time(state.written))).collect()
+/// The time at which each definition in the map was written, sorted by key.
+pub(crate) struct WriteTimes(Vec<(SpecKey, Time)>);
+
+impl WriteTimes {
+    pub(crate) fn of(member: &Member) -> Self {
+        let mut times = Vec::with_capacity(member.specs().iter().len());
+        let specs = member.specs().iter().filter(|(key, _)| key.is_definition());
+        times.extend(specs.map(|(key, state)| (key.clone(), Time(state.written))));
+        Self(times)
+    }
+
+    fn get(&self, key: &SpecKey) -> Option<Time> {
+        let at = self.0.binary_search_by(|(known, _)| known.cmp(key)).ok()?;
+        Some(self.0[at].1)
+    }
+
+    fn into_keys(self) -> impl Iterator<Item = SpecKey> {
+        self.0.into_iter().map(|(key, _)| key)
+    }
 }
 
 impl Tasks {
@@ -129,22 +144,28 @@ impl Tasks {
     /// Reconciles this member with the map after a start or a load: the later change wins. The map
     /// lacks definitions from before `share-definitions` was set. `written` is the map's state at
     /// the start of the member.
-    pub(crate) async fn compare_with_shared(&self, written: Option<BTreeMap<SpecKey, Time>>) {
+    pub(crate) async fn compare_with_shared(&self, written: Option<WriteTimes>) {
         let Some(changes) = &self.shared else { return };
-        let now = self.runner.member.look(self::written).await.unwrap_or_default();
-        let written = written.unwrap_or_else(|| now.clone());
+        let Ok(now) = self.runner.member.look(WriteTimes::of).await else { return };
         let _changing = self.changing.lock().await;
-        let tasks = self.tasks().into_iter().map(|(t, _)| (SpecKey::task(&t.id), t.modified));
-        let templates =
-            self.templates().into_iter().map(|t| (SpecKey::template(&t.id), t.modified));
-        let newer =
-            tasks.chain(templates).filter(|(key, modified)| written.get(key) < Some(modified));
-        let newer = self.read_map(newer.map(|(key, _)| key).collect()).await.into_iter();
+        let newer = self.modified_after(written.as_ref().unwrap_or(&now));
+        let newer = self.read_map(newer).await.into_iter();
         let newer = newer.filter(|entry| !self.differs_only_in_time(entry));
         if let Err(error) = self.share(newer.map(|(key, _)| self.local(&key)).collect()).await {
             tracing::error!(service = "task_store", %error, "failed to share definitions");
         }
-        self.pull(written.into_keys().chain(now.into_keys()).chain(changes.take()).collect()).await;
+        let mut keys = changes.take();
+        keys.extend(written.into_iter().chain([now]).flat_map(WriteTimes::into_keys));
+        self.pull(keys).await;
+    }
+
+    /// The keys of the local definitions that are newer than those in the map.
+    fn modified_after(&self, written: &WriteTimes) -> BTreeSet<SpecKey> {
+        let known = self.definitions.lock();
+        let tasks = known.tasks.values().map(|(it, _)| (SpecKey::task(&it.id), it.modified));
+        let templates = known.templates.values().map(|it| (SpecKey::template(&it.id), it.modified));
+        let is_newer = |(key, modified): &(SpecKey, Time)| written.get(key) < Some(*modified);
+        tasks.chain(templates).filter(is_newer).map(|(key, _)| key).collect()
     }
 
     /// Returns the local definition in the form of the map.
@@ -182,8 +203,10 @@ impl Tasks {
         }
     }
 
-    async fn try_pull(&self, keys: BTreeSet<SpecKey>) -> TaskResult {
-        let entries = self.read_map(&keys - &loaded::keys(&self.store)?).await.into_iter();
+    async fn try_pull(&self, mut keys: BTreeSet<SpecKey>) -> TaskResult {
+        let loaded = loaded::keys(&self.store)?;
+        keys.retain(|key| !loaded.contains(key));
+        let entries = self.read_map(keys).await.into_iter();
         let changed = entries.filter(|entry| self.local(&entry.0) != *entry);
         self.apply_and_start(changed.filter_map(Edit::decode).collect()).await
     }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
-use model::Duration;
+use model::{Duration, Str};
 use tick::ast::Pos;
 use tick::{CallError, Description, NodeRef, Signature, TaskType, Value};
 
@@ -94,7 +94,7 @@ impl<'a> PlanBuilder<'a> {
         }
         self.nodes.push(PlannedNode {
             id,
-            name: format!("{}{}", kind.label, self.numbers - 1).into(),
+            name: name(kind.label, self.numbers - 1),
             kind,
             pos: self.pos,
             lead: Duration(inherited.saturating_add(definition.lead().0)),
@@ -206,6 +206,16 @@ impl<'a> PlanBuilder<'a> {
         }
         Ok((self.nodes, order))
     }
+}
+
+/// `eval2`. Tasks share the names of their first nodes.
+fn name(label: &'static str, number: usize) -> Str {
+    static NAMES: LazyLock<BTreeMap<&str, [Str; 8]>> = LazyLock::new(|| {
+        let names = |label| std::array::from_fn(|number| format!("{label}{number}").into());
+        kinds().map(|kind| (kind.label, names(kind.label))).collect()
+    });
+    let shared = NAMES.get(label).and_then(|names| names.get(number));
+    shared.cloned().unwrap_or_else(|| format!("{label}{number}").into())
 }
 
 fn push<T: Copy>(list: &mut Arc<[T]>, item: T) {

@@ -40,7 +40,8 @@ impl Member {
         let roster = roster.map_err(|e| Damaged { what: "the roster", why: e.to_string() })?;
         let mut specs = Specs::new(id, identity.highest);
         specs.expire(now.wall);
-        for (key, state) in stored_specs(stored)? {
+        for spec in stored_specs(stored) {
+            let (key, state) = spec?;
             specs.restore(key, state);
         }
         let gossip_config = gossip::Config {
@@ -88,13 +89,15 @@ impl Member {
 
     fn begin(&mut self, journal: &[Vec<u8>]) -> Result<(), Damaged> {
         self.persist_identity();
-        for (key, _) in self.specs.to_vec() {
-            if matches!(
+        let is_applied_here = |key: &&SpecKey| {
+            matches!(
                 key,
                 SpecKey::Handler { .. } | SpecKey::Silence { .. } | SpecKey::Acknowledgement { .. }
-            ) {
-                self.apply_spec(&key);
-            }
+            )
+        };
+        let keys = self.specs.iter().map(|(key, _)| key).filter(is_applied_here);
+        for key in keys.cloned().collect::<Vec<_>>() {
+            self.apply_spec(&key);
         }
         self.update_peers();
         if !self.peers.is_empty() {

@@ -1,6 +1,6 @@
 //! The effects of a replayed task and their times.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use engine::{DeadmanTexts, Definition, Functions, NodeRequest};
 use tick::TaskType;

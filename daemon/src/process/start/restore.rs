@@ -32,9 +32,8 @@ pub(super) fn open_store(config: &Config) -> anyhow::Result<(Arc<Store>, Stored)
     })?;
     let mut stored = Stored { rows: Vec::new(), journal };
     for table in member::TABLES {
-        for (key, value) in store.rows(table)? {
-            stored.rows.push((member::StoreKey { table, key }, value));
-        }
+        let rows = store.rows(table)?.into_iter();
+        stored.rows.extend(rows.map(|(key, value)| (member::StoreKey { table, key }, value)));
     }
     Ok((Arc::new(store), stored))
 }
