@@ -279,15 +279,18 @@ fn a_write_counts_once_however_often_and_late_it_comes() {
 
 #[test]
 fn a_member_that_has_restarted_agrees_on_whether_a_write_is_a_repeat() {
-    let mut cluster = Cluster::start(2);
-    cluster.write(25, &[0, 1]);
-    cluster.hosts[0] = Cluster::starting(1, cluster.now).hosts.remove(0);
-    cluster.hosts[0].log = WriteLog::new(2);
-    for (seconds, sum) in [(40, 69), (30, 99)] {
-        cluster.write(seconds, &[0, 1]);
-        (0..2).for_each(|n| cluster.deliver(n, 1, WriteKind::Cluster));
-        cluster.run(SECOND);
-        assert_eq!(cluster.sums(), [sum; 2]);
+    let add = |log: &mut WriteLog, at| log.add(at, &dbrp(), WriteKind::Cluster, 7).is_some();
+    let mut steady = WriteLog::new(0);
+    add(&mut steady, SECOND);
+    // Its clock begins anew.
+    let start = 25 * SECOND;
+    let mut restarted = WriteLog::new(1);
+    restarted.merge(SECOND, id(0), &steady.page(start + SECOND, None, 10), |_| false);
+    let copied = [steady.last()];
+    for (at, counts) in [(30 * SECOND, false), (64 * SECOND, true), (100 * SECOND, false)] {
+        let is_new =
+            add(&mut restarted, at.saturating_sub(start)) && !restarted.is_before(7, &copied);
+        assert_eq!([add(&mut steady, at), is_new], [counts; 2], "{at:?}");
     }
 }
 

@@ -60,6 +60,8 @@ struct Known {
     added: Duration,
     /// When it arrived at the first member.
     first_seen: Duration,
+    /// [`RETENTION`] after that, even if it was before this process started, where `first_seen` is cut off.
+    repeats_until: Duration,
     /// When it arrived here, if it has.
     arrived: Option<Duration>,
     /// When it arrived at the first other member, if it is overdue or missed here.
@@ -139,7 +141,7 @@ impl WriteLog {
         }
         self.expire(now);
         // All members must agree on whether it is a repeat, also one that has learned of it later.
-        if self.known.get(&fingerprint).is_some_and(|known| known.first_seen + RETENTION < now) {
+        if self.known.get(&fingerprint).is_some_and(|known| known.repeats_until < now) {
             self.forget(fingerprint);
         }
         let index = self.index_of(dbrp);
@@ -208,6 +210,7 @@ impl WriteLog {
                 dbrp,
                 added: now,
                 first_seen: now,
+                repeats_until: now + RETENTION,
                 arrived,
                 overdue_since,
                 is_subscribed_elsewhere,
@@ -336,6 +339,7 @@ impl WriteLog {
             let since = now.saturating_sub(age);
             let known = self.remember(now, index, write.fingerprint);
             known.first_seen = known.first_seen.min(since);
+            known.repeats_until = known.repeats_until.min((now + RETENTION).saturating_sub(age));
             known.places.push(LogPosition { log, number });
             known.is_subscribed_elsewhere |= write.kind == WriteKind::Subscription;
             known.is_gap = write.kind == WriteKind::Gap;
