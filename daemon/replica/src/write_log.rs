@@ -60,7 +60,7 @@ struct Known {
     added: Duration,
     /// When it arrived at the first member.
     first_seen: Duration,
-    /// [`RETENTION`] after that, even if it was before this process started, where `first_seen` is cut off.
+    /// Until then, the same write is a repeat. `first_seen` cannot tell, because it is never before this process started.
     repeats_until: Duration,
     /// When it arrived here, if it has.
     arrived: Option<Duration>,
