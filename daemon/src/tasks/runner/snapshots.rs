@@ -1,4 +1,8 @@
-//! The snapshots of tasks in `data_dir/snapshots`, one file for each task: its state key, then the snapshot.
+//! The snapshots of tasks in `data_dir/snapshots`, one file for each task.
+//!
+//! ```text
+//! file = state key, snapshot, zeros to fill one block, number of those zeros
+//! ```
 //!
 //! Files are replaced atomically, but not synced: thousands of syncs a minute would delay alerts. A file that a
 //! power cut has damaged fails its checksum, and its task starts without state.
@@ -9,7 +13,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use engine::{Snapshot, SnapshotOrigin, SnapshotTimes};
+use engine::{Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
 use model::Time;
 use replica::StoredSnapshot;
 use xxhash_rust::xxh3::xxh3_64;
@@ -20,6 +24,10 @@ use crate::system::clock;
 /// This file exists while the member is down after it has saved all tasks.
 const STOPPED: &str = "stopped";
 const TEMPORARY: &str = "writing";
+
+/// A file of this size is overwritten in place, because a process cannot be killed in the middle of such a write.
+/// Renaming over it would free its block, which takes some disks two milliseconds.
+const BLOCK_BYTES: usize = 4096;
 
 /// All methods block on the disk. Only one thread at a time may write.
 #[derive(Clone)]
@@ -50,6 +58,7 @@ impl SnapshotFiles {
                 file => bytes::Bytes::from(file?),
             };
             let Some(snapshot) = file.strip_prefix(&key.to_le_bytes()) else { return Ok(None) };
+            let snapshot = without_padding(snapshot).ok_or(SnapshotError::Damaged)?;
             let times = SnapshotTimes::of(snapshot)?;
             let is_final = self.after_stop.is_some_and(|start| times.taken < start);
             let origin = if is_final { SnapshotOrigin::Stop } else { SnapshotOrigin::Crash };
@@ -62,38 +71,22 @@ impl SnapshotFiles {
     }
 
     pub(super) fn write(&self, task: &str, key: u64, snapshot: Snapshot) -> io::Result<()> {
-        self.replace(&self.path(task), |file| {
-            let mut written = file.write_all(&key.to_le_bytes());
-            snapshot.encode_in_parts(|part| {
-                if written.is_ok() {
-                    written = file.write_all(part);
-                }
-            });
-            written
-        })
+        let mut draft = Draft { dir: &self.dir, unwritten: key.to_le_bytes().into(), file: None };
+        let mut written = Ok(());
+        snapshot.encode_in_parts(|part| {
+            if written.is_ok() {
+                written = draft.append(part);
+            }
+        });
+        // A full disk gets its space back.
+        written
+            .and_then(|()| draft.replace(&self.path(task)))
+            .inspect_err(|_| _ = fs::remove_file(self.dir.join(TEMPORARY)))
     }
 
     /// Records that the snapshots are the last state of their tasks.
     pub(super) fn mark_stopped(&self) -> io::Result<()> {
-        self.replace(&self.dir.join(STOPPED), |_| Ok(()))
-    }
-
-    fn replace(
-        &self,
-        path: &Path,
-        write: impl FnOnce(&mut File) -> io::Result<()>,
-    ) -> io::Result<()> {
-        if !self.dir.is_dir() {
-            create_dir(&self.dir)?;
-        }
-        let temporary = self.dir.join(TEMPORARY);
-        let mut options = OpenOptions::new();
-        let mut file =
-            options.write(true).create(true).truncate(true).mode(FILE_MODE).open(&temporary)?;
-        // A full disk gets its space back.
-        write(&mut file)
-            .and_then(|()| fs::rename(&temporary, path))
-            .inspect_err(|_| _ = fs::remove_file(&temporary))
+        create(&self.dir, STOPPED).map(drop)
     }
 
     /// A file that stays is removed by [`Self::retain`] later.
@@ -108,6 +101,75 @@ impl SnapshotFiles {
             if !kept.contains(&entry.path()) && entry.file_name() != STOPPED {
                 let _ = fs::remove_file(entry.path());
             }
+        }
+    }
+}
+
+/// The new content of a file. It goes to a temporary file as soon as it exceeds a block.
+struct Draft<'a> {
+    dir: &'a Path,
+    unwritten: Vec<u8>,
+    file: Option<File>,
+}
+
+impl Draft<'_> {
+    fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.unwritten.extend_from_slice(bytes);
+        if self.unwritten.len() > BLOCK_BYTES { self.flush() } else { Ok(()) }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        let file = self.file.take().map_or_else(|| create(self.dir, TEMPORARY), Ok)?;
+        self.file.insert(file).write_all(&self.unwritten)?;
+        self.unwritten.clear();
+        Ok(())
+    }
+
+    fn replace(mut self, path: &Path) -> io::Result<()> {
+        let zeros = BLOCK_BYTES.saturating_sub(self.unwritten.len() + size_of::<u16>());
+        self.unwritten.resize(self.unwritten.len() + zeros, 0);
+        self.append(&(zeros as u16).to_le_bytes())?;
+        if self.file.is_none()
+            && let Ok(mut old) = OpenOptions::new().write(true).open(path)
+            && old.metadata()?.len() == BLOCK_BYTES as u64
+        {
+            return old.write_all(&self.unwritten);
+        }
+        self.flush()?;
+        fs::rename(self.dir.join(TEMPORARY), path)
+    }
+}
+
+fn without_padding(bytes: &[u8]) -> Option<&[u8]> {
+    let (padded, zeros) = bytes.split_last_chunk()?;
+    padded.get(..padded.len().checked_sub(u16::from_le_bytes(*zeros).into())?)
+}
+
+fn create(dir: &Path, name: &str) -> io::Result<File> {
+    if !dir.is_dir() {
+        create_dir(dir)?;
+    }
+    OpenOptions::new().write(true).create(true).truncate(true).mode(FILE_MODE).open(dir.join(name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_has_what_was_written_last_whatever_it_had_before() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let path = dir.path().join("task");
+        let sizes = [0, 300, 4093, 4094, 4095, 4096, 4097, 20_000];
+        for size in sizes.iter().flat_map(|&old| sizes.map(|new| [old, new])).flatten() {
+            let content: Vec<u8> = (0..size).map(|n| (n + size) as u8).collect();
+            let mut draft = Draft { dir: dir.path(), unwritten: Vec::new(), file: None };
+            for part in content.chunks(1000) {
+                draft.append(part).expect("appended");
+            }
+            draft.replace(&path).expect("written");
+            let file = fs::read(&path).expect("a file");
+            assert_eq!(without_padding(&file), Some(&content[..]), "{size} bytes");
         }
     }
 }
