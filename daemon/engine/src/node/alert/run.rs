@@ -44,6 +44,8 @@ pub(super) struct AlertNode {
 pub(super) struct Evaluator {
     alert: Arc<Alert>,
     conditions: Conditions,
+    /// An empty state, for the conditions of groups that have none.
+    blank: Box<ConditionState>,
     delay: Option<Delay>,
     rules: Rules,
     pub(super) templates: Templates,
@@ -94,6 +96,7 @@ impl AlertNode {
         let is_used = alert.conditions.each_ref().map(Option::is_some);
         let evaluator = Evaluator {
             conditions,
+            blank: Box::default(),
             delay: alert.delay.map(|duration| Delay { duration, is_used }),
             rules,
             templates,
@@ -315,7 +318,7 @@ impl Evaluator {
     /// Returns the level after a point, or `None` if it cannot be determined. Creates the state for
     /// `owner`, the point itself or its batch, once it is needed.
     fn judge(
-        &self,
+        &mut self,
         point: PointView<'_>,
         slot: &mut StateSlot,
         owner: PointView<'_>,
@@ -324,12 +327,11 @@ impl Evaluator {
         if let Some(state) = slot {
             return self.conditions.judge(point, state.history.level(), &mut state.conditions, out);
         }
-        let mut conditions = ConditionState::default();
-        let judgement = self.conditions.judge(point, Level::Ok, &mut conditions, out)?;
-        if judgement.level != Level::Ok || !conditions.is_empty() {
-            slot.insert(self.new_state(owner)).conditions = conditions;
+        let judgement = self.conditions.judge(point, Level::Ok, &mut self.blank, out);
+        if judgement.is_some_and(|it| it.level != Level::Ok) || !self.blank.is_empty() {
+            slot.insert(self.new_state(owner)).conditions = std::mem::take(&mut *self.blank);
         }
-        Some(judgement)
+        judgement
     }
 
     /// Records the new level and raises the resulting event. Returns it if the data is to be forwarded.
