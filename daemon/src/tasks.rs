@@ -264,10 +264,17 @@ impl Tasks {
     }
 
     pub(crate) fn enabled(&self) -> impl Iterator<Item = Arc<TaskDefinition>> {
+        self.select(|task, _| task.status == TaskStatus::Enabled).into_iter()
+    }
+
+    /// Returns the definitions of some tasks, sorted by id.
+    pub(crate) fn select(
+        &self,
+        is_wanted: impl Fn(&TaskDefinition, &RunState) -> bool,
+    ) -> Vec<Arc<TaskDefinition>> {
         let known = self.definitions.lock();
-        let all = known.tasks.values().map(|(task, _)| task);
-        let enabled: Vec<_> = all.filter(|it| it.status == TaskStatus::Enabled).cloned().collect();
-        enabled.into_iter()
+        let wanted = known.tasks.values().filter(|(task, state)| is_wanted(task, state));
+        wanted.map(|(task, _)| task.clone()).collect()
     }
 
     /// Returns the number of running tasks, and of all tasks.

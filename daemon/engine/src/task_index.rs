@@ -241,9 +241,10 @@ fn share(
     };
     // The sort is stable: points stay in order.
     found.sort_by_key(|(tasks, _)| tasks.as_ptr());
-    let groups: Vec<&[Found<'_>]> = found.chunk_by(|a, b| a.0.as_ptr() == b.0.as_ptr()).collect();
+    let groups = found.chunk_by(|a, b| a.0.as_ptr() == b.0.as_ptr());
+    let groups = collect_exactly(groups.clone().count(), groups);
     let slices: Vec<_> = groups.iter().map(|group| slice(group)).collect();
-    let mut tasks: Vec<(TaskKey, usize)> = Vec::new();
+    let mut tasks = Vec::with_capacity(groups.iter().map(|group| group[0].0.len()).sum());
     for (n, group) in groups.iter().enumerate() {
         tasks.extend(group[0].0.iter().map(|key| (*key, n)));
     }
@@ -256,7 +257,14 @@ fn share(
             (several[0].0, slice(&found))
         }
     };
-    tasks.chunk_by(|a, b| a.0 == b.0).map(share).collect()
+    collect_exactly(tasks.len(), tasks.chunk_by(|a, b| a.0 == b.0).map(share))
+}
+
+/// A vector that grows leaves its smaller copies behind, which stay resident for a while.
+fn collect_exactly<T>(capacity: usize, items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut all = Vec::with_capacity(capacity);
+    all.extend(items);
+    all
 }
 
 impl Tasks {
@@ -318,6 +326,7 @@ impl Tasks {
             found.push((&self.all, at..at + points.len()));
         }
         for by_tag in &self.by_tag {
+            found.reserve(points.len());
             for (n, point) in points.iter().enumerate() {
                 let tasks = by_tag.tasks(&point.tags);
                 if !tasks.is_empty() {

@@ -71,9 +71,6 @@ pub(crate) struct Written {
     pub(crate) errors: LineErrors,
 }
 
-/// Points for one task.
-type Share = (Target, TaskKey, Arc<[Arc<Point>]>);
-
 #[derive(Default)]
 struct Routes {
     index: Index,
@@ -281,20 +278,23 @@ impl Ingest {
         let each = POINT_BYTES.max(bytes / points.len().max(1));
         let mut full = Vec::new();
         {
-            let shares = self.shares(&dbrp.0, &dbrp.1, points);
+            let routes = self.routes.read();
+            let matches = routes.index.matches(&dbrp.0, &dbrp.1);
+            let shares = matches.map(|it| it.share(points)).unwrap_or_default();
             let _order = self.order.lock();
             let now = clock::elapsed();
             let Some(write) = self.write_log.write().add(now, dbrp, kind, fingerprint) else {
                 return;
             };
-            for (Target { inbox, feed }, key, points) in shares {
+            for (key, points) in shares {
+                let Some(Target { inbox, feed }) = routes.targets.get(&key) else { continue };
                 let bytes = points.len() * each;
                 let admission = feed.admit(bytes, points.len(), now);
                 match admission {
                     Admission::Dropped => inbox.note_dropped(key),
                     _ => inbox.take(key, Points { write, points, bytes }),
                 }
-                full.extend((admission == Admission::Full).then_some(feed));
+                full.extend((admission == Admission::Full).then(|| feed.clone()));
             }
         }
         if !full.is_empty() {
@@ -302,14 +302,6 @@ impl Ingest {
                 timeout(WRITE_TIMEOUT, futures::future::join_all(full.iter().map(|it| it.room())))
                     .await;
         }
-    }
-
-    /// Splits the points by task.
-    fn shares(&self, database: &Str, policy: &Str, points: Vec<Arc<Point>>) -> Vec<Share> {
-        let routes = self.routes.read();
-        let Some(matches) = routes.index.matches(database, policy) else { return Vec::new() };
-        let share = |(key, points)| Some((routes.targets.get(&key)?.clone(), key, points));
-        matches.share(points).into_iter().filter_map(share).collect()
     }
 
     /// Counts points by measurement.

@@ -12,7 +12,7 @@ use model::{ByteSize, Str};
 use tokio::time::{Instant, sleep};
 
 use super::Tasks;
-use super::runner::StopReason;
+use super::runner::{INSPECT_CHUNK, StopReason};
 use super::workers::RunningTask;
 use crate::system::memory;
 
@@ -62,6 +62,17 @@ impl Tasks {
     /// Estimates the bytes that the state of each of these tasks takes, if it runs here.
     pub(super) async fn measure(&self, ids: &[String]) -> BTreeMap<Str, usize> {
         let mut sizes = BTreeMap::new();
+        for ids in ids.chunks(INSPECT_CHUNK) {
+            sizes.extend(self.measure_together(ids).await);
+        }
+        for (id, bytes) in &sizes {
+            self.update_run_state(id, |state| state.bytes = *bytes);
+        }
+        sizes
+    }
+
+    async fn measure_together(&self, ids: &[String]) -> Vec<(Str, usize)> {
+        let mut sizes = Vec::new();
         let mut open: BTreeMap<Str, Measurement> =
             ids.iter().map(|id| (id.as_str().into(), Measurement::default())).collect();
         while !open.is_empty() {
@@ -80,9 +91,6 @@ impl Tasks {
             open = self.runner.look_at(&ids, look).await;
             let complete = open.extract_if(.., |_, it| it.is_complete());
             sizes.extend(complete.map(|(id, it)| (id, it.bytes)));
-        }
-        for (id, bytes) in &sizes {
-            self.update_run_state(id, |state| state.bytes = *bytes);
         }
         sizes
     }

@@ -53,7 +53,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 const NEW_FOR: model::Duration = model::Duration::from_secs(60);
 
 /// Tasks that are inspected in one go. Workers process points between two chunks.
-const INSPECT_CHUNK: usize = 200;
+pub(super) const INSPECT_CHUNK: usize = 200;
 
 /// The facts about the cluster that a task gets when it starts.
 #[derive(Clone, Debug, Default)]

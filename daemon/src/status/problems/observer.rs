@@ -298,15 +298,17 @@ impl Observer {
     async fn tasks(&self, now: Time) -> TaskFacts {
         let tasks = &self.app.tasks.runner;
         let look = |running: &RunningTask| {
+            let failure = running.task().failure();
             let cause = running.replica.lag().lasting_cause(clock::elapsed()).cloned();
-            let task = running.task();
-            (
-                task.failure(),
-                cause,
-                running.feed.dropped(),
-                task.dropped().clone(),
-                running.gap.as_deref().cloned(),
-            )
+            let dropped = running.feed.dropped();
+            let off = running.task().dropped().clone();
+            let gap = running.gap.as_deref().cloned();
+            let is_well = failure.is_none()
+                && cause.is_none()
+                && dropped == 0
+                && off.series.is_empty()
+                && gap.is_none();
+            (!is_well).then(|| Box::new((failure, cause, dropped, off, gap)))
         };
         let seen = tasks.look_at(&tasks.running(), look).await;
         let is_tasks_fault = |failure: &engine::Failure| {
@@ -316,7 +318,9 @@ impl Observer {
             is_certain && !(is_query && tasks.context.influxdbs.outage(failure.at).is_some())
         };
         let mut facts = TaskFacts::default();
-        for (id, (failure, cause, dropped, mut off, gap)) in seen {
+        for (id, symptoms) in seen {
+            let Some(symptoms) = symptoms else { continue };
+            let (failure, cause, dropped, mut off, gap) = *symptoms;
             let gap = gap.filter(|gap| now.since(gap.until).to_std() < GAP_SHOWN);
             facts.gaps.extend(gap.map(|gap| (id.clone(), gap)));
             if let Some(cause) = cause {
@@ -390,12 +394,10 @@ impl Observer {
             (members, missing_tasks, specs)
         };
         let (members, missing_tasks, specs) = app.member.look(facts).await?;
-        let mut tasks = app.tasks.tasks();
-        tasks.retain(|(_, state)| state.executing);
-        let databases =
-            tasks.iter().flat_map(|(task, _)| &task.dbrps).map(|dbrp| &*dbrp.db).collect();
+        let tasks = app.tasks.select(|_, state| state.executing);
+        let databases = tasks.iter().flat_map(|task| &task.dbrps).map(|dbrp| &*dbrp.db).collect();
         let inventory = app.tasks.runner.context.influxdbs.inventory(&databases).await;
-        let findings = tasks.iter().flat_map(|(task, _)| {
+        let findings = tasks.iter().flat_map(|task| {
             let findings = app.tasks.findings(task, inventory.as_ref()).into_iter();
             findings.map(|finding| (format!("task {}", task.id), finding))
         });
