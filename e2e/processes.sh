@@ -9,9 +9,12 @@ trap 'rm -f "$log"' EXIT
 # The upgrade tests begin with the previous release.
 UPGRADE_FROM=${UPGRADE_FROM:-$(e2e/previous.sh)} || exit 1
 [ -z "$UPGRADE_FROM" ] || export UPGRADE_FROM
-# Tests cut networks and fill small disks.
+# Tests cut networks and fill small disks. If there are no user namespaces, those tests skip themselves.
 as_root=()
-[ "$(id -u)" = 0 ] || as_root=(e2e/rootless.sh)
+if [ "$(id -u)" != 0 ] && e2e/rootless.sh true 2>/dev/null; then
+    as_root=(e2e/rootless.sh)
+    e2e/agents.sh # PyPI is out of reach in there
+fi
 run() { "${as_root[@]}" cargo test --quiet --workspace --test processes -- "$@" 2>&1; }
 
 run --test-threads 4 "$@" | tee "$log" | sed -E 's/^test result: FAILED\. ([0-9]+ passed); ([0-9]+) failed/\1; \2 to run again/'

@@ -4,4 +4,5 @@
 #
 # e2e/rootless.sh COMMAND [ARGUMENT…]
 set -euo pipefail
+PATH+=:/usr/sbin # for nft
 exec unshare --user --map-root-user --mount --net bash -euc 'ip link set lo up; mount -t tmpfs tmpfs /run; exec "$@"' rootless "$@"

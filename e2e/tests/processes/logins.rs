@@ -145,8 +145,9 @@ fn silences_without_a_login_leave_room_for_tasks() {
     assert_eq!(add(&define(&member), 1).status, 200);
 }
 
+/// Under `e2e/rootless.sh`, root is the only user.
 const NGINX: &str = r#"
-daemon off; master_process off; pid nginx.pid; error_log stderr;
+daemon off; master_process off; user root; pid nginx.pid; error_log stderr;
 events {}
 http {
     access_log off;

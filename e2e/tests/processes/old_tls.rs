@@ -41,8 +41,10 @@ fn old_certificates_work_without_verification_and_what_is_refused_is_explained()
         server(8443, "v1", "ssl_protocols TLSv1.2; ssl_ciphers ECDHE-RSA-AES256-SHA"),
     ];
     let config = format!(
-        "daemon off; master_process off; pid nginx.pid; error_log stderr; events {{}} \
-         http {{ access_log off; ssl_ciphers DEFAULT:@SECLEVEL=1; {} }}",
+        "daemon off; master_process off; user root; pid nginx.pid; error_log stderr; events {{}} \
+         http {{ client_body_temp_path .; proxy_temp_path .; fastcgi_temp_path .; \
+         uwsgi_temp_path .; scgi_temp_path .; \
+         access_log off; ssl_ciphers DEFAULT:@SECLEVEL=1; {} }}",
         servers.join(" ")
     );
     std::fs::write(directory.join("nginx.conf"), config).expect("written");
