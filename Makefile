@@ -99,7 +99,7 @@ fuzz: setup ## fuzz every decoder of untrusted input for 10 minutes each; FUZZ_S
 
 .PHONY: generated
 generated: ## regenerate crds/, chart copies, renders and READMEs, sample configuration
-	e2e/kube/build.sh helm
+	e2e/tools.sh helm
 	UPDATE=1 cargo test --quiet -p kapacitord -p kapacitor-operator -p e2e generated
 
 .PHONY: pictures

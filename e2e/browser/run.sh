@@ -5,7 +5,7 @@
 set -euo pipefail
 programs=$(realpath "$1")
 cd "$(dirname "$0")/../.."
-e2e/setup.sh chromium fonts-inter fonts-dejavu-core
+e2e/setup.sh --browser
 folder=target/browser wanted=(playwright==1.66.1 axe-playwright-python==0.1.8 pillow==13.0.0)
 if [ "$(cat $folder/installed 2>/dev/null)" != "${wanted[*]}" ]; then
     python3 -m venv --clear $folder
