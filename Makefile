@@ -36,8 +36,10 @@ publish: ## push and sign the images and charts of that release at REGISTRY=HOST
 	@release/publish.sh "$(REGISTRY)"
 
 .PHONY: demo
-demo: setup ## run a demo with three members, until Ctrl-C; EXIT=1 ends by itself; INFLUX=1 gets the points from a real influxd
-	cargo build --quiet -p kapacitord -p cli
+demo: ## run a demo with three members, until Ctrl-C; EXIT=1 ends by itself; INFLUX=1 gets the points from a real influxd
+	@e2e/setup.sh --no-tests $(if $(INFLUX),influxdb)
+	@echo "Building the programs. The first time, this takes a few minutes."
+	@cargo build --config .cargo/demo.toml --workspace --bin kapacitord --bin kapacitor --bin kapacitorctl
 	@e2e/demo/demo.py --programs $(DEBUG) $(if $(INFLUX),--influx) $(if $(EXIT),--exit)
 
 .PHONY: demo-arm64
