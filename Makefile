@@ -56,7 +56,7 @@ check: setup ## run this while working: format, lints, unit tests, a few simulat
 	@e2e/test.sh check
 
 .PHONY: test
-test: setup ## everything in check, plus programs with a real InfluxDB, the demo, charts, a real Kubernetes
+test: ## everything in check, plus programs with a real InfluxDB, the demo, charts, a real Kubernetes
 	@e2e/test.sh
 
 .PHONY: deny

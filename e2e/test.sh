@@ -2,7 +2,7 @@
 # Runs all tests, from unit tests to real clusters, with one build for all of them.
 #   test.sh [check]    check: only the tests that need no other programs
 # Each tier prints its heading, its time and its own counts; the last line sums them up. A failing tier does not hide the
-# others. With CI=true a skipped test is a failure (the tests enforce this).
+# others. With CI=true a skipped test or tier is a failure.
 set -uo pipefail
 cd "$(dirname "$0")/.."
 programs=$PWD/target/x86_64-unknown-linux-musl/debug
@@ -26,6 +26,15 @@ tier() {
     printf -- '-- %s: %s, %s passed, %s failed, %d s\n' "$name" "$([ "$status" = 0 ] && echo ok || echo FAILED)" "$p" "$f" $((SECONDS - began))
     return "$status"
 }
+
+# skip NAME REASON: leaves out a tier that this user cannot run.
+skip() {
+    if [ "${CI-}" = true ]; then
+        tier "$1" bash -c "echo 'CI must not skip this tier, but $2'; exit 1"
+    else printf '\n-- %s: skipped, because %s\n' "$1" "$2"; fi
+}
+
+is_root() { [ "$(id -u)" = 0 ]; }
 
 # Tests of the whole workspace, so that all of them use the same build. Selected by target: --lib, --test NAME.
 tests() { cargo test --quiet --workspace "$@"; }
@@ -55,46 +64,57 @@ finish() {
 if [ "${1-}" = check ]; then
     tier "format" cargo fmt --all --check
     python_tiers
-    tier "lints" cargo clippy --quiet --workspace --all-targets -- -D warnings
-    tier "build" cargo build --quiet --workspace --all-targets || finish
+    tier "lints" cargo clippy --workspace --all-targets -- -D warnings
+    tier "build" cargo build --workspace --all-targets || finish
     tier "unit tests" tests --lib --test project
     simulated 5
     finish
 fi
 
-# The first time, compiling the Kubernetes programs and downloading the chart checkers take several minutes,
-# so start them in the background.
-{ nice -n 15 e2e/kube/build.sh helm actionlint && nice -n 15 e2e/checkers.sh; } >"$log/kube-build" 2>&1 &
-kube_build=$!
+# Install everything now, so that sudo does not ask for a password half an hour into the run.
+packages=(--browser)
+command -v go >/dev/null || packages+=(golang-go)
+if is_root; then packages+=(--kubernetes) go_build=e2e/kube/build.sh; else go_build=e2e/tools.sh; fi
+e2e/setup.sh "${packages[@]}" || exit
+
+# Incremental compilation slows down a first build, and the simulations that it produces.
+export CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0}
+
+echo "Preparing the tools for charts and Kubernetes in the background. The first time, this takes several minutes."
+{ nice -n 15 "$go_build" helm actionlint && nice -n 15 e2e/checkers.sh; } >"$log/tools" 2>&1 &
+tools=$!
 
 tier "format" cargo fmt --all --check
 python_tiers
-if tier "build" cargo build --quiet --workspace --all-targets; then
-    tier "unit tests" tests --lib --test project --test decoders
-    # Clippy needs a separate build, so run it in the background of tiers that leave a core idle.
-    nice -n 15 cargo clippy --quiet --workspace --all-targets --target-dir target/lints -- -D warnings >"$log/lints" 2>&1 &
-    lints=$!
+if tier "build" cargo build --workspace --all-targets; then
+    tier "unit tests" tests --lib --test project --test decoders --test webhook
     tier "members in one process" tests --test it
     simulated 50
     tier "processes, a real InfluxDB, recorded cases, faults" e2e/processes.sh
-    # Both comparisons mostly wait, and take about as long, so run them at the same time.
-    e2e/comparison/main.py --programs "$programs" --members 1 --faults restart-all,all-writes-refused,kill-all --rest 10 >"$log/gaps" 2>&1 &
-    gaps=$!
-    tier "a cluster under faults, compared with an undisturbed member" \
-        e2e/comparison/main.py --programs "$programs" --faults pause-3s,refused-writes,no-network-4s,join --rest 10
-    wait "$gaps"
-    tier "a single member with gaps, compared with an undisturbed member" bash -c "cat '$log/gaps'; exit $?"
+    # Clippy reuses the build's macros and build scripts, and locks its folder. The next tiers need no cargo, and mostly wait.
+    nice -n 15 cargo clippy --quiet --workspace --all-targets -- -D warnings >"$log/lints" 2>&1 &
+    lints=$!
+    if is_root || e2e/rootless.sh true 2>/dev/null; then
+        # Both comparisons mostly wait, and take about as long, so run them at the same time.
+        e2e/comparison/main.py --programs "$programs" --members 1 --faults restart-all,all-writes-refused,kill-all --rest 10 >"$log/gaps" 2>&1 &
+        gaps=$!
+        tier "a cluster under faults, compared with an undisturbed member" \
+            e2e/comparison/main.py --programs "$programs" --faults pause-3s,refused-writes,no-network-4s,join --rest 10
+        wait "$gaps"
+        tier "a single member with gaps, compared with an undisturbed member" bash -c "cat '$log/gaps'; exit $?"
+    else skip "comparisons with an undisturbed member" "they need root or user namespaces"; fi
     tier "demo" e2e/demo/demo.py --programs "$programs" --exit
     tier "demo with InfluxDB" e2e/demo/demo.py --programs "$programs" --influx --exit
     tier "the status page in a browser" e2e/browser/run.sh "$programs"
     # Wait here, because a tier runs in a subshell and cannot wait for this shell's child.
-    if wait "$kube_build"; then
-        tier "charts, alerts, release files" tests --test charts
-        tier "GitHub workflows" "${KUBE_BIN:-e2e/kube/bin}/actionlint"
-        tier "a real Kubernetes" e2e/kube/smoke.sh "$programs"
-    else tier "a real Kubernetes" bash -c "cat '$log/kube-build'; echo the Kubernetes programs or the chart checkers could not be built; exit 1"; fi
+    printf '\nWaiting for clippy and the tools, which run in the background.\n'
     wait "$lints"
     tier "lints" bash -c "cat '$log/lints'; exit $?"
+    if wait "$tools"; then
+        tier "charts, alerts, release files" tests --test charts
+        tier "GitHub workflows" "${KUBE_BIN:-e2e/kube/bin}/actionlint"
+        if is_root; then tier "a real Kubernetes" e2e/kube/smoke.sh "$programs"; else skip "a real Kubernetes" "it needs root"; fi
+    else tier "tools for charts and Kubernetes" bash -c "cat '$log/tools'; exit 1"; fi
 fi
 wait
 finish
