@@ -77,7 +77,7 @@ command -v go >/dev/null || packages+=(golang-go)
 if is_root; then packages+=(--kubernetes) go_build=e2e/kube/build.sh; else go_build=e2e/tools.sh; fi
 e2e/setup.sh "${packages[@]}" || exit
 
-# Incremental compilation slows down a first build, and the simulations that it produces.
+# Incremental compilation only pays from the second build on.
 export CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0}
 
 echo "Preparing the tools for charts and Kubernetes in the background. The first time, this takes several minutes."
