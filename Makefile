@@ -36,8 +36,10 @@ publish: ## push and sign the images and charts of that release at REGISTRY=HOST
 	@release/publish.sh "$(REGISTRY)"
 
 .PHONY: demo
-demo: setup ## run a demo with three members, until Ctrl-C; EXIT=1 ends by itself; INFLUX=1 gets the points from a real influxd
-	cargo build --quiet -p kapacitord -p cli
+demo: ## run a demo with three members, until Ctrl-C; EXIT=1 ends by itself; INFLUX=1 gets the points from a real influxd
+	@e2e/setup.sh --no-tests $(if $(INFLUX),influxdb)
+	@echo "Building the programs. The first time, this takes a few minutes."
+	@cargo build --config .cargo/demo.toml --workspace --bin kapacitord --bin kapacitor --bin kapacitorctl
 	@e2e/demo/demo.py --programs $(DEBUG) $(if $(INFLUX),--influx) $(if $(EXIT),--exit)
 
 .PHONY: demo-arm64
@@ -54,7 +56,7 @@ check: setup ## run this while working: format, lints, unit tests, a few simulat
 	@e2e/test.sh check
 
 .PHONY: test
-test: setup ## everything in check, plus programs with a real InfluxDB, the demo, charts, a real Kubernetes
+test: ## everything in check, plus programs with a real InfluxDB, the demo, charts, a real Kubernetes
 	@e2e/test.sh
 
 .PHONY: deny
@@ -99,7 +101,7 @@ fuzz: setup ## fuzz every decoder of untrusted input for 10 minutes each; FUZZ_S
 
 .PHONY: generated
 generated: ## regenerate crds/, chart copies, renders and READMEs, sample configuration
-	e2e/kube/build.sh helm
+	e2e/tools.sh helm
 	UPDATE=1 cargo test --quiet -p kapacitord -p kapacitor-operator -p e2e generated
 
 .PHONY: pictures
