@@ -23,7 +23,7 @@ together() {
 }
 
 gaps=restart-all,kill-all,down-60s,all-subscriptions-dropped,all-writes-refused,all-writes-blocked
-# In a partition, a member starts the tasks of the others with only their history, and its alerts differ (docs/operate.md).
+# In a partition, a member starts the tasks of the others with only their history, and its alerts differ (docs/faults.md).
 spread=pause-3s,pause-20s,refused-writes,no-network-4s,no-network-40s,dropped-subscription,join,rolling-restart,kill,redefine,edit,wipe,remove
 together "--members 2" "--members 3" "--members 5" "--members 5 --task-members 2 --faults $spread"
 together "--members 1 --faults $gaps,edit" "--members 3 --faults $gaps"

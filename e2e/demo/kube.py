@@ -29,7 +29,8 @@ INFLUXD = InfluxdService(SPACE)
 RESTRICTED = ['pod-security.kubernetes.io/%s=restricted' % what for what in ['enforce', 'warn']]
 START = time.time()
 # The manual installs the published charts, and the demo those of this repository.
-PAGE = re.sub(r'oci://\S+/charts/', 'charts/', (ROOT / 'docs/kubernetes.md').read_text())
+MANUAL = ''.join((ROOT / 'docs' / page).read_text() for page in ['kubernetes.md', 'kubernetes-rules.md'])
+MANUAL = re.sub(r'oci://\S+/charts/', 'charts/', MANUAL)
 
 
 def say(text):
@@ -47,7 +48,7 @@ def user(*words, show=True):
     """Runs a command from the manual, as a user would in the project's folder."""
     shown = ' '.join("'%s'" % w if re.search(r'[{}]', w) else w for w in words)
     # The image options differ between registries, so the manual does not have them.
-    check('docs/kubernetes.md has this command', shown.partition(' --set image.')[0] in PAGE, shown)
+    check('the manual has this command', shown.partition(' --set image.')[0] in MANUAL, shown)
     print('        $ ' + shown, flush=True)
     out = run(*words)
     lines = out.rstrip().splitlines()
@@ -217,7 +218,7 @@ def rules(host):
     check('the API hides the URL', 'REDACTED' in shown and 'hunter2' not in shown, shown)
     say('A mistake is refused before it reaches the cluster.')
     command = 'sed s/measurement/measurment/ examples/task.yaml | kubectl apply -f -'
-    check('docs/kubernetes.md has this command', command in PAGE, command)
+    check('the manual has this command', command in MANUAL, command)
     refusal = run('sh', '-c', command + ' 2>&1', may_fail=True).partition('denied the request: ')[2].strip()
     print('        $ %s\n        %s' % (command, refusal), flush=True)
     check('the message has line and column', refusal.startswith('spec.script: line 5, column 10: '), refusal)

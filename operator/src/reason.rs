@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// The reason of the condition `Ready`. docs/kubernetes.md explains each.
+/// The reason of the condition `Ready`. docs/kubernetes-operator.md explains each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
     InSync,

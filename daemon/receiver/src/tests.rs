@@ -113,11 +113,10 @@ fn shown(request: HandlerRequest) -> String {
 
 #[test]
 fn every_kind_is_documented() {
-    let page = include_str!("../../../docs/tickscript.md");
-    let (_, page) = page.split_once("\n### Handlers\n").expect("the part about handlers");
+    let page = include_str!("../../../docs/handlers.md");
     let named = |kind: &&&HandlerKind| !page.contains(&format!("`{}`", kind.name));
     let missing: Vec<_> = KINDS.iter().filter(named).map(|kind| kind.name).collect();
-    assert!(missing.is_empty(), "docs/tickscript.md, ### Handlers: {missing:?} are missing");
+    assert!(missing.is_empty(), "docs/handlers.md: {missing:?} are missing");
 }
 
 #[test]

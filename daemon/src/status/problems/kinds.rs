@@ -1,4 +1,4 @@
-//! The kinds of problems. A new kind needs a function here, a line in [`KINDS`], a row in `docs/operate.md`, and a cause
+//! The kinds of problems. A new kind needs a function here, a line in [`KINDS`], a row in `docs/troubleshooting.md`, and a cause
 //! in `e2e/tests/processes/problems.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -253,7 +253,7 @@ fn missing_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
 }
 
 fn losses(seen: &Observation<'_>) -> Vec<Symptom> {
-    let remedy = "see \"Watching\" in docs/operate.md for the metric that counts them";
+    let remedy = "see docs/monitoring.md for the metric that counts them";
     let found = seen.losses.iter().map(|(what, lost, why)| {
         let text = format!("{lost} {what} were lost, most recently within the last hour: {why}");
         Symptom { count: *lost, ..symptom(what, text, remedy) }

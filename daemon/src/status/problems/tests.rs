@@ -122,8 +122,8 @@ fn a_receiver_works_again_when_any_member_has_delivered_to_it() {
 
 #[test]
 fn each_kind_is_documented() {
-    let page = include_str!("../../../../docs/operate.md");
+    let page = include_str!("../../../../docs/troubleshooting.md");
     for kind in KINDS.map(|kind| kind.name) {
-        assert!(page.contains(&format!("\n| `{kind}` |")), "docs/operate.md lacks {kind}");
+        assert!(page.contains(&format!("\n| `{kind}` |")), "docs/troubleshooting.md lacks {kind}");
     }
 }

@@ -1,4 +1,4 @@
-//! The format of a test file: a script, its input, and the expected output. See `docs/testing-rules.md`.
+//! The format of a test file: a script, its input, and the expected output. See `docs/test-files.md`.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -506,10 +506,6 @@ fn the_page_of_the_docs_can_be_followed() {
         match kind {
             "sh" => said = follow(folder.path(), block),
             "text" => shown.clone_from(&said),
-            "yaml" => {
-                let suite = Suite::read(&format!("script: x\ntests:\n- name: x\n{block}"));
-                assert!(suite.is_ok(), "{block}{suite:?}");
-            }
             _ => {}
         }
         fresh.extend([kind, "\n", &*shown, "```"]);
@@ -524,8 +520,19 @@ fn the_page_of_the_docs_can_be_followed() {
 }
 
 #[test]
+fn the_examples_of_the_reference_are_valid() {
+    let page = std::fs::read_to_string(root().join("docs/test-files.md")).expect("the page");
+    assert!(page.contains("```yaml\n"), "the page has examples");
+    for rest in page.split("```yaml\n").skip(1) {
+        let (block, _) = rest.split_once("```").expect("its end");
+        let suite = Suite::read(&format!("script: x\ntests:\n- name: x\n{block}"));
+        assert!(suite.is_ok(), "{block}{suite:?}");
+    }
+}
+
+#[test]
 fn every_key_is_documented() {
-    let page = std::fs::read_to_string(root().join("docs/testing-rules.md")).expect("the page");
+    let page = std::fs::read_to_string(root().join("docs/test-files.md")).expect("the page");
     for file in ["zzzzzzzzzz: 1", "script: x\ntests:\n- zzzzzzzzzz: 1"] {
         let mistake = Suite::read(file).expect_err("an unknown key").text;
         let known: Vec<_> = mistake.split('`').skip(3).step_by(2).collect();
