@@ -102,6 +102,10 @@ generated: ## regenerate crds/, chart copies, renders and READMEs, sample config
 	e2e/kube/build.sh helm
 	UPDATE=1 cargo test --quiet -p kapacitord -p kapacitor-operator -p e2e generated
 
+.PHONY: docs
+docs: ## build the docs into a site with search, in target/docs/site
+	@docs/build.py
+
 .PHONY: pictures
 pictures: setup ## run the browser tests, and update the pictures in docs/pictures
 	cargo build --quiet -p kapacitord -p cli

@@ -87,6 +87,7 @@ if tier "build" cargo build --quiet --workspace --all-targets; then
     tier "demo" e2e/demo/demo.py --programs "$programs" --exit
     tier "demo with InfluxDB" e2e/demo/demo.py --programs "$programs" --influx --exit
     tier "the status page in a browser" e2e/browser/run.sh "$programs"
+    tier "the docs as a site" docs/build.py
     # Wait here, because a tier runs in a subshell and cannot wait for this shell's child.
     if wait "$kube_build"; then
         tier "charts, alerts, release files" tests --test charts

@@ -25,6 +25,8 @@ pub(crate) mod users_file;
 pub(crate) mod values;
 
 #[cfg(test)]
+mod options_page;
+#[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;

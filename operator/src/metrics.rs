@@ -151,8 +151,18 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn resources_are_reported_from_their_status() {
+    const PAGE_HEAD: &str = "# Reference: metrics of the operator
+
+<!-- Generated from operator/src/metrics.rs; `make generated` rewrites it. -->
+
+The operator serves these at `/metrics` on port 8080. Its chart has [alerts](alerts.md#alerts-about-the-operator) that use them.
+
+| metric | type | labels | meaning |
+|---|---|---|---|
+";
+
+    /// Metrics in which every family has a series, and their text.
+    fn sample() -> (Metrics, String) {
         let condition = |type_: &str, status: &str| {
             json!({"type": type_, "status": status, "reason": "r", "message": "",
                 "lastTransitionTime": "2026-01-01T00:00:00Z"})
@@ -173,6 +183,36 @@ mod tests {
             is_ready: false,
         }]);
         let text = metrics.render(&[Arc::new(serde_json::from_value(cluster).expect("valid"))]);
+        (metrics, text)
+    }
+
+    /// The row of a family: its text begins with its name and help, its type, and a series.
+    fn render_row(family: &str) -> String {
+        let lines: Vec<&str> = family.lines().collect();
+        let (name, help) = lines[0].split_once(' ').expect("a help text");
+        let (_, kind) = lines[1].rsplit_once(' ').expect("a type");
+        let pairs = lines[2].split(['{', ',']).filter_map(|pair| pair.split_once('='));
+        let labels: Vec<&str> = pairs.map(|pair| pair.0).filter(|label| *label != "le").collect();
+        format!("| `{name}` | {kind} | {} | {help} |\n", labels.join(", "))
+    }
+
+    #[test]
+    fn generated_list_of_metrics_is_fresh() {
+        let (_, text) = sample();
+        let mut rows: Vec<String> = text.split("# HELP ").skip(1).map(render_row).collect();
+        rows.sort();
+        let page = format!("{PAGE_HEAD}{}", rows.concat());
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operator-metrics.md");
+        if std::env::var_os("UPDATE").is_some() {
+            std::fs::write(path, &page).expect("written");
+        }
+        let committed = std::fs::read_to_string(path).unwrap_or_default();
+        assert!(committed == page, "docs/operator-metrics.md is out of date: run `make generated`");
+    }
+
+    #[test]
+    fn resources_are_reported_from_their_status() {
+        let (metrics, text) = sample();
         for line in [
             r#"members{cluster="demo",namespace="ns",state="InSync"} 1"#,
             r#"cluster_condition{cluster="demo",namespace="ns",type="Ready"} 0"#,

@@ -1,4 +1,6 @@
 //! `GET /metrics` for Prometheus. Each part of the member keeps its counts, and a scrape reads them.
+//!
+//! `make generated` copies the names, help texts and labels into `docs/metrics.md`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -74,7 +76,7 @@ fn points(out: &mut Families, app: &App) {
 
 async fn tasks(out: &mut Families, app: &App) {
     let (executing, all) = app.tasks.counts();
-    out.gauge("kapacitor_tasks", "Defined tasks.")
+    out.gauge("kapacitor_tasks", "Tasks that run on this member, and those that do not.")
         .by("executing", [(true, executing), (false, all - executing)]);
     let look = |RunningTask { replica, feed, .. }: &RunningTask| {
         let task = replica.task();
@@ -120,7 +122,7 @@ fn influxdb(out: &mut Families, app: &App) {
     let up = health.iter().map(|(name, h)| (name, u8::from(h.trouble.is_none() && h.passes > 0)));
     out.gauge("kapacitor_influxdb_up", "1 if the last subscription sync succeeded.")
         .by("influxdb", up);
-    out.gauge("kapacitor_subscriptions", "Subscriptions of this member.")
+    out.gauge("kapacitor_subscriptions", "InfluxDB subscriptions of this member.")
         .by("influxdb", health.iter().map(|(name, health)| (name, health.linked)));
     out.counter("kapacitor_subscription_passes_failed_total", "Failed subscription syncs.")
         .by("influxdb", health.iter().map(|(name, health)| (name, health.failures)));
@@ -150,16 +152,22 @@ async fn alerts(out: &mut Families, app: &App, counters: &Counters) -> ApiResult
     let Counters { events, dedup, .. } = counters;
     out.counter("kapacitor_alert_events_raised_total", "Events from tasks, publish and aggregate.")
         .value(events.raised);
-    out.counter("kapacitor_alert_primary_handled_total", "Events handled as the first in order.")
-        .value(dedup.primary_handled);
+    out.counter(
+        "kapacitor_alert_primary_handled_total",
+        "Events that this member sent as the first in order.",
+    )
+    .value(dedup.primary_handled);
     out.counter(
         "kapacitor_alert_secondary_handled_total",
         "Events taken over from another member.",
     )
     .value(dedup.secondary_handled);
-    out.counter("kapacitor_alert_notifications_dropped_total", "Late completion notices.")
-        .value(dedup.notification_dropped);
-    out.counter("kapacitor_alert_match_errors_total", "Events whose match failed with an error.")
+    out.counter(
+        "kapacitor_alert_notifications_dropped_total",
+        "Alerts that another member sent while this one was sending them.",
+    )
+    .value(dedup.notification_dropped);
+    out.counter("kapacitor_alert_match_errors_total", "Events for which a handler's match failed.")
         .value(events.match_errors);
     out.counter(
         "kapacitor_alert_hops_exceeded_total",
@@ -197,8 +205,11 @@ async fn deliveries(out: &mut Families, app: &App) -> ApiResult<()> {
         .series(["handler", "topic"], handlers().map(|(labels, of)| (labels, of.retries)));
     out.gauge("kapacitor_alert_deliveries_pending", "Events that this member has yet to deliver.")
         .series(["handler", "topic"], handlers().map(|(labels, of)| (labels, of.pending)));
-    out.counter("kapacitor_alert_deliveries_set_aside_total", "Deliveries held after two crashes.")
-        .value(app.services.crash_guard.set_aside());
+    out.counter(
+        "kapacitor_alert_deliveries_set_aside_total",
+        "Deliveries not retried after two crashes.",
+    )
+    .value(app.services.crash_guard.set_aside());
     app.services.latency.families().into_iter().for_each(|family| out.add(family));
     Ok(())
 }

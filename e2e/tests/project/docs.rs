@@ -1,9 +1,12 @@
-//! The pages of `docs/` are complete: every option is documented, and every link resolves. Lists that a
-//! program keeps (nodes, handlers, functions, commands) are checked against the docs in that program's tests.
+//! The pages of `docs/` are short and listed, and every link resolves. Lists that a program keeps
+//! (options, nodes, handlers, functions, commands) are checked against the docs in that program's tests.
 
 use std::path::{Path, PathBuf};
 
 use serde_yaml::Value as Yaml;
+
+/// Maximum lines of a page.
+const MAX_LINES: usize = 300;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("e2e is in the root").to_owned()
@@ -11,27 +14,6 @@ fn root() -> PathBuf {
 
 fn read(path: &str) -> String {
     std::fs::read_to_string(root().join(path)).unwrap_or_else(|e| panic!("{path}: {e}"))
-}
-
-#[test]
-fn every_section_of_the_configuration_is_documented() {
-    let sample = read("daemon/src/config/sample.conf");
-    let sections: Vec<String> = sample
-        .lines()
-        .map(|line| line.strip_prefix("# ").unwrap_or(line))
-        .filter(|line| line.starts_with('[') && line.ends_with(']'))
-        .map(str::to_owned)
-        .collect();
-    let page = read("docs/configure.md");
-    let named = |section: &String| {
-        page.contains(&format!("### {section}\n")) || page.contains(&format!("`{section}`"))
-    };
-    let missing: Vec<_> = sections.iter().filter(|section| !named(section)).collect();
-    assert!(
-        sections.len() > 30 && missing.is_empty(),
-        "docs/configure.md does not name {missing:?}: add a heading `### [name]` if the section is \
-         supported, or an entry in the table of unsupported sections"
-    );
 }
 
 #[test]
@@ -46,18 +28,30 @@ fn every_field_of_the_resource_is_documented() {
     assert!(fields.len() > 10 && missing.is_empty(), "docs/kubernetes.md lacks {missing:?}");
 }
 
+/// The Markdown files directly in a folder.
+fn pages_in(folder: &str) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(root().join(folder)).expect("readable");
+    let files = entries.map(|entry| entry.expect("readable").path());
+    files.filter(|path| path.extension().is_some_and(|e| e == "md")).collect()
+}
+
+#[test]
+fn every_page_is_short_and_in_the_table_of_contents() {
+    let contents = read("docs/SUMMARY.md");
+    for page in pages_in("docs") {
+        let name = page.file_name().expect("a name").to_string_lossy();
+        let lines = read(&format!("docs/{name}")).lines().count();
+        assert!(lines <= MAX_LINES, "docs/{name} has {lines} lines: split it by topic");
+        let is_listed = name == "SUMMARY.md" || contents.contains(&format!("]({name})"));
+        assert!(is_listed, "add {name} to docs/SUMMARY.md");
+    }
+}
+
 #[test]
 fn links_between_pages_resolve() {
-    let mut pages: Vec<PathBuf> =
-        ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md"]
-            .iter()
-            .map(|p| root().join(p))
-            .collect();
-    for folder in ["docs", "docs/decisions"] {
-        let entries = std::fs::read_dir(root().join(folder)).expect("readable");
-        let files = entries.map(|entry| entry.expect("readable").path());
-        pages.extend(files.filter(|path| path.extension().is_some_and(|e| e == "md")));
-    }
+    let folders =
+        ["", "docs", "docs/decisions", "library", "charts/kapacitor", "charts/kapacitor-operator"];
+    let pages = folders.into_iter().flat_map(pages_in);
     for page in pages {
         let text = std::fs::read_to_string(&page).expect("readable");
         for target in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {

@@ -2,5 +2,6 @@
 
 mod docs;
 mod layers;
+mod metrics;
 mod tidy;
 mod workflows;

@@ -37,7 +37,7 @@ pub(super) static ZENOSS: HandlerKind = HandlerKind {
         "action" = Text("EventsRouter");
         /// Router method to call.
         "method" = Text("add_event");
-        /// HandlerRequest type.
+        /// Request type.
         "type" = Text("rpc");
         /// Transaction ID.
         "tid" = Int(1);
