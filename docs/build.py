@@ -73,7 +73,8 @@ def copy_page(path):
 def copy_book():
     shutil.rmtree(BOOK, ignore_errors=True)
     shutil.copytree(ROOT / 'docs/pictures', BOOK / 'src/docs/pictures')
-    shutil.copy(ROOT / 'docs/book.toml', BOOK)
+    for name in ['book.toml', 'wide.css']:
+        shutil.copy(ROOT / 'docs' / name, BOOK)
     contents = ROOT / 'docs/SUMMARY.md'
     listed = copy_page(contents)
     others = [contents]
