@@ -232,6 +232,13 @@ impl Reporter {
         self.group_of(name, id)?.wait_reason(facts, self.policy(name)?, id)
     }
 
+    /// True if this is the event that brought its alert to the level that the handler has to report.
+    pub fn is_cause(&self, name: &HandlerName, event: &Event) -> bool {
+        let id = &event.body.id;
+        let candidate = self.group_of(name, id).and_then(|group| group.candidates.get(id));
+        candidate.is_some_and(|it| it.cause.body.position == event.body.position)
+    }
+
     /// True if the handler has last reported an alert as on. The alert must be on, or have just been observed to end.
     pub fn has_reported(&self, name: &HandlerName, event: &Event) -> bool {
         let Some(policy) = self.policy(name) else { return false };

@@ -187,8 +187,10 @@ impl Events {
     ) -> DeliveryRecord {
         let name = HandlerName { topic: event.topic.clone(), handler };
         let is_on = *verdict == Verdict::Matched && event.body.level != Level::Ok;
+        // An event whose state came from another member first looks like a repeat of itself.
+        let is_repeat = is_on && !event.changed() && !self.reporter.is_cause(&name, event);
         let (state, reason) = match self.wait_reason(&name, &event.body.id) {
-            _ if is_on && !event.changed() => (DeliveryState::Unchanged, String::new()),
+            _ if is_repeat => (DeliveryState::Unchanged, String::new()),
             Some(WaitReason::Silenced(end)) => (DeliveryState::Silenced, format!("until {end}")),
             Some(WaitReason::Delivery) => (DeliveryState::Waiting, String::new()),
             Some(reason) => (DeliveryState::Waiting, reason.to_string()),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use alert::{Body, Event, HandlerSpec, Level};
 use model::Time;
-use notify::Outcome;
+use notify::{AlertUpdate, DeliveryState, History, HistoryQuery, Outcome};
 
 use super::world::World;
 use crate::{Command, Input};
@@ -39,6 +39,14 @@ fn messages(world: &mut World) -> Vec<(Level, usize)> {
     let summary =
         |event: &Event| (event.body.level, event.group.as_ref().expect("a group").alerts.len());
     world.attempts.drain(..).map(|(event, _)| summary(&event)).collect()
+}
+
+/// The level and the delivery states of each row of the cluster's history.
+fn history(world: &World) -> Vec<(Level, Vec<DeliveryState>)> {
+    let query = HistoryQuery { until: Time(i64::MAX), limit: 10, ..HistoryQuery::default() };
+    let records = world.nodes.iter().flat_map(|node| &node.history).map(AlertUpdate::record);
+    let rows = History::collect(&query, records).history.into_iter();
+    rows.map(|row| (row.level, row.deliveries.iter().map(|it| it.state).collect())).collect()
 }
 
 #[test]
@@ -199,4 +207,15 @@ fn deleting_a_topic_ends_its_alerts_at_once() {
     assert_eq!(messages(&mut world), [(Level::Critical, 1), (Level::Ok, 1)]);
     world.run(10 * MINUTE);
     assert_eq!(messages(&mut world), []);
+}
+
+#[test]
+fn an_event_waits_in_the_history_although_its_state_has_reached_a_member_first() {
+    let mut world = cluster(r#"{"after": "15m"}"#);
+    for (member, time) in [(0, 1), (1, 1), (1, 2)] {
+        world.raise(&[member], "t", "a1", time);
+        world.run(SECOND);
+    }
+    let expect = [DeliveryState::Waiting, DeliveryState::Unchanged];
+    assert_eq!(history(&world), expect.map(|state| (Level::Critical, vec![state])));
 }
