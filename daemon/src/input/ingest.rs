@@ -10,7 +10,7 @@ use std::sync::Arc;
 use engine::{Index, TaskKey};
 use model::line_protocol::{self, Interner, LineErrors, Precision, Selection, Wanted};
 use model::{Point, Str, Time, Value};
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 use replica::{Dbrp, Points, fingerprint};
 use rpc::{LogPosition, WriteKind};
 use rustc_hash::FxHasher;
@@ -61,6 +61,8 @@ pub(crate) struct Ingest {
     pub(crate) write_log: Arc<SharedLog>,
     /// Held while a write is logged and passed on, so that tasks get writes in the order of the log.
     order: Mutex<()>,
+    /// Shared by the writes that are between parsing and the log: see [`Ingest::hold_writes`].
+    under_way: RwLock<()>,
     pub(crate) loopback_quota: Arc<LoopbackQuota>,
 }
 
@@ -92,6 +94,12 @@ impl Ingest {
     /// Bounds the memory of the parser's caches.
     pub(crate) fn with_cache_bytes(self, bytes: usize) -> Self {
         Self { interner_bytes: Some(bytes / INTERNERS), ..self }
+    }
+
+    /// Waits until the writes that are under way are logged, and holds up new ones while the guard lives. A task that
+    /// is connected meanwhile gets all writes that are not in the log yet.
+    pub(crate) fn hold_writes(&self) -> RwLockWriteGuard<'_, ()> {
+        self.under_way.write()
     }
 
     /// Starts routing matching points to a task.
@@ -129,6 +137,22 @@ impl Ingest {
         now: Time,
         body: impl AsRef<[u8]>,
     ) -> Written {
+        let (written, full) = self.route(kind, database, retention_policy, precision, now, body);
+        wait_for_room(full).await;
+        written
+    }
+
+    /// The part of [`Self::write`] that waits for no task. It also returns the feeds that are full.
+    fn route(
+        &self,
+        kind: WriteKind,
+        database: &str,
+        retention_policy: &str,
+        precision: Precision,
+        now: Time,
+        body: impl AsRef<[u8]>,
+    ) -> (Written, Vec<Arc<Feed>>) {
+        let _under_way = self.under_way.read();
         let policy = match retention_policy {
             "" => self.default_retention_policy.as_str(),
             given => given,
@@ -144,7 +168,7 @@ impl Ingest {
         let write = self
             .is_wanted(database, policy)
             .then(|| fingerprint(&dbrp, seed as u64, body.as_ref()));
-        // Free the body before waiting for slow tasks.
+        // The body may be large, and passing its points on takes time.
         drop(body);
         self.count(database, policy, measurements.iter().map(|m| (&m.name, m.lines)));
         if kind == WriteKind::Subscription {
@@ -155,10 +179,8 @@ impl Ingest {
         {
             tracing::warn!(service = "http", "{warning}");
         }
-        if let Some(write) = write {
-            self.distribute(&dbrp, (kind, write), points, bytes).await;
-        }
-        Written { points: taken, errors }
+        let full = write.map(|write| self.distribute(&dbrp, (kind, write), points, bytes));
+        (Written { points: taken, errors }, full.unwrap_or_default())
     }
 
     /// Returns a warning, once per database, if points without a retention policy reach no task because the
@@ -241,7 +263,7 @@ impl Ingest {
     async fn distribute_own(&self, dbrp: Dbrp, points: Vec<Arc<Point>>, bytes: usize) {
         if self.is_wanted(&dbrp.0, &dbrp.1) {
             let write = fingerprint(&dbrp, hash_ends(&points), &[]);
-            self.distribute(&dbrp, (WriteKind::Local, write), points, bytes).await;
+            wait_for_room(self.distribute(&dbrp, (WriteKind::Local, write), points, bytes)).await;
         }
     }
 
@@ -270,38 +292,33 @@ impl Ingest {
     }
 
     /// Logs a write and passes its points to the tasks that want them, unless it has come before. `bytes` is their
-    /// approximate size as line protocol, which is used to estimate their size in memory.
-    async fn distribute(
+    /// approximate size as line protocol, which is used to estimate their size in memory. Returns the feeds that
+    /// are full.
+    fn distribute(
         &self,
         dbrp: &Dbrp,
         (kind, fingerprint): (WriteKind, u64),
         points: Vec<Arc<Point>>,
         bytes: usize,
-    ) {
+    ) -> Vec<Arc<Feed>> {
         let each = POINT_BYTES.max(bytes / points.len().max(1));
+        let shares = self.shares(&dbrp.0, &dbrp.1, points);
+        let _order = self.order.lock();
+        let now = clock::elapsed();
+        let Some(write) = self.write_log.write().add(now, dbrp, kind, fingerprint) else {
+            return Vec::new();
+        };
         let mut full = Vec::new();
-        {
-            let shares = self.shares(&dbrp.0, &dbrp.1, points);
-            let _order = self.order.lock();
-            let now = clock::elapsed();
-            let Some(write) = self.write_log.write().add(now, dbrp, kind, fingerprint) else {
-                return;
-            };
-            for (Target { inbox, feed }, key, points) in shares {
-                let bytes = points.len() * each;
-                let admission = feed.admit(bytes, points.len(), now);
-                match admission {
-                    Admission::Dropped => inbox.note_dropped(key),
-                    _ => inbox.take(key, Points { write, points, bytes }),
-                }
-                full.extend((admission == Admission::Full).then_some(feed));
+        for (Target { inbox, feed }, key, points) in shares {
+            let bytes = points.len() * each;
+            let admission = feed.admit(bytes, points.len(), now);
+            match admission {
+                Admission::Dropped => inbox.note_dropped(key),
+                _ => inbox.take(key, Points { write, points, bytes }),
             }
+            full.extend((admission == Admission::Full).then_some(feed));
         }
-        if !full.is_empty() {
-            let _ =
-                timeout(WRITE_TIMEOUT, futures::future::join_all(full.iter().map(|it| it.room())))
-                    .await;
-        }
+        full
     }
 
     /// Splits the points by task.
@@ -335,6 +352,14 @@ impl Ingest {
     }
 }
 
+/// Slows a writer down while tasks have too many points waiting.
+async fn wait_for_room(full: Vec<Arc<Feed>>) {
+    if !full.is_empty() {
+        let rooms = futures::future::join_all(full.iter().map(|it| it.room()));
+        let _ = timeout(WRITE_TIMEOUT, rooms).await;
+    }
+}
+
 /// Hashes the number of points and both ends, for points that have no line protocol.
 fn hash_ends(points: &[Arc<Point>]) -> u64 {
     let mut hasher = FxHasher::default();
@@ -354,7 +379,38 @@ fn hash_ends(points: &[Arc<Point>]) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::mpsc::{Sender, channel};
+    use std::time::Duration;
+
     use super::*;
+
+    impl Inbox for Sender<TaskKey> {
+        fn take(&self, key: TaskKey, _: Points) {
+            self.send(key).expect("the test listens");
+        }
+
+        fn note_dropped(&self, _: TaskKey) {}
+    }
+
+    #[test]
+    fn a_task_that_is_connected_while_writes_are_held_gets_them() {
+        let ingest = Ingest::new("", Arc::default());
+        let (inbox, taken) = channel::<TaskKey>();
+        let target = Target { inbox: Arc::new(inbox), feed: Arc::default() };
+        let (finish, finished) = channel();
+        std::thread::scope(|scope| {
+            let _held = ingest.hold_writes();
+            scope.spawn(|| {
+                let precision = Precision::default();
+                ingest.route(WriteKind::Cluster, "d", "r", precision, Time(0), "m v=1 1");
+                finish.send(()).expect("the test listens");
+            });
+            assert!(finished.recv_timeout(Duration::from_millis(100)).is_err(), "the write waits");
+            let wanted = [engine::Filter::default()];
+            ingest.connect(TaskKey(1), &[("d".into(), "r".into())], &wanted, target);
+        });
+        assert_eq!(taken.try_iter().count(), 1);
+    }
 
     #[test]
     fn a_missing_retention_policy_is_reported_once_per_database() {

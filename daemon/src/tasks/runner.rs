@@ -369,6 +369,8 @@ impl Runner {
         let inline = inline_handlers(&task, definition);
         let inherited = block_in_place(|| self.inherit((definition, &spec), paused, replaced));
         let has_inherited = inherited.is_some();
+        // A copy of its state need only include the writes that are logged now, so the task must get all later ones.
+        let held_writes = (!is_alone).then(|| self.ingest.hold_writes());
         let replica = self.replica(&spec, (task, inherited), is_alone, &occasion);
         let has_state = has_inherited || is_alone;
         let phase = if has_state { Supplying::Running } else { occasion.into() };
@@ -392,6 +394,7 @@ impl Runner {
             &spec.plan.wanted(),
             Target { inbox: Arc::new(worker), feed },
         );
+        drop(held_writes);
         self.handles.lock().insert(definition.id.clone(), handle);
         Ok(())
     }
