@@ -136,7 +136,10 @@ impl DeliveryRecord {
 
 impl AlertUpdate {
     pub fn record(&self) -> AlertRecord {
-        let ends = self.is_forced.then_some(self.body.position.time.0);
+        let position = self.body.position;
+        // A state from another member does not say if it was forced. Only then is it later than its position.
+        let is_forced = self.is_forced || (position.number > 0 && position.time < self.body.time);
+        let ends = is_forced.then_some(position.time.0);
         AlertRecord { ends, ..AlertRecord::new(&self.body, self.deliveries.clone()) }
     }
 }

@@ -1,5 +1,6 @@
 //! Handlers with `notify` in a cluster: each message comes once, and faults lose none.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use model::Time;
 use notify::{AlertUpdate, DeliveryState, History, HistoryQuery, Outcome};
 
 use super::world::World;
-use crate::{Command, Input};
+use crate::{Command, Ending, Input};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_mins(1);
@@ -218,4 +219,19 @@ fn an_event_waits_in_the_history_although_its_state_has_reached_a_member_first()
     }
     let expect = [DeliveryState::Waiting, DeliveryState::Unchanged];
     assert_eq!(history(&world), expect.map(|state| (Level::Critical, vec![state])));
+}
+
+#[test]
+fn a_forced_recovery_is_one_row_of_the_history_whichever_member_sends_it() {
+    for member in ALL {
+        let mut world = cluster("{}");
+        world.raise(&ALL, "t", "a1", 1);
+        world.run(SECOND);
+        let alerts = [("t".into(), "a1".into())].into();
+        let ending = Ending { alerts, inline: BTreeMap::new(), reason: "it is gone".to_owned() };
+        world.input(member, Input::EndAlerts(ending));
+        world.run(MINUTE);
+        let expect = [Level::Critical, Level::Ok].map(|level| (level, vec![DeliveryState::Sent]));
+        assert_eq!(history(&world), expect, "ended on {member}");
+    }
 }
