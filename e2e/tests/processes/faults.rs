@@ -21,6 +21,8 @@ use e2e::cluster::join;
 use e2e::{Events, Lab, Load, Member, Receiver, copies, repeated, until};
 use serde_json::Value as Json;
 
+use crate::state::all_warm;
+
 /// `delay-per-member` of these tests, unless they say otherwise.
 const DELAY: Duration = Duration::from_secs(3);
 
@@ -64,7 +66,8 @@ fn lab_of(n: u8) -> Option<(Lab, Vec<Member>)> {
     Some((lab, members))
 }
 
-/// Defines the load's tasks on every member, and one handler per topic that posts to the receiver.
+/// Defines the load's tasks on every member, and one handler per topic that posts to the receiver. Waits until the
+/// members agree on the delivery order.
 fn watch(members: &[Member], topics: u64, receiver: &Receiver) {
     for topic in 0..topics {
         let name = format!("t{topic}");
@@ -79,6 +82,7 @@ fn watch(members: &[Member], topics: u64, receiver: &Receiver) {
             if last == ["post"] { Ok(()) } else { Err(format!("{last:?}")) }
         });
     }
+    all_warm(members, topics as usize, members.len());
 }
 
 fn all(members: &[Member]) -> Vec<&Member> {

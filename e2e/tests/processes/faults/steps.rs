@@ -9,10 +9,11 @@ use e2e::http::Answer;
 use e2e::program::need;
 use e2e::{Events, Member, Receiver, copies, until};
 
-use super::{SOON, addresses, all, prepare, received_once, states_are_equal, watch};
+use super::{DELAY, SOON, addresses, all, prepare, received_once, states_are_equal, watch};
+use crate::state::all_warm;
 
-/// Longer than a newly started member waits for the others to learn of it.
-const DELAY: Duration = Duration::from_millis(1_200);
+/// An action that has killed no member is repeated after this time.
+const AGAIN: Duration = Duration::from_millis(3_600);
 
 /// Enough that each member is the first to send for some of them.
 const TOPICS: u64 = 24;
@@ -56,7 +57,6 @@ impl Scene {
         let mut members = members?;
         for member in &mut members {
             member.set_faulty()?;
-            member.set("[alert]", "delay-per-member", &format!("\"{}ms\"", DELAY.as_millis()));
         }
         join(&mut members);
         let receiver = Receiver::start();
@@ -80,7 +80,7 @@ impl Scene {
         until(SOON * 2, &format!("a member dies at {step}"), || {
             if next <= Instant::now() {
                 act(self);
-                next = Instant::now() + DELAY * 3;
+                next = Instant::now() + AGAIN;
             }
             let died = |n: &usize| self.members[*n].process().ended().is_some();
             if who.iter().any(died) { Ok(()) } else { Err("all run") }
@@ -101,6 +101,8 @@ impl Scene {
         let start = Instant::now();
         self.events.all_received(&self.receiver, SOON);
         assert!(start.elapsed() < SOON, "{step}");
+        // A member is ready before its tasks have their state, and each task that gets it changes the delivery order.
+        all_warm(&self.members, TOPICS as usize, 3);
         self.members.iter().for_each(holds_nothing);
         let first = self.events.next();
         self.raise(None);
