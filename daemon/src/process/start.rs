@@ -304,7 +304,12 @@ impl Handle {
         let forgotten = tokio::task::spawn_blocking(move || crash_file.stop());
         self.app.services.crash_guard.stop(timeout / 20).await;
         let _ = tokio::time::timeout_at(by(1), forgotten).await;
-        let _ = tokio::time::timeout_at(by(2), self.app.tasks.hand_over()).await;
+        if tokio::time::timeout_at(by(2), self.app.tasks.hand_over()).await.is_err() {
+            tracing::warn!(
+                service = "run",
+                "stopping before other members have taken over all tasks: raise [http] shutdown-timeout"
+            );
+        }
         let _ = self.http_stop.send(true);
         self.app.log.end_followers();
         drop(self.inputs);
