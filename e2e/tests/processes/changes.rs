@@ -103,9 +103,7 @@ fn an_edit_changes_only_the_levels_that_it_should() {
 #[test]
 fn an_edit_in_a_cluster_changes_only_the_levels_that_it_should() {
     let Some(members) = cluster_of(3, shares) else { return };
-    let mut trial = Trial::begin(members, &cover(&[Way::Define, Way::Chronograf]));
-    all_warm(&trial.members, trial.tasks.len(), 3);
-    trial.edit().finish(CHANGE);
+    Trial::begin(members, &cover(&[Way::Define, Way::Chronograf])).edit().finish(CHANGE);
 }
 
 #[test]
@@ -266,7 +264,10 @@ impl Trial {
         let tasks = Task::define_all(&mut members[0], &receiver, cases);
         let trial = Self { members, receiver, tasks };
         trial.all_run(|task| &task.script);
-        trial.write(0..CHANGE);
+        // The delivery order changes as the windows fill, so that comes before the alerts that count.
+        trial.write(0..FILLED);
+        all_warm(&trial.members, trial.tasks.len(), trial.members.len());
+        trial.write(FILLED..CHANGE);
         trial.has_sent("a", CHANGE - 1);
         trial.members.iter().for_each(holds_nothing);
         trial
