@@ -19,7 +19,7 @@ use crate::wait::until;
 /// Time between two writes to a member.
 const PERIOD: Duration = Duration::from_millis(50);
 
-/// Most writes that may wait for a slow member. Further points are dropped, as in InfluxDB.
+/// Most writes that may wait for a slow member. It misses further ones, as with InfluxDB, unless all are that slow.
 const WAITING: usize = 100;
 
 /// The events that a test has written, and the numbers of those that at least one member has accepted.
@@ -176,21 +176,32 @@ impl Load {
         let clock = thread::spawn(move || {
             let start = Instant::now();
             let mut written = 0;
+            // A write that no member has had room for yet. The next one makes up for the wait.
+            let mut unsent: Option<Batch> = None;
             for tick in 1.. {
                 let due = (start + PERIOD * tick).saturating_duration_since(Instant::now());
                 thread::sleep(due);
-                if stopped.load(Ordering::Relaxed) {
+                let lines = lock(&to);
+                if stopped.load(Ordering::Relaxed) && (unsent.is_none() || lines.is_empty()) {
                     return;
                 }
-                let until_now = rate * start.elapsed().as_millis() as u64 / 1000;
-                if until_now > written && !lock(&to).is_empty() {
-                    let (lines, numbers) = events.batch(until_now - written, topics);
-                    let lines: Arc<str> = lines.into();
-                    for line in lock(&to).values() {
-                        let _ = line.try_send((lines.clone(), numbers.clone()));
+                if unsent.is_none() {
+                    let until_now = rate * start.elapsed().as_millis() as u64 / 1000;
+                    if until_now > written && !lines.is_empty() {
+                        let (points, numbers) = events.batch(until_now - written, topics);
+                        unsent = Some((points.into(), numbers));
+                    }
+                    written = until_now;
+                }
+                let mut is_queued = false;
+                if let Some(batch) = &unsent {
+                    for line in lines.values() {
+                        is_queued |= line.try_send(batch.clone()).is_ok();
                     }
                 }
-                written = until_now;
+                if is_queued {
+                    unsent = None;
+                }
             }
         });
         Self { stop, targets, clock: Some(clock) }
