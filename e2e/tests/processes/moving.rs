@@ -56,6 +56,7 @@ fn a_member_takes_over_what_another_kapacitor_runs() {
         member.write("cpu,host=a value=96 2").expect("written");
         member.write("cpu,host=a value=1 3").expect("written");
     }
+    receiver.wait_for(4, Duration::from_secs(30));
     let alerts = receiver.settled(Duration::from_secs(2));
     let levels: Vec<&str> = alerts.iter().map(|alert| alert.level.as_str()).collect();
     assert_eq!(levels, ["CRITICAL", "CRITICAL", "OK", "OK"], "once for each handler");

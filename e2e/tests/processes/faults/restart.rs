@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use e2e::cluster::{everyone_lists, join};
+use e2e::cluster::{everyone_lists, holds_nothing, join};
 use e2e::{Behaviour, Events, Load, Member, Receiver, copies, until};
 
 use super::{
@@ -105,6 +105,8 @@ fn a_restart_with_a_window_of_ten_minutes_raises_nothing_that_a_running_member_w
         }
         if restarts.peek().is_some_and(|(at, _)| *at == n) {
             let (_, who) = restarts.next().expect("peeked");
+            // A member that works off a backlog reports many deliveries at once, and all would be repeated.
+            members.iter().for_each(holds_nothing);
             members[who].kill();
             members[who].run();
             everyone_lists(&all(&members), 3);
