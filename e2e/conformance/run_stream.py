@@ -36,6 +36,7 @@ SEQ = [0]
 CAPTURE = Receiver()  # gets /TASK/OUTPUT
 RUN = 'c%x' % (int(time.time() * 1000) & 0xFFFFFFFF)
 SENTINEL = 'conf_sentinel_' + RUN
+STALLED_AFTER = 8  # seconds without progress
 
 
 def call(method, path, body=None):
@@ -76,11 +77,11 @@ def drain(tid):
         SEQ[0] += 1
         seq = SEQ[0]
         write(SENTINEL, 'autogen', ['s v=1 %d' % seq])
-    end = time.time() + 8
+    moved = time.monotonic()
     quiet = 0
     last = None
     seen = False
-    while time.time() < end:
+    while time.monotonic() < moved + STALLED_AFTER:
         seen = seen or node_stats(SENTINEL).get('stream0', {}).get('collected', 0) >= seq
         ns = node_stats(tid)
         emitted = sum(v.get('emitted', 0) for v in ns.values())
@@ -89,11 +90,13 @@ def drain(tid):
         got = len(CAPTURE.received(tid))
         now = (emitted, taken, got, [v.get('errors') for _, v in sorted(ns.items())])
         quiet = quiet + 1 if seen and now == last else 0
+        if now != last:
+            moved = time.monotonic()
         last = now
-        if quiet >= (2 if ns and emitted == taken and posts == got else 20):
+        if quiet >= 2 and ns and emitted == taken and posts == got:
             return ns
         time.sleep(0.012)
-    return node_stats(tid)
+    raise TimeoutError('the task has not drained, and nothing has moved for %d s: %s' % (STALLED_AFTER, last))
 
 
 def observe(case, tid):
