@@ -8,7 +8,6 @@ cd "$(dirname "$0")/.."
 part=${1:-1/1} out=target/mutants
 command -v cargo-mutants >/dev/null || cargo install --quiet --locked cargo-mutants
 mkdir -p "$out"
-export CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER=$PWD/e2e/mutant.sh
 # Ignore the exit code, which fails on any missed mutant: only the share counts.
 cargo mutants --config e2e/mutants.toml --package dedup --package gossip --shard "$((${part%/*} - 1))/${part#*/}" --sharding round-robin \
     --jobs 2 --no-times --colors never --output "$out" || [ -s "$out/mutants.out/caught.txt" ]
