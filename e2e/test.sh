@@ -106,7 +106,9 @@ if tier "build" cargo build --workspace --all-targets; then
     tier "demo" e2e/demo/demo.py --programs "$programs" --exit
     tier "demo with InfluxDB" e2e/demo/demo.py --programs "$programs" --influx --exit
     tier "the status page in a browser" e2e/browser/run.sh "$programs"
-    tier "the docs as a site" docs/build.py
+    if [ "${CI-}" = true ] || command -v micromamba >/dev/null; then
+        tier "the docs as a site" docs/build.py
+    else skip "the docs as a site" "mdBook would have to be compiled: run make docs"; fi
     # Wait here, because a tier runs in a subshell and cannot wait for this shell's child.
     printf '\nWaiting for clippy and the tools, which run in the background.\n'
     wait "$lints"
