@@ -5,10 +5,10 @@ throughput.py --programs DIR [--members 3] [--events 120000] [--topics 100] [--d
 
 Members on loopback, redundancy 0: every event is durable on every member and done on every member before it counts. The
 handler writes a line to a file, which is the closest thing to an instant receiver. Clients, receiver and all members
-share the machine. Every member is sent every point, as subscriptions do (--spread: each point to one member only;
+share the machine. Every member is sent every point, as subscriptions do (--spread: each host writes to one member only;
 --post: alerts go to a receiver by HTTP), in requests of a thousand, never more than 5 000 events ahead of what has been
 handled. Prints events per second from the first request to the last event done everywhere. Exits with 1 if events were
-lost or duplicated, or if the target is missed.
+lost or duplicated, if the target is missed, or if the run takes more than two minutes.
 """
 
 import argparse
@@ -28,7 +28,8 @@ from timing_receiver import TimingReceiver
 TARGET = 8000.0  # events per second
 BURST = 1000  # points per request
 AHEAD = 5_000  # events that are written, but not yet handled
-HOSTS = 1000
+HOSTS = 1000  # with --spread, for each member
+PATIENCE = 120  # seconds for all events
 ALERT = """stream|from().measurement('cpu%d').groupBy('host')
     |alert().crit(lambda: "n" >= 0).message('{{ index .Fields "n" }}').topic('t%d')"""
 
@@ -47,8 +48,8 @@ def pending(members):
     return sum(m.metrics()['kapacitor_alert_pending'] for m in members)
 
 
-def feed(a, members, share):
-    """Points for these members; `share` says which member gets which request."""
+def feed(a, members):
+    """Writes the points, and returns the seconds until their events are done."""
     progress = [0.0]
     stop = threading.Event()
     problems = []
@@ -59,13 +60,16 @@ def feed(a, members, share):
 
     def send(number, m):
         connection = Connection(m.address, timeout=60)
-        for k in range(a.events // BURST):
-            if not share(k, number):
-                continue
+        requests = range(a.events // BURST)
+        # If members shared a host, its alerts would overtake each other, and the older ones would rightly not be sent.
+        first_host = number * HOSTS if a.spread else 0
+        for k in requests[number :: len(members)] if a.spread else requests:
             while k * BURST > progress[0] + AHEAD:
+                if time.monotonic() > end:
+                    return
                 time.sleep(0.005)
             lines = '\n'.join(
-                'cpu%d,host=h%d n=%di %d' % (n % a.topics, n % HOSTS, n, wall0 + n * 1000)
+                'cpu%d,host=h%d n=%di %d' % (n % a.topics, first_host + n % HOSTS, n, wall0 + n * 1000)
                 for n in range(k * BURST, (k + 1) * BURST)
             )
             status = connection.ask('POST', '/kapacitor/v1/write?db=d&rp=r', lines).status
@@ -76,9 +80,9 @@ def feed(a, members, share):
     threads = [threading.Thread(target=send, args=(i, m)) for i, m in enumerate(members)]
     watcher = threading.Thread(target=watch)
     begun = time.monotonic()
+    end = begun + PATIENCE
     [t.start() for t in [*threads, watcher]]
     [t.join() for t in threads]
-    end = time.monotonic() + 120
     while (handled(members) < a.events or pending(members)) and time.monotonic() < end:
         time.sleep(0.02)
     took = time.monotonic() - begun
@@ -86,6 +90,8 @@ def feed(a, members, share):
     watcher.join()
     if problems:
         sys.exit('writes refused: %s' % problems[:3])
+    if took > PATIENCE:
+        sys.exit('%d of %d events were handled in %d s' % (handled(members), a.events, PATIENCE))
     return took
 
 
@@ -96,7 +102,7 @@ def main():
     p.add_argument('--events', type=int, default=120_000)
     p.add_argument('--topics', type=int, default=100)
     p.add_argument('--data', default=None, help='where data directories are created')
-    p.add_argument('--spread', action='store_true', help='each point to one member only')
+    p.add_argument('--spread', action='store_true', help='each host writes to one member only')
     p.add_argument('--post', action='store_true', help='alerts go to a receiver by HTTP, not to a file')
     p.add_argument('--pause', action='store_true', help='show the process ids and wait for a line on standard input')
     a = p.parse_args()
@@ -113,8 +119,7 @@ def main():
             print(*[m.pid for m in members], flush=True)
             sys.stdin.readline()
         cpu = [m.cpu_by_thread() for m in members]
-        share = (lambda k, number: k % a.members == number) if a.spread else (lambda k, number: True)
-        took = feed(a, members, share)
+        took = feed(a, members)
         cpu = [m.cpu_by_thread() - before for m, before in zip(members, cpu, strict=True)]
         messages = said(members, a.events)
         if a.post:
