@@ -1,0 +1,70 @@
+"""Hosts that report their CPU as Telegraf does: they write line protocol, and they can be scraped.
+
+Each host has its own port and its own connections, and the hosts are spread evenly over the interval. Each system that
+watches them has a `Hosts` of its own, which records when the bad samples left.
+"""
+
+import asyncio
+import collections
+import functools
+import random
+import time
+
+from harness.checks import check
+
+EVERY = 10  # seconds between two samples of a host
+OTHER_FIELDS = ['idle', 'system', 'nice', 'iowait', 'irq', 'softirq', 'steal', 'guest', 'guest_nice']
+WRITE = 'POST %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n%s'
+SCRAPED = 'HTTP/1.1 200 OK\r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length: %d\r\n\r\n%s'
+END_OF_HEAD = b'\r\n\r\n'
+
+
+class Hosts:
+    """A host is a number. Its `usage_user` is between 20 and 25, or between 95 and 100 once it is in `busy`."""
+
+    def __init__(self, count):
+        self.count = count
+        self.busy = set()
+        self.samples = 0
+        self.bad_samples = collections.defaultdict(list)  # host -> when each left, in seconds of CLOCK_MONOTONIC
+
+    def sample(self, host):
+        self.samples += 1
+        if host in self.busy:
+            self.bad_samples[host].append(time.monotonic())
+        user = random.uniform(95, 100) if host in self.busy else random.uniform(20, 25)
+        return {'usage_user': user} | {'usage_' + name: random.random() for name in OTHER_FIELDS}
+
+    async def write(self, address, path):
+        """Writes until it is cancelled."""
+        began = time.time()
+        await asyncio.gather(
+            *(self.write_one(host, address, path, began + EVERY * host / self.count) for host in range(self.count))
+        )
+
+    async def write_one(self, host, address, path, due):
+        await asyncio.sleep(due - time.time())
+        reader, writer = await asyncio.open_connection(*address.split(':'))
+        while True:
+            fields = ','.join('%s=%r' % field for field in self.sample(host).items())
+            line = 'cpu,cpu=cpu-total,host=h%d %s %d' % (host, fields, int(due) * 10**9)
+            writer.write((WRITE % (path, address, len(line), line)).encode())
+            response = await reader.readuntil(END_OF_HEAD)
+            check('a write is accepted', response.startswith(b'HTTP/1.1 204'), response)
+            due += EVERY
+            await asyncio.sleep(due - time.time())
+
+    async def listen(self):
+        """Serves metrics until the event loop ends. Returns the address of each host."""
+        servers = [
+            await asyncio.start_server(functools.partial(self.serve, host), '127.0.0.1') for host in range(self.count)
+        ]
+        return ['%s:%d' % server.sockets[0].getsockname() for server in servers]
+
+    async def serve(self, host, reader, writer):
+        try:
+            while await reader.readuntil(END_OF_HEAD):
+                text = ''.join('cpu_%s{cpu="cpu-total"} %r\n' % field for field in self.sample(host).items())
+                writer.write((SCRAPED % (len(text), text)).encode())
+        except (asyncio.IncompleteReadError, ConnectionError, asyncio.CancelledError):  # the run is over
+            writer.close()
