@@ -1,70 +1,81 @@
 #!/usr/bin/env bash
-# Prints the tables of docs/benchmarks.md: instructions per point (repeatable), rates and memory (machine-dependent), alerts
-# through a cluster, floods, misbehaving handlers, takeovers, throughput, a real influxd, new tasks that read their history,
-# simulated clusters, and a comparison with Alertmanager. Takes forty minutes; QUICK=1 skips valgrind and Alertmanager.
-# Fails if a target is missed.
+# Runs the benchmarks of docs/benchmarks.md that need no Kubernetes, and rewrites the pictures of that page. It goes on after
+# one fails or misses a target, and ends with the time and the result of each. Takes over an hour.
+# QUICK=1 shortens some, leaves out valgrind, Prometheus, Alertmanager and the faults, and writes no picture.
 #
 # e2e/bench/bench.sh PROGRAMS [WORK,WORK...]
-set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
-programs=$(realpath "${1:?give the directory of the release programs}")
+set -uo pipefail
+programs=$(realpath -e "${1:?give the directory of the release programs}") || exit 1
 work=${2:-none,where,window,changes,every,host}
-seconds=60 rounds=3
-instructions=
-mkdir -p "$here/../../target/bench"         # a real disk: /tmp may be in memory
-data=$(cd "$here/../../target/bench" && pwd)
-measure() { "$here/measure.py" --kapacitord "$programs/kapacitord" --data "$data" "$@"; }
+cd "$(dirname "$0")" || exit 1
+data=$(realpath -m ../../target/bench) # a real disk: /tmp may be in memory
+mkdir -p "$data" || exit 1
+daemon=(--kapacitord "$programs/kapacitord" --data "$data")
+on_disk=(--programs "$programs" --data "$data")
+# For targets that are about the members, not about the disk of a shared machine.
+in_memory=(--programs "$programs" --data /dev/shm)
+summary=() failed=0
+trap 'exit 130' INT
 
-rates=$(measure --work "$work")
+# bench SECTION COMMAND…: runs a benchmark, and records its time and result.
+bench() {
+    local section=$1 began=$SECONDS result=ok
+    shift
+    printf '\n== %s\n' "$section"
+    "$@" || { result=FAILED failed=1; }
+    echo "-- $result, $((SECONDS - began)) s"
+    summary+=("| $section | $((SECONDS - began)) s | $result |")
+}
+
+# full SECTION COMMAND…: the same, unless the run is quick.
+full() { [ -n "${QUICK:-}" ] || bench "$@"; }
+
+# shellcheck disable=SC2317 # called by bench
+points() {
+    local rates instructions='' status=0
+    rates=$(./measure.py "${daemon[@]}" --work "$work") || status=1
+    [ -n "${QUICK:-}" ] || instructions=$(./measure.py "${daemon[@]}" --work "$work" --instructions) || status=1
+    echo '| work | tasks | k instructions/point | k points/s, 2 connections | CPU µs/point | RSS, peak MB |'
+    echo '|---|---|---|---|---|---|'
+    # measure.py: `work xN RATE points/s CPU us CPU/point RSS MB, peak PEAK MB` and `work xN K k instructions/point`
+    awk 'NR == FNR { if (NF) k[$1 $2] = $3; next }
+         NF { n = k[$1 $2]; sub("x", "", $2)
+           printf "| %s | %s | %s | %.0f | %s | %s, %s |\n", $1, $1 == "none" ? "–" : $2, n == "" ? "–" : n, $3 / 1000, $5, $8, $11 }' \
+        <(echo "$instructions") <(echo "$rates")
+    return "$status"
+}
+
 if [ -n "${QUICK:-}" ]; then
-    seconds=10 rounds=1
+    seconds=10 rounds=1 seeds=5 simulated=3,10,32 spread=(--members '1,6')
 else
-    command -v valgrind >/dev/null || {
-        echo "valgrind counts the instructions: apt-get install valgrind" >&2
-        exit 1
-    }
-    instructions=$(measure --work "$work" --instructions)
+    # A hundred simulated members take about ten minutes.
+    seconds=60 rounds=3 seeds=50 simulated=3,10,32,100 spread=(--picture ../../docs/pictures/spread.svg)
 fi
-echo '| work | tasks | k instructions/point | k points/s, 2 connections | CPU µs/point | RSS, peak MB |'
-echo '|---|---|---|---|---|---|'
-# measure.py: `work xN RATE points/s CPU us CPU/point RSS MB, peak PEAK MB` and `work xN K k instructions/point`
-awk 'NR == FNR { if (NF) k[$1 $2] = $3; next }
-     { n = k[$1 $2]; sub("x", "", $2)
-       printf "| %s | %s | %s | %.0f | %s | %s, %s |\n", $1, $1 == "none" ? "–" : $2, n == "" ? "–" : n, $3 / 1000, $5, $8, $11 }' \
-    <(echo "$instructions") <(echo "$rates")
+chaos=("$programs/simulate" chaos --seeds "0..$seeds" --minutes 10)
 
-missed=0
-echo
-"$here/groups.py" --kapacitord "$programs/kapacitord" --data "$data" || missed=1
-echo
-"$here/windows.py" --kapacitord "$programs/kapacitord" --data "$data" || missed=1
-echo
-"$here/tasks.py" --kapacitord "$programs/kapacitord" --data "$data" || missed=1
-echo
-"$here/state.py" --programs "$programs" --data "$data" || missed=1
-echo
-"$here/spread.py" --programs "$programs" --data "$data" --picture "$data/spread.svg" $([ -z "${QUICK:-}" ] || echo --members 1,6) || missed=1
-echo
-# In memory: the target is for the members, not for the disk of a shared machine.
-"$here/latency.py" --programs "$programs" --members 1,3 --seconds "$seconds" --data /dev/shm || missed=1
-echo
-"$here/flood.py" --programs "$programs" --data /dev/shm || missed=1
-echo
-"$here/isolation.py" --programs "$programs" --data "$data" || missed=1
-echo
-"$here/takeover.py" --programs "$programs" --data /dev/shm || missed=1
-echo
-# On disk: events count only once they are durable.
-"$here/throughput.py" --programs "$programs" --data "$data" || missed=1
-echo
-"$here/influxdb.py" --kapacitord "$programs/kapacitord" --rounds "$rounds" --data "$data" || missed=1
-echo
-"$here/history.py" --programs "$programs" --data "$data" || missed=1
-echo
-# A hundred members take about ten minutes.
-"$programs/simulate" measure --members 3,10,32$([ -n "${QUICK:-}" ] || echo ,100) || missed=1
-if [ -z "${QUICK:-}" ]; then
-    echo
-    "$here/peers.py" --programs "$programs" --data /dev/shm || missed=1
-fi
-exit $missed
+full 'From a bad sample to the webhook' ./prometheus.py "${on_disk[@]}"
+bench 'Points' points
+bench 'Many groups' ./groups.py "${daemon[@]}"
+bench 'Long windows' ./windows.py "${daemon[@]}"
+bench 'Many tasks' ./tasks.py "${daemon[@]}"
+bench 'Task state' ./state.py "${on_disk[@]}"
+bench 'Spreading tasks' ./spread.py "${on_disk[@]}" "${spread[@]}"
+for members in 2 3 5 10; do
+    bench "Simulated faults, $members members" "${chaos[@]}" --members $members
+done
+bench 'Simulated faults, 5 members, each task on 2' "${chaos[@]}" --members 5 --task-members 2
+bench 'Alerts through a cluster' ./latency.py "${in_memory[@]}" --seconds $seconds
+bench 'Alert history' ./latency.py "${in_memory[@]}" --seconds 20 --rate 500 --level INFO
+bench 'Floods' ./flood.py "${in_memory[@]}"
+bench 'Handlers that misbehave' ./isolation.py "${on_disk[@]}"
+bench 'Takeover' ./takeover.py "${in_memory[@]}"
+bench 'Throughput' ./throughput.py "${on_disk[@]}"
+full 'Faults' ../comparison/long.sh "$programs"
+bench 'The history of new rules' ./history.py "${on_disk[@]}"
+full 'Compared with Alertmanager' ./peers.py "${in_memory[@]}"
+bench 'The cluster, simulated' "$programs/simulate" measure --members $simulated
+bench 'InfluxDB' ./influxdb.py "${daemon[@]}" --rounds $rounds
+
+printf '\n| benchmark | time | result |\n|---|---|---|\n'
+printf '%s\n' "${summary[@]}" "| all | $SECONDS s | |"
+exit $failed
