@@ -15,6 +15,3 @@ if [ "$(printf '%s\n' 1.26.0 "${have:-0}" | sort -V | head -1)" != 1.26.0 ]; the
 fi
 # The same tags for all: with others half of Kubernetes' packages would be built twice.
 export CGO_ENABLED=0 GOFLAGS="-mod=readonly -buildvcs=false -trimpath -tags=selinux,notest,grpcnotrace" GOTOOLCHAIN=local
-# Compiling takes a third less time without inlining and debug information. The standard library keeps its inlining,
-# because the programs spend much of their time in it.
-GOFLAGS+=" '-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false"
