@@ -133,13 +133,8 @@ impl Queue {
         self.events.values().next().map(|first| cluster.order(&first.event)).unwrap_or_default()
     }
 
-    pub(crate) fn offer(&self, waiting: &Waiting) -> Message {
+    pub(crate) fn offer(&self, waiting: &Waiting, is_sending: bool) -> Message {
         let event = Arc::clone(&waiting.event);
-        let handler = self.handler.clone();
-        Message::Offer(Offer {
-            event,
-            handler,
-            is_sending: self.sending.is_some_and(|it| !it.is_stopping),
-        })
+        Message::Offer(Offer { event, handler: self.handler.clone(), is_sending })
     }
 }

@@ -280,6 +280,23 @@ fn a_member_that_becomes_the_first_leaves_a_backlog_to_the_one_that_is_sending_i
 }
 
 #[test]
+fn a_request_that_is_no_longer_retried_is_not_repeated_by_the_first_member() {
+    let stop_all = |world: &mut World| world.members[1].stop_all();
+    let leave = |world: &mut World| world.members[1].leave(world.now, &world.up);
+    for stop in [stop_all, leave] {
+        let mut world = World::new(2);
+        world.receiver = |_| (Duration::from_secs(1), true);
+        world.kill(0);
+        world.raise(&[1], "a", 1);
+        world.up.members.insert(0);
+        stop(&mut world);
+        world.members[1].cluster_changed(world.now, &world.up);
+        world.run(2 * DELAY);
+        assert_eq!(world.senders(), [1]);
+    }
+}
+
+#[test]
 fn the_next_one_sends_at_once_when_the_first_is_gone_and_after_the_delay_when_it_is_silent() {
     let mut world = World::new(3);
     world.paused.insert(0);

@@ -487,18 +487,19 @@ impl Dedup {
         let queue = self.queues.get_mut(&id)?;
         let worker = queue.other_worker(me, order);
         let offered = if worker.is_some() { queue.offered_to_worker } else { queue.offered };
+        let is_sending = queue.worker == Some(me);
         let limit = if redundancy == 0 { usize::MAX } else { redundancy };
         for (position, waiting) in queue.events.range((Excluded(offered), Unbounded)) {
             if waiting.since + OFFER_AFTER > self.now {
                 return Some(waiting.since + OFFER_AFTER);
             }
             if let Some(worker) = worker {
-                self.outputs.push_back(Output::Send(worker, queue.offer(waiting)));
+                self.outputs.push_back(Output::Send(worker, queue.offer(waiting, false)));
                 queue.offered_to_worker = *position;
                 continue;
             }
             for to in order.iter().filter(|member| **member != me).take(limit) {
-                self.outputs.push_back(Output::Send(*to, queue.offer(waiting)));
+                self.outputs.push_back(Output::Send(*to, queue.offer(waiting, is_sending)));
                 queue.offered_to.insert(*to);
             }
             queue.offered = *position;
@@ -515,7 +516,7 @@ impl Dedup {
         let Some(successor) = queue.other_worker(me, order).or(first_other) else { return };
         let before = queue.handed_over;
         for (position, waiting) in queue.events.range((Excluded(before), Unbounded)) {
-            self.outputs.push_back(Output::Send(successor, queue.offer(waiting)));
+            self.outputs.push_back(Output::Send(successor, queue.offer(waiting, false)));
             queue.handed_over = *position;
         }
         if queue.handed_over > before && queue.members_ahead(me, order) == Some(0) {
