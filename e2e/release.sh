@@ -55,10 +55,10 @@ fi
 step "the printed commands"
 bash -e "$work/commands" | tee "$work/output"
 [ "$(grep -c ' alive *$' "$work/output")" = 3 ]
-helm test kapacitor-operator
+helm test kapacitor-operator -n kapacitor-system
 helm test demo
 helm uninstall --wait demo
-helm uninstall --wait kapacitor-operator
+helm uninstall --wait kapacitor-operator -n kapacitor-system
 kubectl delete -f "$published/kapacitor-crds-$version.yaml"
 
 step "the Kustomize base"

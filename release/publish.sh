@@ -60,8 +60,8 @@ cat >&3 <<END
 for name in kapacitord kapacitor-operator charts/kapacitor-operator charts/kapacitor; do
     cosign verify $verifier $registry/\$name:$version
 done
-# Install the operator. On a shared cluster, give it a namespace: -n kapacitor-system --create-namespace
-helm install kapacitor-operator oci://$registry/charts/kapacitor-operator:$version
+# Install the operator.
+helm install kapacitor-operator oci://$registry/charts/kapacitor-operator:$version -n kapacitor-system --create-namespace
 # Start three members. To connect them to InfluxDB: --set 'influxdb.urls={http://influxdb:8086}'
 helm install demo oci://$registry/charts/kapacitor:$version
 kubectl wait --for=condition=Ready kapacitorcluster/demo --timeout=5m
