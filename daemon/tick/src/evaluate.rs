@@ -193,11 +193,24 @@ impl Evaluator<'_> {
     /// Evaluates the arguments of a call. If the only argument is a list, its items are the arguments.
     fn args(&mut self, call: &Call) -> Result<Vec<Value>, Diagnostic> {
         let mut args: Vec<Value> =
-            call.args.iter().map(|arg| self.value(arg)).collect::<Result<_, _>>()?;
+            call.args.iter().map(|arg| self.argument(arg)).collect::<Result<_, _>>()?;
         if let [Value::List(items)] = &mut args[..] {
             return Ok(std::mem::take(items));
         }
         Ok(args)
+    }
+
+    /// An unknown name as an argument is usually that of a field, a tag or a measurement.
+    fn argument(&mut self, arg: &Expr) -> Result<Value, Diagnostic> {
+        self.value(arg).map_err(|error| match &arg.kind {
+            ExprKind::Identifier(name)
+                if !self.scope.contains_key(name)
+                    && !matches!(&**name, "true" | "false" | TIME) =>
+            {
+                error.with_hint(format!("if it is not a var, write '{name}'"))
+            }
+            _ => error,
+        })
     }
 
     fn global_call(&mut self, call: &Call, pos: Pos) -> Result<Value, Diagnostic> {

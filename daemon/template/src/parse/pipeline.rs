@@ -108,10 +108,13 @@ impl Parser<'_> {
             ),
             (TokenKind::Word, _) if !is_keyword(text) => match Function::find(text, self.mode) {
                 Some(function) => Operand::Function(function),
-                None => return self.fail(format_args!("function {text:?} not defined")),
+                None => {
+                    return self
+                        .fail(format_args!("function {text:?} not defined{}", advice(text)));
+                }
             },
             (TokenKind::Variable, _) if text != "$" && !self.scope.variables.contains(&text) => {
-                return self.fail(format_args!("undefined variable {text:?}"));
+                return self.fail(format_args!("undefined variable {text:?}{}", advice(text)));
             }
             (TokenKind::Variable, _) => Operand::Variable(text.into()),
             (TokenKind::Number, _) => match number(text) {
@@ -142,4 +145,18 @@ fn number(text: &str) -> Option<Operand> {
     }
     let float = || text.parse().ok().map(|value| Operand::Literal(Value::Float(value)));
     text.parse().ok().map(Operand::Int).or_else(float)
+}
+
+/// What to write in place of a name from the templates of Prometheus, to be appended to an error.
+fn advice(name: &str) -> &'static str {
+    match name {
+        "$labels" => r#" (write index .Tags "tag")"#,
+        "$value" => r#" (write index .Fields "field")"#,
+        "humanize1024" => " (write humanizeBytes)",
+        "humanizeTimestamp" => r#" (write .Time.Format "15:04 MST")"#,
+        "humanizePercentage" => {
+            r#" (compute the percentage with |eval(), and write printf "%.1f %%")"#
+        }
+        _ => "",
+    }
 }

@@ -82,6 +82,14 @@ fn recorded_templates_render_as_in_kapacitor() {
                 "bay is north 1 / changed !",
             ),
             ("{{ shout .ID }}", "template: message:1: function \"shout\" not defined"),
+            (
+                "{{ $labels.host }}",
+                r#"template: message:1: undefined variable "$labels" (write index .Tags "tag")"#,
+            ),
+            (
+                "{{ humanize1024 1 }}",
+                r#"template: message:1: function "humanize1024" not defined (write humanizeBytes)"#,
+            ),
             ("{{ .Name", "template: message:1: unclosed action"),
         ],
     );
