@@ -57,7 +57,10 @@ impl SnapshotFiles {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
                 file => bytes::Bytes::from(file?),
             };
-            let Some(snapshot) = file.strip_prefix(&key.to_le_bytes()) else { return Ok(None) };
+            let (saved_key, snapshot) = file.split_first_chunk().ok_or(SnapshotError::Damaged)?;
+            if *saved_key != key.to_le_bytes() {
+                return Ok(None);
+            }
             let snapshot = without_padding(snapshot).ok_or(SnapshotError::Damaged)?;
             let times = SnapshotTimes::of(snapshot)?;
             let is_final = self.after_stop.is_some_and(|start| times.taken < start);
