@@ -22,7 +22,7 @@ spec:
             .measurement('x509_cert')
             .groupBy('host', 'source')
             .truncate(1m)
-        // Of the certificates in a chain or a file, the one that expires first.
+        // Of the certificates in a chain or a file, the one that expires first. It is known when the next check arrives.
         |min('expiry')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "source" }} from {{ index .Tags "host" }}')
