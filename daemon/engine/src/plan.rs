@@ -29,7 +29,7 @@ use crate::node::query::{PastQueries, QueryDefinition};
 use crate::node::sideload::SideloadDefinition;
 use crate::node::udf::UdfCall;
 use crate::node::where_::Where;
-use crate::node::{Edge, NodeDefinition, NodeKind, RunningNode, StartContext};
+use crate::node::{Edge, NodeDefinition, NodeKind, Placement, RunningNode, StartContext};
 use crate::tag_filter::TagFilter;
 use crate::task::{Settings, TaskInput};
 use crate::task_index::Filter;
@@ -80,10 +80,8 @@ pub(crate) struct PlannedNode {
     pub(crate) definition: Arc<dyn NodeDefinition>,
     /// The edge that its children get.
     pub(crate) provides: Edge,
-    /// The node before the `|` comes first.
-    parents: Box<[usize]>,
-    /// For `stats`: the node that it observes.
-    watched: Option<usize>,
+    /// The nodes whose output it gets or observes. The node before the `|` comes first.
+    inputs: Box<[usize]>,
     /// In order of creation.
     pub(crate) children: Arc<[Link]>,
     /// The `stats` nodes that observe its output.
@@ -101,9 +99,9 @@ pub(crate) struct PlannedNode {
 }
 
 impl PlannedNode {
-    /// The nodes whose output it gets.
-    fn inputs(&self) -> impl Iterator<Item = usize> {
-        self.parents.iter().copied().chain(self.watched)
+    /// The nodes that send it their output. `stats` has none, because it only observes a node.
+    fn parents(&self) -> &[usize] {
+        if self.kind.placement == Placement::Watching { &[] } else { &self.inputs }
     }
 
     pub(crate) fn start(
@@ -262,7 +260,10 @@ impl Plan {
 
     /// The `from` nodes on the root.
     fn sources(&self) -> impl Iterator<Item = (&PlannedNode, &FromDefinition)> {
-        self.nodes.iter().filter(|node| *node.parents == [0]).filter_map(|it| Some((it, it.get()?)))
+        self.nodes
+            .iter()
+            .filter(|node| node.parents() == [0])
+            .filter_map(|it| Some((it, it.get()?)))
     }
 
     /// The databases, retention policies and measurements that the task reads.
@@ -392,7 +393,7 @@ impl Plan {
         }
         let mut after = BTreeSet::from([barrier.id]);
         for node in &self.nodes[barrier.id..] {
-            if node.inputs().any(|id| after.contains(&id)) {
+            if node.inputs.iter().any(|id| after.contains(id)) {
                 after.insert(node.id);
             }
         }
@@ -422,7 +423,8 @@ impl Plan {
     pub(crate) fn check_edges(&self) -> Result<(), String> {
         for node in &*self.nodes {
             let mut wants = node.get::<UdfCall>().map(|call| call.function.wants);
-            for PlannedNode { name, provides, .. } in node.parents.iter().map(|id| &self.nodes[*id])
+            for PlannedNode { name, provides, .. } in
+                node.parents().iter().map(|id| &self.nodes[*id])
             {
                 let child = &node.name;
                 let wanted = wants.get_or_insert(*provides).name();

@@ -55,9 +55,15 @@ pub(crate) enum Job {
     /// Start a task, with any points that were held for its key.
     Start(Box<RunningTask>),
     /// The outcome of a task's [`Need`], with new agents if it is a state. See [`RunningTask::start`].
-    Supply { key: TaskKey, start: u64, supply: Supply, agents: Option<Box<[Agent]>> },
+    Supply { key: TaskKey, start: u64, supply: Box<Supply>, agents: Option<Box<[Agent]>> },
     /// Answer another member's request for the state of a task. All writes up to `last` were given before.
-    Serve { key: TaskKey, from: MemberId, request: StateRequest, last: LogPosition, served: Served },
+    Serve {
+        key: TaskKey,
+        from: MemberId,
+        request: Box<StateRequest>,
+        last: LogPosition,
+        served: Served,
+    },
     /// Points for a task, which its feed has admitted.
     Points { key: TaskKey, points: Points },
     /// The feed of a task has dropped points.
@@ -278,7 +284,7 @@ impl Loop {
                 }
                 let now = clock::elapsed();
                 let replica = &mut running.replica;
-                match supply {
+                match *supply {
                     Supply::Response(it) => {
                         replica.handle_response(clock::both(), it, &self.host.log().read());
                     }

@@ -85,6 +85,7 @@ impl<'a> PlanBuilder<'a> {
             Provides::Always(edge) => edge,
             Provides::Same | Provides::Nothing => self.nodes[parents[0]].provides,
         };
+        let inputs = parents.as_slice().into();
         let watched = parents.pop_if(|_| kind.placement == Placement::Watching);
         // As in the original, each input uses up a number: the join of `from1` and `from2` is `join4`.
         self.numbers += parents.len().max(1);
@@ -100,8 +101,7 @@ impl<'a> PlanBuilder<'a> {
             lead: Duration(inherited.saturating_add(definition.lead().0)),
             definition: definition.into(),
             provides,
-            parents: parents.into(),
-            watched,
+            inputs,
             children: Arc::default(),
             watchers: Arc::default(),
             readings: Box::default(),
@@ -192,12 +192,11 @@ impl<'a> PlanBuilder<'a> {
         let order = order(&self.nodes);
         // A few `union` nodes are enough to multiply the paths exponentially.
         let mut paths = vec![1; self.nodes.len()];
-        for PlannedNode { id, name, definition, parents, pos, .. } in
-            order.iter().map(|id| &self.nodes[*id])
-        {
+        for node in order.iter().map(|id| &self.nodes[*id]) {
+            let PlannedNode { id, name, definition, pos, .. } = node;
             let invalid = |error| PlanError::at(*pos, error);
             definition.validate().map_err(invalid)?;
-            paths[*id] = parents.iter().map(|parent| paths[*parent]).sum::<usize>().max(1);
+            paths[*id] = node.parents().iter().map(|parent| paths[*parent]).sum::<usize>().max(1);
             let error = format_args!("{name} gets each point more than {MAX_PATHS} times");
             ensure(paths[*id] <= MAX_PATHS, error).map_err(invalid)?;
         }
@@ -341,7 +340,7 @@ fn order(nodes: &[PlannedNode]) -> Vec<usize> {
     }
     let mut seen = vec![false; nodes.len()];
     let mut done = Vec::new();
-    for root in nodes.iter().rev().filter(|node| node.parents.is_empty()) {
+    for root in nodes.iter().rev().filter(|node| node.parents().is_empty()) {
         visit(root.id, nodes, &mut seen, &mut done);
     }
     done.reverse();

@@ -14,30 +14,30 @@ use super::{Plan, PlannedNode};
 use crate::node::alert::{Alert, AlertOutline};
 use crate::node::query::QueryDefinition;
 
-/// The calls that have defined a node.
+/// Hashes of the calls that have defined a node. They are short, because each node of each task keeps them.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Calls {
-    all: u64,
+    all: u32,
     /// Those of an alert's levels.
-    conditions: u64,
+    conditions: u32,
     /// The tags of its `groupBy`, if it has one.
-    grouping: Option<u64>,
+    grouping: Option<u32>,
     /// The measurement that it selects or sets, if any.
-    measurement: Option<u64>,
+    measurement: Option<u32>,
 }
 
 impl Calls {
     /// Adds the chain call or a property call.
     pub(super) fn add(&mut self, name: &str, args: &[Value]) {
-        let call = hash((name, args.iter().map(of_value).collect::<Vec<_>>()));
+        let call = hash((name, args.iter().map(of_value).collect::<Vec<_>>())) as u32;
         self.all = self.all.wrapping_add(call);
-        let mut group_by = |part: u64| {
+        let mut group_by = |part: u32| {
             self.grouping = Some(self.grouping.unwrap_or(0).wrapping_add(part));
         };
         match name {
             "groupBy" => {
                 let tags = args.iter().filter(|it| matches!(it, Value::String(_) | Value::Star));
-                group_by(tags.map(of_value).fold(0, u64::wrapping_add));
+                group_by(tags.map(of_value).fold(0, u64::wrapping_add) as u32);
             }
             "groupByMeasurement" | "byMeasurement" => group_by(1),
             "info" | "warn" | "crit" => self.conditions = self.conditions.wrapping_add(call),
@@ -56,8 +56,8 @@ struct Fingerprints {
     output: u64,
     /// Equal for nodes behind the same sources and filters.
     selection: u64,
-    grouping: u64,
-    measurement: u64,
+    grouping: u32,
+    measurement: u32,
 }
 
 impl Fingerprints {
@@ -75,7 +75,7 @@ impl Fingerprints {
             "stats" => hash((first.selection, grouping)),
             _ => chain(own, |it| it.output),
         };
-        let queried = node.get::<QueryDefinition>().map(|query| hash(query.measurements()));
+        let queried = node.get::<QueryDefinition>().map(|query| hash(query.measurements()) as u32);
         Self {
             state,
             output: if matches!(label, "log" | "http_out") { first.output } else { state },
@@ -93,7 +93,7 @@ impl Plan {
     fn fingerprints(&self) -> Vec<Fingerprints> {
         let mut all: Vec<Fingerprints> = Vec::with_capacity(self.nodes.len());
         for node in &*self.nodes {
-            let inputs: Vec<_> = node.inputs().map(|id| all[id]).collect();
+            let inputs: Vec<_> = node.inputs.iter().map(|id| all[*id]).collect();
             all.push(Fingerprints::of(node, &inputs));
         }
         all
@@ -136,7 +136,13 @@ impl Plan {
             let Calls { conditions, all, .. } = node.calls;
             Some(Key {
                 identity: hash((alert.id_template(), it.grouping, measurement)),
-                traits: [conditions, receivers, hash(alert.judged_fields()), it.state, all],
+                traits: [
+                    conditions.into(),
+                    receivers,
+                    hash(alert.judged_fields()),
+                    it.state,
+                    all.into(),
+                ],
             })
         };
         self.nodes.iter().zip(self.fingerprints()).map(key).collect()

@@ -31,8 +31,9 @@ impl Plan {
         let mut all: Vec<(i64, Duration)> = Vec::with_capacity(self.nodes.len());
         let mut lookbacks = Vec::with_capacity(self.nodes.len());
         for node in &*self.nodes {
-            let before = node.inputs().map(|id| all[id].0).max().unwrap_or(0);
-            let interval = node.inputs().map(|id| all[id].1).max().unwrap_or(ASSUMED_INTERVAL);
+            let before = node.inputs.iter().map(|id| all[*id].0).max().unwrap_or(0);
+            let interval =
+                node.inputs.iter().map(|id| all[*id].1).max().unwrap_or(ASSUMED_INTERVAL);
             let own = self.own_lookback(node, interval);
             let total = before.saturating_add(own);
             lookbacks.push(Duration(if own > 0 { total } else { 0 }));
@@ -45,7 +46,7 @@ impl Plan {
     /// In nanoseconds.
     fn own_lookback(&self, node: &PlannedNode, interval: Duration) -> i64 {
         // Each batch is computed by itself.
-        if node.parents.first().is_some_and(|id| self.nodes[*id].provides == Edge::Batch) {
+        if node.parents().first().is_some_and(|id| self.nodes[*id].provides == Edge::Batch) {
             return 0;
         }
         match node.definition.lookback() {

@@ -27,7 +27,7 @@ impl Plan {
 
     /// A node needs the field that its parent has replaced with a result.
     fn renamed_field(&self, node: &PlannedNode) -> Option<String> {
-        let parent = &self.nodes[*node.parents.first()?];
+        let parent = &self.nodes[*node.parents().first()?];
         let label = parent.kind.label;
         let (old, new) = parent.definition.renames(label)?;
         (old != new && node.definition.needed_names().contains(&old))

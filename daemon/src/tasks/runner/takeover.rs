@@ -116,7 +116,7 @@ impl Runner {
             handle.worker.give(Job::Supply {
                 key: handle.key,
                 start: handle.start,
-                supply,
+                supply: supply.into(),
                 agents,
             });
             if is_state {
@@ -251,7 +251,13 @@ impl Runner {
             }));
         });
         let last = self.ingest.distributed();
-        handle.worker.give(Job::Serve { key: handle.key, from, request, last, served });
+        handle.worker.give(Job::Serve {
+            key: handle.key,
+            from,
+            request: request.into(),
+            last,
+            served,
+        });
         let (offer, pending) = match answered.await.unwrap_or(Err(StateReply::Absent)) {
             Ok(served) => served,
             Err(reply) => return reply,
