@@ -176,6 +176,12 @@ impl Column {
         })
     }
 
+    /// The values, if all are floats.
+    pub(crate) fn floats(&self) -> Option<impl ExactSizeIterator<Item = f64>> {
+        let floats = self.cells.0.iter().map(|(_, bits)| f64::from_bits(*bits));
+        self.runs.iter().all(|run| run.kind == ValueKind::Float).then_some(floats)
+    }
+
     /// Integers that compare like the values. `None` unless all are integers, or all are floats other than NaN and -0.
     pub(crate) fn sort_keys(&self) -> Option<Vec<i64>> {
         let all_are = |kind| self.runs.iter().all(|run| run.kind == kind);

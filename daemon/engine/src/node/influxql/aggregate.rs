@@ -90,6 +90,11 @@ impl Aggregator {
     fn of_column(&self, batch: &ColumnBatch<'_>, out: &mut Out<'_>) -> Option<Outcome<usize>> {
         let ColumnBatch { name, group, .. } = *batch;
         let column = batch.column(&self.reading);
+        if matches!(self.function, Aggregate::Count | Aggregate::Sum | Aggregate::Mean)
+            && let Some(floats) = column.floats()
+        {
+            return Accumulator::of_floats(floats).finish(self.function);
+        }
         let mut accumulator = Accumulator::default();
         if let Some(Shortlist { function, indexes }) = shortlist::of(self.function, column) {
             for Entry { index, time, tags, value } in column.entries_at(&indexes) {

@@ -146,6 +146,15 @@ impl Key {
     }
 }
 
+impl Accumulator<usize> {
+    /// The state of `count`, `sum` or `mean` after these values. Much faster than adding them one by one.
+    pub(super) fn of_floats(floats: impl ExactSizeIterator<Item = f64>) -> Self {
+        let count = floats.len() as i64;
+        let sum = floats.fold(0.0, |sum, value| sum + value);
+        Self { count, sum: Some(Value::Float(sum)), ..Self::default() }
+    }
+}
+
 impl<P> Accumulator<P> {
     #[inline]
     pub(super) fn add(
