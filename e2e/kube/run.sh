@@ -26,10 +26,13 @@ scenarios() {
         -Zunstable-options --report-time --format=pretty --test-threads="${KUBE_TESTS_AT_ONCE:-4}" "$@")
 }
 status=0
+# It fails if a member stands still for two seconds, which happens while other tests start their pods.
+alone=shared::load::g51
 if [ $# -gt 0 ]; then shared=() own=(); for f in "$@"; do case $f in own::*) own+=("$f");; *) shared+=("$f");; esac; done
-else shared=(shared::) own=(own::); fi
+else shared=(shared:: --skip "$alone") own=(own::); fi
 if [ ${#shared[@]} -gt 0 ]; then
     install && scenarios "${shared[@]}" || status=1
+    [ $# -gt 0 ] || scenarios "$alone" || status=1
 fi
 if [ ${#own[@]} -gt 0 ]; then
     # The definition stays when the chart goes; without the chart it has to come by hand.

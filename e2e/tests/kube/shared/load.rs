@@ -22,7 +22,7 @@ fn g46_three_to_five_to_two_under_load() {
     three_to_five_to_two("g46", 10);
 }
 
-/// A member that is slow for seconds is overtaken: the machine must have something left.
+/// A member that stands still for the delay is overtaken, so `e2e/kube/run.sh` runs this test alone.
 #[test]
 fn g51_the_same_with_short_delays() {
     three_to_five_to_two("g51", 2);
