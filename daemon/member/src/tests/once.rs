@@ -63,6 +63,21 @@ fn an_event_of_one_member_reaches_all_and_is_sent_once() {
 }
 
 #[test]
+fn a_member_that_was_paused_for_a_short_delay_syncs_before_it_sends() {
+    let mut world = World::cluster_with(3, |config| config.delay_per_member = 2 * SECOND);
+    world.put_handler(1, "cpu", "h", "post");
+    world.run(SECOND);
+    world.raise(&[0, 1, 2], "cpu", "a", 1);
+    world.run(SECOND);
+    let (first, ..) = world.sent[0];
+    world.now += 2 * SECOND;
+    world.raise(&[first], "cpu", "a", 2);
+    assert_eq!(world.sent.len(), 1, "the next member has had its turn");
+    world.run(30 * SECOND);
+    assert_eq!(world.copies().into_values().collect::<Vec<_>>(), [1, 1]);
+}
+
+#[test]
 fn when_the_first_owner_is_killed_the_next_one_sends() {
     let mut world = three();
     world.raise(&[0, 1, 2], "cpu", "a", 1);

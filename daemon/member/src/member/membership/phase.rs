@@ -17,8 +17,10 @@ use crate::persist::WriteNumber;
 const READY_WAIT: Duration = Duration::from_secs(10);
 /// After a start or a pause, a member sends no alerts until it has synced positions, but waits no longer than this.
 const POSITIONS_WAIT: Duration = Duration::from_secs(2);
-/// A gap of this length between two inputs means that the process was paused.
-const PAUSE: Duration = Duration::from_secs(3);
+/// A gap of `delay-per-member` between two inputs means that the process was paused, within these limits. An idle
+/// member gets an input every second.
+const MIN_PAUSE: Duration = Duration::from_secs(2);
+const MAX_PAUSE: Duration = Duration::from_secs(3);
 /// A drained member resumes work if it is not removed within this time.
 pub(super) const RESUME_AFTER: Duration = Duration::from_mins(1);
 /// A removed member tries for this long to hand over its events, and then drops them.
@@ -86,7 +88,8 @@ impl Member {
 
     /// After a pause, other members may already have sent the alerts that this one is about to send.
     pub(in crate::member) fn detect_pause(&mut self, last_input: Duration) {
-        if self.now.elapsed >= last_input + PAUSE && !self.peer_ids().is_empty() {
+        let pause = self.config.delay_per_member.clamp(MIN_PAUSE, MAX_PAUSE);
+        if self.now.elapsed >= last_input + pause && !self.peer_ids().is_empty() {
             self.log(Warn, "this member was paused", &[]);
             self.sync_after_absence();
         }
