@@ -56,7 +56,7 @@ chaos=("$programs/simulate" chaos --seeds "0..$seeds" --minutes 10)
 full 'From a bad sample to the webhook' ./prometheus.py "${on_disk[@]}"
 bench 'Points' points
 bench 'Many groups' ./groups.py "${daemon[@]}"
-bench 'Long windows' ./windows.py "${daemon[@]}"
+bench 'Long windows' ./windows.py "${daemon[@]}" --rounds $rounds
 bench 'Many tasks' ./tasks.py "${daemon[@]}"
 bench 'Task state' ./state.py "${on_disk[@]}"
 bench 'Spreading tasks' ./spread.py "${on_disk[@]}" "${spread[@]}"

@@ -1,16 +1,17 @@
 #!/usr/bin/env python3
 """Measures the most common rule: an aggregate of one field over a long, sliding window. Works with any kapacitord.
 
-windows.py --kapacitord PATH [--baseline PATH] [--functions mean,max] [--data DIR]
+windows.py --kapacitord PATH [--baseline PATH] [--functions mean,max] [--rounds N] [--data DIR]
 
 2 000 hosts each send ten floats every 10 s to a window of an hour that is emitted every minute. Memory is the daemon's
 growth from the first minutes to the end, for each point that the window holds. CPU is that of the whole daemon while
-the windows are full. A baseline is measured right after the program, with the same points. Exits with 1 if a target is
-missed.
+the windows are full. A baseline is measured right after the program, with the same points. Each figure is the median of
+the rounds, whose CPU times differ by up to a third. Exits with 1 if a target is missed.
 """
 
 import argparse
 import random
+import statistics
 import sys
 
 from harness.checks import until
@@ -66,11 +67,16 @@ def measure(program, data, function, points):
         return grown / ((HOUR - WARM_UP) * HOSTS), (daemon.cpu() - cpu) * 1e6 / (MEASURED * HOSTS)
 
 
+def medians(rounds):
+    return [statistics.median(values) for values in zip(*rounds, strict=True)]
+
+
 def main():
     p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
     p.add_argument('--kapacitord', required=True)
     p.add_argument('--baseline', help='another kapacitord to compare with')
     p.add_argument('--functions', default=','.join(FUNCTIONS))
+    p.add_argument('--rounds', type=int, default=3)
     p.add_argument('--data', default=None, help='where data directories are created')
     a = p.parse_args()
     points = bodies()
@@ -78,11 +84,11 @@ def main():
     header = ['function', 'bytes/point', 'CPU µs/point'] + ['baseline: bytes', 'µs', 'CPU ratio'] * bool(a.baseline)
     print('| %s |\n%s|' % (' | '.join(header), '|---' * len(header)))
     for function in a.functions.split(','):
-        size, cpu = measure(a.kapacitord, a.data, function, points)
+        size, cpu = medians(measure(a.kapacitord, a.data, function, points) for _ in range(a.rounds))
         missed |= size > MAX_BYTES and function not in KEEP_ALL_FIELDS
         row = '| `%s` | %.0f | %.1f |' % (function, size, cpu)
         if a.baseline:
-            base_size, base_cpu = measure(a.baseline, a.data, function, points)
+            base_size, base_cpu = medians(measure(a.baseline, a.data, function, points) for _ in range(a.rounds))
             row += ' %.0f | %.1f | 1 : %.1f |' % (base_size, base_cpu, base_cpu / cpu)
         print(row, flush=True)
     return missed
