@@ -22,5 +22,5 @@ libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     let event = EventName::critical("t", "after all", 1);
     world.raise(&[0, 1], &event);
     world.run(Duration::from_mins(1));
-    assert!(world.history.event(&event).is_settled(&"h".into()), "it goes on delivering");
+    assert!(world.observed.event(&event).is_settled(&"h".into()), "it goes on delivering");
 });
