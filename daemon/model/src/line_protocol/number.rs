@@ -2,11 +2,16 @@
 
 use crate::{Value, parse_int};
 
-/// Powers of ten that a double holds exactly.
-const POWERS: [f64; 23] = [
-    1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16,
-    1e17, 1e18, 1e19, 1e20, 1e21, 1e22,
-];
+/// Powers of ten, by exponent.
+static POWERS: [Power; LONG_DIGITS] = {
+    let mut powers = [Power::of_ten(0); LONG_DIGITS];
+    let mut exponent = 0;
+    while exponent < LONG_DIGITS {
+        powers[exponent] = Power::of_ten(exponent as u32);
+        exponent += 1;
+    }
+    powers
+};
 
 /// Any number with this many digits fits in 53 bits.
 const EXACT_DIGITS: usize = 15;
@@ -47,9 +52,9 @@ pub(super) fn common(text: &[u8]) -> Option<(Value, &[u8])> {
     if ends_value(rest) && whole + fraction <= LONG_DIGITS {
         let value = if whole + fraction <= EXACT_DIGITS || mantissa == 0 {
             // Mantissa and power are exact, so one division rounds correctly.
-            mantissa as f64 / POWERS[fraction]
+            mantissa as f64 / POWERS[fraction].float
         } else {
-            divide(mantissa, POWERS[fraction] as u64)
+            divide(mantissa, &POWERS[fraction])
         };
         return Some((Value::Float(if negative { -value } else { value }), rest));
     }
@@ -63,26 +68,58 @@ pub(super) fn common(text: &[u8]) -> Option<(Value, &[u8])> {
     value.is_finite().then_some((Value::Float(value), rest))
 }
 
-/// The correctly rounded quotient of two positive integers. Most of Telegraf's floats have too many digits for a
-/// division of doubles.
-fn divide(dividend: u64, divisor: u64) -> f64 {
-    let (dividend_shift, divisor_shift) = (dividend.leading_zeros(), divisor.leading_zeros());
-    let dividend = u128::from(dividend << dividend_shift) << 63;
-    let divisor = u128::from(divisor << divisor_shift);
-    let quotient = dividend / divisor;
-    // The quotient has 63 or 64 bits, of which 53 are kept. The lowest one decides what would otherwise be a tie.
-    let rounded = (quotient as u64 | u64::from(quotient * divisor != dividend)) as f64;
-    let biased_exponent = 1023 + divisor_shift - dividend_shift - 63;
+/// A power of ten, prepared for division.
+#[derive(Clone, Copy)]
+struct Power {
+    integer: u64,
+    float: f64,
+    /// The leading zeros of the integer.
+    shift: u32,
+    /// 2^126 divided by the integer without its leading zeros, rounded down.
+    reciprocal: u64,
+}
+
+impl Power {
+    const fn of_ten(exponent: u32) -> Self {
+        let integer = 10_u64.pow(exponent);
+        let shift = integer.leading_zeros();
+        let reciprocal = ((1 << 126) / (integer << shift) as u128) as u64;
+        Self { integer, float: integer as f64, shift, reciprocal }
+    }
+}
+
+/// The correctly rounded quotient of a positive integer and a power of ten. Most of Telegraf's floats have too many
+/// digits for a division of doubles, and a division of integers is slow.
+fn divide(dividend: u64, power: &Power) -> f64 {
+    let shift = dividend.leading_zeros();
+    let dividend = u128::from(dividend << shift);
+    let divisor = u128::from(power.integer << power.shift);
+    // This is `(dividend << 62) / divisor`, or one less.
+    let estimate = (dividend * u128::from(power.reciprocal)) >> 64;
+    let remainder = (dividend << 62) - estimate * divisor;
+    let quotient = estimate as i64 + i64::from(remainder >= divisor);
+    let is_exact = remainder == 0 || remainder == divisor;
+    // The quotient has 62 or 63 bits, of which 53 are kept. The lowest one decides what would otherwise be a tie.
+    let rounded = (quotient | i64::from(!is_exact)) as f64;
+    let biased_exponent = 1023 + power.shift - shift - 62;
     rounded * f64::from_bits(u64::from(biased_exponent) << 52)
 }
 
 /// Appends the digits that `text` starts with to the decimal number `value`, modulo 2^64. Also
 /// returns their count.
+#[inline]
 pub(super) fn digits(text: &[u8], mut value: u64) -> (u64, usize) {
     let mut count = 0;
-    while let Some(number) = text[count..].first_chunk().copied().and_then(eight_digits) {
-        value = value.wrapping_mul(100_000_000).wrapping_add(number);
-        count += 8;
+    // Short numbers are faster digit by digit.
+    if text.get(2).is_some_and(u8::is_ascii_digit) && text[1].is_ascii_digit() {
+        while let Some(chunk) = text[count..].first_chunk() {
+            let (number, length) = leading_digits(*chunk);
+            value = value.wrapping_mul(POWERS[length].integer).wrapping_add(number);
+            if length < chunk.len() {
+                return (value, count + length);
+            }
+            count += chunk.len();
+        }
     }
     while let Some(c) = text.get(count).filter(|c| c.is_ascii_digit()) {
         value = value.wrapping_mul(10).wrapping_add(u64::from(c - b'0'));
@@ -91,21 +128,19 @@ pub(super) fn digits(text: &[u8], mut value: u64) -> (u64, usize) {
     (value, count)
 }
 
-/// Converts eight digits at once.
-fn eight_digits(text: [u8; 8]) -> Option<u64> {
-    if !text[7].is_ascii_digit() {
-        return None;
-    }
+/// Converts the digits that eight bytes start with, all at once. Also returns their count.
+fn leading_digits(text: [u8; 8]) -> (u64, usize) {
     // A digit's byte becomes its value, and adding 0x76 sets the high bit of any other byte.
     let word = u64::from_le_bytes(text) ^ 0x3030_3030_3030_3030;
-    if (word.wrapping_add(0x7676_7676_7676_7676) | word) & 0x8080_8080_8080_8080 != 0 {
-        return None;
-    }
+    let others = (word.wrapping_add(0x7676_7676_7676_7676) | word) & 0x8080_8080_8080_8080;
+    let count = others.trailing_zeros() / 8;
+    // Pad the digits with leading zeros.
+    let word = word.unbounded_shl(64 - 8 * count);
     // Combine neighboring digits into pairs, then the four pairs into the number.
     let pairs = (word * 10).wrapping_add(word >> 8);
     let outer = (pairs & 0x0000_00FF_0000_00FF).wrapping_mul(0x000F_4240_0000_0064);
     let inner = ((pairs >> 16) & 0x0000_00FF_0000_00FF).wrapping_mul(0x0000_2710_0000_0001);
-    Some(outer.wrapping_add(inner) >> 32)
+    (outer.wrapping_add(inner) >> 32, count as usize)
 }
 
 fn ends_value(rest: &[u8]) -> bool {
@@ -149,14 +184,14 @@ mod tests {
     fn long_numbers() -> impl Strategy<Value = String> {
         let middle = (1_u64 << 52..1 << 53, 0..3_usize)
             .prop_map(|(whole, side)| format!("{whole}.{}", ["499", "5", "501"][side]));
-        prop_oneof!["-?[0-9]{1,5}\\.[0-9]{11,17}", "[0-9]{16,20}", "0\\.0{10,18}[0-9]{0,3}", middle]
+        prop_oneof!["-?[0-9]{1,5}\\.[0-9]{1,18}", "[0-9]{16,20}", "0\\.0{10,18}[0-9]{0,3}", middle]
     }
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(20_000))]
         #[test]
-        fn long_numbers_are_rounded_correctly(text in long_numbers()) {
-            let parsed = common(text.as_bytes()).and_then(|(value, _)| value.as_float());
+        fn long_numbers_are_rounded_correctly(text in long_numbers(), rest in "(,[0-9a-zé=]{0,9})?") {
+            let parsed = common(format!("{text}{rest}").as_bytes()).and_then(|(value, _)| value.as_float());
             prop_assert_eq!(parsed.map(f64::to_bits), text.parse().ok().map(f64::to_bits));
         }
     }
