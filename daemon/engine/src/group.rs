@@ -1,10 +1,12 @@
 //! Finds the group of a point, and stores a node's state per group.
 
+use std::hash::BuildHasher as _;
 use std::ops::Range;
 use std::sync::Arc;
 
 use hashbrown::HashTable;
 use model::{Dimensions, Group, Str, Tags};
+use rustc_hash::FxBuildHasher;
 
 use crate::graph::Out;
 use crate::size::{self, Measurement};
@@ -40,18 +42,21 @@ pub(crate) struct Grouper {
     last: Group,
     /// The size of `known` at which unused groups are dropped.
     limit: usize,
-    /// Recent tags with their group, indexed by a hash of their address.
-    recent: Vec<Option<(Tags, Group)>>,
+    /// Recent tags with their group, by the address of the tags. It is emptied when it is full.
+    recent: HashTable<(Tags, Group)>,
 }
 
-/// The maximum size of `Grouper::recent`; a power of two.
-const MAX_RECENT: usize = 1 << 12;
+/// The maximum size of `Grouper::recent`: what a table with 4 096 buckets holds.
+const MAX_RECENT: usize = 3_584;
+
+/// Its maximum size for each group, so that small tasks stay small.
+const RECENT_PER_GROUP: usize = 4;
 
 impl Grouper {
     pub(crate) fn new(by: Grouping) -> Self {
         let none = Group::none();
         let known = HashTable::new();
-        Self { by, last: none.clone(), none, known, limit: REMEMBERED, recent: Vec::new() }
+        Self { by, last: none.clone(), none, known, limit: REMEMBERED, recent: HashTable::new() }
     }
 
     /// Returns the group of data with this measurement and these tags.
@@ -60,18 +65,17 @@ impl Grouper {
         if !by_name && matches!(&self.by, Grouping::Tags(names) if names.is_empty()) {
             return self.none.clone();
         }
-        if let Some(Some((seen, group))) = self.recent.get(self.place(tags))
-            && seen.is_same(tags)
-            && is_named(group, by_name, name)
-        {
+        let hash = address_hash(tags);
+        let matches =
+            |(seen, group): &(Tags, Group)| seen.is_same(tags) && is_named(group, by_name, name);
+        if let Some((_, group)) = self.recent.find(hash, matches) {
             return group.clone();
         }
         let group = self.find(by_name, name, tags);
-        if self.known.len() > self.recent.len() && self.recent.len() < MAX_RECENT {
-            self.recent = vec![None; (self.recent.len() * 4).clamp(2, MAX_RECENT)];
+        if self.recent.len() >= MAX_RECENT.min(RECENT_PER_GROUP * self.known.len()) {
+            self.recent.clear();
         }
-        let place = self.place(tags);
-        self.recent[place] = Some((tags.clone(), group.clone()));
+        self.recent.insert_unique(hash, (tags.clone(), group.clone()), |it| address_hash(&it.0));
         group
     }
 
@@ -90,14 +94,9 @@ impl Grouper {
 
     pub(crate) fn measure(&self, measurement: &mut Measurement) {
         measurement.add_once(|| {
-            size::list(self.known.capacity(), self.known.iter()) + self.recent.heap_bytes()
+            size::list(self.known.capacity(), self.known.iter())
+                + size::list(self.recent.capacity(), self.recent.iter())
         });
-    }
-
-    /// The index of these tags in `recent`.
-    fn place(&self, tags: &Tags) -> usize {
-        let mixed = (tags.address() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40;
-        mixed as usize & self.recent.len().wrapping_sub(1)
     }
 
     fn find(&mut self, by_name: bool, name: &Str, tags: &Tags) -> Group {
@@ -133,7 +132,7 @@ impl Grouper {
 
     /// Drops groups for which no node keeps state.
     fn forget_unused(&mut self) {
-        self.recent.fill(None);
+        self.recent.clear();
         self.known.retain(|group| group.owners() > 1);
         self.limit = REMEMBERED.max(2 * self.known.len());
         self.known.shrink_to(self.limit, Group::key_hash);
@@ -165,6 +164,10 @@ impl Grouper {
                 }
             }
     }
+}
+
+fn address_hash(tags: &Tags) -> u64 {
+    FxBuildHasher.hash_one(tags.address())
 }
 
 fn is_named(group: &Group, by_name: bool, name: &Str) -> bool {
