@@ -3,12 +3,15 @@
 //! A point with ten fields takes 450 bytes, and a window that slides visits it many times. An aggregate needs 16 of
 //! these bytes. So a window that only aggregates read holds a [`Column`] for each, and they read it in place.
 
+mod kept;
+
+use std::collections::VecDeque;
 use std::ops::Range;
-use std::sync::Arc;
 
 use model::{Fields, Group, Str, Tags, Time, Value, ValueKind};
 use smallvec::SmallVec;
 
+use self::kept::KeptPoints;
 use crate::message::PointView;
 use crate::selector::Selector;
 use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder, codec};
@@ -51,16 +54,16 @@ pub(crate) struct Column {
     /// Together, they cover all cells.
     runs: SmallVec<[Run; 1]>,
     /// The points that may yet be selected, and those whose value does not fit a cell.
-    kept: Vec<KeptPoint>,
+    kept: Option<Box<KeptPoints>>,
 }
 
 codec!(Column { cells, runs, kept });
 
 /// The time of each point, and the bits of its value.
 #[derive(Clone, Default)]
-struct Cells(Vec<(Time, u64)>);
+struct Cells(VecDeque<(Time, u64)>);
 
-/// Consecutive points with the same tags and type. The type is `Nil` if they lack the field.
+/// Consecutive points with the same tags and type. The type is `Nil` if their values do not fit a cell.
 #[derive(Clone)]
 struct Run {
     length: u32,
@@ -69,15 +72,6 @@ struct Run {
 }
 
 codec!(Run { length, kind, tags });
-
-#[derive(Clone)]
-struct KeptPoint {
-    index: usize,
-    kind: ValueKind,
-    fields: PackedFields,
-}
-
-codec!(KeptPoint { index, kind, fields });
 
 /// A point of a [`Column`].
 pub(crate) struct Entry<'a> {
@@ -97,38 +91,30 @@ impl Column {
         self.cells.0.iter().map(|(time, _)| *time)
     }
 
-    pub(crate) fn time(&self, index: usize) -> Time {
-        self.cells.0[index].0
-    }
-
-    pub(crate) fn push(&mut self, point: PointView<'_>, reading: &Reading) {
-        let value = point.fields.get(&reading.field).unwrap_or(&Value::Nil);
-        let kind = value.kind();
-        let bits = to_bits(value);
-        if bits.is_none() || reading.selects != Selects::Nothing {
-            let previous = self.kept.last().filter(|_| bits.is_some());
-            let fields = PackedFields::new(point.fields, previous.map(|it| &it.fields));
-            if let Selects::Best(selector) = reading.selects {
-                self.forget_beaten(selector, value, point.time);
+    /// All columns of a window share one `pattern`, which therefore stays in the CPU's cache: see [`kept`].
+    pub(crate) fn push(&mut self, point: PointView<'_>, reading: &Reading, pattern: &mut Fields) {
+        let value = point.fields.get(&reading.field).filter(|it| fits_cell(it));
+        let kind = value.map_or(ValueKind::Nil, Value::kind);
+        if value.is_none() || reading.selects != Selects::Nothing {
+            let cells = &self.cells.0;
+            let kept = self.kept.get_or_insert_default();
+            let pattern = value.and_then(|_| kept.pattern_for(point.fields, pattern));
+            if let (Selects::Best(selector), Some(value)) = (reading.selects, value) {
+                // A point that a later one beats is never selected, because it leaves the window first.
+                kept.drop_newest_while(|index, old_kind| {
+                    let (time, bits) = cells[index];
+                    let old = from_bits(old_kind, bits).filter(|_| old_kind == kind);
+                    old.is_some_and(|old| selector.prefers((value, point.time), (&old, time)))
+                });
             }
-            let index = self.len();
-            push_tightly(&mut self.kept, KeptPoint { index, kind, fields });
+            kept.push(cells.len(), kind, point.fields, pattern);
         }
-        push_tightly(&mut self.cells.0, (point.time, bits.unwrap_or_default()));
+        reserve_tightly(&mut self.cells.0, 1);
+        self.cells.0.push_back((point.time, value.and_then(to_bits).unwrap_or_default()));
         match self.runs.last_mut() {
             Some(run) if run.kind == kind && run.tags.is_equal(point.tags) => run.length += 1,
             _ => self.runs.push(Run { length: 1, kind, tags: point.tags.clone() }),
         }
-    }
-
-    /// A point that a later one beats is never selected, because it leaves the window first.
-    fn forget_beaten(&mut self, selector: Selector, value: &Value, time: Time) {
-        let is_beaten = |kept: &mut KeptPoint| {
-            let (old_time, bits) = self.cells.0[kept.index];
-            let old = from_bits(kept.kind, bits).filter(|_| kept.kind == value.kind());
-            old.is_some_and(|old| selector.prefers((value, time), (&old, old_time)))
-        };
-        while self.kept.pop_if(is_beaten).is_some() {}
     }
 
     pub(crate) fn drop_oldest(&mut self, count: usize) {
@@ -138,8 +124,9 @@ impl Column {
             run.length -= (count - dropped) as u32;
         }
         self.cells.0.drain(..count);
-        self.kept.drain(..self.kept.partition_point(|it| it.index < count));
-        self.kept.iter_mut().for_each(|it| it.index -= count);
+        if let Some(kept) = &mut self.kept {
+            kept.drop_oldest(count);
+        }
     }
 
     /// Each run with the indexes of its points.
@@ -153,7 +140,7 @@ impl Column {
 
     pub(crate) fn entries(&self) -> impl Iterator<Item = Entry<'_>> {
         self.ranges().flat_map(|(range, Run { kind, tags, .. })| {
-            range.clone().zip(&self.cells.0[range]).map(move |(index, &(time, bits))| Entry {
+            range.clone().zip(self.cells.0.range(range)).map(move |(index, &(time, bits))| Entry {
                 index,
                 time,
                 tags,
@@ -176,39 +163,45 @@ impl Column {
         })
     }
 
-    /// The values, if all are floats.
+    /// The type of the values, if all have the same one and fit their cells.
+    fn kind(&self) -> Option<ValueKind> {
+        let kind = self.runs.first()?.kind;
+        (kind != ValueKind::Nil && self.runs.iter().all(|run| run.kind == kind)).then_some(kind)
+    }
+
+    /// The values, if all are floats other than NaN.
     pub(crate) fn floats(&self) -> Option<impl ExactSizeIterator<Item = f64>> {
         let floats = self.cells.0.iter().map(|(_, bits)| f64::from_bits(*bits));
-        self.runs.iter().all(|run| run.kind == ValueKind::Float).then_some(floats)
+        (self.kind()? == ValueKind::Float).then_some(floats)
     }
 
     /// Integers that compare like the values. `None` unless all are integers, or all are floats other than NaN and -0.
     pub(crate) fn sort_keys(&self) -> Option<Vec<i64>> {
-        let all_are = |kind| self.runs.iter().all(|run| run.kind == kind);
-        let bits = || self.cells.0.iter().map(|(_, bits)| *bits);
-        if all_are(ValueKind::Int) {
-            return Some(bits().map(u64::cast_signed).collect());
-        }
-        let is_ordered = |bits| !f64::from_bits(bits).is_nan() && bits != (-0.0_f64).to_bits();
+        let bits = self.cells.0.iter().map(|(_, bits)| bits.cast_signed());
         // The bits of a negative float grow with its magnitude.
         let key = |bits: i64| if bits < 0 { bits ^ i64::MAX } else { bits };
-        (all_are(ValueKind::Float) && bits().all(is_ordered))
-            .then(|| bits().map(u64::cast_signed).map(key).collect())
+        match self.kind()? {
+            ValueKind::Int => Some(bits.collect()),
+            ValueKind::Float => {
+                let keys: Vec<i64> = bits.map(key).collect();
+                let negative_zero = key((-0.0_f64).to_bits().cast_signed());
+                (!keys.contains(&negative_zero)).then_some(keys)
+            }
+            _ => None,
+        }
     }
 
-    /// The indexes of the only points that a [`Selects::Best`] may select. `None` unless all values are ordered numbers.
-    pub(crate) fn unbeaten(&self) -> Option<Vec<usize>> {
-        let all_are = |kind| self.runs.iter().all(|run| run.kind == kind);
-        let is_nan = |(_, bits): &(Time, u64)| f64::from_bits(*bits).is_nan();
-        let is_ordered = all_are(ValueKind::Int)
-            || (all_are(ValueKind::Float) && !self.cells.0.iter().any(is_nan));
-        is_ordered.then(|| self.kept.iter().map(|it| it.index).collect())
+    /// The index of the point that a [`Selects::Best`] selects: the oldest one that no later one has beaten. `None`
+    /// unless all values are numbers of one type.
+    pub(crate) fn best(&self) -> Option<usize> {
+        let are_numbers = matches!(self.kind()?, ValueKind::Int | ValueKind::Float);
+        self.kept.as_ref()?.oldest().filter(|_| are_numbers)
     }
 
     /// All fields of a point that has no [`Entry::value`], or that the reading selects.
     pub(crate) fn fields(&self, index: usize) -> Fields {
-        let at = self.kept.binary_search_by_key(&index, |it| it.index);
-        self.kept[at.expect("only points that cannot be selected are forgotten")].fields.unpack()
+        let fields = self.kept.as_ref().and_then(|kept| kept.fields(index));
+        fields.expect("only points that cannot be selected are forgotten")
     }
 
     pub(crate) fn tags(&self, index: usize) -> &Tags {
@@ -232,11 +225,18 @@ impl Column {
 }
 
 /// Grows the list by an eighth when it is full. Doubling it would waste a third of a window's memory.
-fn push_tightly<T>(list: &mut Vec<T>, item: T) {
-    if list.len() == list.capacity() {
-        list.reserve_exact(list.len().clamp(1, 4).max(list.len() / 8));
+fn reserve_tightly<T>(list: &mut VecDeque<T>, count: usize) {
+    if list.len() + count > list.capacity() {
+        list.reserve_exact(list.len().clamp(count, 4 * count).max(list.len() / 8));
     }
-    list.push(item);
+}
+
+/// NaN does not, so any two cells of one type can be compared.
+fn fits_cell(value: &Value) -> bool {
+    match value {
+        Value::Float(number) => !number.is_nan(),
+        other => to_bits(other).is_some(),
+    }
 }
 
 fn to_bits(value: &Value) -> Option<u64> {
@@ -254,46 +254,6 @@ fn from_bits(kind: ValueKind, bits: u64) -> Option<Value> {
         ValueKind::Int => Some(Value::Int(bits.cast_signed())),
         ValueKind::Bool => Some(Value::Bool(bits != 0)),
         ValueKind::Str | ValueKind::Nil | ValueKind::Duration => None,
-    }
-}
-
-/// Fields that take 8 bytes each if an earlier point has the same names and types.
-#[derive(Clone)]
-struct PackedFields {
-    /// The fields of that earlier point, or the fields themselves if there are no `values`.
-    pattern: Fields,
-    values: Vec<u64>,
-}
-
-codec!(PackedFields { pattern, values });
-
-impl PackedFields {
-    fn new(fields: &Fields, previous: Option<&Self>) -> Self {
-        let packed = previous.and_then(|previous| Self::pack(fields, &previous.pattern));
-        packed.unwrap_or_else(|| Self { pattern: fields.clone(), values: Vec::new() })
-    }
-
-    fn pack(fields: &Fields, pattern: &Fields) -> Option<Self> {
-        if fields.len() != pattern.len() {
-            return None;
-        }
-        let mut values = Vec::with_capacity(fields.len());
-        for ((name, value), (expected, example)) in fields.iter().zip(pattern) {
-            let is_named = Arc::ptr_eq(name, expected) || name == expected;
-            let fits = is_named && value.kind() == example.kind();
-            values.push(to_bits(value).filter(|_| fits)?);
-        }
-        Some(Self { pattern: pattern.clone(), values })
-    }
-
-    fn unpack(&self) -> Fields {
-        if self.values.is_empty() {
-            return self.pattern.clone();
-        }
-        let entries = self.pattern.iter().zip(&self.values);
-        entries
-            .filter_map(|((name, it), bits)| Some((name.clone(), from_bits(it.kind(), *bits)?)))
-            .collect()
     }
 }
 
@@ -315,7 +275,7 @@ impl Codec for Cells {
             *time = time.wrapping_add(previous);
             previous = *time;
         }
-        Ok(Self(cells))
+        Ok(Self(cells.into()))
     }
 
     fn heap_bytes(&self) -> usize {

@@ -50,7 +50,7 @@ impl<V: Clone> SortedMap<V> {
     }
 
     pub fn get(&self, name: &str) -> Option<&V> {
-        if self.0.len() <= 8 {
+        if self.0.len() <= 16 {
             return self.0.iter().find(|(n, _)| &**n == name).map(|(_, v)| v);
         }
         self.0.binary_search_by(|(n, _)| (**n).cmp(name)).ok().map(|i| &self.0[i].1)
@@ -65,10 +65,13 @@ impl<V: Clone> SortedMap<V> {
 
     /// Returns a copy without `name`.
     pub fn without(&self, name: &str) -> Self {
-        if self.get(name).is_none() {
-            return self.clone();
-        }
-        Self(self.0.iter().filter(|(n, _)| &**n != name).cloned().collect())
+        let Some(at) = self.0.iter().position(|(n, _)| &**n == name) else { return self.clone() };
+        Self(self.0[..at].iter().chain(&self.0[at + 1..]).cloned().collect())
+    }
+
+    /// Returns a map with the same names. Calls `change` in the order of the names.
+    pub fn map_values(&self, mut change: impl FnMut(&V) -> V) -> Self {
+        Self(self.0.iter().map(|(name, value)| (name.clone(), change(value))).collect())
     }
 
     /// The entries, sorted by name.

@@ -11,7 +11,7 @@ mod held;
 
 use std::ops::Range;
 
-use model::{Duration, Group, Str, Time};
+use model::{Duration, Fields, Group, Str, Time};
 use tick::Signature;
 
 use self::held::{Columns, Emission, Held, WholePoints};
@@ -122,8 +122,8 @@ impl Window {
             count > 0,
             "window node must have either a non zero period or non zero period count",
         )?;
-        let groups = Groups::default();
-        Ok(Box::new(CountWindow::<H> { window: *self, readings, groups, is_full: false, has_run }))
+        let node = CountWindow::<H> { window: *self, readings, has_run, ..CountWindow::default() };
+        Ok(Box::new(node))
     }
 
     /// The next emission time after a message at `time`.
@@ -148,6 +148,8 @@ impl Window {
 struct TimeWindow<H> {
     window: Window,
     readings: Vec<Reading>,
+    /// See [`crate::column::Column::push`].
+    pattern: Fields,
     groups: Groups<Buffer<H>>,
     /// Event time of the first point that did not come from a filling window.
     origin: Option<Time>,
@@ -194,7 +196,11 @@ impl<H: Held> TimeWindow<H> {
             *buffer = empty();
         }
         let Buffer { name, next, points } = buffer;
-        let add = |points: &mut H| point.into_iter().for_each(|point| points.add(point, readings));
+        let mut add = |points: &mut H| {
+            if let Some(point) = point {
+                points.add(point, readings, &mut self.pattern);
+            }
+        };
         if time < *next {
             return add(points);
         }
@@ -264,9 +270,12 @@ impl<H: Held> RunningNode for TimeWindow<H> {
     }
 }
 
+#[derive(Default)]
 struct CountWindow<H> {
     window: Window,
     readings: Vec<Reading>,
+    /// See [`crate::column::Column::push`].
+    pattern: Fields,
     groups: Groups<Ring<H>>,
     /// A full batch has been emitted.
     is_full: bool,
@@ -301,7 +310,7 @@ impl<H: Held> RunningNode for CountWindow<H> {
         });
         let Ring { name, remaining, has_run, points } = ring;
         let period = period_count as usize;
-        points.add(point, &self.readings);
+        points.add(point, &self.readings, &mut self.pattern);
         *remaining -= 1;
         let excess = points.count().saturating_sub(period);
         if *remaining == 0 || excess > period / 8 {

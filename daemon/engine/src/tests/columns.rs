@@ -108,7 +108,7 @@ fn a_window_takes_memory_only_for_what_its_aggregates_read() {
         ("top(3, 'f0')", 25),
         ("last('f0')", 30),
         ("max('f0')", 35),
-        ("percentile('f0', 95.0)", 190),
+        ("percentile('f0', 95.0)", 165),
         (&*(0..10).map(|n| format!("first('f{n}')")).collect::<Vec<_>>().join("\nw|"), 1_000),
     ] {
         let script = format!("var w = stream|from()|window().period(1h).every(1m)\nw|{function}");

@@ -90,10 +90,10 @@ impl Aggregator {
     fn of_column(&self, batch: &ColumnBatch<'_>, out: &mut Out<'_>) -> Option<Outcome<usize>> {
         let ColumnBatch { name, group, .. } = *batch;
         let column = batch.column(&self.reading);
-        if matches!(self.function, Aggregate::Count | Aggregate::Sum | Aggregate::Mean)
-            && let Some(floats) = column.floats()
+        if let Some(floats) = column.floats()
+            && let Some(accumulator) = Accumulator::of_floats(self.function, floats)
         {
-            return Accumulator::of_floats(floats).finish(self.function);
+            return accumulator.finish(self.function);
         }
         let mut accumulator = Accumulator::default();
         if let Some(Shortlist { function, indexes }) = shortlist::of(self.function, column) {

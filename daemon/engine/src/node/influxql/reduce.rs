@@ -98,16 +98,33 @@ pub(super) struct Accumulator<P> {
     sum: Option<Value>,
     /// Minimum and maximum.
     range: Option<(Value, Value)>,
-    /// Running mean and sum of squared deviations (Welford's algorithm).
-    mean: f64,
-    squares: f64,
+    deviations: Deviations,
     samples: Vec<Sample>,
     /// All points for `percentile`, the best so far for other selectors.
     points: Vec<Selected<P>>,
     seen: FxHashSet<Key>,
 }
 
-codec!(Accumulator<P> { kind, count, sum, range, mean, squares, samples, points, seen });
+codec!(Accumulator<P> { kind, count, sum, range, deviations, samples, points, seen });
+
+/// The running mean, and the sum of squared deviations from it (Welford's algorithm).
+#[derive(Clone, Copy, Default)]
+struct Deviations {
+    count: f64,
+    mean: f64,
+    squares: f64,
+}
+
+codec!(Deviations { count, mean, squares });
+
+impl Deviations {
+    fn with(self, value: f64) -> Self {
+        let count = self.count + 1.0;
+        let distance = value - self.mean;
+        let mean = self.mean + distance / count;
+        Self { count, mean, squares: self.squares + distance * (value - mean) }
+    }
+}
 
 /// A hashable value.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -147,11 +164,21 @@ impl Key {
 }
 
 impl Accumulator<usize> {
-    /// The state of `count`, `sum` or `mean` after these values. Much faster than adding them one by one.
-    pub(super) fn of_floats(floats: impl ExactSizeIterator<Item = f64>) -> Self {
-        let count = floats.len() as i64;
-        let sum = floats.fold(0.0, |sum, value| sum + value);
-        Self { count, sum: Some(Value::Float(sum)), ..Self::default() }
+    /// The state after these values, if the function only does arithmetic. Much faster than adding them one by one.
+    pub(super) fn of_floats(
+        function: Aggregate,
+        floats: impl ExactSizeIterator<Item = f64>,
+    ) -> Option<Self> {
+        let mut state = Self { count: floats.len() as i64, ..Self::default() };
+        match function {
+            Aggregate::Count => {}
+            Aggregate::Sum | Aggregate::Mean => {
+                state.sum = Some(Value::Float(floats.fold(0.0, |sum, value| sum + value)));
+            }
+            Aggregate::Stddev => state.deviations = floats.fold(state.deviations, Deviations::with),
+            _ => return None,
+        }
+        Some(state)
     }
 }
 
@@ -180,10 +207,7 @@ impl<P> Accumulator<P> {
                 }
             }
             Aggregate::Stddev => {
-                let value = value.as_float().unwrap_or_default();
-                let distance = value - self.mean;
-                self.mean += distance / self.count as f64;
-                self.squares += distance * (value - self.mean);
+                self.deviations = self.deviations.with(value.as_float().unwrap_or_default());
             }
             Aggregate::Median
             | Aggregate::Mode
@@ -213,7 +237,7 @@ impl<P> Accumulator<P> {
     }
 
     pub(super) fn finish(self, function: Aggregate) -> Option<Outcome<P>> {
-        let Self { count, sum, range, squares, mut samples, mut points, .. } = self;
+        let Self { count, sum, range, deviations, mut samples, mut points, .. } = self;
         let float = |number: f64| Outcome::Value(Value::Float(number), None);
         Some(match function {
             Aggregate::Count => Outcome::Value(Value::Int(count), None),
@@ -224,7 +248,7 @@ impl<P> Accumulator<P> {
             Aggregate::Spread => {
                 Outcome::Value(range.and_then(|(low, high)| subtract(&high, &low))?, None)
             }
-            Aggregate::Stddev => float((squares / (count - 1) as f64).sqrt()),
+            Aggregate::Stddev => float((deviations.squares / (count - 1) as f64).sqrt()),
             Aggregate::Median => median(samples)?,
             Aggregate::Mode => mode(samples)?,
             Aggregate::Distinct => {

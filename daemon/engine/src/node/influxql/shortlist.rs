@@ -5,7 +5,6 @@
 
 use super::reduce::{Aggregate, percentile_rank};
 use crate::column::Column;
-use crate::selector::Selector;
 
 /// A function and some points that give the same result as another function over the whole column.
 pub(super) struct Shortlist {
@@ -19,13 +18,8 @@ pub(super) fn of(function: Aggregate, column: &Column) -> Option<Shortlist> {
     // The time of a result depends on whether there is only one point.
     let keys = || column.sort_keys().filter(|keys| keys.len() > 1);
     let indexes = match function {
-        Aggregate::Select(Selector::First) => {
-            let earliest = column.times().min()?;
-            let mut indexes = column.unbeaten()?;
-            indexes.retain(|index| column.time(*index) == earliest);
-            indexes
-        }
-        Aggregate::Select(_) => column.unbeaten()?,
+        Aggregate::Select(_) => vec![column.best()?],
+        Aggregate::Spread => extremes(&keys()?)?,
         Aggregate::Bottom(count) => smallest(&keys()?, count)?,
         Aggregate::Top(count) => greatest(keys()?, count)?,
         Aggregate::Median => middle(&keys()?)?,
@@ -52,6 +46,21 @@ fn nth_key(keys: &[i64], rank: usize) -> Option<i64> {
     (rank < keys.len()).then(|| *keys.to_vec().select_nth_unstable(rank).1)
 }
 
+/// The smallest key and the greatest one.
+fn extremes(keys: &[i64]) -> Option<Vec<usize>> {
+    let low = keys.iter().copied().min()?;
+    let high = keys.iter().copied().max()?;
+    pair(keys, low, high)
+}
+
+/// The first index of each of two keys.
+fn pair(keys: &[i64], a: i64, b: i64) -> Option<Vec<usize>> {
+    let find = |wanted| keys.iter().position(|key| *key == wanted);
+    let mut indexes = vec![find(a)?, find(b)?];
+    indexes.sort_unstable();
+    Some(indexes)
+}
+
 /// The `count` smallest keys, and all that are equal to one of them.
 fn smallest(keys: &[i64], count: usize) -> Option<Vec<usize>> {
     let limit = nth_key(keys, count.checked_sub(1)?)?;
@@ -74,15 +83,13 @@ fn at_rank(keys: &[i64], rank: usize) -> Option<usize> {
 
 /// The two keys in the middle, or the middle one three times.
 fn middle(keys: &[i64]) -> Option<Vec<usize>> {
-    let find = |wanted: &i64| keys.iter().position(|key| key == wanted);
     let mut reordered = keys.to_vec();
     let (_, low, above) = reordered.select_nth_unstable((keys.len() - 1) / 2);
-    let low = find(low)?;
-    if !keys.len().is_multiple_of(2) {
-        return Some(vec![low; 3]);
+    if keys.len().is_multiple_of(2) {
+        pair(keys, *low, above.iter().copied().min()?)
+    } else {
+        Some(vec![keys.iter().position(|key| key == low)?; 3])
     }
-    let high = find(above.iter().min()?)?;
-    Some(vec![low.min(high), low.max(high)])
 }
 
 /// The keys that occur most often. If all are different, the smallest one wins.
@@ -92,7 +99,7 @@ fn most_frequent(keys: &[i64]) -> Option<Vec<usize>> {
     let runs = || sorted.chunk_by(i64::eq);
     let longest = runs().map(<[_]>::len).max()?;
     if longest == 1 {
-        return Some(positions(keys, |key| key <= sorted[1]).collect());
+        return pair(keys, sorted[0], sorted[1]);
     }
     let modes: Vec<i64> = runs().filter(|run| run.len() == longest).map(|run| run[0]).collect();
     Some(positions(keys, |key| modes.binary_search(&key).is_ok()).collect())

@@ -1,6 +1,6 @@
 //! The two ways in which a window holds the points of a group: whole, or in columns.
 
-use model::{Batch, BatchPoint, Group, Str, Time};
+use model::{Batch, BatchPoint, Fields, Group, Str, Time};
 use smallvec::SmallVec;
 
 use crate::column::{Column, ColumnBatch, Reading};
@@ -27,7 +27,7 @@ pub(super) struct Emission<'a> {
 
 /// Points in order of arrival.
 pub(super) trait Held: Codec + Clone + Default {
-    fn add(&mut self, point: PointView<'_>, readings: &[Reading]);
+    fn add(&mut self, point: PointView<'_>, readings: &[Reading], pattern: &mut Fields);
 
     fn count(&self) -> usize;
 
@@ -42,7 +42,7 @@ pub(super) trait Held: Codec + Clone + Default {
 impl Held for WholePoints {
     /// Shares the tags of the previous point if they are equal. With more series than the parser caches, each point
     /// brings its own copy, which would take most of the memory of a window and most of the time of a snapshot.
-    fn add(&mut self, point: PointView<'_>, _: &[Reading]) {
+    fn add(&mut self, point: PointView<'_>, _: &[Reading], _: &mut Fields) {
         let previous = self.last().map(|it| &it.tags);
         let shared = previous.filter(|it| it.is_equal(point.tags));
         let tags = shared.unwrap_or(point.tags).clone();
@@ -70,11 +70,13 @@ impl Held for WholePoints {
 }
 
 impl Held for Columns {
-    fn add(&mut self, point: PointView<'_>, readings: &[Reading]) {
+    fn add(&mut self, point: PointView<'_>, readings: &[Reading], pattern: &mut Fields) {
         if self.is_empty() {
             self.resize_with(readings.len(), Column::default);
         }
-        self.iter_mut().zip(readings).for_each(|(column, reading)| column.push(point, reading));
+        for (column, reading) in self.iter_mut().zip(readings) {
+            column.push(point, reading, pattern);
+        }
     }
 
     fn count(&self) -> usize {
