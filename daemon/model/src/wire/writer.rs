@@ -1,6 +1,7 @@
 //! The serializer. It writes postcard, and puts a length before each struct and each variant's content.
 
 use postcard::Error;
+use postcard::ser_flavors::Flavor;
 use serde::ser::{self, Impossible, Serialize, Serializer};
 
 type Written = Result<(), Error>;
@@ -24,10 +25,7 @@ impl Writer {
     }
 
     fn number<T: Serialize>(&mut self, number: T) -> Written {
-        // A `u128` takes up to 19 bytes.
-        let mut buffer = [0; 19];
-        self.bytes.extend_from_slice(postcard::to_slice(&number, &mut buffer)?);
-        Ok(())
+        postcard::serialize_with_flavor(&number, Append(&mut self.bytes))
     }
 
     fn begin_block(&mut self) -> Block<'_> {
@@ -43,6 +41,23 @@ impl Writer {
     }
 }
 
+/// Lets postcard append a number byte by byte, which is much faster than a call of musl's `memcpy`.
+struct Append<'a>(&'a mut Vec<u8>);
+
+impl Flavor for Append<'_> {
+    type Output = ();
+
+    #[inline]
+    fn try_push(&mut self, byte: u8) -> Written {
+        self.0.push(byte);
+        Ok(())
+    }
+
+    fn finalize(self) -> Written {
+        Ok(())
+    }
+}
+
 /// A struct or the content of a variant, while it is being written.
 pub(super) struct Block<'a> {
     writer: &'a mut Writer,
@@ -55,10 +70,13 @@ impl Block<'_> {
         let bytes = &mut self.writer.bytes;
         #[cfg(debug_assertions)]
         bytes.extend_from_slice(super::later_release::extra_field());
-        let mut buffer = [0; 10];
-        match postcard::to_slice(&(bytes.len() - self.start - 1), &mut buffer)? {
-            [length] => bytes[self.start] = *length,
-            length => drop(bytes.splice(self.start..=self.start, length.iter().copied())),
+        match bytes.len() - self.start - 1 {
+            length @ ..0x80 => bytes[self.start] = length as u8,
+            length => {
+                let mut buffer = [0; 10];
+                let length = postcard::to_slice(&length, &mut buffer)?;
+                bytes.splice(self.start..=self.start, length.iter().copied());
+            }
         }
         Ok(())
     }

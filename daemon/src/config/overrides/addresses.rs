@@ -67,7 +67,7 @@ fn servers(account: &Account) -> &[String] {
 /// `url` is that of an HTTP request, whose host may also come from an option or a template.
 pub(crate) fn is_from_file(file: &Config, element: &Options, url: Option<&str>) -> bool {
     let is_same = |other: &Options| {
-        ADDRESSES.iter().chain(&["enabled"]).all(|key| element.get(key) == other.get(key))
+        ["enabled"].iter().chain(&ADDRESSES).all(|key| element.get(key) == other.get(key))
     };
     let has_origin = |url: &str| {
         let mut addresses = ADDRESSES.iter().map(|key| element.text(key));
