@@ -146,7 +146,7 @@ pub(crate) async fn measure(bodies: State<Arc<Bodies>>, request: Request, next: 
     let held = Arc::new(Reservation::new(bodies.0.clone(), address));
     let deadline = tokio::time::Instant::now() + bodies.timeout;
     // JSON counts by its parsed size. Parsed points are limited by `MAX_LINES`.
-    let is_json = !request.uri().path().ends_with("/write");
+    let is_json = !["/write", "/write_lp"].iter().any(|end| request.uri().path().ends_with(end));
     let request = request.map(|body| {
         let state = (body.into_data_stream(), held.clone());
         Body::from_stream(stream::try_unfold(state, move |(mut chunks, held)| async move {
@@ -213,6 +213,7 @@ mod tests {
         let count = |body: Bytes| async move { body.len().to_string() };
         let router = Router::new()
             .route("/write", post(count))
+            .route("/api/v3/write_lp", post(count))
             .route("/tasks", post(count))
             .layer(from_fn_with_state(bodies.clone(), measure));
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
@@ -238,6 +239,10 @@ mod tests {
             values.starts_with("HTTP/1.1 413") && values.contains("too many values"),
             "{values}"
         );
+        for path in ["/write", "/api/v3/write_lp"] {
+            let points = answer(begin_at(path, at, "m a=1,b=22").await, "").await;
+            assert!(points.starts_with("HTTP/1.1 200"), "{path}: {points}");
+        }
         assert!(bodies.reserve(26).is_none());
         assert_eq!(bodies.held.load(Ordering::Relaxed), 0);
         served.abort();
