@@ -71,7 +71,7 @@ impl Program {
     }
 
     /// The values of vars, and the chains. A root by itself does not make a task.
-    fn expressions(&self) -> impl Iterator<Item = &Expr> {
+    pub fn expressions(&self) -> impl Iterator<Item = &Expr> {
         self.statements.iter().filter_map(|statement| match &statement.kind {
             StatementKind::Declaration { value, .. }
             | StatementKind::Expression(value @ Expr { kind: ExprKind::Chain { .. }, .. }) => {

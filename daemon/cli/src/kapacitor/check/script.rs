@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use client::definition::InvalidDefinition;
 use client::task::DbRp;
 use serde_json::{Map, Value as Json};
-use tick::ast::{Program, StatementKind};
+use tick::ast::{ChainOp, ExprKind, Link, LinkTarget, Pos, Program, StatementKind};
 use tick::{Diagnostic, TaskType, Var};
 
 use crate::kapacitor::compile::{self, unplaced};
@@ -23,10 +23,11 @@ pub(super) fn check_alone(script: &str) -> Result<(), Diagnostic> {
 }
 
 pub(super) fn check_template(script: &str) -> Result<(), Diagnostic> {
-    if !tick::parse(script)?.udfs().is_empty() {
+    let program = tick::parse(script)?;
+    if !program.udfs().is_empty() {
         return Ok(());
     }
-    compile::template(script)?.check_templates().map_err(|error| error.0)
+    compile::template(script)?.check_templates().map_err(|error| at_property(&program, error.0))
 }
 
 /// Compiles a task, and starts it with the configuration that it asks for.
@@ -40,12 +41,34 @@ pub(super) fn check_task(
         return Ok(());
     }
     let plan = compile::task(script, vars)?;
-    plan.check_nodes().map_err(|error| error.0)?;
+    plan.check_nodes().map_err(|error| at_property(&program, error.0))?;
     // A query starts only if its database is one of the task's.
     if plan.task_type() == TaskType::Batch && plan.dbrps().is_empty() && dbrps.is_empty() {
         return Ok(());
     }
     Script::new("task", &program, plan, dbrps).map(drop).map_err(unplaced)
+}
+
+/// Moves the error of a node to the property that its message names, as in `template: message:1: …`.
+fn at_property(program: &Program, error: Diagnostic) -> Diagnostic {
+    let node = Pos { line: error.line, column: error.column };
+    let is_named = |link: &&Link| match &link.target {
+        LinkTarget::Call(call) => error.message.contains(&format!(" {}:", call.name)),
+        LinkTarget::Name(_) => false,
+    };
+    let property = chains(program).find_map(|links| {
+        let after_node = links.iter().skip_while(|link| link.pos != node).skip(1);
+        after_node.take_while(|link| link.op == ChainOp::Property).filter(is_named).last()
+    });
+    let Pos { line, column } = property.map_or(node, |link| link.pos);
+    Diagnostic { line, column, ..error }
+}
+
+fn chains(program: &Program) -> impl Iterator<Item = &Vec<Link>> {
+    program.expressions().filter_map(|expr| match &expr.kind {
+        ExprKind::Chain { links, .. } => Some(links),
+        _ => None,
+    })
 }
 
 pub(super) fn likely_mistakes(script: &str) -> Result<Vec<String>, Diagnostic> {

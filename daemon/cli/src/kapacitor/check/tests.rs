@@ -79,9 +79,9 @@ fn errors_in_scripts_are_shown_with_their_line() {
             node.tick:3:6: must specify same number of expressions and .as() names: got 0 as names, and 1 expressions.
               3 |     |eval(lambda: 1)
                 |      ^
-            start.tick:3:6: template: message:1: unclosed action
-              3 |     |alert()
-                |      ^
+            start.tick:4:10: template: message:1: unclosed action
+              4 |         .message('{{ .ID')
+                |          ^
             syntax.tick:3:1: unexpected EOF, expected "number","string","duration","identifier","TRUE","FALSE","==","(","-","!"
               3 | 
                 | ^
