@@ -12,6 +12,7 @@ mod chaos;
 mod check;
 mod counts;
 mod disk;
+pub mod forged;
 mod measure;
 mod network;
 mod node;
