@@ -333,8 +333,10 @@ fn limits(out: &mut Families, app: &App, counters: &Counters) {
 
 /// The user and system time in `/proc/self/stat`, or 0 if it cannot be read.
 fn cpu_seconds() -> f64 {
+    // `USER_HZ` on amd64 and arm64. Asking rustix for it crashes under valgrind.
+    const TICKS_PER_SECOND: f64 = 100.0;
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
     let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
     let ticks: u64 = fields.skip(11).take(2).filter_map(|field| field.parse::<u64>().ok()).sum();
-    ticks as f64 / rustix::param::clock_ticks_per_second() as f64
+    ticks as f64 / TICKS_PER_SECOND
 }
