@@ -15,10 +15,9 @@ unset RUSTFLAGS CARGO_ENCODED_RUSTFLAGS CARGO_INCREMENTAL
 case ${1:-amd64} in
 amd64)
     target=x86_64-unknown-linux-musl packages+=(-p sim)
-    # The flag below is for the C compiler, not for the linker that .cargo/config.toml names.
-    export CARGO_TARGET_X86_64_UNKNOWN_LINUX_MUSL_LINKER=cc
-    # Unpacked relocations would take 5 % of the program, and all of them are read at each start.
-    export CARGO_TARGET_X86_64_UNKNOWN_LINUX_MUSL_RUSTFLAGS="$paths -Clink-arg=-Wl,-z,pack-relative-relocs"
+    # Unpacked relocations would take 5 % of the program, and all of them are read at each start. Identical functions
+    # would take 3 %.
+    export CARGO_TARGET_X86_64_UNKNOWN_LINUX_MUSL_RUSTFLAGS="$paths -Clink-arg=-zpack-relative-relocs -Clink-arg=--icf=all"
     ;;
 arm64)
     target=aarch64-unknown-linux-musl
