@@ -65,6 +65,8 @@ spec:
     stream
         |from()
             .measurement('cpu')
+            // With collect_cpu_time, Telegraf also sends points that have only times.
+            .where(lambda: isPresent("usage_idle"))
             .groupBy('host', 'cpu')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "cpu" }}')
@@ -403,7 +405,7 @@ spec:
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "method" }} {{ index .Tags "server" }} from {{ index .Tags "host" }}')
             .message('{{ index .Tags "server" }} {{ if eq .Level "OK" }}works again{{ else }}fails{{ end }} from {{ index .Tags "host" }}: {{ if eq (index .Tags "result") "success" }}status {{ index .Tags "status_code" }}{{ else }}{{ index .Tags "result" }}{{ end }}')
-            .crit(lambda: "result_code" != 0 OR "http_response_code" >= status)
+            .crit(lambda: "result" != 'success' OR "http_response_code" >= status)
             .for(hold)
             .topic(topic)
 ---

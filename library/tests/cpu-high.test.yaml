@@ -19,6 +19,13 @@ tests:
   - cpu,cpu=cpu-total,host=a usage_idle=1 at 10m every 10s for 9m
   - cpu,cpu=cpu0,host=a usage_idle=0 every 10s for 1h
 
+- name: the points of collect_cpu_time are ignored
+  points:
+  - cpu,cpu=cpu-total,host=a time_idle=81234.5 every 10s for 20m
+  - cpu,cpu=cpu-total,host=a usage_idle=1 every 10s for 20m
+  alerts:
+  - CRITICAL cpu-high/a:cpu-total at 10m
+
 - name: the filter leaves hosts out
   vars: {filter: '"host" !~ /^build/'}
   points:

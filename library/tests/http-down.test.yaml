@@ -19,6 +19,12 @@ tests:
   - alert: CRITICAL http-down/GET https://shop from a at 2m
     message: 'https://shop fails from a: timeout'
 
+- name: an invalid address alerts, although its result code is 0
+  points:
+  - http_response,host=a,method=GET,server=https://shop,result=address_error result_code=0i every 10s for 5m
+  alerts:
+  - CRITICAL http-down/GET https://shop from a at 2m
+
 - name: one timeout and a login page do not alert
   points:
   - http_response,host=a,method=GET,server=https://shop,result=timeout result_code=4i
