@@ -5,7 +5,7 @@ windows.py --kapacitord PATH [--baseline PATH] [--functions mean,max] [--rounds 
 
 2 000 hosts each send ten floats every 10 s to a window of an hour that is emitted every minute. Memory is the daemon's
 growth from the first minutes to the end, for each point that the window holds. CPU is that of the whole daemon while
-the windows are full. A baseline is measured right after the program, with the same points. Each figure is the median of
+the windows are full. A baseline takes turns with the program, and gets the same points. Each figure is the median of
 the rounds, whose CPU times differ by up to a third. Exits with 1 if a target is missed.
 """
 
@@ -31,6 +31,7 @@ FUNCTIONS = {
 # They pass on all fields of a point, and any point of the window may be that one.
 KEEP_ALL_FIELDS = {'first', 'percentile'}
 MAX_BYTES = 40
+MIN_SPEEDUP = 8  # over commit dae665a, whose windows held whole points
 
 
 def bodies():
@@ -74,21 +75,24 @@ def medians(rounds):
 def main():
     p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
     p.add_argument('--kapacitord', required=True)
-    p.add_argument('--baseline', help='another kapacitord to compare with')
+    p.add_argument('--baseline', help='the kapacitord of commit dae665a')
     p.add_argument('--functions', default=','.join(FUNCTIONS))
     p.add_argument('--rounds', type=int, default=3)
     p.add_argument('--data', default=None, help='where data directories are created')
     a = p.parse_args()
     points = bodies()
+    programs = [a.kapacitord, a.baseline] if a.baseline else [a.kapacitord]
     missed = False
     header = ['function', 'bytes/point', 'CPU µs/point'] + ['baseline: bytes', 'µs', 'CPU ratio'] * bool(a.baseline)
     print('| %s |\n%s|' % (' | '.join(header), '|---' * len(header)))
     for function in a.functions.split(','):
-        size, cpu = medians(measure(a.kapacitord, a.data, function, points) for _ in range(a.rounds))
+        rounds = [[measure(program, a.data, function, points) for program in programs] for _ in range(a.rounds)]
+        size, cpu = medians(results[0] for results in rounds)
         missed |= size > MAX_BYTES and function not in KEEP_ALL_FIELDS
         row = '| `%s` | %.0f | %.1f |' % (function, size, cpu)
         if a.baseline:
-            base_size, base_cpu = medians(measure(a.baseline, a.data, function, points) for _ in range(a.rounds))
+            base_size, base_cpu = medians(results[1] for results in rounds)
+            missed |= base_cpu < MIN_SPEEDUP * cpu
             row += ' %.0f | %.1f | 1 : %.1f |' % (base_size, base_cpu, base_cpu / cpu)
         print(row, flush=True)
     return missed
