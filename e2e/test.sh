@@ -73,15 +73,15 @@ fi
 
 # Install everything now, so that sudo does not ask for a password half an hour into the run.
 packages=(--browser)
-command -v go >/dev/null || packages+=(golang-go)
-if is_root; then packages+=(--kubernetes) go_build=e2e/kube/build.sh; else go_build=e2e/tools.sh; fi
+command -v micromamba >/dev/null || command -v go >/dev/null || packages+=(golang-go)
+if is_root; then packages+=(--kubernetes) install_tools=e2e/kube/build.sh; else install_tools=e2e/tools.sh; fi
 e2e/setup.sh "${packages[@]}" || exit
 
 # Incremental compilation only pays from the second build on.
 export CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0}
 
-echo "Preparing the tools for charts and Kubernetes in the background. The first time, this takes several minutes."
-{ nice -n 15 "$go_build" helm actionlint && nice -n 15 e2e/checkers.sh; } >"$log/tools" 2>&1 &
+echo "Preparing the tools for charts and Kubernetes in the background. Without micromamba, they are compiled, which takes ten minutes."
+{ nice -n 15 "$install_tools" helm actionlint && nice -n 15 e2e/checkers.sh; } >"$log/tools" 2>&1 &
 tools=$!
 
 tier "format" cargo fmt --all --check

@@ -22,6 +22,8 @@ archive() {
 # Packs $work/charts, and a Kustomize base with the defaults of the operator's chart.
 package_charts() {
     local base=kapacitor-kustomize-$version
+    # Helm 4.2 ignores SOURCE_DATE_EPOCH.
+    find "$work/charts" -exec touch --date="@$SOURCE_DATE_EPOCH" {} +
     helm package "$work"/charts/* --destination "$files" >/dev/null
     mkdir "$work/$base"
     {
