@@ -165,7 +165,7 @@ mod tests {
         let name = kind.into();
         let kind = kind.to_owned();
         let children = children.to_vec();
-        NodeOutline { name, kind, line: 0, children, watchers: Vec::new(), activity: None }
+        NodeOutline { name, kind, children, watchers: Vec::new(), activity: None }
     }
 
     #[test]

@@ -87,7 +87,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
                         h2 { "Last error" }
                         p { code .error { (cut(text, PARAGRAPH)) } }
                         // The script below is formatted, so its lines have other numbers.
-                        @if let Some(line) = source_line(&task.script, node).filter(|_| shows_script) {
+                        @if let Some(line) = source_line(&task.script, text).filter(|_| shows_script) {
                             pre { code { (highlight(&cut(line, LINE))) } }
                         }
                         p .meta { "In " b { (node.name) } " at " (moment(time)) }
@@ -122,8 +122,11 @@ fn latest_error(nodes: &[NodeOutline]) -> Option<(Time, &str, &NodeOutline)> {
     errors.max_by_key(|(time, ..)| *time)
 }
 
-fn source_line<'a>(script: &'a str, node: &NodeOutline) -> Option<&'a str> {
-    script.lines().nth((node.line as usize).checked_sub(1)?).map(str::trim)
+/// The line of the script that an error names, as in `line 6: …`.
+fn source_line<'a>(script: &'a str, error: &str) -> Option<&'a str> {
+    let (number, _) = error.strip_prefix("line ")?.split_once(':')?;
+    let index = number.parse::<usize>().ok()?.checked_sub(1)?;
+    script.lines().nth(index).map(str::trim)
 }
 
 /// The alerts that wait because of `.for()`.
@@ -187,5 +190,18 @@ mod tests {
             highlight("|log('//<b>') < 'open").0,
             "<span class=\"call\">|log</span>(<span class=\"string\">'//&lt;b&gt;'</span>) &lt; 'open"
         );
+    }
+
+    #[test]
+    fn an_error_is_shown_with_the_line_that_it_names() {
+        let script = "stream\n    |alert()\n        .crit(x)";
+        for (error, expected) in [
+            ("line 2: failed", Some("|alert()")),
+            ("line 3: failed: line 1: x", Some(".crit(x)")),
+            ("line 4: failed", None),
+            ("failed", None),
+        ] {
+            assert_eq!(source_line(script, error), expected, "{error}");
+        }
     }
 }

@@ -17,9 +17,6 @@ pub struct NodeOutline {
     pub name: Str,
     /// `eval`
     pub kind: String,
-    /// The line of the script; 0 if it has none.
-    #[serde(default)]
-    pub line: u32,
     pub children: Vec<usize>,
     /// The `stats` nodes that count its output.
     pub watchers: Vec<usize>,
@@ -52,7 +49,6 @@ impl Plan {
         let nodes = self.nodes.iter().map(|node| NodeOutline {
             name: node.name.clone(),
             kind: node.kind.label.to_owned(),
-            line: node.pos.line,
             children: node.children.iter().map(|child| child.node).collect(),
             watchers: node.watchers.to_vec(),
             activity: None,
