@@ -52,16 +52,24 @@ pub(super) fn check_task(
 /// Moves the error of a node to the property that its message names, as in `template: message:1: …`.
 fn at_property(program: &Program, error: Diagnostic) -> Diagnostic {
     let node = Pos { line: error.line, column: error.column };
-    let is_named = |link: &&Link| match &link.target {
-        LinkTarget::Call(call) => error.message.contains(&format!(" {}:", call.name)),
-        LinkTarget::Name(_) => false,
+    let is_named = |link: &&Link| {
+        name_in_errors(link).is_some_and(|name| error.message.contains(&format!(" {name}:")))
     };
-    let property = chains(program).find_map(|links| {
+    let properties = chains(program).flat_map(|links| {
         let after_node = links.iter().skip_while(|link| link.pos != node).skip(1);
-        after_node.take_while(|link| link.op == ChainOp::Property).filter(is_named).last()
+        after_node.take_while(|link| link.op == ChainOp::Property)
     });
-    let Pos { line, column } = property.map_or(node, |link| link.pos);
-    Diagnostic { line, column, ..error }
+    let named: Vec<_> = properties.filter(is_named).collect();
+    let [Link { pos, .. }] = named[..] else { return error };
+    Diagnostic { line: pos.line, column: pos.column, ..error }
+}
+
+fn name_in_errors(property: &Link) -> Option<&str> {
+    let LinkTarget::Call(call) = &property.target else { return None };
+    match &call.args.first()?.kind {
+        ExprKind::String { value, .. } if &*call.name == "annotation" => Some(value),
+        _ => Some(&call.name),
+    }
 }
 
 fn chains(program: &Program) -> impl Iterator<Item = &Vec<Link>> {

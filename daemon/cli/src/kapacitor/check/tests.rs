@@ -62,6 +62,8 @@ fn valid_files_need_no_configuration() {
 fn errors_in_scripts_are_shown_with_their_line() {
     check(
         &[
+            ("ambiguous.tick", "stream|from()|alert()\n.annotation('id', '{{ .ID')\n.id('a')"),
+            ("annotation.tick", "stream|from()|alert()\n.annotation('a', '{{ .ID')\n.id('a')"),
             ("empty.tick", ""),
             ("name.tick", "stream\n    |from()\n    |alertt()"),
             ("node.tick", "stream\n    |from()\n    |eval(lambda: 1)\n    |log()"),
@@ -72,6 +74,12 @@ fn errors_in_scripts_are_shown_with_their_line() {
             ("templates/a b.tick", TEMPLATE),
         ],
         expect![[r#"
+            ambiguous.tick:1:15: template: id:1: unclosed action
+              1 | stream|from()|alert()
+                |               ^
+            annotation.tick:2:2: template: a:1: unclosed action
+              2 | .annotation('a', '{{ .ID')
+                |  ^
             empty.tick: a script must use either `stream` or `batch`, but this one has neither, or both
             name.tick:3:6: no method or property "alertt" on FromNode (did you mean alert?)
               3 |     |alertt()
@@ -90,7 +98,7 @@ fn errors_in_scripts_are_shown_with_their_line() {
               1 | var crit float
                 |     ^
             templates/a b.tick: template ID must contain only letters, numbers, '-', '.' and '_'. "a b"
-            8 invalid, 0 valid
+            10 invalid, 0 valid
             exit 1
         "#]],
     );
