@@ -12,5 +12,5 @@ if ! docker container inspect debian >/dev/null 2>&1; then
     docker exec debian git config --global safe.directory /project
     docker exec debian e2e/setup.sh
 fi >&2
-exec docker exec --env CI --env CARGO_INCREMENTAL=0 --env GITHUB_SERVER_URL --env GITHUB_REPOSITORY --env GITHUB_WORKFLOW_REF \
+exec docker exec --env CI --env CARGO_INCREMENTAL=0 --env FROM_SOURCE=1 --env GITHUB_SERVER_URL --env GITHUB_REPOSITORY --env GITHUB_WORKFLOW_REF \
     --env ACTIONS_ID_TOKEN_REQUEST_URL --env ACTIONS_ID_TOKEN_REQUEST_TOKEN debian "$@"
