@@ -175,6 +175,12 @@ impl AlertRecord {
         }
     }
 
+    /// Appends the record as a line of JSON. Serializing it in the daemon, which is optimized for size, is much slower.
+    pub fn write_line(&self, lines: &mut Vec<u8>) {
+        serde_json::to_writer(&mut *lines, self).expect("plain data");
+        lines.push(b'\n');
+    }
+
     /// Equal for records of the same alert.
     pub fn key(&self) -> (Time, Level, Str, Str) {
         let time = self.ends.map_or(self.time, |ends| Time(ends.saturating_add(1)));

@@ -124,8 +124,7 @@ impl Writer {
             let mut lines = Vec::new();
             let mut count = 0;
             for record in records(&updates) {
-                serde_json::to_writer(&mut lines, &record).expect("plain data");
-                lines.push(b'\n');
+                record.write_line(&mut lines);
                 count += 1;
                 if lines.len() >= self.files.batch() {
                     self.write(&lines, count);
