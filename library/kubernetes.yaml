@@ -18,8 +18,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('x509_cert')
+        |from('x509_cert')
             .groupBy('host', 'source')
             .truncate(1m)
         // Of the certificates in a chain or a file, the one that expires first. It is known when the next check arrives.
@@ -63,8 +62,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('cpu')
+        |from('cpu')
             // With collect_cpu_time, Telegraf also sends points that have only times.
             .where(lambda: isPresent("usage_idle"))
             .groupBy('host', 'cpu')
@@ -114,8 +112,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('disk')
+        |from('disk')
             .groupBy('host', 'path', 'mode')
         |window()
             .period(period)
@@ -163,8 +160,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('disk')
+        |from('disk')
             .where(lambda: filter AND "mode" != 'ro')
             .groupBy('host', 'path')
         |alert()
@@ -210,8 +206,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('disk')
+        |from('disk')
             .where(lambda: filter AND "mode" != 'ro' AND isPresent("inodes_total") AND "inodes_total" > 0)
             .groupBy('host', 'path')
         |eval(lambda: 100.0 * "inodes_used" / "inodes_total")
@@ -256,8 +251,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('docker_container_status')
+        |from('docker_container_status')
             .where(lambda: "container_status" == 'restarting' AND filter)
             .groupBy('host', 'container_name')
         |barrier()
@@ -307,8 +301,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('docker_container_health')
+        |from('docker_container_health')
             .where(lambda: "health_status" == 'unhealthy' AND "container_status" == 'running' AND filter)
             .groupBy('host', 'container_name')
         |barrier()
@@ -355,8 +348,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('system')
+        |from('system')
             .groupBy('host')
         |deadman(0.0, interval, lambda: isPresent("host") AND filter)
             .id('{{ .TaskName }}/{{ index .Tags "host" }}')
@@ -396,8 +388,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('http_response')
+        |from('http_response')
             .where(filter)
             .groupBy('host', 'method', 'server')
         |default()
@@ -444,8 +435,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('http_response')
+        |from('http_response')
             .where(lambda: filter AND isPresent("response_time"))
             .groupBy('host', 'method', 'server')
         |window()
@@ -495,8 +485,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('influxdb_httpd')
+        |from('influxdb_httpd')
             .groupBy('host', 'url')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "url" }} from {{ index .Tags "host" }}')
@@ -537,8 +526,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('kubernetes_pod_container')
+        |from('kubernetes_pod_container')
             .where(lambda: isPresent("state_reason") AND "state_reason" =~ /^(CrashLoopBackOff|Error|OOMKilled)$/ AND "phase" == 'Running' AND filter)
             .groupBy('namespace', 'pod_name', 'container_name')
         |barrier()
@@ -588,8 +576,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('kubernetes_deployment')
+        |from('kubernetes_deployment')
             .where(lambda: "replicas_available" == 0 AND "replicas_unavailable" > 0 AND filter)
             .groupBy('namespace', 'deployment_name')
         |barrier()
@@ -639,8 +626,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('kubernetes_node')
+        |from('kubernetes_node')
             .where(lambda: isPresent("condition") AND "condition" == 'Ready' AND "status" != 'True' AND filter)
             .groupBy('node_name')
         |barrier()
@@ -690,8 +676,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('kubernetes_pod_container')
+        |from('kubernetes_pod_container')
             .where(lambda: isPresent("phase") AND "phase" == 'Pending' AND filter)
             .groupBy('namespace', 'pod_name')
         |barrier()
@@ -741,8 +726,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('mem')
+        |from('mem')
             .groupBy('host')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "host" }}')
@@ -786,8 +770,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('mem')
+        |from('mem')
             .where(filter)
             .groupBy('host')
         |alert()
@@ -833,8 +816,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('net')
+        |from('net')
             .where(lambda: filter AND "interface" != 'all')
             .groupBy('host', 'interface')
         |eval(lambda: rate("err_in", period) + rate("err_out", period), lambda: rate("packets_recv", period) + rate("packets_sent", period))
@@ -878,8 +860,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('ping')
+        |from('ping')
             .where(filter)
             .groupBy('host', 'url')
         // A ping that cannot be sent has only a result code.
@@ -925,8 +906,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('postgresql')
+        |from('postgresql')
             .where(lambda: filter AND isPresent("deadlocks"))
             .groupBy('host', 'server', 'db')
         |difference('deadlocks')
@@ -972,8 +952,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('postgresql')
+        |from('postgresql')
             .groupBy('host', 'server')
         |deadman(0.0, interval, lambda: isPresent("server") AND filter)
             .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "server" }}')
@@ -1013,8 +992,7 @@ spec:
     var topic = 'alerts'
 
     stream
-        |from()
-            .measurement('systemd_units')
+        |from('systemd_units')
             .where(lambda: "active" == 'failed' AND filter)
             .groupBy('host', 'name')
         |barrier()

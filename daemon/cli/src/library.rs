@@ -71,11 +71,11 @@ fn no_rule_gets_a_warning() {
     }
 }
 
-/// Vars, their comments and the two texts of an alert, its ID and its message, do not count.
+/// Vars, comments and messages do not count.
 #[test]
 fn six_everyday_rules_are_short() {
     let is_logic = |line: &&str| {
-        let starts = ["//", "var ", ".id(", ".message("];
+        let starts = ["//", "var ", ".message("];
         !line.is_empty() && !starts.iter().any(|start| line.starts_with(start))
     };
     let lines =

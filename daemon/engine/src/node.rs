@@ -165,6 +165,8 @@ pub(crate) struct NodeKind {
     pub(crate) provides: Provides,
     /// Its properties other than [`QUIET`], for the type of definition that `define` returns.
     pub(crate) properties: &'static dyn Properties,
+    /// The property that an optional argument of the chain call sets: `from('cpu')`.
+    pub(crate) argument: Option<&'static str>,
     pub(crate) define: Constructor,
 }
 
@@ -180,6 +182,7 @@ impl NodeKind {
             wants: None,
             provides: Provides::Same,
             properties: &NO_PROPERTIES,
+            argument: None,
             define: |_| Ok(Box::new(noop::NoOp)),
         }
     }

@@ -297,7 +297,7 @@ mod tests {
         let mut read = BTreeSet::new();
         for file in std::fs::read_dir(folder).expect("the library") {
             let script = std::fs::read_to_string(file.expect("readable").path()).expect("readable");
-            let calls = script.split(".measurement('").skip(1);
+            let calls = script.split("|from('").skip(1);
             read.extend(calls.filter_map(|rest| Some(rest.split_once('\'')?.0.to_owned())));
         }
         assert_eq!(Vec::from_iter(read), LIBRARY_MEASUREMENTS);

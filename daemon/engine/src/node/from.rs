@@ -2,7 +2,8 @@
 //! truncates or rounds their times.
 //!
 //! Several `.where` calls are combined with AND. The condition is evaluated before grouping, so all
-//! groups share its state. `truncate` is applied before `round`.
+//! groups share its state. `truncate` is applied before `round`. `from('cpu')` is short for
+//! `from().measurement('cpu')`.
 
 use std::sync::Arc;
 
@@ -24,8 +25,9 @@ pub(super) static KIND: NodeKind = NodeKind {
     placement: Placement::On(&["StreamNode", "FromNode"]),
     wants: Some(Edge::Stream),
     properties: &PROPERTIES,
+    argument: Some("measurement"),
     define: |_| Ok(Box::new(FromDefinition::default())),
-    ..NodeKind::new(Signature::method("from", &[]), "FromNode")
+    ..NodeKind::new(Signature::variadic("from", &[], ArgType::String), "FromNode")
 };
 
 const PROPERTIES: &[Property<FromDefinition>] = &[

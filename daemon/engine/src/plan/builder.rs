@@ -271,9 +271,18 @@ impl tick::Builder for PlanBuilder<'_> {
     ) -> Result<NodeRef, CallError> {
         self.pos = pos;
         let id = self.add_call(self.id(parent), name, &args).map_err(CallError::Calling)?;
+        let node = self.refer(id, AlertPart::Node);
+        if let Some(property) = self.nodes[id].kind.argument
+            && !args.is_empty()
+        {
+            let error = format_args!("expected one {property}, got {}", args.len());
+            ensure(args.len() == 1, error).map_err(CallError::Calling)?;
+            self.nodes[id].calls.add(name, &[]);
+            return self.property(node, property, args);
+        }
         self.nodes[id].calls.add(name, &args);
         self.nodes[id].is_nondeterministic = is_nondeterministic(&args);
-        Ok(self.refer(id, AlertPart::Node))
+        Ok(node)
     }
 
     fn property(

@@ -63,6 +63,21 @@ fn an_edit_changes_a_level_only_on_evidence() {
 }
 
 #[test]
+fn the_short_form_of_from_selects_the_same_points_and_keeps_the_state() {
+    let start = |from: &str, has_run| {
+        let alert = "|alert().crit(lambda: \"state_count\" >= 3).topic('t')";
+        let script = format!("stream|{from}|stateCount(lambda: TRUE){alert}");
+        Bench::start(&script, &Settings { has_run, ..settings() }).expect(from)
+    };
+    let mut long = start("from().measurement('m')", false);
+    assert_eq!(levels(&mut long, 1, "1"), "");
+    let mut short = start("from('m')", true);
+    short.task.inherit(&long.task, Time(0));
+    short.write(&["other,host=a v=1 2000000000"]);
+    assert_eq!(levels(&mut short, 3, "11"), "C");
+}
+
+#[test]
 fn alerts_are_continued_by_the_most_similar_node_with_the_same_ids() {
     let cpu = "|alert().crit(lambda: \"cpu\" > 1)";
     let disk = "|alert().crit(lambda: \"disk\" > 1)";

@@ -22,6 +22,10 @@ fn scripts_with_mistakes_are_refused_in_the_words_users_know() {
             "|sideload().source('x')",
             "cannot open sideload source \"x\": sideload is not available here",
         ),
+        (
+            "|from('cpu', 'mem')",
+            "line 1 char 15: from of FromNode: expected one measurement, got 2",
+        ),
         ("|stats(0s)", "stats node must have positive interval"),
         ("|shift(1s)|nothing()", "line 1 char 25: no method or property \"nothing\" on ShiftNode"),
         ("|groupBy('a').exclude('b')", "exclude requires '*'"),
