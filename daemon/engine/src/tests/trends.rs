@@ -68,6 +68,15 @@ fn forecast_continues_the_line_through_a_full_window() {
 }
 
 #[test]
+fn forecast_reports_a_misspelt_field_before_its_window_is_full() {
+    let script = "stream|from()|window().period(1h).every(10s)|forecast('valeu', 4h)";
+    let mut bench = Bench::start(script, &settings()).expect("starts");
+    bench.write(&["m value=1 10000000000", "m value=2 20000000000"]);
+    let error = bench.task.failure().expect("it fails on every batch").error;
+    assert!(error.ends_with(r#"(did you mean "value"?)"#), "{error}");
+}
+
+#[test]
 fn a_rate_over_a_period_spans_quiet_intervals_and_resets() {
     let values = [0, 30, 30, 30, 60, 10, 10, 10, 10];
     let lines = values.iter().enumerate().map(|(n, value)| format!("m n={value}i {n}0000000000"));

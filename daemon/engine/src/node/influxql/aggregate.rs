@@ -52,7 +52,8 @@ impl AggregateNode {
         out: &mut Out<'_>,
     ) {
         let aggregator = &self.aggregator;
-        // A line through the first few points would turn any noise into a steep trend.
+        let outcome = compute(aggregator, out);
+        // A line through the first few points would turn any noise into a steep trend. Its errors are still reported.
         if matches!(aggregator.function, Aggregate::Forecast(_)) && out.is_partial() {
             return;
         }
@@ -60,7 +61,7 @@ impl AggregateNode {
         let fresh = || GroupState { name: name.clone(), time: tmax, open: None };
         let state = self.groups.entry(group, fresh);
         state.time = tmax;
-        if let Some(outcome) = compute(aggregator, out) {
+        if let Some(outcome) = outcome {
             aggregator.emit(outcome, point_at, group, state, out);
         }
     }
