@@ -1,6 +1,6 @@
 //! Finds what is probably a mistake in a script. The original accepts these scripts, so they are not rejected.
 
-use tick::ast::{BinaryOp, Expr, ExprKind, Program, StatementKind};
+use tick::ast::{BinaryOp, Expr, ExprKind, Program};
 
 use super::{Plan, PlannedNode};
 use crate::node::alert::Alert;
@@ -8,14 +8,12 @@ use crate::node::alert::Alert;
 impl Plan {
     /// Describes each mistake, beginning with its line. `program` is the script of the plan.
     pub fn likely_mistakes(&self, program: &Program) -> Vec<String> {
-        let roots = program.statements.iter().filter_map(|statement| match &statement.kind {
-            StatementKind::Declaration { value: expr, .. } | StatementKind::Expression(expr) => {
-                Some(expr)
-            }
-            _ => None,
-        });
-        let mut found: Vec<_> =
-            roots.flat_map(Expr::walk).filter_map(constant_comparison).collect();
+        let expressions = || program.expressions().flat_map(Expr::walk);
+        let mut found: Vec<_> = expressions().filter_map(constant_comparison).collect();
+        // Only `eval` can make a field that is a duration.
+        if self.nodes.iter().all(|node| node.kind.label != "eval") {
+            found.extend(expressions().filter_map(duration_comparison));
+        }
         for node in &*self.nodes {
             let unknown = node.get().and_then(Alert::unknown_template_field);
             let texts = self.renamed_field(node).into_iter().chain(unknown);
@@ -47,6 +45,22 @@ fn constant_comparison(expr: &Expr) -> Option<(u32, String)> {
     })
 }
 
+fn duration_comparison(expr: &Expr) -> Option<(u32, String)> {
+    use BinaryOp::{Greater, GreaterEqual, Less, LessEqual};
+    let ExprKind::Binary { op: Less | LessEqual | Greater | GreaterEqual, left, right, .. } =
+        &expr.kind
+    else {
+        return None;
+    };
+    let name = match (&left.kind, &right.kind) {
+        (ExprKind::Reference(name), ExprKind::Duration { .. })
+        | (ExprKind::Duration { .. }, ExprKind::Reference(name)) => name,
+        _ => return None,
+    };
+    let advice = format!("if it holds seconds, write duration({name:?}, 1s)");
+    Some((expr.pos.line, format!("{name:?} cannot be compared with a duration ({advice})")))
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
@@ -64,6 +78,10 @@ mod tests {
                 r#"|mean('v')|alert().crit(lambda: "v" > 1)"#,
                 Some(r#"the result of mean is called "mean", not "v""#),
             ),
+            (r#"|where(lambda: "expiry" < 14d)"#, Some(r#"write duration("expiry", 1s))"#)),
+            (r#"|where(lambda: 1h >= "age")"#, Some(r#""age" cannot be compared with a duration"#)),
+            (r#"|where(lambda: duration("expiry", 1s) < 14d)"#, None),
+            (r#"|eval(lambda: "n" * 1s).as('age')|where(lambda: "age" > 1h)"#, None),
             ("|max('v').as('top')|sum('v')", Some(r#"is called "top", not "v""#)),
             (r#"|mean('v').as('v')|alert().crit(lambda: "v" > 1)"#, None),
             ("|alert().message('{{ .Labels.host }}')", Some("field Labels")),
