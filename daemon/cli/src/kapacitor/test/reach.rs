@@ -116,6 +116,10 @@ pub(super) fn hints(script: &Script, observed: &Observations, stats: &TaskStats)
     if observed.alerts.is_empty() {
         hints.extend(without_handler(stats));
     }
+    if observed.alerts.iter().any(|sent| sent.event.group.is_none() && !sent.event.changed()) {
+        let text = "an alert is repeated for each point, unless it has .stateChangesOnly() or .for(), or its handler has `notify`";
+        hints.push(text.to_owned());
+    }
     if stats.nodes.iter().any(|node| node.kind == "window") {
         hints.push(
             "a window with a `period` emits only when a later point arrives, and emits before it is full unless the script has \

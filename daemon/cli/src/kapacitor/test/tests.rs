@@ -111,6 +111,28 @@ fn a_failure_shows_both_sides_on_a_time_line() {
 }
 
 #[test]
+fn a_repeated_alert_comes_with_advice() {
+    check_script(
+        "stream|from('m')|alert().crit(lambda: TRUE).topic('t')",
+        "- {name: once, points: [m v=1 every 1m for 2m], alerts: [CRITICAL at 0s]}",
+        expect![[r#"
+            FAILED  m.test.yaml:3: once
+
+                    expected  got
+                0s  CRITICAL  CRITICAL m:nil
+              > 1m  -         CRITICAL m:nil
+                              message: m:nil is CRITICAL
+                              to: topic:t
+
+              Note: an alert is repeated for each point, unless it has .stateChangesOnly() or .for(), or its handler has `notify`
+
+            1 failed, 0 passed in 0.00 s
+            exit 1
+        "#]],
+    );
+}
+
+#[test]
 fn failures_come_with_explanations() {
     check(
         "
