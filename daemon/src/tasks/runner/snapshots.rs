@@ -25,7 +25,7 @@ use crate::system::clock;
 const STOPPED: &str = "stopped";
 const TEMPORARY: &str = "writing";
 
-/// A file of this size is overwritten in place, because a process cannot be killed in the middle of such a write.
+/// A file of this size is written in place, because a process cannot be killed in the middle of such a write.
 /// Renaming over it would free its block, which takes some disks two milliseconds.
 const BLOCK_BYTES: usize = 4096;
 
@@ -133,10 +133,10 @@ impl Draft<'_> {
         self.unwritten.resize(self.unwritten.len() + zeros, 0);
         self.append(&(zeros as u16).to_le_bytes())?;
         if self.file.is_none()
-            && let Ok(mut old) = OpenOptions::new().write(true).open(path)
-            && old.metadata()?.len() == BLOCK_BYTES as u64
+            && let Ok(mut file) = for_writing().open(path)
+            && [0, BLOCK_BYTES as u64].contains(&file.metadata()?.len())
         {
-            return old.write_all(&self.unwritten);
+            return file.write_all(&self.unwritten);
         }
         self.flush()?;
         fs::rename(self.dir.join(TEMPORARY), path)
@@ -152,7 +152,13 @@ fn create(dir: &Path, name: &str) -> io::Result<File> {
     if !dir.is_dir() {
         create_dir(dir)?;
     }
-    OpenOptions::new().write(true).create(true).truncate(true).mode(FILE_MODE).open(dir.join(name))
+    for_writing().truncate(true).open(dir.join(name))
+}
+
+fn for_writing() -> OpenOptions {
+    let mut options = OpenOptions::new();
+    options.write(true).create(true).truncate(false).mode(FILE_MODE);
+    options
 }
 
 #[cfg(test)]
