@@ -6,9 +6,14 @@ use std::collections::BTreeMap;
 use crate::schema::{ConfigSection, KeyRule, KeyType};
 use crate::{HandlerKind, KINDS, Options};
 
-/// The elements of all handler sections, by section name.
+/// The elements of all handler sections.
 #[derive(Clone, Debug, Default)]
-pub struct Sections(pub BTreeMap<&'static str, Vec<Options>>);
+pub struct Sections {
+    by_name: BTreeMap<&'static str, Vec<Options>>,
+    /// Every alert node asks for these two when it starts, so they are computed once.
+    global: Vec<&'static HandlerKind>,
+    state_changes_only: bool,
+}
 
 const ENABLED: &str = "enabled";
 const DEFAULT: &str = "default";
@@ -16,8 +21,18 @@ const GLOBAL: &str = "global";
 const CHANGES: &str = "state-changes-only";
 
 impl Sections {
-    fn elements(&self, section: &ConfigSection) -> &[Options] {
-        self.0.get(section.name).map_or(&[], Vec::as_slice)
+    pub fn new(by_name: BTreeMap<&'static str, Vec<Options>>) -> Self {
+        let sections = Self { by_name, ..Self::default() };
+        let is_global = |kind: &&HandlerKind| sections.any(kind, |element| element.flag(GLOBAL));
+        let global: Vec<_> = KINDS.iter().copied().filter(is_global).collect();
+        let asked = |element: &Options| element.flag(GLOBAL) && element.flag(CHANGES);
+        let state_changes_only = global.iter().any(|kind| sections.any(kind, asked));
+        Self { global, state_changes_only, ..sections }
+    }
+
+    /// The elements of the section with this name.
+    pub fn elements(&self, section: &str) -> &[Options] {
+        self.by_name.get(section).map_or(&[], Vec::as_slice)
     }
 
     /// The element that a handler with these options uses.
@@ -26,7 +41,7 @@ impl Sections {
         if kind.replaces_section.is_some_and(|option| !options.text(option).is_empty()) {
             return Ok(Options::none());
         }
-        let elements = self.elements(section);
+        let elements = self.elements(section.name);
         let found = match section.id_key {
             None => elements.first(),
             Some(key) => match options.text(section.selector) {
@@ -52,31 +67,34 @@ impl Sections {
 
     /// The `[[httppost]]` element with this name.
     pub fn endpoint(&self, name: &str) -> Option<&Options> {
-        self.0.get("httppost")?.iter().find(|element| element.text("endpoint") == name)
+        self.elements("httppost").iter().find(|element| element.text("endpoint") == name)
+    }
+
+    /// All `[[httppost]]` elements.
+    pub fn endpoints_mut(&mut self) -> impl Iterator<Item = &mut Options> {
+        self.by_name.get_mut("httppost").into_iter().flatten()
     }
 
     /// The kinds that are added to every alert node that does not already use them.
     pub fn global(&self) -> impl Iterator<Item = &'static HandlerKind> {
-        let is_global = |kind: &&HandlerKind| self.any(kind, |element| element.flag(GLOBAL));
-        KINDS.iter().copied().filter(is_global)
+        self.global.iter().copied()
     }
 
     /// True if all alert nodes send only changes of level.
     pub fn state_changes_only(&self) -> bool {
-        let asked = |element: &Options| element.flag(GLOBAL) && element.flag(CHANGES);
-        KINDS.iter().any(|kind| self.any(kind, asked))
+        self.state_changes_only
     }
 
     fn any(&self, kind: &HandlerKind, asked: impl Fn(&Options) -> bool) -> bool {
         let Some(section) = &kind.section else { return false };
-        self.elements(section).iter().any(|element| is_on(element) && asked(element))
+        self.elements(section.name).iter().any(|element| is_on(element) && asked(element))
     }
 
     /// Validates all enabled elements. Returns section name, element index and message of each error.
     pub fn errors(&self) -> Vec<(&'static str, usize, String)> {
         let mut errors = Vec::new();
         for section in super::sections() {
-            let elements = self.elements(section);
+            let elements = self.elements(section.name);
             for at in (0..elements.len()).filter(|at| is_on(&elements[*at])) {
                 errors.extend(check(section, elements, at).err().map(|e| (section.name, at, e)));
             }

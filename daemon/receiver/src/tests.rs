@@ -40,7 +40,7 @@ pub(crate) fn sent_event(kind: &str, options: Value, section: &Value, event: Eve
         Some(section_of) => BTreeMap::from([(section_of.name, vec![element(section)])]),
         None => BTreeMap::new(),
     };
-    let sections = Sections(sections);
+    let sections = Sections::new(sections);
     let section = match sections.element(action.kind, &action.options) {
         Ok(section) => section,
         Err(text) => return format!("error: {text}"),
@@ -374,7 +374,7 @@ fn option_names_are_found_in_any_case() {
 #[test]
 fn sections_say_which_element_is_meant_and_what_is_wrong() {
     let sections = |elements: &[Value]| {
-        Sections(BTreeMap::from([("slack", elements.iter().map(element).collect())]))
+        Sections::new(BTreeMap::from([("slack", elements.iter().map(element).collect())]))
     };
     let on = |workspace: &str, default: bool| json!({"enabled": true, "workspace": workspace, "default": default, "url": "http://u"});
     let two = sections(&[on("a", true), on("b", false)]);

@@ -192,10 +192,10 @@ fn build_alert(v: &Element<'_>) -> Alert {
 /// The sections of handlers, with the template files of `[[httppost]]` read in.
 pub(super) fn build_sections(draft: &Draft) -> Arc<Sections> {
     let elements = |name| (name, draft.settings.elements(name).to_vec());
-    let mut sections = Sections(receiver::sections().map(|it| elements(it.name)).collect());
+    let mut sections = Sections::new(receiver::sections().map(|it| elements(it.name)).collect());
     let mut errors = sections.errors();
     if errors.is_empty() {
-        for (index, endpoint) in sections.0.entry("httppost").or_default().iter_mut().enumerate() {
+        for (index, endpoint) in sections.endpoints_mut().enumerate() {
             for key in ["alert-template", "row-template"] {
                 let path = std::mem::take(&mut endpoint.0[&format!("{key}-file")]);
                 let Some(path) = path.as_str().filter(|path| !path.is_empty()) else { continue };

@@ -82,9 +82,12 @@ impl<'a> Lexer<'a> {
     fn advance(&mut self, length: usize) -> &'a str {
         let (text, rest) = self.rest.split_at(length);
         self.rest = rest;
-        self.pos.line += text.matches('\n').count() as u32;
-        self.pos.column =
-            text.rfind('\n').map_or(self.pos.column as usize + length, |at| length - at) as u32;
+        for byte in text.bytes() {
+            self.pos = match byte {
+                b'\n' => Pos { line: self.pos.line + 1, column: 1 },
+                _ => Pos { column: self.pos.column + 1, ..self.pos },
+            };
+        }
         text
     }
 
@@ -111,14 +114,14 @@ impl<'a> Lexer<'a> {
     fn scan(&self) -> (Token, usize) {
         let rest = self.rest;
         let Some(first) = rest.chars().next() else { return (Token::Eof, 0) };
-        let operator = OPERATORS.into_iter().find(|(_, symbol, _)| rest.starts_with(symbol));
+        let operator = || OPERATORS.into_iter().find(|(_, symbol, _)| rest.starts_with(symbol));
         let quoted = |length: Option<usize>, token, error| {
             length.map_or((Token::Invalid(error), 0), |length| (token, length))
         };
         match first {
             c if c.is_alphabetic() => scan_word(rest),
-            _ if let Some((op, symbol, _)) = operator
-                && (self.after_value || first == '-') =>
+            _ if (self.after_value || first == '-')
+                && let Some((op, symbol, _)) = operator() =>
             {
                 (Token::Operator(op), symbol.len())
             }

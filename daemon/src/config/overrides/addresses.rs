@@ -125,7 +125,7 @@ data_dir = "/d"
             assert_eq!(is_from_file(&file, element, Some(url)), is_free, "{options} {url}");
         }
         let (file, config) = configs("snmptrap/", &json!({"enabled": true}));
-        assert!(!is_from_file(&file, &config.sections.0["snmptrap"][0], None), "a default");
+        assert!(!is_from_file(&file, &config.sections.elements("snmptrap")[0], None), "a default");
         assert!(!is_from_file(&file, Options::none(), None), "a handler without a section");
     }
 

@@ -130,7 +130,7 @@ fn sections(endpoints: &[Str], clusters: &[Str]) -> Sections {
         names.iter().map(element).collect::<Vec<_>>()
     };
     let all = [("httppost", elements("endpoint", endpoints)), ("kafka", elements("id", clusters))];
-    Sections(all.into_iter().filter(|(_, elements)| !elements.is_empty()).collect())
+    Sections::new(all.into_iter().filter(|(_, elements)| !elements.is_empty()).collect())
 }
 
 /// The string arguments that the script passes to a property, as literals or through vars.
