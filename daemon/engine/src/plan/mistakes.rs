@@ -52,10 +52,10 @@ fn duration_comparison(expr: &Expr) -> Option<(u32, String)> {
     else {
         return None;
     };
-    let name = match (&left.kind, &right.kind) {
-        (ExprKind::Reference(name), ExprKind::Duration { .. })
-        | (ExprKind::Duration { .. }, ExprKind::Reference(name)) => name,
-        _ => return None,
+    let ((ExprKind::Reference(name), ExprKind::Duration { .. })
+    | (ExprKind::Duration { .. }, ExprKind::Reference(name))) = (&left.kind, &right.kind)
+    else {
+        return None;
     };
     let advice = format!("if it holds seconds, write duration({name:?}, 1s)");
     Some((expr.pos.line, format!("{name:?} cannot be compared with a duration ({advice})")))
