@@ -58,6 +58,8 @@ pub(crate) struct InfluxDbs {
     outages: Mutex<BTreeMap<Str, Outage>>,
     /// The points that each InfluxDB sends to this member, if that is known.
     subscribed: Mutex<BTreeMap<Str, BTreeSet<Source>>>,
+    /// The inventory for the last task that was defined, with its time.
+    last_inventory: Mutex<Option<(std::time::Instant, Arc<inventory::Inventory>)>>,
 }
 
 impl InfluxDbs {

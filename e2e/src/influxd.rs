@@ -88,10 +88,14 @@ impl Influxd {
 
     /// The number of `SELECT` statements that it has run.
     pub fn reads(&self) -> usize {
-        let log = self.process.as_ref().expect("influxd was started").log();
-        let queries = log.lines().filter(|it| it.contains("Executing query"));
         // InfluxDB logs `SHOW FIELD KEYS` as a query of `_fieldKeys`.
-        queries.filter(|it| it.contains("SELECT ") && !it.contains("_fieldKeys")).count()
+        self.statements(|it| it.contains("SELECT ") && !it.contains("_fieldKeys"))
+    }
+
+    /// The number of statements that it has run, and whose line in its log matches.
+    pub fn statements(&self, matches: impl Fn(&str) -> bool) -> usize {
+        let log = self.process.as_ref().expect("influxd was started").log();
+        log.lines().filter(|it| it.contains("Executing query") && matches(it)).count()
     }
 
     fn config(&self) -> String {

@@ -1,7 +1,8 @@
 //! Lists the databases, retention policies, measurements and their keys of the InfluxDBs.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use influx::{Client, Version, ident};
 
@@ -12,6 +13,9 @@ const ANSWER_LIMIT: Duration = Duration::from_secs(1);
 
 /// Maximum number of measurements to list. In a database with more, none is reported as missing.
 const MAX_MEASUREMENTS: usize = 10_000;
+
+/// An inventory counts as recent for this long.
+const RECENT: Duration = Duration::from_secs(5);
 
 /// All databases of all InfluxDBs, by name. Only the requested ones have their contents filled in.
 pub(crate) type Inventory = BTreeMap<String, Database>;
@@ -52,6 +56,16 @@ impl InfluxDbs {
         };
         let all = tokio::time::timeout(ANSWER_LIMIT, ask).await.ok()?.ok()?;
         (!clients.by_name.is_empty()).then_some(all)
+    }
+
+    pub(crate) fn remember_inventory(&self, inventory: Inventory) {
+        *self.last_inventory.lock() = Some((Instant::now(), Arc::new(inventory)));
+    }
+
+    /// The inventory that was remembered last, unless it is old.
+    pub(crate) fn recent_inventory(&self) -> Option<Arc<Inventory>> {
+        let (time, inventory) = self.last_inventory.lock().clone()?;
+        (time.elapsed() < RECENT).then_some(inventory)
     }
 
     /// Adds the keys of these measurements, each with its database, as far as InfluxDB responds in time.

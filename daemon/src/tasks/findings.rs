@@ -67,8 +67,8 @@ impl Tasks {
         if task.status == TaskStatus::Disabled && !ask {
             return self.note_alerts_on(id).await.into_iter().collect();
         }
-        let inventory = if ask { self.inventory_for(slice::from_ref(&task)).await } else { None };
-        let findings = self.findings(&task, inventory.as_ref());
+        let findings =
+            if ask { self.findings_with_influxdb(&task).await } else { self.findings(&task, None) };
         let mut notes: Vec<String> = findings.iter().map(ToString::to_string).collect();
         let checked = self.check_script(&task).ok().filter(|_| self.runner.cluster().align_windows);
         let windows = checked.iter().flat_map(|checked| checked.plan.unaligned_windows());
@@ -80,6 +80,35 @@ impl Tasks {
         notes.extend(self.note_shared_id(&task));
         notes.extend(self.likely_mistakes(&task));
         notes
+    }
+
+    /// Tasks are often defined by the hundred, so a recent inventory may show that nothing is missing. A finding always
+    /// comes from a new one.
+    async fn findings_with_influxdb(&self, task: &TaskDefinition) -> Vec<Finding> {
+        let influxdbs = &self.runner.context.influxdbs;
+        if let Some(recent) = influxdbs.recent_inventory()
+            && self.has_keys_for(task, &recent)
+            && self.findings(task, Some(&recent)).is_empty()
+        {
+            return Vec::new();
+        }
+        let inventory = self.inventory_for(slice::from_ref(task)).await;
+        let findings = self.findings(task, inventory.as_ref());
+        if let Some(inventory) = inventory {
+            influxdbs.remember_inventory(inventory);
+        }
+        findings
+    }
+
+    /// True if the inventory has the fields and tags of all measurements that the task reads.
+    fn has_keys_for(&self, task: &TaskDefinition, all: &Inventory) -> bool {
+        let Ok(checked) = self.check_script(task) else { return false };
+        checked.plan.measurements().iter().all(|read| {
+            let has_keys = |dbrp: &Dbrp| {
+                all.get(&dbrp.db).is_some_and(|it| it.keys.contains_key(&*read.measurement))
+            };
+            task.dbrps.iter().all(has_keys)
+        })
     }
 
     /// See [`Plan::likely_mistakes`].

@@ -446,3 +446,27 @@ fn define_notes_a_field_that_the_measurement_lacks() {
         assert_eq!(answer.header("x-kapacitor-note"), expected, "{nodes}");
     }
 }
+
+#[test]
+fn similar_definitions_share_their_queries_and_still_see_a_new_field() {
+    const TASKS: usize = 20;
+    let Some(influxd) = Influxd::start() else { return };
+    influxd.query("CREATE DATABASE telegraf");
+    influxd.write("telegraf", "cpu old=1");
+    let Some(mut member) = follower(&influxd) else { return };
+    member.run();
+    let define = |n: usize, field: &str| {
+        let task = json!({
+            "id": format!("t{n}"),
+            "dbrps": [{"db": "telegraf", "rp": "autogen"}],
+            "script": format!("stream|from('cpu')|where(lambda: {field:?} > 0)"),
+        });
+        let answer = member.send("POST", "/tasks", &task).expect("defined");
+        assert_eq!(answer.header("x-kapacitor-note"), None, "{field}");
+    };
+    (0..TASKS).for_each(|n| define(n, "old"));
+    let queries = influxd.statements(|it| it.contains("SHOW TAG KEYS"));
+    assert!(queries < TASKS / 2, "{queries} queries for {TASKS} tasks");
+    influxd.write("telegraf", "cpu new=1");
+    define(TASKS, "new");
+}
