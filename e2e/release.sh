@@ -24,13 +24,6 @@ finish() {
 }
 trap finish EXIT
 
-step "the programs have no symbols"
-for archive in "target/release-$version"/kapacitor-"$version"-linux-*.tar.gz; do tar -xzf "$archive" -C "$work"; done
-for program in "$work"/kapacitor-*/kapacitor*; do
-    sections=$(readelf --sections "$program")
-    [[ $sections != *.symtab* ]] || { echo "${program#"$work"/} is not stripped: see [profile.release] in Cargo.toml" >&2; exit 1; }
-done
-
 step "Kubernetes, and a registry at $address"
 openssl req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=registry -addext "subjectAltName=IP:$NODE_IP" \
     -keyout "$work/tls.key" -out "$work/tls.crt" 2>/dev/null
@@ -58,6 +51,13 @@ if cosign verify --key "$work/other.pub" --insecure-ignore-tlog "$registry/kapac
     echo "the image was verified with the wrong key" >&2
     exit 1
 fi
+
+step "the programs have no symbols"
+for archive in "$published"/kapacitor-"$version"-linux-*.tar.gz; do tar -xzf "$archive" -C "$work"; done
+for program in "$work"/kapacitor-*/kapacitor*; do
+    sections=$(readelf --sections "$program")
+    [[ $sections != *.symtab* ]] || { echo "${program#"$work"/} is not stripped: see [profile.release] in Cargo.toml" >&2; exit 1; }
+done
 
 step "the printed commands"
 bash -e "$work/commands" | tee "$work/output"
