@@ -1,8 +1,10 @@
 //! Sends the newest event of an id again if this member may have delivered an older one after it.
 //!
-//! That happens when a request that was stuck in the network goes through after all.
+//! That happens when a request that was stuck in the network goes through after all, and in a partition, where both
+//! sides send.
 
 use std::collections::BTreeMap;
+use std::ops::RangeBounds;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -52,18 +54,28 @@ impl Events {
 
     /// Call this when a delivery has ended, or another member's state has been merged.
     pub(super) fn resend_if_overtaken(&mut self, topic: &str, id: &str) {
-        if self.late.events.is_empty() {
-            return;
+        if !self.late.events.is_empty() {
+            let key = row_key(topic, id);
+            self.resend_overtaken_in((key, Str::default())..(key + 1, Str::default()));
         }
-        let key = row_key(topic, id);
-        let newest = self.states.position(topic, id);
-        let range = (key, Str::default())..(key + 1, Str::default());
-        let overtaken =
-            self.late.events.extract_if(range, |_, (old, _)| old.body.position < newest);
+    }
+
+    /// Call this after a sync, which may have shown that the newest event of an id was sent by another member.
+    pub(crate) fn resend_overtaken(&mut self) {
+        self.resend_overtaken_in(..);
+    }
+
+    fn resend_overtaken_in(&mut self, range: impl RangeBounds<(RowKey, Str)>) {
+        let overtaken = self.late.events.extract_if(range, |(_, handler), (old, _)| {
+            let Some(newest) = self.states.version(&old.topic, &old.body.id) else { return false };
+            // A newer event that is still pending may yet be sent from here.
+            let is_done = self.dedup.done(QueueId::of(old, handler)) >= newest.0;
+            is_done && newest > (old.body.position, old.body.level)
+        });
         for ((_, handler), (old, delivered)) in overtaken.collect::<Vec<_>>() {
-            let done = self.dedup.done(QueueId::of(&old, &handler));
-            let Some(state) = self.topics.read().stored(topic, id) else { continue };
-            if done >= newest && state.time <= delivered && state.level != old.body.level {
+            let Some(state) = self.topics.read().stored(&old.topic, &old.body.id) else { continue };
+            if state.time <= delivered && state.level != old.body.level {
+                let done = self.dedup.done(QueueId::of(&old, &handler));
                 let body = Body { position: done.next(done.time), ..repeat(&old.body, state) };
                 let previous = old.body.level;
                 let body = Arc::new(body);

@@ -123,6 +123,41 @@ fn the_newest_event_is_sent_again_if_an_older_one_with_another_level_came_after_
 }
 
 #[test]
+fn the_newest_event_is_also_sent_again_if_the_member_raises_it_while_it_returns() {
+    for is_older_in_flight in [false, true] {
+        let mut world = apart();
+        raise(&mut world, 1, 3, Level::Critical);
+        world.run(SECOND);
+        raise(&mut world, 0, 2, Level::Ok);
+        if !is_older_in_flight {
+            world.run(SECOND);
+        }
+        world.cut.clear();
+        world.input(0, Input::CutOff(false));
+        raise(&mut world, 0, 3, Level::Critical);
+        world.run(10 * SECOND);
+        world.input(0, Input::TaskConfirmed("t".into(), Confirmation::Confirmed));
+        world.run(30 * SECOND);
+        let times: Vec<i64> = take_sent(&mut world).into_iter().map(|(_, at)| at).collect();
+        assert_eq!(times, [3, 2, 3], "in flight: {is_older_in_flight}");
+    }
+}
+
+#[test]
+fn the_higher_level_is_sent_again_if_the_two_sides_sent_different_ones_for_the_same_time() {
+    let mut world = apart();
+    raise(&mut world, 1, 2, Level::Critical);
+    world.run(SECOND);
+    raise(&mut world, 0, 2, Level::Ok);
+    world.run(SECOND);
+    heal(&mut world);
+    world.input(0, Input::TaskConfirmed("t".into(), Confirmation::Replaced));
+    world.run(30 * SECOND);
+    let sent: Vec<Level> = world.attempts.iter().map(|(event, _)| event.body.level).collect();
+    assert_eq!(sent, [Level::Warning, Level::Critical, Level::Ok, Level::Critical]);
+}
+
+#[test]
 fn an_event_that_was_being_retried_is_sent_before_the_next_one_of_the_other_member() {
     let mut world = apart();
     world.outcome = Outcome::Failed { retryable: true, text: "no route".into() };
