@@ -1,7 +1,7 @@
 //! Sends the newest event of an id again if this member may have delivered an older one after it.
 //!
-//! That happens when a request that was stuck in the network goes through after all, and in a partition, where both
-//! sides send.
+//! That happens when a request that was stuck in the network goes through after all, in a partition, where both sides
+//! send, and when a member starts with old events and cannot sync.
 
 use std::collections::BTreeMap;
 use std::ops::RangeBounds;
@@ -26,12 +26,14 @@ const SYNC_TIME: Duration = Duration::from_mins(1);
 pub(super) struct LateDeliveries {
     /// Each event and the time of its delivery, by its id in a topic, and handler.
     events: BTreeMap<(RowKey, Str), (Arc<Event>, Time)>,
-    /// Deliveries are remembered until then, and while the member is cut off.
+    /// Deliveries are remembered until then, and while the member is out of touch.
     until: Duration,
+    /// A sync has succeeded since the member started.
+    has_synced: bool,
 }
 
 impl LateDeliveries {
-    pub(super) fn forget_at(&mut self, now: Duration) {
+    pub(super) fn keep_until_synced(&mut self, now: Duration) {
         self.until = now + SYNC_TIME;
     }
 }
@@ -41,8 +43,8 @@ impl Events {
     pub(super) fn note_if_late(&mut self, event: &Arc<Event>, handler: &Str) {
         let is_overtaken = self.dedup.done(QueueId::of(event, handler)) > event.body.position;
         if is_overtaken {
-            self.late.forget_at(self.now.elapsed);
-        } else if !self.order.unconfirmed.is_cut_off() && self.late.until <= self.now.elapsed {
+            self.late.keep_until_synced(self.now.elapsed);
+        } else if !self.is_out_of_touch() && self.late.until <= self.now.elapsed {
             return self.late.events.clear();
         }
         if self.late.events.len() >= MAX_DELIVERIES {
@@ -50,6 +52,11 @@ impl Events {
         }
         let key = row_key(&event.topic, &event.body.id);
         self.late.events.insert((key, handler.clone()), (Arc::clone(event), self.now.wall));
+    }
+
+    fn is_out_of_touch(&self) -> bool {
+        let awaits_sync = !self.late.has_synced && self.alone_from.is_none();
+        awaits_sync || self.order.unconfirmed.is_cut_off()
     }
 
     /// Call this when a delivery has ended, or another member's state has been merged.
@@ -60,8 +67,9 @@ impl Events {
         }
     }
 
-    /// Call this after a sync, which may have shown that the newest event of an id was sent by another member.
-    pub(crate) fn resend_overtaken(&mut self) {
+    /// A sync may have shown that the newest event of an id was sent by another member.
+    pub(crate) fn sync_succeeded(&mut self) {
+        self.late.has_synced = true;
         self.resend_overtaken_in(..);
     }
 
@@ -70,11 +78,11 @@ impl Events {
             let Some(newest) = self.states.version(&old.topic, &old.body.id) else { return false };
             // A newer event that is still pending may yet be sent from here.
             let is_done = self.dedup.done(QueueId::of(old, handler)) >= newest.0;
-            is_done && newest > (old.body.position, old.body.level)
+            is_done && newest.1 != old.body.level && newest > (old.body.position, old.body.level)
         });
         for ((_, handler), (old, delivered)) in overtaken.collect::<Vec<_>>() {
             let Some(state) = self.topics.read().stored(&old.topic, &old.body.id) else { continue };
-            if state.time <= delivered && state.level != old.body.level {
+            if state.time <= delivered {
                 let done = self.dedup.done(QueueId::of(&old, &handler));
                 let body = Body { position: done.next(done.time), ..repeat(&old.body, state) };
                 let previous = old.body.level;

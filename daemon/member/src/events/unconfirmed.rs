@@ -85,7 +85,7 @@ impl Events {
             self.order.unconfirmed.withdrawn.clear();
         } else {
             self.dedup.stop_all();
-            self.late.forget_at(self.now.elapsed);
+            self.late.keep_until_synced(self.now.elapsed);
         }
         self.cluster_changed();
         true

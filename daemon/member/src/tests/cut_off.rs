@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::Level;
-use dedup::Offer;
+use dedup::{Message, Offer, Progress, QueueId};
 use notify::Outcome;
+use rpc::{Frame, Header, Request};
 
 use super::world::{World, event, member_id};
-use crate::{Confirmation, Input};
+use crate::{Confirmation, InboundId, Input};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -41,6 +42,15 @@ fn apart() -> World {
     world.run(30 * SECOND);
     take_sent(&mut world);
     world
+}
+
+/// Passes a message from member 1 to member 0, although they are apart.
+fn tell(world: &mut World, message: Message) {
+    let from = world.member(1);
+    let to = Some(member_id(0));
+    let header = Header { from: from.id(), boot: from.boot(), cluster: from.cluster(), to };
+    let request = Request::Frame(Frame { messages: vec![message], ..Frame::default() });
+    world.input(0, Input::Request { id: InboundId(u64::MAX), header, request });
 }
 
 fn heal(world: &mut World) {
@@ -141,6 +151,48 @@ fn the_newest_event_is_also_sent_again_if_the_member_raises_it_while_it_returns(
         let times: Vec<i64> = take_sent(&mut world).into_iter().map(|(_, at)| at).collect();
         assert_eq!(times, [3, 2, 3], "in flight: {is_older_in_flight}");
     }
+}
+
+#[test]
+fn the_newest_event_is_sent_again_if_a_member_starts_and_sends_an_older_one_before_it_has_synced() {
+    let mut world = apart();
+    world.outcome = Outcome::Failed { retryable: true, text: "no route".into() };
+    raise(&mut world, 0, 2, Level::Critical);
+    world.run(SECOND);
+    world.kill(0);
+    world.outcome = Outcome::Delivered;
+    take_sent(&mut world);
+    raise(&mut world, 1, 3, Level::Ok);
+    world.run(SECOND);
+    world.start(0);
+    world.run(30 * SECOND);
+    assert_eq!(take_sent(&mut world), [(1, 3), (0, 2)]);
+    heal(&mut world);
+    let times: Vec<i64> = take_sent(&mut world).into_iter().map(|(_, at)| at).collect();
+    assert_eq!(times, [3]);
+}
+
+#[test]
+fn the_newest_event_is_sent_again_if_the_member_first_raises_one_more_with_the_old_level() {
+    let mut world = apart();
+    for (at, level) in [(2, Level::Critical), (3, Level::Critical), (4, Level::Ok)] {
+        raise(&mut world, 1, at, level);
+    }
+    world.run(SECOND);
+    take_sent(&mut world);
+    raise(&mut world, 0, 2, Level::Critical);
+    raise(&mut world, 0, 3, Level::Critical);
+    // It learns how far the other member has got, but not yet its level.
+    let newest = event("cpu", "a", 4);
+    let queue = QueueId::of(&newest, "h");
+    let position = newest.body.position;
+    let progress = Progress { queue, position, worker: None, is_passed_on: false };
+    tell(&mut world, Message::Progress(progress));
+    world.run(SECOND);
+    assert_eq!(take_sent(&mut world), [(0, 2)]);
+    heal(&mut world);
+    let times: Vec<i64> = take_sent(&mut world).into_iter().map(|(_, at)| at).collect();
+    assert_eq!(times, [4]);
 }
 
 #[test]
