@@ -172,6 +172,19 @@ def remove(stage):
     victim.stop(PATIENCE)
 
 
+def remove_offline(stage):
+    """A member is removed while it has no network. Then its network returns, and it is added again."""
+    lab = stage.lab
+    victim = stage.victim()
+    lab.network.cut(victim.number, lab.network.hosts)
+    time.sleep(20)
+    lab.members.remove(victim)
+    lab.members[0].api('DELETE', '/cluster/members/' + victim.id())
+    lab.network.heal()
+    time.sleep(10)  # it must not send what it raised without a network
+    lab.join(victim)
+
+
 FAULTS = {
     'pause-3s': functools.partial(pause, seconds=3),
     'pause-20s': functools.partial(pause, seconds=20),
@@ -186,6 +199,7 @@ FAULTS = {
     'redefine': redefine,
     'edit': edit,
     'wipe': wipe,
+    'remove-offline': remove_offline,
     'remove': remove,
     'none': none,
 }

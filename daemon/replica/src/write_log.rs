@@ -321,6 +321,12 @@ impl WriteLog {
         self.merge(now, from, &page, subscribes);
     }
 
+    /// Ends a comparison that was refused because this member has been removed. That is not a failure: the others are
+    /// there, so tasks and deliveries must not go on as if they were down. They wait until the member has left.
+    pub fn handle_removal(&mut self, now: Duration, from: MemberId) {
+        self.contact.end_comparison(now, from);
+    }
+
     /// Adds a page of another member's log. Pages may overlap.
     pub fn merge(
         &mut self,

@@ -47,6 +47,8 @@ pub(crate) enum Job {
     Compare,
     /// A comparison has ended.
     Page(MemberId, Option<LogPage>),
+    /// A comparison was refused, because this member has been removed.
+    Removal(MemberId),
     /// Check which tasks should run here. If true, it repeats.
     Place(bool),
     /// Write the snapshots of all tasks. It repeats.
@@ -110,6 +112,8 @@ pub(crate) struct SimulatedTask {
     pub(crate) handlers: Vec<Str>,
     /// The number of the newest write that came here.
     pub(crate) last_write: Option<u64>,
+    /// When the oldest write was sent that has come late since the last copy.
+    pub(crate) late_write: Option<Duration>,
     pub(crate) provenance: Provenance,
     /// The time since which its windows are full.
     pub(crate) warm_since: Option<Duration>,
@@ -123,6 +127,19 @@ pub(crate) struct Provenance {
     /// From this time on, the task is *complete*: all writes that its levels depend on came promptly and in order.
     pub(crate) complete_from: Duration,
     /// Numbers the times that a task has started without the state of other members, because it could not reach them
-    /// or read their state, or had a better one on its disk. It passes to copies.
+    /// or read their state, or had a better one on its disk; see also [`SimulatedTask::check_late_write`]. It passes to
+    /// copies.
     pub(crate) generation: u64,
+    /// The latest start of a task that the state has passed through. Its log lacks the writes before that.
+    pub(crate) logged_from: Duration,
+}
+
+impl SimulatedTask {
+    /// Begins a generation if the task cannot tell whether its state includes a late write.
+    pub(crate) fn check_late_write(&mut self, generations: &mut u64) {
+        if self.late_write.take_if(|sent| *sent < self.provenance.logged_from).is_some() {
+            *generations += 1;
+            self.provenance.generation = *generations;
+        }
+    }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use member::{Callee, Input, Member};
 use model::MemberId;
 use replica::{COMPARE_INTERVAL, Dbrp, Peer};
-use rpc::{Call, CompareRequest, LogPage, Reply, Request};
+use rpc::{Answer, Call, CompareRequest, Refusal, Reply, Request};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -51,13 +51,7 @@ impl Comparison {
                     let peers: Vec<Peer> = others.iter().map(peer).collect();
                     self.log.write().set_peers(clock::elapsed(), &peers);
                 }
-                Some(Ok((from, page))) = calls.join_next() => {
-                    if let Some(page) = &page {
-                        self.influxdbs.note_up_elsewhere(page.influxdb_up_for);
-                    }
-                    let subscribes = |dbrp: &Dbrp| self.subscriptions.includes(dbrp);
-                    self.log.write().handle_page(clock::elapsed(), from, page, subscribes);
-                }
+                Some(Ok((from, answer))) = calls.join_next() => self.end(from, answer),
             }
             self.log.compared();
             let (is_cut_off, is_in_doubt) = {
@@ -73,7 +67,7 @@ impl Comparison {
         }
     }
 
-    fn begin(&self, others: &[Callee], calls: &mut JoinSet<(MemberId, Option<LogPage>)>) {
+    fn begin(&self, others: &[Callee], calls: &mut JoinSet<(MemberId, Option<Answer>)>) {
         let requests = self.log.write().tick(clock::elapsed());
         for (id, request) in requests {
             let other = others.iter().find(|other| other.member == id);
@@ -81,17 +75,29 @@ impl Comparison {
             calls.spawn(compare(self.caller.clone(), other, request));
         }
     }
+
+    fn end(&self, from: MemberId, answer: Option<Answer>) {
+        let page = match answer {
+            Some(Ok(Reply::Log(page))) => {
+                self.influxdbs.note_up_elsewhere(page.influxdb_up_for);
+                Some(page)
+            }
+            Some(Err(Refusal::Removed { .. })) => {
+                return self.log.write().handle_removal(clock::elapsed(), from);
+            }
+            _ => None,
+        };
+        let subscribes = |dbrp: &Dbrp| self.subscriptions.includes(dbrp);
+        self.log.write().handle_page(clock::elapsed(), from, page, subscribes);
+    }
 }
 
 async fn compare(
     caller: Caller,
     other: Callee,
     request: CompareRequest,
-) -> (MemberId, Option<LogPage>) {
+) -> (MemberId, Option<Answer>) {
     let request = Request::Compare(request);
     let deadline = Call::Compare.deadline();
-    match caller.call(&other.address, &other.header, &request, deadline).await {
-        Ok(Ok(Reply::Log(page))) => (other.member, Some(page)),
-        _ => (other.member, None),
-    }
+    (other.member, caller.call(&other.address, &other.header, &request, deadline).await.ok())
 }

@@ -9,6 +9,7 @@ use super::*;
 use crate::chaos::{ChaosPlan, ChaosRun, FaultKind};
 use crate::node::true_time;
 use crate::observed::{EventName, Observed};
+use crate::rules::DEADMAN_TOPIC;
 use crate::simulate::Summary;
 use crate::source::{Inflow, WRITE_INTERVAL};
 use crate::world::{Settings, World};
@@ -198,6 +199,25 @@ fn a_member_that_misses_writes_unnoticed_sends_false_alerts_and_has_another_stat
     assert_eq!(world.checks.violations[0].invariant, "state");
     judge_alerts(&world.observed, world.now, &mut world.checks);
     assert!(world.checks.irregular.get("false-apart") > 0, "{}", world.checks.irregular);
+}
+
+#[test]
+fn a_member_that_was_removed_while_it_had_no_network_sends_no_false_alerts_when_it_returns() {
+    for seed in 0..5 {
+        let mut world = World::formed(seed, 3, Settings::default());
+        world.define(0, DEADMAN_TOPIC, "h", None);
+        world.define_tasks(1);
+        world.run(30 * SECOND);
+        world.network.offline.insert(2);
+        world.run(20 * SECOND);
+        assert!(matches!(world.remove(0, 2), Some(Ok(_))));
+        world.network.offline.clear();
+        world.run(60 * SECOND);
+        let alerts = || world.observed.events.iter().filter(|it| &*it.0.topic == DEADMAN_TOPIC);
+        assert!(alerts().count() > 0, "seed {seed}: without a network, all hosts seem silent");
+        let sent: Vec<_> = alerts().filter(|it| !it.1.arrivals.is_empty()).map(|it| it.0).collect();
+        assert!(sent.is_empty(), "seed {seed}: {sent:?}");
+    }
 }
 
 #[test]

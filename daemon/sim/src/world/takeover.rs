@@ -12,7 +12,9 @@ use rpc::{Call, Header, Request, StateReply, StateRequest, TaskState};
 
 use super::tasks::Topics;
 use super::{Happening, World, node_of};
+use crate::rules::MEMORY;
 use crate::runner::{Job, Provenance, Supply, Unanswered};
+use crate::source::SPREAD;
 
 /// The deadline for a member that is not known to run the task.
 const POSSIBLE_DEADLINE: Duration = Duration::from_secs(1);
@@ -53,17 +55,18 @@ impl World {
         if !self.network.connects(caller, callee) || self.nodes[callee].paused.is_some() {
             return self.agenda.add(deadline, Happening::Job(caller, life, failure));
         }
-        let is_authorized = self.nodes[callee].member.as_ref().is_some_and(|member| {
-            header.to == Some(member.id())
-                && header.cluster == member.cluster()
-                && member.roster().live(&header.from).is_some()
-        });
+        let member = self.nodes[callee].member.as_ref();
+        let member =
+            member.filter(|it| header.to == Some(it.id()) && header.cluster == it.cluster());
+        let is_authorized = member.is_some_and(|it| it.roster().live(&header.from).is_some());
+        let is_removed = member.is_some_and(|it| it.roster().removed(&header.from).is_some());
         let id = self.nodes[callee].id;
         let now = self.moment(callee).elapsed;
         let job = match (request, failure) {
             (Request::Compare(request), _) if is_authorized => {
                 Job::Page(id, Some(self.nodes[callee].runner.log.serve(now, request)))
             }
+            (Request::Compare(_), _) if is_removed => Job::Removal(id),
             (Request::State(request), Job::Supply(task, start, _)) if is_authorized => {
                 let (reply, provenance) = self.serve_state(callee, header.from, &request);
                 Job::Supply(task, start, Supply::Reply(id, reply, provenance))
@@ -90,10 +93,12 @@ impl World {
         let log = &node.runner.log;
         task.replica.finish_write(now, &Topics(member));
         let offer = task.replica.serve(now, (from, request), log.last(), log);
-        (
-            offer.map_or_else(|reply| reply, |offer| offer.encode(Vec::new(), Vec::new())),
-            task.provenance,
-        )
+        // The state lacks the writes that are held up on their way here.
+        let mut provenance = task.provenance;
+        if node.last_write > self.now + SPREAD {
+            provenance.complete_from = self.now + MEMORY;
+        }
+        (offer.map_or_else(|reply| reply, |offer| offer.encode(Vec::new(), Vec::new())), provenance)
     }
 
     pub(super) fn ask(&mut self, n: usize, start: u64, Ask { mut request, asked }: Ask) {
@@ -186,6 +191,9 @@ impl World {
         let state = State::adopt(task.replica.spec().start().ok()?, copy, taken, now.wall);
         let state = state.expect("a member wrote this snapshot")?;
         task.provenance.generation = provenance.generation;
+        task.provenance.logged_from = task.provenance.logged_from.max(provenance.logged_from);
+        task.check_late_write(&mut self.number);
+        task.late_write = None;
         // A task that moves is as complete as the one that it continues.
         if is_starting && task.last_write.is_none() {
             task.provenance.complete_from = provenance.complete_from;

@@ -99,6 +99,10 @@ impl World {
             Job::Write(write) => self.ingest(n, &write),
             Job::Compare => self.compare(n),
             Job::Page(from, page) => self.handle_page(n, from, page),
+            Job::Removal(from) => {
+                let now = self.moment(n).elapsed;
+                self.nodes[n].runner.log.handle_removal(now, from);
+            }
             Job::Place(repeats) => {
                 if repeats {
                     self.later(n, PLACEMENT_INTERVAL, job);
@@ -177,7 +181,8 @@ impl World {
             wake: None,
             handlers: inline.values().flatten().map(|spec| spec.id.as_str().into()).collect(),
             last_write: None,
-            provenance: Provenance { complete_from, generation },
+            late_write: None,
+            provenance: Provenance { complete_from, generation, logged_from: self.now },
             warm_since: None,
             waiting_since: None,
         };

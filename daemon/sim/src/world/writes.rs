@@ -77,8 +77,13 @@ impl World {
         let logged = node.runner.log.add(now, &DBRP, WriteKind::Subscription, write.fingerprint);
         let Some(logged) = logged else { return };
         let is_dropped = node.inflow == Inflow::Dropped;
-        let is_well = self.now <= write.sent + SPREAD && !is_dropped && node.skew == 0;
+        let is_late = self.now > write.sent + SPREAD;
+        let is_well = !is_late && !is_dropped && node.skew == 0;
         for (id, task) in &mut node.runner.tasks {
+            if is_late {
+                task.late_write = Some(task.late_write.unwrap_or(write.sent).min(write.sent));
+                task.check_late_write(&mut self.number);
+            }
             let last = task.last_write.replace(write.number);
             if !is_well || last.is_some_and(|last| last + 1 != write.number) {
                 task.provenance.complete_from = self.now + MEMORY;
