@@ -9,6 +9,7 @@ use model::Str;
 
 use crate::chaos::FaultKind;
 use crate::node::EPOCH;
+use crate::rules::MEMORY;
 use crate::source::WRITE_INTERVAL;
 
 /// Identifies an event as users see it.
@@ -157,6 +158,11 @@ impl Observed {
         let mut writes = (from.as_nanos() / interval..=to.as_nanos() / interval)
             .map(|number| WRITE_INTERVAL * number as u32);
         self.complete.get(task).is_some_and(|times| writes.all(|at| times.contains(&at)))
+    }
+
+    /// True if a fault of this kind may have affected the levels in a period.
+    pub(crate) fn had(&self, kind: FaultKind, from: Duration, to: Duration) -> bool {
+        self.faults.iter().any(|it| it.kind == kind && it.overlaps(from, to, MEMORY))
     }
 
     /// Records the start of a fault and returns its index.

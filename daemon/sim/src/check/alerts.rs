@@ -8,7 +8,7 @@ use model::Str;
 
 use super::Checks;
 use super::deliver::is_apart;
-use crate::chaos::FaultKind::{Clock, ReorderedData};
+use crate::chaos::FaultKind::{Clock, Pause, ReorderedData, Upgrade};
 use crate::node::since_start;
 use crate::observed::{EventName, Observed};
 use crate::rules::{self, DEADMAN_INTERVAL, DEADMAN_TOPIC, DELETED_TOPIC, MEMORY};
@@ -18,6 +18,8 @@ use crate::world::{COMES_AND_GOES, World};
 const STORED: Duration = Duration::from_secs(2);
 /// All members of a task may be quiet for this long: the longest search for a state, and the time to notice.
 const MAX_SILENCE: Duration = Duration::from_secs(35);
+/// Tasks wait this long for a member that does not answer: the default of `delay-per-member`.
+const MAX_WAIT: Duration = Duration::from_secs(10);
 /// In the calm period, all members have caught up within this time.
 const CATCH_UP: Duration = Duration::from_mins(1);
 
@@ -69,12 +71,10 @@ pub(super) fn excuse(
     from: Duration,
     to: Duration,
 ) -> Option<&'static str> {
-    let had =
-        |kind| observed.faults.iter().any(|it| it.kind == kind && it.overlaps(from, to, MEMORY));
     let reasons = [
         (!observed.is_complete(task, from, to + STORED), "-gap"),
-        (had(ReorderedData), "-reordered"),
-        (had(Clock), "-clock"),
+        (observed.had(ReorderedData, from, to), "-reordered"),
+        (observed.had(Clock, from, to), "-clock"),
     ];
     reasons.into_iter().find_map(|(holds, suffix)| holds.then_some(suffix))
 }
@@ -85,18 +85,24 @@ fn is_missed(observed: &Observed, name: &EventName) -> bool {
         last.filter(|last| last.has_id_of(name)).map_or(Level::Ok, |last| last.level)
     };
     let due_before = observed.expected.range(..name).next_back().map(|(last, _)| last);
-    let sent_before =
-        observed.events.range(..name).rfind(|(_, it)| it.must_arrive() || !it.arrivals.is_empty());
-    // A change of level is no news if the change before it fell into a gap.
-    if level_of(due_before) != name.level && level_of(sent_before.map(|it| it.0)) == name.level {
+    let due = since_start(name.at);
+    let sent_before = observed.events.range(..name).rfind(|(_, it)| {
+        // A clock that was set back gives an early time to a later event.
+        let is_later = it.raised.is_some_and(|(at, _)| at > due + CATCH_UP);
+        !is_later && (it.must_arrive() || !it.arrivals.is_empty())
+    });
+    let sent_before = sent_before.filter(|(last, _)| last.has_id_of(name));
+    let mut arrivals = sent_before.into_iter().flat_map(|(_, it)| it.arrivals.values().flatten());
+    // A change of level is no news if the change before it fell into a gap, or was lost with a disk.
+    let is_no_news = level_of(sent_before.map(|it| it.0)) == name.level
+        || arrivals.any(|arrival| is_forgotten(observed, *arrival));
+    if level_of(due_before) != name.level && is_no_news {
         return false;
     }
     let later = observed.expected.range(name..).map(|(next, _)| next);
     let end = later.take_while(|next| next.has_id_of(name)).find(|next| next.level != name.level);
-    // A `deadman` that has had to wait counts two intervals as one.
-    let is_brief =
-        end.is_some_and(|end| since_start(end.at) <= since_start(name.at) + DEADMAN_INTERVAL);
-    if &*name.topic == DEADMAN_TOPIC && is_brief && is_apart(observed, since_start(name.at)) {
+    let is_brief = end.is_some_and(|end| since_start(end.at) <= due + MAX_WAIT);
+    if &*name.topic == DEADMAN_TOPIC && is_brief && may_skip_a_count(observed, due_before, due) {
         return false;
     }
     let until_end = observed
@@ -105,6 +111,13 @@ fn is_missed(observed: &Observed, name: &EventName) -> bool {
         .take_while(|(other, _)| other.has_id_of(name) && end.is_none_or(|end| other.at < end.at));
     let mut same_level = until_end.filter(|(other, _)| other.level == name.level);
     !same_level.any(|(_, event)| !event.arrivals.is_empty() || event.must_arrive())
+}
+
+/// True if a `deadman` may not evaluate the interval that ends at `due`. One that has had to wait for other members
+/// counts those intervals as one. One that has lost its state since the level `before` needs two counts of a host.
+fn may_skip_a_count(observed: &Observed, before: Option<&EventName>, due: Duration) -> bool {
+    let since = before.map_or(due, |before| since_start(before.at));
+    is_apart(observed, due) || observed.had(Pause, due, due) || observed.had(Upgrade, since, due)
 }
 
 /// Checks that the last level that each handler got is that of the undisturbed run.
@@ -134,7 +147,10 @@ fn check_levels(observed: &Observed, now: Duration, checks: &mut Checks) {
     for (id, handlers) in last {
         let level = expected.get(&id).copied().unwrap_or(Level::Ok);
         for (handler, ((at, by), name)) in handlers {
-            let may_differ = is_forgotten(observed, (at, by)) || is_dropped(observed, name, level);
+            // Only a later point corrects an event, also one from a clock that was ahead.
+            let may_differ = since_start(name.at) > now
+                || is_forgotten(observed, (at, by))
+                || is_dropped(observed, name, level);
             checks.require("level", now, name.level == level || may_differ, || {
                 format!("{handler} last got {name} at {at:.3?}, but the level is {level}")
             });

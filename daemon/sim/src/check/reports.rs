@@ -10,6 +10,9 @@ use model::Str;
 use serde_json::json;
 
 use super::alerts::is_forgotten;
+use super::deliver::is_apart;
+use crate::node::since_start;
+use crate::observed::Observed;
 use crate::world::World;
 
 /// The id of these handlers. No other one has `notify`.
@@ -31,6 +34,17 @@ pub(crate) struct LastMessage {
     on: BTreeSet<Str>,
     /// When it arrived, and from which host.
     arrival: (Duration, usize),
+    /// The latest time that the clock of a sender of this group has shown.
+    clock: Duration,
+}
+
+impl LastMessage {
+    /// True if the members may take another message for the last one: its sender has lost its disk, or they were apart
+    /// while a clock that had been ahead kept them from ordering their messages.
+    fn may_be_unknown(&self, observed: &Observed) -> bool {
+        let (at, _) = self.arrival;
+        is_forgotten(observed, self.arrival) || (self.clock > at && is_apart(observed, at))
+    }
 }
 
 impl World {
@@ -59,8 +73,11 @@ impl World {
         let id = message.body.id.clone();
         self.say(|| format!("receiver gets the message {id} of {handler} from m{n}, on: {on:?}"));
         let has_ended_alert = on.len() < group.alerts.len();
-        let last = LastMessage { on: on.clone(), arrival: (self.now, n) };
-        let before = self.observed.told.insert((handler, id.clone()), last).map(|it| it.on);
+        let key = (handler, id.clone());
+        let clock = self.observed.told.get(&key).map(|it| it.clock).unwrap_or_default();
+        let clock = clock.max(since_start(self.nodes[n].wall(self.now).0));
+        let last = LastMessage { on: on.clone(), arrival: (self.now, n), clock };
+        let before = self.observed.told.insert(key, last).map(|it| it.on);
         let is_repeat = before == Some(on)
             && (!has_ended_alert || !group.alerts.iter().any(|it| it.was_missed));
         if self.observed.faults.is_empty() {
@@ -84,8 +101,7 @@ impl World {
             let on: BTreeSet<&Str> = on.iter().map(|(id, _)| id).collect();
             let groups =
                 self.observed.told.iter().filter(|((handler, _), _)| *handler.topic == **topic);
-            let may_differ =
-                groups.clone().any(|(_, last)| is_forgotten(&self.observed, last.arrival));
+            let may_differ = groups.clone().any(|(_, last)| last.may_be_unknown(&self.observed));
             let told: BTreeSet<&Str> = groups.flat_map(|(_, last)| &last.on).collect();
             (on != told && !may_differ)
                 .then(|| format!("in {topic}, {on:?} are on, but the receiver has {told:?}"))
