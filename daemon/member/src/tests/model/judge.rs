@@ -91,7 +91,7 @@ fn unsent(run: &Run) -> Option<String> {
     // A removed member has no handler for its events, so only the events of the others count.
     let stays = |at: usize| !run.row.orders.iter().any(|(_, order)| *order == Order::Remove(at));
     let raised = run.asked.iter().any(|(at, order, ..)| *order == Order::Raise && stays(*at));
-    (sent > run.row.copies || (raised && sent == 0)).then(|| {
+    (sent > run.row.copies + run.new_events || (raised && sent == 0)).then(|| {
         format!("sent by {:?}", run.world.sent.iter().map(|(by, ..)| by).collect::<Vec<_>>())
     })
 }

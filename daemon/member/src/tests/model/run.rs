@@ -5,6 +5,7 @@ use std::time::Duration;
 use rpc::Call;
 use xxhash_rust::xxh3::Xxh3;
 
+use super::judge::knows;
 use super::rows::{Faults, Row};
 use crate::tests::world::{Happening, World, event, member_id};
 use crate::*;
@@ -48,6 +49,8 @@ pub(super) struct Run {
     pub(super) world: World,
     /// For each command: the member, the command, the number of the member's start, and the ticket.
     pub(super) asked: Vec<(usize, Order, u64, Option<Ticket>)>,
+    /// Counts the raises on a member that has restarted without other members. For a single member, each is a new event.
+    pub(super) new_events: usize,
     left: Faults,
     began: Duration,
 }
@@ -59,7 +62,7 @@ impl Run {
             node.inputs = Some(Xxh3::new());
         }
         let began = world.now;
-        Self { row: *row, world, asked: Vec::new(), left: row.faults, began }
+        Self { row: *row, world, asked: Vec::new(), new_events: 0, left: row.faults, began }
     }
 
     pub(super) fn take(&mut self, step: &Step) {
@@ -76,6 +79,9 @@ impl Run {
                         Some(self.world.begin(*at, Command::RemoveMember { id }))
                     }
                     Order::Raise => {
+                        let mut others = (0..self.world.nodes.len()).filter(|other| other != at);
+                        let is_alone = !others.any(|other| knows(&self.world, *at, other));
+                        self.new_events += usize::from(life > 1 && is_alone);
                         let event = event("cpu", "a", 1);
                         self.world.input(*at, Input::Raise(event));
                         None
