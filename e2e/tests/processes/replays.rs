@@ -133,16 +133,20 @@ fn recordings_leave_a_tenth_of_a_small_disk_free() {
     member.define("live", "stream|from().measurement('cpu')|where(lambda: FALSE)");
     let request = json!({"id": "r", "task": "live", "stop": "2050-01-01T00:00:00Z"});
     member.send("POST", "/recordings/stream", &request).expect("it begins");
+    // One write always fits into the queue, so no point is dropped however slowly it is recorded.
+    let mut lines = String::new();
     let mut number = 1_u64;
-    let run = until(SOON * 4, "the recording has ended", || {
-        let mut lines = String::new();
-        // Few enough that a busy machine records them within the second that a writer waits.
-        for _ in 0..4_000 {
-            // Values that do not compress.
+    while lines.len() < 20 << 20 {
+        lines += "cpu value=\"";
+        for _ in 0..64 {
+            // Values that compress to half at best.
             number = number.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            let _ = writeln!(lines, "cpu value={}i", number >> 1);
+            let _ = write!(lines, "{number:x}");
         }
-        member.write(&lines)?;
+        lines += "\"\n";
+    }
+    member.write(&lines).expect("accepted");
+    let run = until(SOON * 4, "the recording has ended", || {
         let run = member.json("/recordings/r")?;
         if run["status"] == "failed" { Ok(run) } else { Err(run.to_string()) }
     });
