@@ -8,6 +8,8 @@ cd "$(dirname "$0")/.."
 part=${1:-1/1} out=target/mutants
 command -v cargo-mutants >/dev/null || cargo install --quiet --locked cargo-mutants
 mkdir -p "$out"
+# Each mutant changes one function.
+export CARGO_INCREMENTAL=1
 # Ignore the exit code, which fails on any missed mutant: only the share counts.
 cargo mutants --config e2e/mutants.toml --package dedup --package gossip --shard "$((${part%/*} - 1))/${part#*/}" --sharding round-robin \
     --jobs 2 --no-times --colors never --output "$out" || [ -s "$out/mutants.out/caught.txt" ]
