@@ -28,6 +28,11 @@ fn take_sent(world: &mut World) -> Vec<(usize, i64)> {
     world.sent.drain(..).map(|(n, _, _, at)| (n, at)).collect()
 }
 
+/// The same without the senders.
+fn take_times(world: &mut World) -> Vec<i64> {
+    take_sent(world).into_iter().map(|(_, at)| at).collect()
+}
+
 /// Two members that have sent a warning at time 1. Then member 0 is cut off.
 fn apart() -> World {
     let mut world = World::cluster(2);
@@ -100,8 +105,7 @@ fn an_event_that_another_member_has_offered_is_not_withdrawn() {
     world.input(0, Input::TaskConfirmed("t".into(), Confirmation::Replaced));
     raise(&mut world, 0, 3, Level::Critical);
     world.run(30 * SECOND);
-    let times: Vec<i64> = take_sent(&mut world).into_iter().map(|(_, at)| at).collect();
-    assert_eq!(times, [2, 3]);
+    assert_eq!(take_times(&mut world), [2, 3]);
 }
 
 #[test]
@@ -127,8 +131,7 @@ fn the_newest_event_is_sent_again_if_an_older_one_with_another_level_came_after_
         world.run(SECOND);
         assert_eq!(take_sent(&mut world), [(1, 3), (0, 2)]);
         heal(&mut world);
-        let times: Vec<i64> = take_sent(&mut world).into_iter().map(|(_, at)| at).collect();
-        assert_eq!(times, vec![3; repeats], "{older:?}");
+        assert_eq!(take_times(&mut world), vec![3; repeats], "{older:?}");
     }
 }
 
@@ -148,8 +151,7 @@ fn the_newest_event_is_also_sent_again_if_the_member_raises_it_while_it_returns(
         world.run(10 * SECOND);
         world.input(0, Input::TaskConfirmed("t".into(), Confirmation::Confirmed));
         world.run(30 * SECOND);
-        let times: Vec<i64> = take_sent(&mut world).into_iter().map(|(_, at)| at).collect();
-        assert_eq!(times, [3, 2, 3], "in flight: {is_older_in_flight}");
+        assert_eq!(take_times(&mut world), [3, 2, 3], "in flight: {is_older_in_flight}");
     }
 }
 
@@ -168,8 +170,7 @@ fn the_newest_event_is_sent_again_if_a_member_starts_and_sends_an_older_one_befo
     world.run(30 * SECOND);
     assert_eq!(take_sent(&mut world), [(1, 3), (0, 2)]);
     heal(&mut world);
-    let times: Vec<i64> = take_sent(&mut world).into_iter().map(|(_, at)| at).collect();
-    assert_eq!(times, [3]);
+    assert_eq!(take_times(&mut world), [3]);
 }
 
 #[test]
@@ -191,8 +192,7 @@ fn the_newest_event_is_sent_again_if_the_member_first_raises_one_more_with_the_o
     world.run(SECOND);
     assert_eq!(take_sent(&mut world), [(0, 2)]);
     heal(&mut world);
-    let times: Vec<i64> = take_sent(&mut world).into_iter().map(|(_, at)| at).collect();
-    assert_eq!(times, [4]);
+    assert_eq!(take_times(&mut world), [4]);
 }
 
 #[test]
@@ -224,8 +224,7 @@ fn an_event_that_was_being_retried_is_sent_before_the_next_one_of_the_other_memb
     world.run(SECOND);
     raise(&mut world, 1, 3, Level::Ok);
     world.run(30 * SECOND);
-    let times: Vec<i64> = take_sent(&mut world).into_iter().map(|(_, at)| at).collect();
-    assert_eq!(times, [2, 3]);
+    assert_eq!(take_times(&mut world), [2, 3]);
 }
 
 #[test]
