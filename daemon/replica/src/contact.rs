@@ -37,7 +37,7 @@ pub enum Clearance {
     Send,
     /// Ask again after the next comparison.
     Wait,
-    /// Contact has returned, so the attempt fails.
+    /// Another member has answered, so the attempt fails.
     Abort,
 }
 
@@ -50,7 +50,7 @@ struct PeerContact {
     open: Option<Duration>,
     /// The start of the last comparison, if it failed.
     failed: Option<Duration>,
-    /// The end of the last comparison that succeeded.
+    /// The end of the last comparison that succeeded, or of a stall right after it.
     answered: Option<Duration>,
 }
 
@@ -80,6 +80,8 @@ pub(crate) struct Contact {
     /// Whatever arrives from then on waits for a comparison that begins later.
     held_from: Duration,
     cut_off: Option<CutOff>,
+    /// The last time at which a peer answered that this member was removed.
+    refused: Option<Duration>,
     /// The end of the last stall.
     pub(crate) stalled: Option<Duration>,
     /// The last time at which the member ceased to be cut off.
@@ -124,7 +126,10 @@ impl Contact {
     pub(crate) fn note_running(&mut self, now: Duration) {
         if now > self.running + VALID && self.has_peers() {
             self.stalled = Some(now);
-            self.peers.values_mut().for_each(|peer| peer.failed = None);
+            for peer in self.peers.values_mut() {
+                peer.answered = peer.answers(self.running).then_some(now);
+                peer.failed = None;
+            }
         }
         self.running = self.running.max(now);
     }
@@ -149,9 +154,11 @@ impl Contact {
         self.peers.values().any(|peer| peer.is_up)
     }
 
-    /// The peers that answer comparisons. Gossip may take longer to find that they are up.
-    pub(crate) fn answering(&self, now: Duration) -> Vec<MemberId> {
-        self.peers.iter().filter(|(_, peer)| peer.answers(now)).map(|(id, _)| *id).collect()
+    /// The peers that answer comparisons. Gossip may take longer to find that they are up. A stall of this member does
+    /// not count against them.
+    pub(crate) fn answering(&self) -> Vec<MemberId> {
+        let answering = self.peers.iter().filter(|(_, peer)| peer.answers(self.running));
+        answering.map(|(id, _)| *id).collect()
     }
 
     fn is_in_contact(&self) -> bool {
@@ -189,6 +196,10 @@ impl Contact {
         }
     }
 
+    pub(crate) fn refused(&mut self, now: Duration) {
+        self.refused = Some(now);
+    }
+
     /// How far this member has read a peer's log.
     pub(crate) fn read(&self, id: MemberId) -> Option<LogPosition> {
         self.peers.get(&id)?.read
@@ -214,7 +225,8 @@ impl Contact {
 
     /// Clears a delivery that began at `began` if the others did not answer after `ready`.
     pub(crate) fn clear(&self, began: Duration, ready: Duration) -> Clearance {
-        if self.reconnected > Some(began) {
+        let is_refused = self.is_cut_off() && self.refused > Some(began);
+        if self.reconnected > Some(began) || is_refused {
             Clearance::Abort
         } else if self.is_cut_off() && self.cleared_until() <= ready {
             Clearance::Wait

@@ -313,7 +313,7 @@ impl Replica {
         let own = self.standing(now, log);
         let (Phase::Starting(search) | Phase::Behind(search)) = &mut self.phase else { return };
         let limits = (self.spec.patience, self.lag.copy_after);
-        if search.goes_on(now, &response, own, &log.contact.answering(now), limits) {
+        if search.goes_on(now, &response, own, &log.contact.answering(), limits) {
             return;
         }
         let copied_at = search.asked_at;

@@ -418,6 +418,26 @@ fn a_copy_does_not_get_the_old_writes_that_its_source_has_gone_on_without() {
 }
 
 #[test]
+fn a_member_that_is_paused_just_after_its_return_still_waits_for_a_copy() {
+    let mut cluster = Cluster::start(2);
+    cluster.cut = vec![(0, 1)];
+    cluster.write(5, &[1]);
+    cluster.cut.clear();
+    cluster.hosts[1].is_returning = true;
+    while !cluster.hosts[0].replica.is_behind() {
+        cluster.run(STEP);
+    }
+    cluster.hosts[0].is_paused = true;
+    cluster.write(5, &[0, 1]);
+    cluster.hosts[0].is_paused = false;
+    cluster.write(1, &[0, 1]);
+    cluster.hosts[1].is_returning = false;
+    cluster.write(3, &[0, 1]);
+    assert_eq!(cluster.sums(), [17; 2]);
+    assert!(!cluster.raised.contains(&(0, "skip".into())), "{:?}", cluster.raised);
+}
+
+#[test]
 fn a_member_that_is_cut_off_checks_its_connections_until_it_has_reached_a_receiver() {
     use Clearance::{Abort, Send, Wait};
     let mut cluster = Cluster::start(2);

@@ -322,9 +322,11 @@ impl WriteLog {
     }
 
     /// Ends a comparison that was refused because this member has been removed. That is not a failure: the others are
-    /// there, so tasks and deliveries must not go on as if they were down. They wait until the member has left.
+    /// there, so nothing may go on as if they were down. Tasks wait until the member has left. Waiting deliveries fail,
+    /// because it cannot leave before they have ended.
     pub fn handle_removal(&mut self, now: Duration, from: MemberId) {
         self.contact.end_comparison(now, from);
+        self.contact.refused(now);
     }
 
     /// Adds a page of another member's log. Pages may overlap.
@@ -388,8 +390,8 @@ impl WriteLog {
     }
 
     /// True if some other member answers comparisons, even if gossip has it down.
-    pub fn has_contact(&self, now: Duration) -> bool {
-        !self.contact.answering(now).is_empty()
+    pub fn has_contact(&self) -> bool {
+        !self.contact.answering().is_empty()
     }
 
     /// True while no other member answers.

@@ -204,7 +204,13 @@ impl Member {
         let values =
             old.iter().filter_map(|(key, state)| Some((key.clone(), state.value.clone()?)));
         self.outputs.push_back(Output::SaveSpecs(values.collect()));
-        old.iter().for_each(|(key, _)| self.spec_dropped(key));
+        for (key, _) in old.iter() {
+            // Nothing will confirm the events that the task raised while this member was cut off.
+            if let SpecKey::Task { id } = key {
+                self.events.withdraw(id);
+            }
+            self.spec_dropped(key);
+        }
     }
 
     fn spec_dropped(&mut self, key: &SpecKey) {

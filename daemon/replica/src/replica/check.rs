@@ -85,7 +85,7 @@ impl Replica {
         if !log.contact.has_peers() {
             return missed();
         }
-        let is_back = |member| log.contact.answering(now).contains(&member);
+        let is_back = |member| log.contact.answering().contains(&member);
         let has_returned =
             is_recent(log.contact.returned) || self.better_source.is_some_and(is_back);
         (is_recent(log.contact.stalled).then_some(Cause::Stall))

@@ -202,16 +202,20 @@ fn a_member_that_misses_writes_unnoticed_sends_false_alerts_and_has_another_stat
 }
 
 #[test]
-fn a_member_that_was_removed_while_it_had_no_network_sends_no_false_alerts_when_it_returns() {
-    for seed in 0..5 {
+fn a_member_that_was_removed_while_it_had_no_network_leaves_and_returns_without_false_alerts() {
+    // The network returns at different points of the member's retries.
+    for seed in 0..12 {
         let mut world = World::formed(seed, 3, Settings::default());
         world.define(0, DEADMAN_TOPIC, "h", None);
         world.define_tasks(1);
         world.run(30 * SECOND);
         world.network.offline.insert(2);
-        world.run(20 * SECOND);
+        world.run(Duration::from_secs(20 + seed));
         assert!(matches!(world.remove(0, 2), Some(Ok(_))));
         world.network.offline.clear();
+        world.run(20 * SECOND);
+        assert_ne!(world.cluster_of(2), world.cluster_of(0), "seed {seed}: it has not left");
+        assert!(matches!(world.add(0, 2), Some(Ok(_))));
         world.run(60 * SECOND);
         let alerts = || world.observed.events.iter().filter(|it| &*it.0.topic == DEADMAN_TOPIC);
         assert!(alerts().count() > 0, "seed {seed}: without a network, all hosts seem silent");

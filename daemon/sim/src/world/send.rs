@@ -48,13 +48,14 @@ impl World {
         let now = self.moment(n).elapsed;
         let log = &mut self.nodes[n].runner.log;
         let clearance = match stage {
+            // The time limit of an attempt does not include this wait.
+            Stage::Retrying => log.clear_retry(began),
             _ if began + TIMEOUT <= now => return self.fail(n, &attempt, "no response"),
             Stage::Sending if began + UNACKNOWLEDGED <= now => {
                 return self.fail(n, &attempt, "the connection was closed");
             }
             Stage::Connecting | Stage::Sending if is_offline => Clearance::Wait,
             Stage::Connecting | Stage::Sending => Clearance::Send,
-            Stage::Retrying => log.clear_retry(began),
             Stage::Connected(at) => log.clear_connection(began, at),
         };
         let next = match (clearance, stage) {
@@ -62,7 +63,10 @@ impl World {
             (Clearance::Wait, _) => {
                 return self.later(n, POLL_INTERVAL, Job::Send(attempt, stage, began));
             }
-            (Clearance::Send, Stage::Retrying) => self.take_connection(n),
+            (Clearance::Send, Stage::Retrying) => {
+                let stage = self.take_connection(n);
+                return self.go_on_sending(n, attempt, stage, now);
+            }
             (Clearance::Send, Stage::Connecting) => Stage::Connected(now),
             (Clearance::Send, Stage::Connected(_)) if is_offline => Stage::Sending,
             (Clearance::Send, Stage::Connected(_) | Stage::Sending) => {

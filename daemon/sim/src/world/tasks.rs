@@ -99,10 +99,7 @@ impl World {
             Job::Write(write) => self.ingest(n, &write),
             Job::Compare => self.compare(n),
             Job::Page(from, page) => self.handle_page(n, from, page),
-            Job::Removal(from) => {
-                let now = self.moment(n).elapsed;
-                self.nodes[n].runner.log.handle_removal(now, from);
-            }
+            Job::Removal(from) => self.handle_removal(n, from),
             Job::Place(repeats) => {
                 if repeats {
                     self.later(n, PLACEMENT_INTERVAL, job);
@@ -159,7 +156,7 @@ impl World {
     fn start_task(&mut self, n: usize, id: Str) {
         let (Some(member), Some(data)) = (&self.nodes[n].member, &self.data) else { return };
         let is_alone = matches!(member.next_source(&id, &[]), NextSource::Nobody)
-            && !self.nodes[n].runner.log.has_contact(self.moment(n).elapsed);
+            && !self.nodes[n].runner.log.has_contact();
         let task = rules::start(&data.plan, &id);
         let spec = TaskSpec::new(data.plan.clone(), rules::settings(&id), member.id());
         let spec = Arc::new(TaskSpec { key: VERSION, patience: self.settings.delay, ..spec });

@@ -129,6 +129,12 @@ impl World {
         self.compared(n);
     }
 
+    pub(super) fn handle_removal(&mut self, n: usize, from: model::MemberId) {
+        let now = self.moment(n).elapsed;
+        self.nodes[n].runner.log.handle_removal(now, from);
+        self.compared(n);
+    }
+
     fn compared(&mut self, n: usize) {
         let now = self.moment(n).elapsed;
         let runner = &mut self.nodes[n].runner;
