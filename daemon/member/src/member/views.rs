@@ -5,7 +5,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use alert::{CurrentAlert, Event, HandlerName, HandlerSpec, TopicReader, Topics};
-use dedup::{Cluster as _, PendingEvent};
+use dedup::{Cluster as _, Offer, PendingEvent};
 use gossip::Key;
 use model::{BootGeneration, ClusterId, MemberId, Str};
 use notify::Handler;
@@ -120,6 +120,16 @@ impl Member {
     /// The events that wait for their handlers on this member.
     pub fn pending(&self) -> impl Iterator<Item = PendingEvent> + '_ {
         self.events.dedup.waiting()
+    }
+
+    /// The pending events of a task, for a member that copies its state. Those of each queue are in order.
+    pub fn waiting_offers(&self, task: &str) -> impl Iterator<Item = Offer> {
+        let of_task = self.pending().filter(move |it| *it.event.body.data.task == *task);
+        of_task.map(|PendingEvent { event, handler, worker }| Offer {
+            event,
+            handler,
+            is_sending: worker == Some(self.id),
+        })
     }
 
     pub fn pending_count(&self) -> usize {

@@ -46,7 +46,7 @@ pub(crate) fn judge_alerts(observed: &Observed, now: Duration, checks: &mut Chec
     }
     for (name, task) in observed.expected.iter().filter(|(name, _)| &*name.topic != DELETED_TOPIC) {
         let at = since_start(name.at);
-        let is_missed = is_missed(observed, name);
+        let is_missed = is_missed(observed, name, task);
         // A `deadman` that has lost its state needs two counts of a host.
         let delay = if &*name.topic == DEADMAN_TOPIC { DEADMAN_INTERVAL } else { Duration::ZERO };
         let suffix = excuse(observed, task, at, at + delay);
@@ -80,7 +80,7 @@ pub(super) fn excuse(
 }
 
 /// An event that a member has stored is left to the invariant `lost`. A `deadman` that had to wait has a later time.
-fn is_missed(observed: &Observed, name: &EventName) -> bool {
+fn is_missed(observed: &Observed, name: &EventName, task: &Str) -> bool {
     let level_of = |last: Option<&EventName>| {
         last.filter(|last| last.has_id_of(name)).map_or(Level::Ok, |last| last.level)
     };
@@ -102,7 +102,10 @@ fn is_missed(observed: &Observed, name: &EventName) -> bool {
     let later = observed.expected.range(name..).map(|(next, _)| next);
     let end = later.take_while(|next| next.has_id_of(name)).find(|next| next.level != name.level);
     let is_brief = end.is_some_and(|end| since_start(end.at) <= due + MAX_WAIT);
-    if &*name.topic == DEADMAN_TOPIC && is_brief && may_skip_a_count(observed, due_before, due) {
+    if &*name.topic == DEADMAN_TOPIC
+        && is_brief
+        && may_skip_a_count(observed, task, due_before, due)
+    {
         return false;
     }
     let until_end = observed
@@ -110,14 +113,20 @@ fn is_missed(observed: &Observed, name: &EventName) -> bool {
         .range(name..)
         .take_while(|(other, _)| other.has_id_of(name) && end.is_none_or(|end| other.at < end.at));
     let mut same_level = until_end.filter(|(other, _)| other.level == name.level);
-    !same_level.any(|(_, event)| !event.arrivals.is_empty() || event.must_arrive())
+    !same_level.any(|(_, event)| !event.arrivals.is_empty() || event.must_arrive() || event.excused)
 }
 
 /// True if a `deadman` may not evaluate the interval that ends at `due`. One that has had to wait for other members
 /// counts those intervals as one. One that has lost its state since the level `before` needs two counts of a host.
-fn may_skip_a_count(observed: &Observed, before: Option<&EventName>, due: Duration) -> bool {
+fn may_skip_a_count(
+    observed: &Observed,
+    task: &Str,
+    before: Option<&EventName>,
+    due: Duration,
+) -> bool {
     let since = before.map_or(due, |before| since_start(before.at));
-    is_apart(observed, due) || observed.had(Pause, due, due) || observed.had(Upgrade, since, due)
+    let has_waited = is_apart(observed, due) || observed.had(Pause, due, due);
+    has_waited || observed.had(Upgrade, since, due) || !observed.is_complete(task, since, due)
 }
 
 /// Checks that the last level that each handler got is that of the undisturbed run.
@@ -150,7 +159,8 @@ fn check_levels(observed: &Observed, now: Duration, checks: &mut Checks) {
             // Only a later point corrects an event, also one from a clock that was ahead.
             let may_differ = since_start(name.at) > now
                 || is_forgotten(observed, (at, by))
-                || is_dropped(observed, name, level);
+                || is_dropped(observed, name, level)
+                || is_misplaced(observed, name);
             checks.require("level", now, name.level == level || may_differ, || {
                 format!("{handler} last got {name} at {at:.3?}, but the level is {level}")
             });
@@ -168,6 +178,16 @@ fn is_dropped(observed: &Observed, after: &EventName, level: Level) -> bool {
     let is_raised = |name| observed.events.get(name).is_some_and(|it| it.raised.is_some());
     let mut later = observed.dropped.range(after..).take_while(|it| it.has_id_of(after));
     later.any(|it| it.level == level && !is_raised(it))
+}
+
+/// True if the position of an event contradicts its time, by which a task tells if it has to correct the event. Either
+/// its write was held up, or its sender did not know that a clock which was set back had begun a new round of its id.
+fn is_misplaced(observed: &Observed, name: &EventName) -> bool {
+    let Some(own) = observed.events[name].sent_at else { return false };
+    let earlier = observed.events.range(..name).rev().take_while(|it| it.0.has_id_of(name));
+    let mut positions = earlier.filter_map(|(_, event)| event.sent_at);
+    since_start(own.time.0) > since_start(name.at) + MAX_WAIT
+        || positions.any(|position| position.round > own.round)
 }
 
 /// True if a `deadman` may not know of a silent host, because it has lost its state since it last heard from it.

@@ -5,19 +5,21 @@
 use std::time::Duration;
 
 use engine::{SnapshotOrigin, SnapshotTimes};
-use member::{Callee, NextSource};
-use model::{MemberId, Str};
-use replica::{Ask, Response, State, StoredSnapshot, TaskSpec};
+use member::{Callee, Input, NextSource};
+use model::{MemberId, Str, wire};
+use replica::{Ask, Response, State, StateOffer, StoredSnapshot, TaskSpec};
 use rpc::{Call, Header, Request, StateReply, StateRequest, TaskState};
 
 use super::tasks::Topics;
 use super::{Happening, World, node_of};
 use crate::rules::MEMORY;
 use crate::runner::{Job, Provenance, Supply, Unanswered};
-use crate::source::SPREAD;
+use crate::source::{Inflow, SPREAD};
 
 /// The deadline for a member that is not known to run the task.
 const POSSIBLE_DEADLINE: Duration = Duration::from_secs(1);
+/// A missed write counts against a member for this long, when it competes with others to go on.
+const RANKED: Duration = Duration::from_mins(1);
 
 /// A call for a page of the log, or for a state.
 #[derive(Debug)]
@@ -93,12 +95,16 @@ impl World {
         let log = &node.runner.log;
         task.replica.finish_write(now, &Topics(member));
         let offer = task.replica.serve(now, (from, request), log.last(), log);
-        // The state lacks the writes that are held up on their way here.
+        // The state lacks the writes that are held up on their way here, or lost.
         let mut provenance = task.provenance;
-        if node.last_write > self.now + SPREAD {
+        if node.last_write > self.now + SPREAD || matches!(node.inflow, Inflow::Lost(_)) {
             provenance.complete_from = self.now + MEMORY;
         }
-        (offer.map_or_else(|reply| reply, |offer| offer.encode(Vec::new(), Vec::new())), provenance)
+        let encode = |offer: StateOffer| {
+            let waiting = member.waiting_offers(&request.task);
+            offer.encode(Vec::new(), waiting.map(|it| wire::encode(&it).into()).collect())
+        };
+        (offer.map_or_else(|reply| reply, encode), provenance)
     }
 
     pub(super) fn ask(&mut self, n: usize, start: u64, Ask { mut request, asked }: Ask) {
@@ -184,6 +190,8 @@ impl World {
         let task = node.runner.tasks.get_mut(id)?;
         let is_starting = !task.replica.has_state();
         if node.is_upgraded && !task.replica.progress().is_warm {
+            self.number += 1;
+            task.provenance.generation = self.number;
             return None;
         }
         let stored = node.disk.snapshots.get(id).filter(|_| is_starting);
@@ -197,7 +205,15 @@ impl World {
         // A task that moves is as complete as the one that it continues.
         if is_starting && task.last_write.is_none() {
             task.provenance.complete_from = provenance.complete_from;
+        } else if self.now < provenance.complete_from.min(task.provenance.complete_from + RANKED) {
+            // Both members have missed writes, so the copy may lack some that were waiting here.
+            task.provenance.complete_from =
+                task.provenance.complete_from.max(provenance.complete_from);
+            let complete = self.observed.complete.entry(id.clone()).or_default();
+            complete.retain(|at| *at + MEMORY < self.now);
         }
+        let offers = copy.offers.iter().map(|it| wire::decode(it).expect("a member wrote this"));
+        self.input(n, Input::Offers(from, offers.collect()));
         let from = self.host_of(from).unwrap_or_default();
         self.say(|| format!("m{n} copies task {id} from m{from}"));
         Some(state)

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use dedup::{Offer, PendingEvent};
+use dedup::Offer;
 use engine::SnapshotError;
 use futures::StreamExt as _;
 use futures::channel::mpsc;
@@ -282,17 +282,11 @@ impl Runner {
         self.member.raised().await;
         let look = move |member: &Member| {
             let mut bytes = 0;
-            let of_task = member.pending().filter(|it| it.event.body.data.task == task);
-            let fitting = of_task.take_while(|it| {
+            let fitting = member.waiting_offers(&task).take_while(|it| {
                 bytes += it.event.weight();
                 bytes <= MAX_OFFER_BYTES
             });
-            let offer = |PendingEvent { event, handler, worker }| Offer {
-                event,
-                handler,
-                is_sending: worker == Some(member.id()),
-            };
-            fitting.map(offer).collect()
+            fitting.collect()
         };
         self.member.look(look).await.unwrap_or_default()
     }
