@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the benchmarks of docs/benchmarks.md that need no Kubernetes, and rewrites the pictures of that page. It goes on after
-# one fails or misses a target, and ends with the time and the result of each. Takes over an hour.
+# one fails or misses a target, and ends with the time and the result of each. Takes over two hours.
 # QUICK=1 shortens some, leaves out valgrind, Prometheus, Alertmanager and the faults, and writes no picture.
 #
 # e2e/bench/bench.sh PROGRAMS [WORK,WORK...]
@@ -48,7 +48,7 @@ points() {
 if [ -n "${QUICK:-}" ]; then
     seconds=10 rounds=1 seeds=5 simulated=3,10,32 spread=(--members '1,6')
 else
-    # A hundred simulated members take about ten minutes.
+    # A hundred simulated members take almost an hour of CPU time.
     seconds=60 rounds=3 seeds=50 simulated=3,10,32,100 spread=(--picture ../../docs/pictures/spread.svg)
 fi
 chaos=("$programs/simulate" chaos --seeds "0..$seeds" --minutes 10)

@@ -8,6 +8,8 @@ mod life;
 mod owners;
 mod spread;
 
+use std::num::NonZero;
+use std::thread;
 use std::time::Duration;
 
 #[derive(Clone, Debug, serde::Serialize)]
@@ -50,6 +52,18 @@ pub(crate) fn measure(sizes: &[usize], seeds: u64) -> Vec<Measurement> {
     rows.extend([2, 3, 4, 5, 7, 10, 16, 24, 32].map(|members| life::measure_heal(members, seeds)));
     rows.extend(owners::measure());
     rows
+}
+
+/// Runs the seeds from 0 to `count` on all cores, and returns their results in order.
+fn for_seeds<T: Send>(count: u64, run: impl Fn(u64) -> T + Sync) -> Vec<T> {
+    let seeds: Vec<u64> = (0..count).collect();
+    let cores = thread::available_parallelism().map_or(1, NonZero::get);
+    let run_all = |seeds: &[u64]| seeds.iter().map(|seed| run(*seed)).collect::<Vec<T>>();
+    thread::scope(|scope| {
+        let parts = seeds.chunks(seeds.len().div_ceil(cores));
+        let threads: Vec<_> = parts.map(|part| scope.spawn(|| run_all(part))).collect();
+        threads.into_iter().flat_map(|it| it.join().expect("a simulation panicked")).collect()
+    })
 }
 
 /// Formats measurements as a Markdown table.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use gossip::Status;
 use model::MemberId;
 
-use super::{Measurement, percentile};
+use super::{Measurement, for_seeds, percentile};
 use crate::node::running;
 use crate::world::{Settings, World};
 
@@ -77,12 +77,12 @@ fn idle_traffic(seed: u64, members: usize) -> f64 {
 }
 
 pub(super) fn measure(members: usize, seeds: u64) -> [Measurement; 5] {
-    let detections = |gone| (0..4 * seeds).map(move |seed| detection(seed, members, gone));
+    let detections = |gone| for_seeds(4 * seeds, |seed| detection(seed, members, gone)).into_iter();
     let (one, all): (Vec<_>, Vec<_>) = detections(true).unzip();
     let killed = percentile(detections(false).map(|(_, all)| all), 1.0);
     let long_runs = seeds.div_ceil(5);
-    let alarms: usize = (0..long_runs).map(|seed| false_alarms(seed, members)).sum();
-    let bytes: f64 = (0..long_runs).map(|seed| idle_traffic(seed, members)).sum();
+    let alarms: usize = for_seeds(long_runs, |seed| false_alarms(seed, members)).iter().sum();
+    let bytes: f64 = for_seeds(long_runs, |seed| idle_traffic(seed, members)).iter().sum();
     let row = |name, value, unit| Measurement::new(name, members, value, unit);
     let killed = row("process killed, host answers, all know, max", killed, "s");
     [
@@ -105,6 +105,6 @@ pub(super) fn measure_heal(members: usize, seeds: u64) -> Measurement {
         world.network.heal();
         world.poll(POLL_INTERVAL, TIMEOUT, |world| shown_as_failed(world).next().is_none())
     };
-    let slowest = percentile((0..seeds).map(heal), 1.0);
+    let slowest = percentile(for_seeds(seeds, heal), 1.0);
     Measurement::new("heal after a 60 s split, max", members, slowest, "s").at_most(6.0)
 }
