@@ -26,4 +26,4 @@ pub use lag::{Cause, Lag};
 pub use replica::{Output, Points, Replica, StateOffer, Stop};
 pub use search::{Ask, Response};
 pub use state::{State, StoredSnapshot, TaskSpec};
-pub use write_log::{Dbrp, Logged, Probe, WriteLog, fingerprint};
+pub use write_log::{Dbrp, Logged, Probe, RETENTION, WriteLog, fingerprint};

@@ -39,6 +39,17 @@ struct Host {
     copies: usize,
 }
 
+impl Host {
+    /// Host number `n`, on which the task is about to start.
+    fn starting(n: usize, now: Duration) -> Self {
+        let log = WriteLog::new(n as u64);
+        let spec = spec(n);
+        let replica = Replica::starting(spec.clone(), spec.start().expect("valid"), at(now), &log);
+        let (is_paused, is_dead, is_returning, holds_asks, copies) = Default::default();
+        Self { log, replica, is_paused, is_dead, is_returning, holds_asks, copies }
+    }
+}
+
 struct Cluster {
     now: Duration,
     hosts: Vec<Host>,
@@ -84,15 +95,7 @@ impl Cluster {
 
     /// The task is about to start on hosts that have been up for this long.
     fn starting(hosts: usize, now: Duration) -> Self {
-        let host = |n: usize| {
-            let log = WriteLog::new(n as u64);
-            let spec = spec(n);
-            let replica =
-                Replica::starting(spec.clone(), spec.start().expect("valid"), at(now), &log);
-            let (is_paused, is_dead, is_returning, holds_asks, copies) = Default::default();
-            Host { log, replica, is_paused, is_dead, is_returning, holds_asks, copies }
-        };
-        let hosts = (0..hosts).map(host).collect();
+        let hosts = (0..hosts).map(|n| Host::starting(n, now)).collect();
         Self { now, hosts, cut: Vec::new(), written: 0, raised: Vec::new(), comparisons: 0 }
     }
 
@@ -424,9 +427,8 @@ fn a_member_that_is_paused_just_after_its_return_still_waits_for_a_copy() {
     cluster.write(5, &[1]);
     cluster.cut.clear();
     cluster.hosts[1].is_returning = true;
-    while !cluster.hosts[0].replica.is_behind() {
-        cluster.run(STEP);
-    }
+    cluster.run(2 * STEP);
+    assert!(cluster.hosts[0].replica.is_behind());
     cluster.hosts[0].is_paused = true;
     cluster.write(5, &[0, 1]);
     cluster.hosts[0].is_paused = false;
@@ -435,6 +437,18 @@ fn a_member_that_is_paused_just_after_its_return_still_waits_for_a_copy() {
     cluster.write(3, &[0, 1]);
     assert_eq!(cluster.sums(), [17; 2]);
     assert!(!cluster.raised.contains(&(0, "skip".into())), "{:?}", cluster.raised);
+}
+
+#[test]
+fn a_stall_does_not_change_which_members_count_as_answering() {
+    for is_reachable in [true, false] {
+        let mut cluster = Cluster::start(2);
+        cluster.hosts[1].is_paused = !is_reachable;
+        cluster.run(SECOND / 2);
+        let log = &mut cluster.hosts[0].log;
+        log.note_running(cluster.now + 5 * SECOND);
+        assert_eq!(log.has_contact(), is_reachable);
+    }
 }
 
 #[test]
@@ -508,6 +522,19 @@ fn a_task_that_gets_only_the_writes_for_its_own_member_is_never_behind() {
     cluster.hosts[0].is_paused = false;
     cluster.run(3 * SECOND);
     assert_eq!((cluster.sums()[0], cluster.copies()[0]), (1, 0));
+}
+
+#[test]
+fn a_new_member_skips_a_write_that_its_source_got_while_it_was_alone() {
+    for kind in [WriteKind::Local, WriteKind::Cluster] {
+        let mut cluster = Cluster::start(1);
+        cluster.deliver(0, 4, kind);
+        cluster.run(STEP);
+        cluster.hosts.push(Host::starting(1, cluster.now));
+        cluster.deliver(1, 4, kind);
+        cluster.run(SECOND);
+        assert_eq!(cluster.sums(), [4; 2], "{kind:?}");
+    }
 }
 
 #[test]

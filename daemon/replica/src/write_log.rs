@@ -21,7 +21,7 @@ use crate::contact::{Clearance, Contact, Peer};
 /// A write reaches all healthy members within this time.
 pub(crate) const GRACE: Duration = Duration::from_secs(1);
 /// Writes are remembered for this long, which is twice as long as InfluxDB tries to send one.
-const RETENTION: Duration = Duration::from_mins(1);
+pub const RETENTION: Duration = Duration::from_mins(1);
 /// Maximum number of writes that are remembered, at about 200 bytes each. More shorten the retention.
 const MAX_WRITES: usize = 200_000;
 /// Maximum number of writes in the response to a comparison.
@@ -128,6 +128,8 @@ impl WriteLog {
     }
 
     /// Logs a write that some task reads. Returns `None` if it is meant for all members and has arrived before.
+    ///
+    /// A single member logs its writes, too: one that joins and copies its state must know which writes that includes.
     pub fn add(
         &mut self,
         now: Duration,
@@ -136,9 +138,6 @@ impl WriteLog {
         fingerprint: u64,
     ) -> Option<Logged> {
         let is_shared = kind != WriteKind::Local;
-        if !is_shared && !self.contact.has_peers() {
-            return Some(Logged { number: self.last.number, fingerprint, arrived: now, kind });
-        }
         self.expire(now);
         // All members must agree on whether it is a repeat, also one that has learned of it later.
         if self.known.get(&fingerprint).is_some_and(|known| known.repeats_until < now) {

@@ -18,8 +18,6 @@ use crate::source::{Inflow, SPREAD};
 
 /// The deadline for a member that is not known to run the task.
 const POSSIBLE_DEADLINE: Duration = Duration::from_secs(1);
-/// A missed write counts against a member for this long, when it competes with others to go on.
-const RANKED: Duration = Duration::from_mins(1);
 
 /// A call for a page of the log, or for a state.
 #[derive(Debug)]
@@ -202,10 +200,12 @@ impl World {
         task.provenance.logged_from = task.provenance.logged_from.max(provenance.logged_from);
         task.check_late_write(&mut self.number);
         task.late_write = None;
+        // Members that compete to go on count a missed write only while their logs have it.
+        let forgotten = task.provenance.complete_from + replica::RETENTION;
         // A task that moves is as complete as the one that it continues.
         if is_starting && task.last_write.is_none() {
             task.provenance.complete_from = provenance.complete_from;
-        } else if self.now < provenance.complete_from.min(task.provenance.complete_from + RANKED) {
+        } else if self.now < provenance.complete_from.min(forgotten) {
             // Both members have missed writes, so the copy may lack some that were waiting here.
             task.provenance.complete_from =
                 task.provenance.complete_from.max(provenance.complete_from);
