@@ -12,13 +12,9 @@ use super::{Effect, Events};
 use crate::input::TaskStarted;
 use crate::output::{Output, Severity};
 
-/// After becoming ready or starting a task, a member sends nothing for this long, so that all others learn its new
-/// place in the delivery order first.
+/// A member that moves up in the delivery order sends nothing for this long. By then the others know its new place,
+/// and it has their reports of the alerts that they were sending.
 const SPREAD_TIME: Duration = Duration::from_secs(1);
-
-/// A member whose task has stopped may still be sending its last alerts. It reports them within this time, so the
-/// others send nothing for the task until then.
-const REPORT_TIME: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]
 pub(super) struct LocalTask {
@@ -236,7 +232,7 @@ impl Events {
         let was_ready = known.is_some_and(|it| it.progress.is_ready());
         let is_ready = task.as_ref().is_some_and(|it| it.progress.is_ready());
         if let Some(own) = self.order.task(self.me, id).filter(|_| was_ready && !is_ready) {
-            let not_before = own.not_before.max(now + REPORT_TIME);
+            let not_before = own.not_before.max(now + SPREAD_TIME);
             self.order.put_task(self.me, id, TaskInstance { not_before, ..own });
         }
         let Some(AnnouncedTask { version, progress, .. }) = task else {

@@ -189,16 +189,20 @@ fn an_event_raised_during_the_first_sync_survives_a_stop() {
 
 #[test]
 fn a_task_that_stops_while_its_member_is_sending_causes_no_duplicate() {
-    for stopping in 0..2 {
+    // Busy members take long to respond, so the stop overtakes the report of the second event.
+    for (stopping, latency) in [(0, 1), (1, 1), (0, 300), (1, 300)] {
         let mut world = World::cluster(2);
         world.put_handler(0, "cpu", "h", "post");
         for n in 0..2 {
             world.input(n, started(&[]));
         }
         world.run(5 * SECOND);
+        world.latency = Duration::from_millis(latency);
         world.raise(&[0, 1], "cpu", "a", 1);
+        world.run(SECOND / 20);
+        world.raise(&[0, 1], "cpu", "b", 1);
         world.input(stopping, stopped(false));
         world.run(30 * SECOND);
-        assert_eq!(world.sent.len(), 1, "{:?}", world.sent);
+        assert_eq!(world.sent.len(), 2, "{latency} ms: {:?}", world.sent);
     }
 }

@@ -14,8 +14,6 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::*;
 
-/// One-way latency between two members.
-const LATENCY: Duration = Duration::from_micros(500);
 /// The time until a write is durable.
 const COMMIT: Duration = Duration::from_millis(1);
 /// Wall time of the world's origin.
@@ -32,6 +30,8 @@ pub(super) struct World {
     /// The event and the handler of each attempt.
     pub(super) attempts: Vec<(Arc<Event>, Arc<notify::Handler>)>,
     pub(super) results: BTreeMap<u64, Result<Done, CommandError>>,
+    /// One-way latency between two members.
+    pub(super) latency: Duration,
     pub(super) cut: BTreeSet<(usize, usize)>,
     /// Gossip addresses that refuse connections.
     pub(super) undialable: BTreeSet<String>,
@@ -128,6 +128,7 @@ impl World {
             cut: BTreeSet::new(),
             undialable: BTreeSet::new(),
             newer: BTreeSet::new(),
+            latency: Duration::from_micros(500),
             outcome: Outcome::Delivered,
             inbound: BTreeMap::new(),
             called: BTreeMap::new(),
@@ -370,7 +371,7 @@ impl World {
                 if let Some(to) = to {
                     let life = self.nodes[to].life;
                     let input = Input::Datagram { from, bytes };
-                    self.schedule(LATENCY, Happening::Input(to, life, input));
+                    self.schedule(self.latency, Happening::Input(to, life, input));
                 }
             }
             Output::GossipSync { to, bytes } => {
@@ -380,10 +381,10 @@ impl World {
                     self.inbound.insert(id, (n, life, Back::Sync));
                     let life = self.nodes[target].life;
                     let input = Input::GossipSync { id: InboundId(id), from, bytes };
-                    self.schedule(LATENCY, Happening::Input(target, life, input));
+                    self.schedule(self.latency, Happening::Input(target, life, input));
                 } else {
                     let input = Input::GossipSyncReply(None);
-                    self.schedule(LATENCY, Happening::Input(n, life, input));
+                    self.schedule(self.latency, Happening::Input(n, life, input));
                 }
             }
             Output::GossipSyncReply { id, bytes } => {
@@ -391,7 +392,7 @@ impl World {
                     && self.reaches(n, back)
                 {
                     let input = Input::GossipSyncReply(Some((from, bytes)));
-                    self.schedule(LATENCY, Happening::Input(back, life, input));
+                    self.schedule(self.latency, Happening::Input(back, life, input));
                 }
             }
             Output::Call { id, to, header, request, deadline } => {
@@ -414,21 +415,21 @@ impl World {
                         CallError::Unreachable("connection refused".into())
                     };
                     let input = Input::Answer { id, result: Err(error) };
-                    return self.schedule(LATENCY, Happening::Input(n, life, input));
+                    return self.schedule(self.latency, Happening::Input(n, life, input));
                 };
                 // A joining member already has the key from its invitation.
                 let open = matches!(call, rpc::Call::Hello | rpc::Call::Join);
                 if !open && self.member(n).key() != self.member(target).key() {
                     let result = Ok(Err(rpc::Refusal::Unauthenticated));
                     let input = Input::Answer { id, result };
-                    return self.schedule(LATENCY, Happening::Input(n, life, input));
+                    return self.schedule(self.latency, Happening::Input(n, life, input));
                 }
                 let number = self.number_for(n);
                 self.inbound.insert(number, (n, life, Back::Call(id, call)));
                 self.schedule(deadline, Happening::Lost(number));
                 let life = self.nodes[target].life;
                 let input = Input::Request { id: InboundId(number), header, request };
-                self.schedule(LATENCY, Happening::Input(target, life, input));
+                self.schedule(self.latency, Happening::Input(target, life, input));
             }
             Output::Answer { id, answer } => {
                 if let Some((back, life, Back::Call(call, kind))) = self.inbound.get(&id.0).cloned()
@@ -440,7 +441,7 @@ impl World {
                     assert!(body.len() <= kind.answer_limit(), "{} answers too much", kind.name());
                     let answer = decode_answer(kind, &body).expect("our own");
                     let input = Input::Answer { id: call, result: Ok(answer) };
-                    self.schedule(LATENCY, Happening::Input(back, life, input));
+                    self.schedule(self.latency, Happening::Input(back, life, input));
                 }
             }
             Output::Probe { id, address, deadline, .. } => {
@@ -451,9 +452,9 @@ impl World {
                 } else if to.is_some_and(|to| self.reaches(n, to))
                     && !self.undialable.contains(&*address)
                 {
-                    (LATENCY, Ok(()))
+                    (self.latency, Ok(()))
                 } else {
-                    (LATENCY, Err(Unanswered::Refused(why)))
+                    (self.latency, Err(Unanswered::Refused(why)))
                 };
                 self.schedule(after, Happening::Input(n, life, Input::Probed { id, result }));
             }
