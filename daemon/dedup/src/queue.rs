@@ -40,8 +40,8 @@ pub(crate) struct Queue {
     pub(crate) worker: Option<MemberId>,
     /// Set while this member is sending an event.
     pub(crate) sending: Option<Sending>,
-    /// Events up to here were offered to other members.
-    pub(crate) offered: Position,
+    /// Events up to these positions were offered to these members, which should still have them.
+    pub(crate) offered: BTreeMap<MemberId, Position>,
     /// Events up to here were offered only to the worker.
     pub(crate) offered_to_worker: Position,
     /// The members that were offered an event. They may be unable to hear the one that sends it.
@@ -93,7 +93,7 @@ impl Queue {
             last_activity: now,
             worker: None,
             sending: None,
-            offered: Position::FIRST,
+            offered: BTreeMap::new(),
             offered_to_worker: Position::FIRST,
             offered_to: BTreeSet::new(),
             handed_over: Position::FIRST,
@@ -131,6 +131,10 @@ impl Queue {
     /// The delivery order of the oldest event.
     pub(crate) fn order(&self, cluster: &impl Cluster) -> Vec<MemberId> {
         self.events.values().next().map(|first| cluster.order(&first.event)).unwrap_or_default()
+    }
+
+    pub(crate) fn last_offered(&self, to: MemberId) -> Position {
+        self.offered.get(&to).copied().unwrap_or(Position::FIRST)
     }
 
     pub(crate) fn offer(&self, waiting: &Waiting, is_sending: bool) -> Message {

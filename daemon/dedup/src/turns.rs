@@ -203,7 +203,7 @@ impl Dedup {
             queue.worker = worker;
             if worker.is_none() {
                 // The previous worker's queue is empty, so it lacks the events that still wait here.
-                queue.offered = Position::FIRST;
+                queue.offered.clear();
             }
         }
         self.decide(id, cluster);
@@ -246,26 +246,27 @@ impl Dedup {
         self.decide(id, cluster);
     }
 
-    /// Reconsiders all queues after the members have changed.
+    /// Reconsiders all queues, and offers their events again.
     pub fn cluster_changed(&mut self, now: Duration, cluster: &impl Cluster) {
-        self.order_changed(now, |_| true, cluster);
+        self.order_changed(now, |_| true, |_| true, cluster);
     }
 
-    /// Reconsiders the queues of the events that match, because their delivery order may have changed.
+    /// Reconsiders the queues of the events that match, because their delivery order may have changed. Their events are
+    /// offered again only to their worker, or to the members that `may_lack` them: one join changes the order many times.
     pub fn order_changed(
         &mut self,
         now: Duration,
         matches: impl Fn(&Event) -> bool,
+        may_lack: impl Fn(MemberId) -> bool,
         cluster: &impl Cluster,
     ) {
         self.now = now;
         for id in self.queues_where(|queue| queue.events.values().any(|it| matches(&it.event))) {
             let Some(queue) = self.queues.get_mut(&id) else { continue };
-            // A new member has not been offered anything yet. If a member is gone, its successor sends at once, and the
-            // members after that give it one delay to do so.
-            queue.offered = Position::FIRST;
+            queue.offered.retain(|member, _| !may_lack(*member));
             queue.offered_to_worker = Position::FIRST;
             queue.handed_over = Position::FIRST;
+            // If a member is gone, its successor sends at once, and the members after that give it one delay to do so.
             queue.last_activity = now;
             self.decide(id, cluster);
         }
@@ -495,9 +496,13 @@ impl Dedup {
         let Config { me, redundancy, .. } = self.config;
         let queue = self.queues.get_mut(&id)?;
         let worker = queue.other_worker(me, order);
-        let offered = if worker.is_some() { queue.offered_to_worker } else { queue.offered };
         let is_sending = queue.worker == Some(me);
         let limit = if redundancy == 0 { usize::MAX } else { redundancy };
+        let others = order.iter().copied().filter(|member| *member != me).take(limit);
+        let offered = match worker {
+            Some(_) => queue.offered_to_worker,
+            None => others.clone().map(|to| queue.last_offered(to)).min()?,
+        };
         for (position, waiting) in queue.events.range((Excluded(offered), Unbounded)) {
             if waiting.since + OFFER_AFTER > self.now {
                 return Some(waiting.since + OFFER_AFTER);
@@ -507,11 +512,13 @@ impl Dedup {
                 queue.offered_to_worker = *position;
                 continue;
             }
-            for to in order.iter().filter(|member| **member != me).take(limit) {
-                self.outputs.push_back(Output::Send(*to, queue.offer(waiting, is_sending)));
-                queue.offered_to.insert(*to);
+            for to in others.clone() {
+                if queue.last_offered(to) < *position {
+                    self.outputs.push_back(Output::Send(to, queue.offer(waiting, is_sending)));
+                    queue.offered.insert(to, *position);
+                    queue.offered_to.insert(to);
+                }
             }
-            queue.offered = *position;
         }
         None
     }

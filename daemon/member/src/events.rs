@@ -200,8 +200,8 @@ impl Events {
     /// Sets the members that are up, including this one, and which of them are ready.
     pub(crate) fn set_members(&mut self, members: BTreeMap<MemberId, bool>) {
         if members != self.order.members {
-            self.order.members = members;
-            self.cluster_changed();
+            let before = std::mem::replace(&mut self.order.members, members.clone());
+            self.order_changed(|id| before.get(&id) != members.get(&id));
         }
     }
 
@@ -212,16 +212,23 @@ impl Events {
 
     pub(crate) fn send_not_before(&mut self, at: Duration) {
         self.order.not_before = at;
-        self.cluster_changed();
+        self.order_changed(|_| false);
     }
 
-    /// The positions are synced, so this member may send as soon as the others know its place in the order.
-    pub(crate) fn positions_synced(&mut self) {
-        self.send_not_before(self.spread_at().min(self.order.not_before));
+    /// The positions of `peer` are synced, so this member may send as soon as the others know its place in the order.
+    /// One of the two was away, so offers may have been lost.
+    pub(crate) fn positions_synced(&mut self, peer: MemberId) {
+        self.order.not_before = self.spread_at().min(self.order.not_before);
+        self.order_changed(|id| id == peer);
     }
 
     fn cluster_changed(&mut self) {
-        self.dedup.cluster_changed(self.now.elapsed, &self.order);
+        self.order_changed(|_| true);
+    }
+
+    /// Starts all waits anew, and offers the waiting events again to the members that `may_lack` them.
+    fn order_changed(&mut self, may_lack: impl Fn(MemberId) -> bool) {
+        self.dedup.order_changed(self.now.elapsed, |_| true, may_lack, &self.order);
         self.placement_changed();
     }
 

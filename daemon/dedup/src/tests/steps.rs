@@ -29,8 +29,8 @@ enum Step {
     Down(usize),
     Back(usize),
     Started(usize),
-    /// The delivery order changes for the events with this id.
-    Reordered(&'static str),
+    /// The delivery order changes for the events with this id, because of this member.
+    Reordered(&'static str, usize),
     Leave,
     Stay,
     StopAll,
@@ -132,7 +132,9 @@ impl Subject {
                 up.members.insert(n);
                 dedup.cluster_changed(now, up);
             }
-            Reordered(id) => dedup.order_changed(now, |event| *event.body.id == *id, up),
+            Reordered(id, n) => {
+                dedup.order_changed(now, |event| *event.body.id == *id, |it| it == member(n), up);
+            }
             Started(n) => dedup.report_deliveries(member(n)),
             Leave => dedup.leave(now, up),
             Stay => dedup.stay(now, up),
@@ -210,10 +212,22 @@ fn a_new_order_restarts_the_wait_only_for_the_events_that_it_affects() {
     Subject::new(1, 2).check(&[
         (Raise(1), ""),
         (Wait(5_000), "offer 1 to m0"),
-        (Reordered("a"), "offer 1 to m0"),
+        (Reordered("a", 0), "offer 1 to m0"),
         (Wait(9_999), ""),
-        (Reordered("b"), ""),
+        (Reordered("b", 0), ""),
         (Wait(1), "start 1"),
+    ]);
+}
+
+#[test]
+fn a_new_order_repeats_an_offer_only_to_the_member_that_has_changed() {
+    Subject::new(1, 3).check(&[
+        (Raise(1), ""),
+        (Wait(250), "offer 1 to m0, offer 1 to m2"),
+        (Reordered("a", 1), ""),
+        (Reordered("a", 2), "offer 1 to m2"),
+        (Raise(2), ""),
+        (Wait(250), "offer 2 to m0, offer 2 to m2"),
     ]);
 }
 

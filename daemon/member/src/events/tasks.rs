@@ -171,15 +171,15 @@ impl Events {
 
     /// Announces the task list of this member. The tasks `reordered` have a new delivery order.
     fn tasks_changed(&mut self, reordered: impl IntoIterator<Item = Str>) {
-        self.reorder(&reordered.into_iter().collect());
+        self.reorder(self.me, &reordered.into_iter().collect());
         self.effects.push_back(Effect::TasksChanged);
     }
 
-    /// Starts the waits for the events of these tasks anew. Those of other tasks go on: a deployment of many tasks would
-    /// otherwise hold them up, and offer them again each time.
-    fn reorder(&mut self, tasks: &BTreeSet<Str>) {
+    /// Starts the waits for the events of these tasks anew, and offers them again to the member on which they have
+    /// changed. Those of other tasks go on: a deployment of many tasks would otherwise hold them up.
+    fn reorder(&mut self, member: MemberId, tasks: &BTreeSet<Str>) {
         let is_affected = |event: &Event| tasks.contains(&event.body.data.task);
-        self.dedup.order_changed(self.now.elapsed, is_affected, &self.order);
+        self.dedup.order_changed(self.now.elapsed, is_affected, |id| id == member, &self.order);
         self.placement_changed();
     }
 
@@ -223,7 +223,7 @@ impl Events {
                 self.hide_unless_running(&topic);
             }
         }
-        self.reorder(&changed);
+        self.reorder(peer, &changed);
     }
 
     fn set_task_of(&mut self, peer: MemberId, id: &Str, task: Option<AnnouncedTask>) {

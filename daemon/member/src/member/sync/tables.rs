@@ -139,7 +139,7 @@ impl Member {
         self.merge_rows(from, rows);
         if let Some(peer) = self.peers.get_mut(&from).filter(|_| table == Positions && is_last) {
             peer.positions_synced = true;
-            self.events.positions_synced();
+            self.events.positions_synced(from);
         }
     }
 }
