@@ -1,0 +1,122 @@
+//! Which writes members compare, and how they recognize one that they have had before.
+
+use rpc::WriteKind;
+
+use super::{Cluster, Host, SECOND, STEP, dbrp, id};
+use crate::*;
+
+#[test]
+fn a_write_counts_once_however_often_and_late_it_comes() {
+    let mut cluster = Cluster::start(2);
+    cluster.deliver(0, 3, WriteKind::Cluster);
+    cluster.write(1, &[1]);
+    cluster.write(30, &[0, 1]);
+    cluster.deliver(0, 4, WriteKind::Cluster);
+    cluster.write(2, &[0, 1]);
+    assert_eq!(
+        (cluster.sums(), cluster.copies(), cluster.raised),
+        (vec![36; 2], vec![1, 0], vec![])
+    );
+}
+
+#[test]
+fn a_member_that_has_restarted_agrees_on_whether_a_write_is_a_repeat() {
+    let add = |log: &mut WriteLog, at| log.add(at, &dbrp(), WriteKind::Cluster, 7).is_some();
+    let mut steady = WriteLog::new(0);
+    add(&mut steady, SECOND);
+    // Its clock begins anew.
+    let start = 25 * SECOND;
+    let mut restarted = WriteLog::new(1);
+    restarted.merge(SECOND, id(0), &steady.page(start + SECOND, None, 10), |_| false);
+    let copied = [steady.last()];
+    for (at, counts) in [(30 * SECOND, false), (64 * SECOND, true), (100 * SECOND, false)] {
+        let is_new =
+            add(&mut restarted, at.saturating_sub(start)) && !restarted.is_before(7, &copied);
+        assert_eq!([add(&mut steady, at), is_new], [counts; 2], "{at:?}");
+    }
+}
+
+#[test]
+fn a_task_that_gets_only_the_writes_for_its_own_member_is_never_behind() {
+    let mut cluster = Cluster::starting(2, SECOND);
+    cluster.run(SECOND);
+    cluster.deliver(0, 1, WriteKind::Local);
+    // Another task reads a measurement that all members get.
+    for host in &mut cluster.hosts {
+        host.log.add(cluster.now, &dbrp(), WriteKind::Cluster, 7);
+    }
+    cluster.hosts[0].is_paused = true;
+    cluster.run(3 * SECOND);
+    cluster.hosts[0].is_paused = false;
+    cluster.run(3 * SECOND);
+    assert_eq!((cluster.sums()[0], cluster.copies()[0]), (1, 0));
+}
+
+#[test]
+fn a_new_member_skips_a_write_that_its_source_got_while_it_was_alone() {
+    for kind in [WriteKind::Local, WriteKind::Cluster] {
+        let mut cluster = Cluster::start(1);
+        cluster.deliver(0, 4, kind);
+        cluster.run(STEP);
+        cluster.hosts.push(Host::starting(1, cluster.now));
+        cluster.deliver(1, 4, kind);
+        cluster.run(SECOND);
+        assert_eq!(cluster.sums(), [4; 2], "{kind:?}");
+    }
+}
+
+#[test]
+fn a_write_that_this_member_has_forgotten_is_not_missed() {
+    let mut cluster = Cluster::start(2);
+    cluster.write(1, &[0]);
+    cluster.write(25, &[0, 1]);
+    cluster.deliver(1, 4, WriteKind::Cluster);
+    cluster.write(40, &[0, 1]);
+    // As after a removal, it reads the other log from the beginning.
+    cluster.hosts[0].log.set_peers(cluster.now, &[]);
+    cluster.write(3, &[0, 1]);
+    assert_eq!(cluster.copies(), [0, 1]);
+}
+
+#[test]
+fn the_first_write_of_a_subscription_waits_for_those_that_only_the_others_got() {
+    for gap in [STEP, 3 * SECOND] {
+        let mut cluster = Cluster::start(2);
+        cluster.run(STEP);
+        cluster.deliver(1, 4, WriteKind::Subscription);
+        cluster.run(gap);
+        (0..2).for_each(|n| cluster.deliver(n, 5, WriteKind::Subscription));
+        cluster.run(3 * SECOND / 2);
+        assert_eq!((cluster.sums(), cluster.copies()), (vec![5; 2], vec![1, 0]), "{gap:?}");
+        assert!(!cluster.raised.iter().any(|(_, id)| id == "skip"), "{gap:?}");
+    }
+}
+
+#[test]
+fn writes_for_one_member_are_not_compared() {
+    for kind in [WriteKind::Local, WriteKind::Subscription] {
+        let mut cluster = Cluster::start(2);
+        cluster.deliver(0, 100, kind);
+        cluster.write(5, &[0, 1]);
+        assert_eq!((cluster.sums(), cluster.copies()), (vec![9, 8], vec![0, 0]), "{kind:?}");
+        assert_eq!(cluster.raised[0], (0, "skip".to_owned()));
+    }
+}
+
+#[test]
+fn idle_members_exchange_nothing() {
+    let mut cluster = Cluster::start(3);
+    cluster.run(65 * SECOND);
+    cluster.comparisons = 0;
+    cluster.run(60 * SECOND);
+    assert_eq!(cluster.comparisons, 0);
+    cluster.write(2, &[1, 2]);
+    assert_eq!(cluster.copies(), [1, 0, 0], "the others have woken it up");
+}
+
+/// Members that compute it differently would take each other's writes for missed ones.
+#[test]
+fn all_releases_give_a_write_the_same_fingerprint() {
+    let write = fingerprint(&("d".into(), "r".into()), 7, b"cpu value=1 1");
+    model::wire::Recording::new("write: b75838a3e80b065c").check_hash("write", write);
+}
