@@ -20,6 +20,8 @@ pub(crate) struct DeliveryOrder {
     pub(super) members: BTreeMap<MemberId, bool>,
     /// The members that run each task, sorted by id. A map for each task would take ten times the memory.
     pub(crate) tasks: BTreeMap<Str, Vec<(MemberId, TaskInstance)>>,
+    /// The members on which each task has just stopped or fallen behind, and the time by which their reports are here.
+    awaited_reports: BTreeMap<Str, Vec<(MemberId, Duration)>>,
     /// `[alert] deduplicate-inline`.
     deduplicate_inline: bool,
     /// This member sends nothing before this time.
@@ -43,11 +45,17 @@ pub(crate) struct TaskInstance {
 
 impl DeliveryOrder {
     pub(super) fn new(me: MemberId, deduplicate_inline: bool, now: Now) -> Self {
-        let members = [(me, true)].into();
-        let tasks = BTreeMap::new();
-        let silences = Silences::default();
-        let (not_before, unconfirmed) = Default::default();
-        Self { me, members, tasks, deduplicate_inline, not_before, silences, unconfirmed, now }
+        Self {
+            me,
+            members: [(me, true)].into(),
+            tasks: BTreeMap::new(),
+            awaited_reports: BTreeMap::new(),
+            deduplicate_inline,
+            not_before: Duration::ZERO,
+            silences: Silences::default(),
+            unconfirmed: Unconfirmed::default(),
+            now,
+        }
     }
 
     pub(super) fn put_task(&mut self, member: MemberId, task: &Str, instance: TaskInstance) {
@@ -68,6 +76,18 @@ impl DeliveryOrder {
 
     pub(crate) fn task(&self, member: MemberId, task: &str) -> Option<TaskInstance> {
         instance_on(member, self.tasks.get(task)?)
+    }
+
+    /// Holds the events of a task for which `peer` came before this member, because it may have sent them.
+    pub(super) fn await_reports(&mut self, peer: MemberId, task: &Str, until: Duration) {
+        self.awaited_reports.entry(task.clone()).or_default().push((peer, until));
+    }
+
+    pub(super) fn drop_expired_waits(&mut self) {
+        self.awaited_reports.retain(|_, peers| {
+            peers.retain(|(_, until)| self.now.elapsed < *until);
+            !peers.is_empty()
+        });
     }
 
     /// The members that are up, in the hash order of a topic.
@@ -119,8 +139,14 @@ impl DeliveryOrder {
         {
             return Duration::MAX;
         }
-        let task = self.task(self.me, &event.body.data.task);
-        task.map_or(Duration::ZERO, |task| task.not_before).max(self.not_before)
+        let id = &event.body.data.task;
+        let Some(task) = self.task(self.me, id) else { return self.not_before };
+        let came_before = |peer: MemberId| {
+            !task.progress.is_ready() || order(&event.topic, [peer, self.me])[0] == peer
+        };
+        let awaited = self.awaited_reports.get(id).into_iter().flatten();
+        let reported_at = awaited.filter(|(peer, _)| came_before(*peer)).map(|(_, until)| *until);
+        reported_at.fold(task.not_before.max(self.not_before), Duration::max)
     }
 
     /// The member that writes a task's output points, which are the same on all members that run it.

@@ -211,6 +211,7 @@ impl Events {
             known != listed.get(*id).map(|it| (it.version, it.progress))
         };
         let changed: BTreeSet<Str> = ids.filter(differs).cloned().collect();
+        self.order.drop_expired_waits();
         for id in &changed {
             self.set_task_of(peer, id, listed.remove(id));
         }
@@ -231,9 +232,8 @@ impl Events {
         let known = self.order.task(peer, id);
         let was_ready = known.is_some_and(|it| it.progress.is_ready());
         let is_ready = task.as_ref().is_some_and(|it| it.progress.is_ready());
-        if let Some(own) = self.order.task(self.me, id).filter(|_| was_ready && !is_ready) {
-            let not_before = own.not_before.max(now + SPREAD_TIME);
-            self.order.put_task(self.me, id, TaskInstance { not_before, ..own });
+        if was_ready && !is_ready {
+            self.order.await_reports(peer, id, now + SPREAD_TIME);
         }
         let Some(AnnouncedTask { version, progress, .. }) = task else {
             return self.order.remove_task(peer, id);

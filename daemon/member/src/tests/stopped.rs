@@ -1,5 +1,6 @@
 //! A raised event is delivered, regardless of what happens to its task and its member.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use alert::HandlerSpec;
@@ -205,4 +206,37 @@ fn a_task_that_stops_while_its_member_is_sending_causes_no_duplicate() {
         world.run(30 * SECOND);
         assert_eq!(world.sent.len(), 2, "{latency} ms: {:?}", world.sent);
     }
+}
+
+#[test]
+fn a_task_that_stops_delays_only_the_alerts_that_its_member_would_have_sent() {
+    let mut world = World::cluster(2);
+    let topics = ["t0", "t1", "t2", "t3", "t4", "t5", "t6", "t7"];
+    for topic in topics {
+        world.put_handler(0, topic, "h", "post");
+    }
+    for n in 0..2 {
+        world.input(n, started(&[]));
+    }
+    world.run(5 * SECOND);
+    let raise_all = |world: &mut World, on: &[usize], id: &str| {
+        world.sent.clear();
+        for topic in topics {
+            world.raise(on, topic, id, 1);
+        }
+        world.run(SECOND / 10);
+    };
+    let sent_by_0 = |world: &World| -> BTreeSet<String> {
+        world.sent.iter().filter(|(by, ..)| *by == 0).map(|(_, to, ..)| to.clone()).collect()
+    };
+    raise_all(&mut world, &[0, 1], "a");
+    let share = sent_by_0(&world);
+    assert!((1..topics.len()).contains(&share.len()), "each comes first for some: {share:?}");
+
+    world.input(1, stopped(false));
+    world.run(SECOND / 10);
+    raise_all(&mut world, &[0], "b");
+    assert_eq!(sent_by_0(&world), share);
+    world.run(SECOND);
+    assert_eq!(sent_by_0(&world).len(), topics.len());
 }
