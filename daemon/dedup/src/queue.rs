@@ -1,6 +1,6 @@
 //! A queue holds the events of one alert id that wait for one handler, oldest first.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,12 +40,8 @@ pub(crate) struct Queue {
     pub(crate) worker: Option<MemberId>,
     /// Set while this member is sending an event.
     pub(crate) sending: Option<Sending>,
-    /// Events up to these positions were offered to these members, which should still have them.
+    /// The members that were offered events, and the position up to which each should still have them.
     pub(crate) offered: BTreeMap<MemberId, Position>,
-    /// Events up to here were offered only to the worker.
-    pub(crate) offered_to_worker: Position,
-    /// The members that were offered an event. They may be unable to hear the one that sends it.
-    pub(crate) offered_to: BTreeSet<MemberId>,
     /// Events up to here were handed over, because this member is leaving.
     pub(crate) handed_over: Position,
     pub(crate) timer: Option<Duration>,
@@ -94,8 +90,6 @@ impl Queue {
             worker: None,
             sending: None,
             offered: BTreeMap::new(),
-            offered_to_worker: Position::FIRST,
-            offered_to: BTreeSet::new(),
             handed_over: Position::FIRST,
             timer: None,
         }
@@ -128,6 +122,12 @@ impl Queue {
         self.worker.filter(|worker| *worker != me && order.contains(worker))
     }
 
+    /// The member that `me` waits for: the worker, or else the first in the order. `None` if that is `me`.
+    pub(crate) fn awaited(&self, me: MemberId, order: &[MemberId]) -> Option<MemberId> {
+        let worker = self.worker.filter(|worker| order.contains(worker));
+        worker.or(order.first().copied()).filter(|member| *member != me)
+    }
+
     /// The delivery order of the oldest event.
     pub(crate) fn order(&self, cluster: &impl Cluster) -> Vec<MemberId> {
         self.events.values().next().map(|first| cluster.order(&first.event)).unwrap_or_default()
@@ -135,6 +135,13 @@ impl Queue {
 
     pub(crate) fn last_offered(&self, to: MemberId) -> Position {
         self.offered.get(&to).copied().unwrap_or(Position::FIRST)
+    }
+
+    /// Lets the events be offered again to the members that may lack them.
+    pub(crate) fn forget_offers(&mut self, may_lack: impl Fn(MemberId) -> bool) {
+        for (_, position) in self.offered.iter_mut().filter(|(member, _)| may_lack(**member)) {
+            *position = Position::FIRST;
+        }
     }
 
     pub(crate) fn offer(&self, waiting: &Waiting, is_sending: bool) -> Message {

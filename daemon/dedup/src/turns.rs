@@ -186,8 +186,9 @@ impl Dedup {
         let Some(queue) = self.queues.get_mut(&id) else { return };
         if is_news {
             let progress = Progress { worker: None, is_passed_on: true, ..progress };
-            let pass_on = |to: &MemberId| Output::Send(*to, Message::Progress(progress));
-            self.outputs.extend(queue.offered_to.iter().map(pass_on));
+            // The members that were offered an event may be unable to hear the worker.
+            let others = queue.offered.keys().filter(|member| Some(**member) != queue.worker);
+            self.outputs.extend(others.map(|to| Output::Send(*to, Message::Progress(progress))));
         }
         queue.last_activity = now;
         if let Some(sending) = queue.sending {
@@ -203,7 +204,7 @@ impl Dedup {
             queue.worker = worker;
             if worker.is_none() {
                 // The previous worker's queue is empty, so it lacks the events that still wait here.
-                queue.offered.clear();
+                queue.forget_offers(|_| true);
             }
         }
         self.decide(id, cluster);
@@ -252,7 +253,7 @@ impl Dedup {
     }
 
     /// Reconsiders the queues of the events that match, because their delivery order may have changed. Their events are
-    /// offered again only to their worker, or to the members that `may_lack` them: one join changes the order many times.
+    /// offered again only to the members that `may_lack` them: one join changes the order many times.
     pub fn order_changed(
         &mut self,
         now: Duration,
@@ -263,8 +264,7 @@ impl Dedup {
         self.now = now;
         for id in self.queues_where(|queue| queue.events.values().any(|it| matches(&it.event))) {
             let Some(queue) = self.queues.get_mut(&id) else { continue };
-            queue.offered.retain(|member, _| !may_lack(*member));
-            queue.offered_to_worker = Position::FIRST;
+            queue.forget_offers(&may_lack);
             queue.handed_over = Position::FIRST;
             // If a member is gone, its successor sends at once, and the members after that give it one delay to do so.
             queue.last_activity = now;
@@ -490,37 +490,31 @@ impl Dedup {
         self.outputs.push_back(Output::Stop { queue: id, handler: handler_name(queue) });
     }
 
-    /// Offers the events that have waited long enough. If another member is sending the queue, only that one gets them:
-    /// it may lack one, and would skip it. Returns the time of the next offer.
+    /// Offers the events that have waited long enough, and returns the time of the next offer. A member that waits for
+    /// another offers them only to that one, until it has heard nothing for half a delay. If all offered to all,
+    /// members that are late because they are busy would make each other busier.
     fn offer(&mut self, id: QueueId, order: &[MemberId]) -> Option<Duration> {
-        let Config { me, redundancy, .. } = self.config;
+        let Config { me, delay_per_member, redundancy } = self.config;
         let queue = self.queues.get_mut(&id)?;
-        let worker = queue.other_worker(me, order);
         let is_sending = queue.worker == Some(me);
+        let widen_at = queue.last_activity + delay_per_member / 2;
+        let awaited = queue.awaited(me, order).filter(|_| self.now < widen_at);
         let limit = if redundancy == 0 { usize::MAX } else { redundancy };
-        let others = order.iter().copied().filter(|member| *member != me).take(limit);
-        let offered = match worker {
-            Some(_) => queue.offered_to_worker,
-            None => others.clone().map(|to| queue.last_offered(to)).min()?,
-        };
+        let candidates = if awaited.is_some() { awaited.as_slice() } else { order };
+        let recipients = candidates.iter().copied().filter(|member| *member != me).take(limit);
+        let offered = recipients.clone().map(|to| queue.last_offered(to)).min()?;
         for (position, waiting) in queue.events.range((Excluded(offered), Unbounded)) {
             if waiting.since + OFFER_AFTER > self.now {
                 return Some(waiting.since + OFFER_AFTER);
             }
-            if let Some(worker) = worker {
-                self.outputs.push_back(Output::Send(worker, queue.offer(waiting, false)));
-                queue.offered_to_worker = *position;
-                continue;
-            }
-            for to in others.clone() {
+            for to in recipients.clone() {
                 if queue.last_offered(to) < *position {
                     self.outputs.push_back(Output::Send(to, queue.offer(waiting, is_sending)));
                     queue.offered.insert(to, *position);
-                    queue.offered_to.insert(to);
                 }
             }
         }
-        None
+        awaited.map(|_| widen_at)
     }
 
     /// Gives the events to the member that takes over from this one. If the others are waiting for this member, they

@@ -178,7 +178,7 @@ fn a_slow_delivery_is_reported_and_handed_on_after_one_delay() {
         (Wait(7_399), "report 0 to m1 (m0 sends), report 0 to m1 (m0 sends)"),
         (Wait(1), "stop"),
         (Wait(100), "report 0 to m1 (m0 sends)"),
-        (Stopped, "report 0 to m1 (m1 sends), offer 1 to m1"),
+        (Stopped, "report 0 to m1 (m1 sends)"),
         (Wait(9_999), ""),
         (Wait(1), "start 1"),
         (Delivered, "save 1, report 1 to m1"),
@@ -199,7 +199,7 @@ fn a_report_restarts_the_wait() {
     let dedup = Subject::new(1, 3).check(&[
         (Raise(1), ""),
         (Wait(5_000), "offer 1 to m0, offer 1 to m2"),
-        (Reported(0, Some(0)), "offer 1 to m0"),
+        (Reported(0, Some(0)), ""),
         (Wait(9_999), ""),
         (Wait(1), "start 1"),
         (Delivered, "save 1, report 1 to m0, report 1 to m2"),
@@ -223,26 +223,39 @@ fn a_new_order_restarts_the_wait_only_for_the_events_that_it_affects() {
 fn a_new_order_repeats_an_offer_only_to_the_member_that_has_changed() {
     Subject::new(1, 3).check(&[
         (Raise(1), ""),
-        (Wait(250), "offer 1 to m0, offer 1 to m2"),
+        (Wait(5_000), "offer 1 to m0, offer 1 to m2"),
         (Reordered("a", 1), ""),
-        (Reordered("a", 2), "offer 1 to m2"),
-        (Raise(2), ""),
-        (Wait(250), "offer 2 to m0, offer 2 to m2"),
+        (Wait(5_000), ""),
+        (Reordered("a", 0), "offer 1 to m0"),
+        (Reordered("a", 2), ""),
+        (Wait(5_000), "offer 1 to m2"),
+    ]);
+}
+
+#[test]
+fn a_member_offers_to_the_one_it_waits_for_and_to_the_rest_after_half_a_delay_of_silence() {
+    Subject::new(2, 4).check(&[
+        (Raise(1), ""),
+        (Wait(250), "offer 1 to m0"),
+        (Reported(0, Some(1)), "offer 1 to m1"),
+        (Wait(4_999), ""),
+        (Wait(1), "offer 1 to m3"),
     ]);
 }
 
 #[test]
 fn a_position_is_passed_on_once_to_the_members_that_were_offered_the_event() {
-    Subject::new(1, 2).check(&[
+    Subject::new(1, 3).check(&[
         (Raise(1), ""),
         (Raise(2), ""),
-        (Wait(250), "offer 1 to m0, offer 2 to m0"),
-        (Reported(1, Some(0)), "save 1, pass on 1 to m0, offer 2 to m0"),
+        (Wait(5_000), "offer 1 to m0, offer 2 to m0, offer 1 to m2, offer 2 to m2"),
+        (Reported(0, Some(0)), ""),
+        (Reported(1, Some(0)), "save 1, pass on 1 to m2"),
         (Reported(1, Some(0)), ""),
         (Wait(9_999), ""),
         (PassedOn(1), ""),
         (Wait(1), "start 2"),
-        (PassedOn(2), "save 2, pass on 2 to m0, stop"),
+        (PassedOn(2), "save 2, pass on 2 to m0, pass on 2 to m2, stop"),
     ]);
 }
 
@@ -258,7 +271,8 @@ fn events_are_offered_again_when_the_worker_has_finished_without_them() {
 
 #[test]
 fn redundancy_limits_the_offers() {
-    Subject::with_redundancy(2, 3, 1).check(&[(Raise(1), ""), (Wait(250), "offer 1 to m0")]);
+    Subject::with_redundancy(3, 4, 2)
+        .check(&[(Raise(1), ""), (Wait(9_999), "offer 1 to m0, offer 1 to m1")]);
 }
 
 #[test]
@@ -305,7 +319,7 @@ fn an_offer_from_the_sender_makes_even_the_first_member_wait() {
     Subject::new(0, 2).check(&[
         (OfferedBySender(1, 1), ""),
         (Wait(9_999), "offer 1 to m1"),
-        (Wait(1), "start 1, offer 1 to m1 as its sender"),
+        (Wait(1), "start 1"),
     ]);
 }
 
@@ -315,8 +329,8 @@ fn a_sync_moves_the_position_and_keeps_another_worker() {
         (OfferedBySender(1, 2), ""),
         (Raise(2), ""),
         (Synced(1), "save 1"),
-        (Wait(19_999), "offer 2 to m2"),
-        (Wait(1), "start 2, offer 2 to m0 as its sender, offer 2 to m2 as its sender"),
+        (Wait(19_999), "offer 2 to m2, offer 2 to m0"),
+        (Wait(1), "start 2"),
     ]);
     Subject::new(0, 2).check(&[
         (Raise(1), "start 1"),
