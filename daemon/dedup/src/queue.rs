@@ -122,12 +122,6 @@ impl Queue {
         self.worker.filter(|worker| *worker != me && order.contains(worker))
     }
 
-    /// The member that `me` waits for: the worker, or else the first in the order. `None` if that is `me`.
-    pub(crate) fn awaited(&self, me: MemberId, order: &[MemberId]) -> Option<MemberId> {
-        let worker = self.worker.filter(|worker| order.contains(worker));
-        worker.or(order.first().copied()).filter(|member| *member != me)
-    }
-
     /// The delivery order of the oldest event.
     pub(crate) fn order(&self, cluster: &impl Cluster) -> Vec<MemberId> {
         self.events.values().next().map(|first| cluster.order(&first.event)).unwrap_or_default()

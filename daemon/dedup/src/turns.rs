@@ -17,6 +17,9 @@ use crate::queue::{Next, Queue, QueueId, Sending, Waiting};
 
 /// An event is offered to other members if it is not done after this time.
 pub const OFFER_AFTER: Duration = Duration::from_millis(250);
+/// A member that has heard of no worker for this long, or for half a delay, offers its events to all others. That is
+/// after a change of the delivery order has settled, and before gossip finds a member down.
+const WIDEN_AFTER: Duration = Duration::from_millis(1_500);
 /// A delivery that takes longer than this is reported to the others, and again every quarter of `delay-per-member`.
 const REPORT_AFTER: Duration = Duration::from_millis(100);
 /// Maximum number of waiting events. Further events are dropped and counted.
@@ -187,8 +190,8 @@ impl Dedup {
         if is_news {
             let progress = Progress { worker: None, is_passed_on: true, ..progress };
             // The members that were offered an event may be unable to hear the worker.
-            let others = queue.offered.keys().filter(|member| Some(**member) != queue.worker);
-            self.outputs.extend(others.map(|to| Output::Send(*to, Message::Progress(progress))));
+            let pass_on = |to: &MemberId| Output::Send(*to, Message::Progress(progress));
+            self.outputs.extend(queue.offered.keys().map(pass_on));
         }
         queue.last_activity = now;
         if let Some(sending) = queue.sending {
@@ -490,15 +493,17 @@ impl Dedup {
         self.outputs.push_back(Output::Stop { queue: id, handler: handler_name(queue) });
     }
 
-    /// Offers the events that have waited long enough, and returns the time of the next offer. A member that waits for
-    /// another offers them only to that one, until it has heard nothing for half a delay. If all offered to all,
-    /// members that are late because they are busy would make each other busier.
+    /// Offers the events that have waited long enough, and returns the time of the next offer. A member that waits
+    /// offers them only to the worker, or at first only to the first in the order. If all offered to all, members that
+    /// are late because they are busy would make each other busier.
     fn offer(&mut self, id: QueueId, order: &[MemberId]) -> Option<Duration> {
         let Config { me, delay_per_member, redundancy } = self.config;
         let queue = self.queues.get_mut(&id)?;
         let is_sending = queue.worker == Some(me);
-        let widen_at = queue.last_activity + delay_per_member / 2;
-        let awaited = queue.awaited(me, order).filter(|_| self.now < widen_at);
+        let widen_at = Some(queue.last_activity + WIDEN_AFTER.min(delay_per_member / 2))
+            .filter(|at| self.now < *at && !is_sending && !self.leaving);
+        let first = order.first().copied().filter(|first| *first != me && widen_at.is_some());
+        let awaited = queue.other_worker(me, order).or(first);
         let limit = if redundancy == 0 { usize::MAX } else { redundancy };
         let candidates = if awaited.is_some() { awaited.as_slice() } else { order };
         let recipients = candidates.iter().copied().filter(|member| *member != me).take(limit);
@@ -514,7 +519,7 @@ impl Dedup {
                 }
             }
         }
-        awaited.map(|_| widen_at)
+        first.and(widen_at)
     }
 
     /// Gives the events to the member that takes over from this one. If the others are waiting for this member, they

@@ -233,13 +233,27 @@ fn a_new_order_repeats_an_offer_only_to_the_member_that_has_changed() {
 }
 
 #[test]
-fn a_member_offers_to_the_one_it_waits_for_and_to_the_rest_after_half_a_delay_of_silence() {
+fn a_member_offers_to_the_first_and_to_the_rest_if_it_hears_of_no_worker() {
+    Subject::new(2, 4).check(&[
+        (Raise(1), ""),
+        (Wait(250), "offer 1 to m0"),
+        (Wait(1_249), ""),
+        (Wait(1), "offer 1 to m1, offer 1 to m3"),
+    ]);
     Subject::new(2, 4).check(&[
         (Raise(1), ""),
         (Wait(250), "offer 1 to m0"),
         (Reported(0, Some(1)), "offer 1 to m1"),
-        (Wait(4_999), ""),
-        (Wait(1), "offer 1 to m3"),
+        (Wait(19_999), ""),
+    ]);
+}
+
+#[test]
+fn a_member_that_leaves_does_not_rely_on_the_first_alone() {
+    Subject::new(2, 3).check(&[
+        (Raise(1), ""),
+        (Wait(250), "offer 1 to m0"),
+        (Leave, "offer 1 to m0, offer 1 to m1"),
     ]);
 }
 
@@ -249,8 +263,7 @@ fn a_position_is_passed_on_once_to_the_members_that_were_offered_the_event() {
         (Raise(1), ""),
         (Raise(2), ""),
         (Wait(5_000), "offer 1 to m0, offer 2 to m0, offer 1 to m2, offer 2 to m2"),
-        (Reported(0, Some(0)), ""),
-        (Reported(1, Some(0)), "save 1, pass on 1 to m2"),
+        (Reported(1, Some(0)), "save 1, pass on 1 to m0, pass on 1 to m2"),
         (Reported(1, Some(0)), ""),
         (Wait(9_999), ""),
         (PassedOn(1), ""),
@@ -329,8 +342,8 @@ fn a_sync_moves_the_position_and_keeps_another_worker() {
         (OfferedBySender(1, 2), ""),
         (Raise(2), ""),
         (Synced(1), "save 1"),
-        (Wait(19_999), "offer 2 to m2, offer 2 to m0"),
-        (Wait(1), "start 2"),
+        (Wait(19_999), "offer 2 to m2"),
+        (Wait(1), "start 2, offer 2 to m0 as its sender"),
     ]);
     Subject::new(0, 2).check(&[
         (Raise(1), "start 1"),

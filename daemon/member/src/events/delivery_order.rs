@@ -20,8 +20,8 @@ pub(crate) struct DeliveryOrder {
     pub(super) members: BTreeMap<MemberId, bool>,
     /// The members that run each task, sorted by id. A map for each task would take ten times the memory.
     pub(crate) tasks: BTreeMap<Str, Vec<(MemberId, TaskInstance)>>,
-    /// The members on which each task has just stopped or fallen behind, and the time by which their reports are here.
-    awaited_reports: BTreeMap<Str, Vec<(MemberId, Duration)>>,
+    /// By task.
+    awaited_reports: BTreeMap<Str, Vec<AwaitedReports>>,
     /// `[alert] deduplicate-inline`.
     deduplicate_inline: bool,
     /// This member sends nothing before this time.
@@ -41,6 +41,15 @@ pub(crate) struct TaskInstance {
     pub(crate) since: Duration,
     /// For local tasks only: none of its events are sent before this time.
     pub(super) not_before: Duration,
+}
+
+/// A task has just stopped or fallen behind on `peer`. The events that it may have sent wait for its reports.
+#[derive(Debug)]
+pub(super) struct AwaitedReports {
+    pub(super) peer: MemberId,
+    pub(super) until: Duration,
+    /// True if it was sending events of the task, which it can also do from a later place in the order.
+    pub(super) was_worker: bool,
 }
 
 impl DeliveryOrder {
@@ -78,15 +87,14 @@ impl DeliveryOrder {
         instance_on(member, self.tasks.get(task)?)
     }
 
-    /// Holds the events of a task for which `peer` came before this member, because it may have sent them.
-    pub(super) fn await_reports(&mut self, peer: MemberId, task: &Str, until: Duration) {
-        self.awaited_reports.entry(task.clone()).or_default().push((peer, until));
+    pub(super) fn await_reports(&mut self, task: &Str, reports: AwaitedReports) {
+        self.awaited_reports.entry(task.clone()).or_default().push(reports);
     }
 
     pub(super) fn drop_expired_waits(&mut self) {
-        self.awaited_reports.retain(|_, peers| {
-            peers.retain(|(_, until)| self.now.elapsed < *until);
-            !peers.is_empty()
+        self.awaited_reports.retain(|_, awaited| {
+            awaited.retain(|it| self.now.elapsed < it.until);
+            !awaited.is_empty()
         });
     }
 
@@ -141,11 +149,15 @@ impl DeliveryOrder {
         }
         let id = &event.body.data.task;
         let Some(task) = self.task(self.me, id) else { return self.not_before };
-        let came_before = |peer: MemberId| {
-            !task.progress.is_ready() || order(&event.topic, [peer, self.me])[0] == peer
+        let is_ahead_of = |peer: MemberId| {
+            self.members.get(&self.me) == Some(&true)
+                && task.progress.is_ready()
+                && task.version == event.version
+                && order(&event.topic, [self.me, peer])[0] == self.me
         };
         let awaited = self.awaited_reports.get(id).into_iter().flatten();
-        let reported_at = awaited.filter(|(peer, _)| came_before(*peer)).map(|(_, until)| *until);
+        let reported_at =
+            awaited.filter(|it| it.was_worker || !is_ahead_of(it.peer)).map(|it| it.until);
         reported_at.fold(task.not_before.max(self.not_before), Duration::max)
     }
 

@@ -7,7 +7,7 @@ use alert::{AnonymousTopic, Event, HandlerName};
 use model::{MemberId, Str};
 use rpc::{AnnouncedTask, TaskList, TaskProgress};
 
-use super::delivery_order::TaskInstance;
+use super::delivery_order::{AwaitedReports, TaskInstance};
 use super::{Effect, Events};
 use crate::input::TaskStarted;
 use crate::output::{Output, Severity};
@@ -212,8 +212,17 @@ impl Events {
         };
         let changed: BTreeSet<Str> = ids.filter(differs).cloned().collect();
         self.order.drop_expired_waits();
+        let sent_by_peer = self.dedup.waiting().filter(|it| it.worker == Some(peer));
+        let worked_on: BTreeSet<Str> =
+            sent_by_peer.map(|it| it.event.body.data.task.clone()).collect();
         for id in &changed {
+            let was_ready = self.is_ready_on(peer, id);
             self.set_task_of(peer, id, listed.remove(id));
+            if was_ready && !self.is_ready_on(peer, id) {
+                let until = self.now.elapsed + SPREAD_TIME;
+                let was_worker = worked_on.contains(id);
+                self.order.await_reports(id, AwaitedReports { peer, until, was_worker });
+            }
         }
         self.failed.insert(peer, list.failed.into_iter().collect());
         self.note_leaving(peer, list.is_leaving);
@@ -227,14 +236,13 @@ impl Events {
         self.reorder(peer, &changed);
     }
 
+    fn is_ready_on(&self, member: MemberId, task: &str) -> bool {
+        self.order.task(member, task).is_some_and(|it| it.progress.is_ready())
+    }
+
     fn set_task_of(&mut self, peer: MemberId, id: &Str, task: Option<AnnouncedTask>) {
         let now = self.now.elapsed;
         let known = self.order.task(peer, id);
-        let was_ready = known.is_some_and(|it| it.progress.is_ready());
-        let is_ready = task.as_ref().is_some_and(|it| it.progress.is_ready());
-        if was_ready && !is_ready {
-            self.order.await_reports(peer, id, now + SPREAD_TIME);
-        }
         let Some(AnnouncedTask { version, progress, .. }) = task else {
             return self.order.remove_task(peer, id);
         };

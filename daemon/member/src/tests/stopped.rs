@@ -240,3 +240,25 @@ fn a_task_that_stops_delays_only_the_alerts_that_its_member_would_have_sent() {
     world.run(SECOND);
     assert_eq!(sent_by_0(&world).len(), topics.len());
 }
+
+#[test]
+fn the_first_member_waits_for_the_reports_of_a_later_one_that_was_sending() {
+    let mut world = World::cluster(2);
+    world.put_handler(0, "cpu", "h", "post");
+    for n in 0..2 {
+        world.input(n, started(&[]));
+    }
+    world.run(5 * SECOND);
+    world.outcome = fails();
+    world.raise(&[0, 1], "cpu", "a", 1);
+    world.run(SECOND);
+    let second = 1 - world.sent[0].0;
+    world.run_until(20 * SECOND, |world| world.sent.iter().any(|(by, ..)| *by == second));
+    world.input(second, stopped(false));
+    world.run(SECOND / 10);
+    world.input(second, Input::Stop);
+    world.sent.clear();
+    world.run(SECOND / 2);
+    assert_eq!(world.sent, []);
+    assert_arrives(&mut world, SECOND);
+}
