@@ -3,8 +3,9 @@
 //!
 //! After every change, [`Dedup::decide`] applies the rule in [`Queue::turn`].
 
+mod offers;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,12 +15,8 @@ use model::{MemberId, Str};
 use crate::done::{MAX_DONE, Positions};
 use crate::message::{Message, Offerer, Progress};
 use crate::queue::{Next, Queue, QueueId, Sending, Waiting};
+pub use offers::OFFER_AFTER;
 
-/// An event is offered to other members if it is not done after this time.
-pub const OFFER_AFTER: Duration = Duration::from_millis(250);
-/// A member that has heard of no worker for this long, or for half a delay, offers its events to all others. That is
-/// after a change of the delivery order has settled, and before gossip finds a member down.
-const WIDEN_AFTER: Duration = Duration::from_millis(1_500);
 /// A delivery that takes longer than this is reported to the others, and again every quarter of `delay-per-member`.
 const REPORT_AFTER: Duration = Duration::from_millis(100);
 /// Maximum number of waiting events. Further events are dropped and counted.
@@ -491,53 +488,6 @@ impl Dedup {
         let Some(sending) = queue.sending.as_mut().filter(|s| !s.is_stopping) else { return };
         sending.is_stopping = true;
         self.outputs.push_back(Output::Stop { queue: id, handler: handler_name(queue) });
-    }
-
-    /// Offers the events that have waited long enough, and returns the time of the next offer. A member that waits
-    /// offers them only to the worker, or at first only to the first in the order. If all offered to all, members that
-    /// are late because they are busy would make each other busier.
-    fn offer(&mut self, id: QueueId, order: &[MemberId]) -> Option<Duration> {
-        let Config { me, delay_per_member, redundancy } = self.config;
-        let queue = self.queues.get_mut(&id)?;
-        let is_sending = queue.worker == Some(me);
-        let widen_at = Some(queue.last_activity + WIDEN_AFTER.min(delay_per_member / 2))
-            .filter(|at| self.now < *at && !is_sending && !self.leaving);
-        let first = order.first().copied().filter(|first| *first != me && widen_at.is_some());
-        let awaited = queue.other_worker(me, order).or(first);
-        let limit = if redundancy == 0 { usize::MAX } else { redundancy };
-        let candidates = if awaited.is_some() { awaited.as_slice() } else { order };
-        let recipients = candidates.iter().copied().filter(|member| *member != me).take(limit);
-        let offered = recipients.clone().map(|to| queue.last_offered(to)).min()?;
-        for (position, waiting) in queue.events.range((Excluded(offered), Unbounded)) {
-            if waiting.since + OFFER_AFTER > self.now {
-                return Some(waiting.since + OFFER_AFTER);
-            }
-            for to in recipients.clone() {
-                if queue.last_offered(to) < *position {
-                    self.outputs.push_back(Output::Send(to, queue.offer(waiting, is_sending)));
-                    queue.offered.insert(to, *position);
-                }
-            }
-        }
-        first.and(widen_at)
-    }
-
-    /// Gives the events to the member that takes over from this one. If the others are waiting for this member, they
-    /// learn of its successor.
-    fn hand_over(&mut self, id: QueueId, order: &[MemberId]) {
-        let me = self.config.me;
-        let Some(queue) = self.queues.get_mut(&id) else { return };
-        let first_other = order.iter().copied().find(|member| *member != me);
-        let Some(successor) = queue.other_worker(me, order).or(first_other) else { return };
-        let before = queue.handed_over;
-        for (position, waiting) in queue.events.range((Excluded(before), Unbounded)) {
-            self.outputs.push_back(Output::Send(successor, queue.offer(waiting, false)));
-            queue.handed_over = *position;
-        }
-        if queue.handed_over > before && queue.members_ahead(me, order) == Some(0) {
-            queue.worker = Some(successor);
-            self.report(id, order);
-        }
     }
 
     /// Sends the position and the worker of a queue to the other members among `to`.

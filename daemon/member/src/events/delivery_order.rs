@@ -275,6 +275,30 @@ mod tests {
     }
 
     #[test]
+    fn only_a_member_that_was_ahead_of_a_stopped_task_goes_on_without_its_reports() {
+        let until = Duration::from_secs(1);
+        let event = Event { version: 1, ..event("cpu", "a", 1) };
+        let hashed = order("cpu", [member_id(0), member_id(1)]);
+        for (place, is_ready, task, was_worker, waits) in [
+            (0, true, run(1, true), false, false),
+            (1, true, run(1, true), false, true),
+            (0, false, run(1, true), false, true),
+            (0, true, run(2, true), false, true),
+            (0, true, run(1, false), false, true),
+            (0, true, run(1, true), true, true),
+        ] {
+            let (me, peer) = (hashed[place], hashed[1 - place]);
+            let id = &event.body.data.task;
+            let mut order = DeliveryOrder::new(me, true, Now::default());
+            order.members.insert(me, is_ready);
+            order.put_task(me, id, task);
+            order.await_reports(id, AwaitedReports { peer, until, was_worker });
+            let case = (place, is_ready, task, was_worker);
+            assert_eq!(order.may_send_from(&event) == until, waits, "{case:?}");
+        }
+    }
+
+    #[test]
     fn a_replay_is_delivered_by_this_member_only() {
         let mut order = DeliveryOrder::new(member_id(0), true, Now::default());
         order.members.insert(member_id(1), true);
