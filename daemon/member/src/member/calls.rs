@@ -98,7 +98,9 @@ impl Member {
         let succeeded = matches!(result, Ok(Ok(_)));
         let is_gone = to.is_some_and(|peer| self.note_result(peer, purpose, &result));
         match (purpose, to) {
-            (Purpose::Frame, Some(peer)) if is_gone => self.drop_messages(peer),
+            (Purpose::Frame, Some(peer)) if is_gone || !self.is_up(peer) => {
+                self.drop_messages(peer);
+            }
             (Purpose::Frame, Some(peer)) => self.frame_ended(peer, succeeded),
             (Purpose::Push, Some(peer)) => self.push_ended(peer, succeeded),
             (Purpose::Sync, _) => self.sync_step_ended(result),

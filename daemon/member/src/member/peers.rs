@@ -161,8 +161,12 @@ impl Member {
     pub(super) fn peer_down(&mut self, id: MemberId) {
         if let Some(peer) = self.peers.get_mut(&id) {
             peer.digests = None;
+            peer.positions_synced = false;
         }
-        self.drop_messages(id);
+        // Gossip may be wrong, and a peer that is still up would not know that it has missed messages.
+        if !self.is_up(id) {
+            self.drop_messages(id);
+        }
         self.ping(id);
     }
 

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use alert::HandlerSpec;
+use notify::Outcome;
 
-use super::world::{World, put_handler};
+use super::world::{World, member_id, put_handler};
 use crate::{Command, CommandError, Done, Input, Readiness, TaskStarted};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -99,15 +100,37 @@ fn when_the_first_owner_is_killed_the_next_one_sends() {
 }
 
 #[test]
+fn a_member_that_is_taken_for_down_for_a_moment_misses_no_report() {
+    let mut world = three();
+    world.outcome = Outcome::Failed { retryable: true, text: "busy".into() };
+    for at in 1..=3 {
+        world.raise(&[0, 1, 2], "cpu", "a", at);
+    }
+    // The waiting members make their offers, and have no reason to ask again.
+    world.run(2 * SECOND);
+    let sender = world.sent[0].0;
+    world.sent.clear();
+    world.outcome = Outcome::Delivered;
+    world.run_until(10 * SECOND, |world| world.member(sender).pending_count() == 0);
+    // The last reports wait for the next frame.
+    let other = (sender + 1) % 3;
+    world.undialable.insert(format!("m{other}:9090"));
+    world.input(sender, Input::HungUp { member: member_id(other) });
+    world.run(60 * SECOND);
+    assert_eq!(world.member(other).counters().gossip.renewals, 1, "it was declared down");
+    assert_eq!(world.copies().into_values().collect::<Vec<_>>(), [1, 1, 1]);
+}
+
+#[test]
 fn an_event_that_all_hold_survives_the_kill_of_all() {
     let mut world = three();
-    world.outcome = notify::Outcome::Failed { retryable: true, text: "503".into() };
+    world.outcome = Outcome::Failed { retryable: true, text: "503".into() };
     world.raise(&[0, 1, 2], "cpu", "a", 1);
     world.run(SECOND);
     for n in 0..3 {
         world.kill(n);
     }
-    world.outcome = notify::Outcome::Delivered;
+    world.outcome = Outcome::Delivered;
     let before = world.sent.len();
     for n in 0..3 {
         world.start(n);
@@ -121,7 +144,7 @@ fn an_event_that_all_hold_survives_the_kill_of_all() {
 fn a_member_that_starts_waits_for_one_that_is_sending() {
     for first in 0..3 {
         let mut world = three();
-        world.outcome = notify::Outcome::Failed { retryable: true, text: "503".into() };
+        world.outcome = Outcome::Failed { retryable: true, text: "503".into() };
         world.raise(&[0, 1, 2], "cpu", "a", 1);
         world.run(SECOND);
         for n in 0..3 {
@@ -222,7 +245,7 @@ fn a_removed_member_with_seeds_sends_nothing_until_it_is_added_again() {
         world.input(n, inline_task(true));
     }
     world.run(10 * SECOND);
-    let id = super::world::member_id(1);
+    let id = member_id(1);
     assert!(world.command(0, Command::RemoveMember { id }).is_ok());
     world.run(SECOND);
     world.raise(&[0, 1], TOPIC, "a", 1);
@@ -413,7 +436,7 @@ fn a_failing_disk_hides_nothing_that_was_saved_before() {
 #[test]
 fn deploying_other_tasks_does_not_offer_waiting_events_again() {
     let mut world = three();
-    world.outcome = notify::Outcome::Failed { retryable: true, text: "HTTP 503".into() };
+    world.outcome = Outcome::Failed { retryable: true, text: "HTTP 503".into() };
     world.raise(&[0, 1, 2], "cpu", "a", 1);
     world.run(3 * SECOND);
     let offers = |world: &World| [0, 1, 2].map(|n| world.member(n).counters().messages["offer"]);
