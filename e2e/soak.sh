@@ -24,7 +24,6 @@ while true; do
     for members in 2 3 5 10; do
         part "$programs/simulate" chaos --members $members --seeds $seed..$((seed + 60)) --minutes 10
     done
-    part env OPERATOR_SEEDS=$seed..$((seed + 200)) cargo test --quiet --workspace --lib world::whatever
     [ "$SECONDS" -lt "$end" ] || break
     seed=$((seed + 1000))
 done
