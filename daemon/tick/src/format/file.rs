@@ -29,8 +29,9 @@ pub fn format_file(script: &str) -> Result<String, Diagnostic> {
             due.flat_map(|(_, text)| [" ", text]).collect()
         })
     });
-    let comments = |text: &str| text.matches("//").count();
-    formatted.filter(|formatted| comments(formatted) >= comments(script)).ok_or_else(|| {
+    // Formatting keeps every slash, unless it loses a comment.
+    let slashes = |text: &str| text.matches('/').count();
+    formatted.filter(|formatted| slashes(formatted) == slashes(script)).ok_or_else(|| {
         Diagnostic::new(Pos::default(), "the script cannot be formatted safely: please report this")
     })
 }
@@ -96,6 +97,9 @@ mod tests {
                 "stream|from() // a\n.x('//') // b\n|y()",
                 "stream\n    |from() // a\n        .x('//') // b\n    |y()\n",
             ),
+            // Two regexes, and no comment.
+            ("/a//b/", "/a/\n\n/b/\n"),
+            ("var a = /b///c", "var a = /b/ //c\n"),
             ("var a = [ // x\n'b', // y\n]", "var a = ['b'] // x // y\n"),
             ("var a = lambda: ((b)) // x\nAND c // y", "var a = lambda: b AND // x\nc // y\n"),
             (
