@@ -129,6 +129,6 @@ pub(crate) fn conjunction(a: Lambda, b: Lambda) -> Lambda {
     let pos = right.pos;
     let depth = left.depth.max(right.depth) + 1;
     let op = BinaryOp::And;
-    let kind = ExprKind::Binary { op, left, right, parens: false, multi_line: false };
-    Lambda { expr: Expr { pos, depth, comment: None, kind }.into() }
+    let kind = ExprKind::Binary { op, left, right, multi_line: false };
+    Lambda { expr: Expr { pos, depth, comment: None, parens: false, kind }.into() }
 }

@@ -73,6 +73,8 @@ pub struct Expr {
     pub kind: ExprKind,
     /// Boxed, because each running task keeps its lambdas, which have no comments.
     pub comment: Option<Box<Comment>>,
+    /// True if the formatter puts the expression in parentheses.
+    pub parens: bool,
     /// Height of the tree, including this node; at most [`MAX_DEPTH`].
     pub depth: u32,
 }
@@ -101,7 +103,7 @@ pub enum ExprKind {
     /// `-x` or `!x`
     Unary { op: UnaryOp, operand: Box<Expr> },
     /// `left op right`; `multi_line` if the operands start on different lines.
-    Binary { op: BinaryOp, left: Box<Expr>, right: Box<Expr>, parens: bool, multi_line: bool },
+    Binary { op: BinaryOp, left: Box<Expr>, right: Box<Expr>, multi_line: bool },
     /// `name(args)`: a function inside a lambda, or a global function outside.
     Call(Call),
     /// `['a', b, *]`
@@ -116,7 +118,7 @@ impl Expr {
     /// The caller must check the depth against [`MAX_DEPTH`].
     pub(crate) fn new(pos: Pos, kind: ExprKind) -> Self {
         let depth = kind.children().iter().map(|child| child.depth).max().unwrap_or(0) + 1;
-        Self { pos, kind, comment: None, depth }
+        Self { pos, kind, comment: None, parens: false, depth }
     }
 
     /// Visits this expression and all its subexpressions, parents first, from left to right.

@@ -100,11 +100,22 @@ impl Printer {
             return;
         }
         let fresh = self.comment(expr.comment.as_deref(), indent, fresh);
+        if expr.parens {
+            self.indent(indent, fresh);
+            self.push(&["("]);
+            self.bare(&expr.kind, indent + STEP, false);
+            self.push(&[")"]);
+        } else {
+            self.bare(&expr.kind, indent, fresh);
+        }
+    }
+
+    /// Prints an expression without its comment and parentheses.
+    fn bare(&mut self, kind: &ExprKind, indent: usize, fresh: bool) {
         // These start with a subexpression, which may print a comment before it indents.
-        let delegates =
-            matches!(expr.kind, ExprKind::Binary { parens: false, .. } | ExprKind::Chain { .. });
+        let delegates = matches!(kind, ExprKind::Binary { .. } | ExprKind::Chain { .. });
         self.indent(indent, fresh && !delegates);
-        match &expr.kind {
+        match kind {
             ExprKind::Int { value, octal: true } => self.push(&[&format!("0{value:o}")]),
             ExprKind::Int { value, .. } => self.push(&[&value.to_string()]),
             ExprKind::Float(value) => {
@@ -123,14 +134,10 @@ impl Printer {
                 self.push(&[op.as_ref()]);
                 self.expr(operand, indent, false);
             }
-            ExprKind::Binary { op, left, right, parens, multi_line } => {
-                let (open, close, indent) =
-                    if *parens { ("(", ")", indent + STEP) } else { ("", "", indent) };
-                self.push(&[open]);
-                self.expr(left, indent, fresh && !parens);
+            ExprKind::Binary { op, left, right, multi_line } => {
+                self.expr(left, indent, fresh);
                 self.push(&[" ", op.symbol(), if *multi_line { "\n" } else { " " }]);
                 self.expr(right, indent, *multi_line);
-                self.push(&[close]);
             }
             ExprKind::Call(call) => self.call(call, indent),
             ExprKind::List(items) => {

@@ -187,6 +187,20 @@ fn comments_find_a_place_that_lasts() {
     }
 }
 
+#[test]
+fn formatting_keeps_the_parentheses_that_the_syntax_may_need() {
+    for (script, expect) in [
+        (r#"lambda: "a" =~ ((/b/)) == (TRUE)"#, "lambda: \"a\" =~ (/b/) == TRUE\n"),
+        ("lambda: (*) AND (/b/)", "lambda: (*) AND (/b/)\n"),
+        ("var a = (b) (1 + 2)", "var a = (b)\n\n(1 + 2)\n"),
+        ("var a = 1 (-2)", "var a = 1\n\n(-2)\n"),
+        ("var a = (f()) (('b'))", "var a = f()\n\n'b'\n"),
+    ] {
+        assert_eq!(format(script).as_deref(), Ok(expect), "{script}");
+        assert_eq!(format(expect).as_deref(), Ok(expect), "{script}, again");
+    }
+}
+
 /// Texts made of tokens, so that many of them parse.
 fn soup() -> impl Strategy<Value = String> {
     let token = prop::sample::select(vec![
@@ -228,8 +242,15 @@ fn soup() -> impl Strategy<Value = String> {
         " / ",
         "(x)",
         "(1 + 2)",
+        "(-1)",
+        "(/re/)",
+        "(*)",
     ]);
-    prop::collection::vec(token, 0..40).prop_map(|tokens| tokens.concat())
+    // Short texts parse far more often.
+    let length = prop_oneof![0..8_usize, 0..40_usize];
+    length
+        .prop_flat_map(move |length| prop::collection::vec(token.clone(), length))
+        .prop_map(|tokens| tokens.concat())
 }
 
 /// Expressions that parse, with comments and line breaks anywhere.
@@ -257,6 +278,8 @@ fn formatting_settles(script: &str) -> Result<(), TestCaseError> {
     let Ok(mut text) = format(script) else { return Ok(()) };
     let without_space = |text: &str| text.split_whitespace().collect::<String>();
     let first = without_space(&text);
+    let statements = |text: &str| parse(text).map(|program| program.statements.len());
+    prop_assert_eq!(statements(&text), statements(script), "{}", script);
     let file = format_file(script).map_err(|e| TestCaseError::fail(format!("{script}: {e}")))?;
     prop_assert_eq!(without_space(&file).len(), first.len(), "{}", script);
     prop_assert_eq!(format_file(&file), Ok(file), "{}", script);

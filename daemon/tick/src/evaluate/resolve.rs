@@ -36,11 +36,10 @@ impl Evaluator<'_> {
             ExprKind::Unary { op, operand } => {
                 ExprKind::Unary { op: *op, operand: Box::new(self.resolve(operand)?) }
             }
-            ExprKind::Binary { op, left, right, parens, multi_line } => ExprKind::Binary {
+            ExprKind::Binary { op, left, right, multi_line } => ExprKind::Binary {
                 op: *op,
                 left: Box::new(self.resolve(left)?),
                 right: Box::new(self.resolve(right)?),
-                parens: *parens,
                 multi_line: *multi_line,
             },
             ExprKind::Call(call) => {
@@ -54,7 +53,7 @@ impl Evaluator<'_> {
             }
             other => other.clone(),
         };
-        let resolved = Expr::new(expr.pos, kind);
+        let resolved = Expr { parens: expr.parens, ..Expr::new(expr.pos, kind) };
         if resolved.depth > MAX_DEPTH {
             let text = format!("lambda is nested too deeply; the limit is {MAX_DEPTH}");
             return Err(Diagnostic::at(expr.pos, text));

@@ -101,7 +101,7 @@ mod tests {
             ("/a//b/", "/a/\n\n/b/\n"),
             ("var a = /b///c", "var a = /b/ //c\n"),
             ("var a = [ // x\n'b', // y\n]", "var a = ['b'] // x // y\n"),
-            ("var a = lambda: ((b)) // x\nAND c // y", "var a = lambda: b AND // x\nc // y\n"),
+            ("var a = lambda: ((1)) // x\nAND c // y", "var a = lambda: 1 AND // x\nc // y\n"),
             (
                 "var a = f(b, // x\n'''c \n// d''') // y",
                 "var a = f(\n    b, // x\n    '''c \n// d''' // y\n)\n",

@@ -360,7 +360,8 @@ fn an_inlined_lambda_keeps_one_state_for_all_groups() {
     use crate::ast::{Expr, ExprKind};
     let inner = parse_lambda("count()").expect("valid").expr;
     let kind = ExprKind::Lambda(inner);
-    let expr = Expr { pos: crate::ast::Pos::default(), kind, comment: None, depth: 2 };
+    let expr =
+        Expr { pos: crate::ast::Pos::default(), kind, comment: None, parens: false, depth: 2 };
     let compiled = Compiled::new(&Lambda { expr: Arc::new(expr) }, Expected::Any).expect("valid");
     let env = Env { now: NOW, zone: &TimeZone::UTC, seed: 7, work: &Work::default() };
     for n in 1..4 {

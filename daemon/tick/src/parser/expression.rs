@@ -125,7 +125,7 @@ impl<'a> Parser<'a> {
             let first = self.primary()?;
             let right = Box::new(self.binary(first, op.precedence() + 1)?);
             let multi_line = starts_new_line(line_of(&left), &right);
-            let kind = ExprKind::Binary { op, left: left.into(), right, parens: false, multi_line };
+            let kind = ExprKind::Binary { op, left: left.into(), right, multi_line };
             left = node(pos, kind, None)?;
         }
         Ok(left)
@@ -141,17 +141,23 @@ impl<'a> Parser<'a> {
         })
     }
 
-    /// The tree keeps only one pair of parentheses, and only around a binary expression.
+    /// The tree keeps one pair of parentheses, and only where the text may read differently without
+    /// them: a name could become a call, and `-`, `/` or `*` an operator.
     fn parenthesized(&mut self) -> Parsed {
         let mut comment = self.take_comment();
         self.next();
         let mut expr = self.binary_expression()?;
         self.expect(Token::Symbol(")"))?;
         append(&mut comment, expr.comment.take());
-        if let ExprKind::Binary { parens, .. } = &mut expr.kind {
-            *parens = true;
-        }
-        Ok(Expr { comment, ..expr })
+        let parens = matches!(
+            expr.kind,
+            ExprKind::Binary { .. }
+                | ExprKind::Unary { .. }
+                | ExprKind::Identifier(_)
+                | ExprKind::Regex(_)
+                | ExprKind::Star
+        );
+        Ok(Expr { comment, parens, ..expr })
     }
 
     fn unary(&mut self, op: UnaryOp) -> Parsed {
@@ -198,7 +204,7 @@ fn check_depth(depth: u32, limit: u32, pos: Pos) -> Result<(), Diagnostic> {
 /// The comment of the element that is printed first.
 fn leading_comment(expr: &mut Expr) -> &mut Option<Box<Comment>> {
     match &mut expr.kind {
-        ExprKind::Binary { parens: false, left, .. } => leading_comment(left),
+        ExprKind::Binary { left, .. } if !expr.parens => leading_comment(left),
         _ => &mut expr.comment,
     }
 }
@@ -214,7 +220,9 @@ fn line_of(expr: &Expr) -> u32 {
 /// True if the formatter must break the line before `expr`, which follows something on `line`.
 fn starts_new_line(line: u32, expr: &Expr) -> bool {
     let mut first = expr;
-    while let ExprKind::Binary { parens: false, left, .. } = &first.kind {
+    while let ExprKind::Binary { left, .. } = &first.kind
+        && !first.parens
+    {
         first = left;
     }
     line_of(expr) != line || first.comment.is_some()
