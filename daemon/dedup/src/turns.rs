@@ -161,10 +161,14 @@ impl Dedup {
             let new = || Queue::new(event.topic.clone(), handler.clone(), now);
             let queue = self.queues.entry(id).or_insert_with(new);
             queue.events.insert(position, Waiting { event: Arc::clone(event), since: now });
-            if offerer.is_some_and(|it| it.is_sending) && queue.sending.is_none() {
-                queue.worker = from;
-                queue.last_activity = now;
-            }
+        }
+        if let Some(queue) = self.queues.get_mut(&id)
+            && offerer.is_some_and(|it| it.is_sending)
+            && queue.sending.is_none()
+            && (is_new || queue.worker.is_none())
+        {
+            queue.worker = from;
+            queue.last_activity = now;
         }
         self.decide(id, cluster);
         is_new
@@ -175,13 +179,10 @@ impl Dedup {
         let me = self.config.me;
         let Progress { queue: id, position, worker, is_passed_on } = progress;
         self.now = now;
-        let is_news = self.done.position(id) < position;
         if is_passed_on {
-            if is_news {
-                self.merge(now, id, position, cluster);
-            }
-            return;
+            return self.merge(now, id, position, cluster);
         }
+        let is_news = self.done.position(id) < position;
         self.advance(id, position);
         let Some(queue) = self.queues.get_mut(&id) else { return };
         if is_news {
@@ -210,8 +211,11 @@ impl Dedup {
         self.decide(id, cluster);
     }
 
-    /// Merges a position that says nothing about the worker.
+    /// Merges a position that comes without a worker. If it is news, another member has taken this one's turn.
     pub fn merge(&mut self, now: Duration, queue: QueueId, to: Position, cluster: &impl Cluster) {
+        if to <= self.done.position(queue) {
+            return;
+        }
         let worker = self.queues.get(&queue).and_then(|queue| queue.worker);
         let worker = worker.filter(|worker| *worker != self.config.me);
         self.handle_progress(

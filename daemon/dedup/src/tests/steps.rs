@@ -6,7 +6,7 @@ use std::time::Duration;
 use alert::{Event, Position};
 use model::{MemberId, Time};
 
-use super::{DELAY, HANDLER, Up, event, member};
+use super::{DELAY, HANDLER, Hold, Up, event, member};
 use crate::*;
 
 /// Events and positions are given by their time, and members by their place in the delivery order.
@@ -26,6 +26,8 @@ enum Step {
     Stopped,
     /// Milliseconds.
     Wait(u64),
+    /// No event is due for this many milliseconds.
+    Held(u64),
     Down(usize),
     Back(usize),
     Started(usize),
@@ -124,6 +126,10 @@ impl Subject {
             Delivered => dedup.ended(now, queue(), true, up),
             Stopped => dedup.ended(now, queue(), false, up),
             Wait(millis) => self.wait(Duration::from_millis(millis)),
+            Held(millis) => {
+                let until = now + Duration::from_millis(millis);
+                up.hold = Some(Hold { until, is_skipped: false });
+            }
             Down(n) => {
                 up.members.remove(&n);
                 dedup.cluster_changed(now, up);
@@ -332,6 +338,32 @@ fn an_offer_from_the_sender_makes_even_the_first_member_wait() {
     Subject::new(0, 2).check(&[
         (OfferedBySender(1, 1), ""),
         (Wait(9_999), "offer 1 to m1"),
+        (Wait(1), "start 1"),
+    ]);
+}
+
+#[test]
+fn so_does_an_offer_of_an_event_that_it_has_raised_itself() {
+    Subject::new(1, 3).check(&[
+        (Raise(1), ""),
+        (OfferedBySender(1, 2), ""),
+        (Down(0), ""),
+        (Wait(9_999), "offer 1 to m2"),
+        (Wait(1), "start 1"),
+    ]);
+}
+
+#[test]
+fn a_sync_without_news_does_not_end_the_turn_that_the_others_wait_for() {
+    Subject::new(1, 2).check(&[
+        (Down(0), ""),
+        (Raise(1), "start 1"),
+        (Back(0), ""),
+        (Held(1_000), ""),
+        (StopAll, "stop"),
+        (Stopped, ""),
+        (Synced(0), ""),
+        (Wait(999), "offer 1 to m0 as its sender"),
         (Wait(1), "start 1"),
     ]);
 }
