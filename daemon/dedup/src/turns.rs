@@ -77,6 +77,8 @@ pub struct PendingEvent {
     pub handler: Str,
     /// The member that is sending it, as far as this one knows.
     pub worker: Option<MemberId>,
+    /// When this member got it.
+    pub since: Duration,
 }
 
 /// Ensures that each event is sent once. It is deterministic, so the simulator runs the same code as the daemon.
@@ -544,5 +546,6 @@ fn pending_events(queue: &Queue) -> impl Iterator<Item = PendingEvent> {
         event: Arc::clone(&waiting.event),
         handler: queue.handler.clone(),
         worker: queue.worker,
+        since: waiting.since,
     })
 }

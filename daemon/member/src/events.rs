@@ -67,6 +67,9 @@ pub(crate) struct Events {
     tasks: BTreeMap<Str, LocalTask>,
     /// Those that were stopped but still have pending events. Until these are done, other members see them as running.
     stopped_tasks: BTreeSet<Str>,
+    /// The shared tasks of the cluster that this member has left, until the daemon has stopped them. Their events are
+    /// ignored, because that cluster sends them.
+    pub(crate) left_behind: BTreeSet<Str>,
     /// True with `[cluster] task-members`.
     spreads_tasks: bool,
     /// The tasks that could not start, by member.
@@ -104,6 +107,7 @@ impl Events {
             handlers: Handlers::default(),
             tasks: BTreeMap::new(),
             stopped_tasks: BTreeSet::new(),
+            left_behind: BTreeSet::new(),
             spreads_tasks: config.task_members > 0,
             failed: BTreeMap::new(),
             leaving: BTreeSet::new(),
@@ -197,12 +201,14 @@ impl Events {
         self.cluster_changed();
     }
 
-    /// Sets the members that are up, including this one, and which of them are ready.
-    pub(crate) fn set_members(&mut self, members: BTreeMap<MemberId, bool>) {
-        if members != self.order.members {
-            let before = std::mem::replace(&mut self.order.members, members.clone());
-            self.order_changed(|id| before.get(&id) != members.get(&id));
+    /// Sets the members that are up, including this one, and which of them are ready. Returns true if this is a change.
+    pub(crate) fn set_members(&mut self, members: BTreeMap<MemberId, bool>) -> bool {
+        if members == self.order.members {
+            return false;
         }
+        let before = std::mem::replace(&mut self.order.members, members.clone());
+        self.order_changed(|id| before.get(&id) != members.get(&id));
+        true
     }
 
     pub(crate) fn set_alone(&mut self, alone: bool) {
@@ -255,12 +261,17 @@ impl Events {
         self.dedup.is_idle() && self.delivery.running() == 0
     }
 
-    /// Drops the cluster's positions and pending events, except for the events that only this member can deliver.
-    pub(crate) fn leave_cluster(&mut self, config: &Config) {
+    /// Drops the cluster's positions and pending events, except for the events that only this member can deliver, and
+    /// those that its local tasks have raised after the `cutoff` of the handover.
+    pub(crate) fn leave_cluster(&mut self, config: &Config, cutoff: Duration) {
         let old = std::mem::replace(&mut self.dedup, new_dedup(self.me, config));
         let is_local = |event: &Event| self.order.order(event).iter().all(|id| *id == self.me);
-        let local: Vec<PendingEvent> =
-            old.waiting().filter(|p| p.event.group.is_none() && is_local(&p.event)).collect();
+        let is_late = |it: &PendingEvent| {
+            cutoff < it.since && !self.left_behind.contains(&it.event.body.data.task)
+        };
+        let stays =
+            |it: &PendingEvent| it.event.group.is_none() && (is_local(&it.event) || is_late(it));
+        let local: Vec<PendingEvent> = old.waiting().filter(stays).collect();
         self.delivery = new_delivery(config);
         self.forget_due_messages();
         for handler in self.handlers.iter() {

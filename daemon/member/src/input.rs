@@ -100,6 +100,8 @@ pub enum Input {
     Rewrite { ticket: Ticket, records: Vec<Vec<u8>> },
     /// The response to [`crate::Output::NeedCluster`].
     NextCluster(NewCluster),
+    /// The response to [`crate::Output::SaveSpecs`].
+    SharedTasksStopped,
     /// `[cluster] keys` changed.
     Keys(KeyRing),
     /// None of the seeds has a cluster, so this member creates it.

@@ -119,6 +119,7 @@ impl Member {
             Input::TaskFailed(id) => self.events.task_failed(id),
             Input::HandOverTasks => self.events.set_leaving(true),
             Input::TaskStopped { id, deleted } => self.task_stopped(&id, deleted),
+            Input::SharedTasksStopped => self.events.left_behind.clear(),
             Input::Disk(error) => self.disk_changed(error),
             Input::Keys(keys) => {
                 self.config.keys = keys;

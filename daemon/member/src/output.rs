@@ -46,7 +46,8 @@ pub enum Output {
     /// Another member has raised a level for an alert of this local task that the task has not raised. If that level
     /// is false, the member that raised it may never correct it, so the task should check its levels.
     LevelsChanged(Str),
-    /// This member was removed: save the cluster's shared definitions in the data directory.
+    /// This member was removed: save the cluster's shared definitions in the data directory. Send
+    /// [`crate::Input::SharedTasksStopped`] once the earlier [`Output::DefinitionChanged`] have been applied.
     SaveSpecs(Vec<(SpecKey, Str)>),
     /// This member has used up its spare cluster id. Supply another with [`crate::Input::NextCluster`].
     NeedCluster,

@@ -4,6 +4,7 @@ mod cut_off;
 mod direct_probe;
 mod ending;
 mod future;
+mod handover;
 mod history_records;
 mod limits;
 mod membership;

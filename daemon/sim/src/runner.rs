@@ -51,6 +51,8 @@ pub(crate) enum Job {
     Removal(MemberId),
     /// Check which tasks should run here. If true, it repeats.
     Place(bool),
+    /// Stop the tasks of the cluster that this member has left.
+    StopShared,
     /// Write the snapshots of all tasks. It repeats.
     Save,
     /// The timeout of a task is due.

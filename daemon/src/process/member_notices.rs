@@ -41,7 +41,10 @@ impl MemberNotices {
                 Notice::ClusterChanged(cluster, state, key) => {
                     let _ = changes.send(Some((cluster, state, key)));
                 }
-                Notice::SaveSpecs(specs) => self.save(&specs),
+                Notice::SaveSpecs(specs) => {
+                    self.save(&specs);
+                    follower.spawn(self.app.tasks.clone().stop_shared());
+                }
                 Notice::LevelsChanged(task) => self.app.tasks.runner.recheck_levels(&task),
                 Notice::NeedCluster => {
                     self.app.member.tell(member::Input::NextCluster(new_cluster()));

@@ -6,8 +6,9 @@
 
 use std::collections::BTreeSet;
 use std::mem;
+use std::sync::Arc;
 
-use member::{Command, Member};
+use member::{Command, Input, Member};
 use model::{Str, Time};
 use parking_lot::Mutex;
 use rpc::SpecKey;
@@ -128,6 +129,12 @@ impl Tasks {
             changes.added.notified().await;
             drop(self.begin_change().await);
         }
+    }
+
+    /// After this member has left its cluster: tells it once the tasks of that cluster have stopped.
+    pub(crate) async fn stop_shared(self: Arc<Self>) {
+        let _changing = self.begin_change().await;
+        self.runner.member.tell(Input::SharedTasksStopped);
     }
 
     /// Writes entries to the map, except those of the load directory.

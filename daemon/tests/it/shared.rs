@@ -114,6 +114,8 @@ async fn new_and_restarted_members_have_the_tasks_of_the_cluster() {
     let saved = std::fs::read_to_string(members[2].path("data/removed-tasks/added.json"));
     let again = change(&members[2], "POST", "/tasks", &saved.expect("it is saved")).await;
     assert_eq!(again.success().json()["executing"], true);
+    members[2].write("cpu,host=a value=99").await;
+    until("it raises alerts again", async || same(&members[2].events("cpu").await.len(), &1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

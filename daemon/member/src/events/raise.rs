@@ -18,7 +18,7 @@ impl Events {
     pub(crate) fn raise(&mut self, event: Event) {
         if self.order.is_ready_only_elsewhere(&event) {
             self.counters.warming_up += 1;
-        } else {
+        } else if !self.left_behind.contains(&event.body.data.task) {
             self.accept(event);
         }
     }

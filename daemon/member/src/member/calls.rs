@@ -97,8 +97,10 @@ impl Member {
         self.counters.calls_failed += u64::from(result.is_err());
         let succeeded = matches!(result, Ok(Ok(_)));
         let is_gone = to.is_some_and(|peer| self.note_result(peer, purpose, &result));
+        // A member that is being removed chooses another successor only when this one is known to be down.
+        let gives_up = is_gone && !self.membership.is_handing_over();
         match (purpose, to) {
-            (Purpose::Frame, Some(peer)) if is_gone || !self.is_up(peer) => {
+            (Purpose::Frame, Some(peer)) if gives_up || !self.is_up(peer) => {
                 self.drop_messages(peer);
             }
             (Purpose::Frame, Some(peer)) => self.frame_ended(peer, succeeded),

@@ -24,7 +24,8 @@ const RETRY: Duration = Duration::from_millis(200);
 /// The messages for one peer. They stay here until the peer has them.
 #[derive(Debug, Default)]
 pub(super) struct Outbox {
-    messages: VecDeque<Message>,
+    /// Each with the time at which it was queued.
+    messages: VecDeque<(Duration, Message)>,
     bytes: usize,
     /// The number of messages at the front that are in flight.
     in_flight: usize,
@@ -33,39 +34,40 @@ pub(super) struct Outbox {
 
 impl Outbox {
     /// Returns false if the outbox is full.
-    fn push(&mut self, message: Message) -> bool {
+    fn push(&mut self, now: Duration, message: Message) -> bool {
         let fits = self.messages.len() < MAX_QUEUED && self.bytes < MAX_QUEUED_BYTES;
         if fits {
             self.bytes += message.weight();
-            self.messages.push_back(message);
+            self.messages.push_back((now, message));
         }
         fits
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.messages.is_empty()
+    /// True if the peer has all messages that were queued until this time.
+    pub(super) fn has_sent_until(&self, time: Duration) -> bool {
+        self.messages.front().is_none_or(|(queued, _)| time < *queued)
     }
 
     /// The time of the next frame.
     pub(super) fn due(&self) -> Option<Duration> {
-        (!self.is_empty() && self.in_flight == 0).then_some(self.not_before)
+        (!self.messages.is_empty() && self.in_flight == 0).then_some(self.not_before)
     }
 
     fn next_frame(&mut self, now: Duration) -> Vec<Message> {
         let mut bytes = 0;
-        let fits = |message: &&Message| {
+        let fits = |(_, message): &&(Duration, Message)| {
             bytes += message.weight();
             bytes <= FRAME_BYTES
         };
         self.in_flight = self.messages.iter().take_while(fits).count().max(1);
         self.not_before = if self.in_flight < self.messages.len() { now } else { now + GAP };
-        self.messages.iter().take(self.in_flight).cloned().collect()
+        self.messages.iter().take(self.in_flight).map(|(_, message)| message.clone()).collect()
     }
 
     fn frame_ended(&mut self, now: Duration, arrived: bool) {
         let count = std::mem::take(&mut self.in_flight);
         if arrived {
-            self.bytes -= self.messages.drain(..count).map(|m| m.weight()).sum::<usize>();
+            self.bytes -= self.messages.drain(..count).map(|(_, m)| m.weight()).sum::<usize>();
         } else if count > 0 {
             self.not_before = now + RETRY;
         }
@@ -75,7 +77,7 @@ impl Outbox {
 impl Member {
     pub(super) fn queue_message(&mut self, to: MemberId, message: Message) {
         *self.counters.messages.entry(message.name()).or_default() += 1;
-        let fits = self.peers.entry(to).or_default().outbox.push(message);
+        let fits = self.peers.entry(to).or_default().outbox.push(self.now.elapsed, message);
         self.counters.messages_dropped += u64::from(!fits);
     }
 
@@ -144,10 +146,10 @@ mod tests {
     fn the_first_frame_is_sent_at_once_and_the_next_one_after_a_gap() {
         let mut outbox = Outbox::default();
         assert_eq!(outbox.due(), None);
-        assert!(outbox.push(progress(0)));
+        assert!(outbox.push(NOW, progress(0)));
         assert!(outbox.due().is_some_and(|at| at <= NOW));
         assert_eq!(outbox.next_frame(NOW).len(), 1);
-        assert!(outbox.push(progress(1)) && outbox.push(progress(2)));
+        assert!(outbox.push(NOW, progress(1)) && outbox.push(NOW, progress(2)));
         assert_eq!(outbox.due(), None, "one frame at a time");
         outbox.frame_ended(NOW, true);
         assert_eq!(outbox.due(), Some(NOW + GAP));
@@ -157,9 +159,9 @@ mod tests {
     #[test]
     fn a_lost_frame_is_resent_before_newer_messages() {
         let mut outbox = Outbox::default();
-        assert!(outbox.push(progress(0)) && outbox.push(progress(1)));
+        assert!(outbox.push(NOW, progress(0)) && outbox.push(NOW, progress(1)));
         outbox.next_frame(NOW);
-        assert!(outbox.push(progress(2)));
+        assert!(outbox.push(NOW, progress(2)));
         outbox.frame_ended(NOW, false);
         assert_eq!(outbox.due(), Some(NOW + RETRY));
         assert_eq!(outbox.next_frame(NOW), [progress(0), progress(1), progress(2)]);
@@ -168,10 +170,13 @@ mod tests {
     #[test]
     fn the_messages_for_an_unresponsive_peer_are_limited() {
         let mut outbox = Outbox::default();
-        assert_eq!((0..MAX_QUEUED + 3).filter(|n| outbox.push(progress(*n))).count(), MAX_QUEUED);
+        assert_eq!(
+            (0..MAX_QUEUED + 3).filter(|n| outbox.push(NOW, progress(*n))).count(),
+            MAX_QUEUED
+        );
         drain(&mut outbox);
         let large = offer(1 << 20);
-        let count = (0..400).filter(|_| outbox.push(large.clone())).count();
+        let count = (0..400).filter(|_| outbox.push(NOW, large.clone())).count();
         assert!((200..=256).contains(&count), "limited by size: {count}");
         drain(&mut outbox);
         assert_eq!(outbox.bytes, 0);
@@ -181,7 +186,7 @@ mod tests {
     fn frames_have_a_size_limit_and_a_larger_message_is_sent_alone() {
         let mut outbox = Outbox::default();
         for bytes in [FRAME_BYTES * 3, 100, FRAME_BYTES / 2, FRAME_BYTES] {
-            assert!(outbox.push(offer(bytes)));
+            assert!(outbox.push(NOW, offer(bytes)));
         }
         assert_eq!(drain(&mut outbox), [1, 2, 1]);
     }

@@ -28,7 +28,7 @@ use crate::output::Done;
 use crate::persist::{IdentityRow, WriteNumber};
 use crate::view::Readiness;
 use join::Add;
-use phase::Phase;
+use phase::{Cutoff, Phase};
 
 /// Maximum number of commands that wait for the roster.
 const MAX_POSTPONED: usize = 16;
@@ -39,6 +39,8 @@ pub(super) struct Membership {
     /// The single-member cluster to use after a removal.
     pub(super) next_cluster: Option<NewCluster>,
     phase: Phase,
+    /// Set once a leaving member has finished its own work.
+    cutoff: Option<Cutoff>,
     /// The command in progress. Each step ends with a call's result or a phase's timeout, so it needs no timer.
     change: Option<(Ticket, Change)>,
     /// After a start, the roster may be outdated. Changes wait until a peer has sent the current one, or until this time.
@@ -81,6 +83,7 @@ impl Membership {
             identity,
             next_cluster: Some(next),
             phase: if joins { Phase::Joining } else { Phase::Ready { synced: true } },
+            cutoff: None,
             change: None,
             roster_wait: None,
             postponed: Vec::new(),
@@ -124,6 +127,11 @@ impl Membership {
 
     pub(super) fn is_handing_over(&self) -> bool {
         matches!(self.phase, Phase::Draining { .. } | Phase::Removed { .. })
+    }
+
+    /// Makes a leaving member also wait for the messages and writes that it has queued since the cutoff.
+    pub(super) fn extend_handover(&mut self) {
+        self.cutoff = None;
     }
 
     pub(super) fn accepts_edits(&self) -> bool {

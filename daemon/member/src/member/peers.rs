@@ -108,7 +108,10 @@ impl Member {
                 members.insert(seen.id, self.peer_is_ready(seen.id, seen.boot));
             }
         }
-        self.events.set_members(members);
+        if self.events.set_members(members) {
+            // The pending events may now go to another member.
+            self.membership.extend_handover();
+        }
     }
 
     pub(super) fn note_response(&mut self, id: MemberId, responded: bool) {

@@ -201,16 +201,17 @@ impl Member {
     /// Drops all specs after this member has left its cluster. The daemon saves copies.
     pub(super) fn forget_specs(&mut self) {
         let old = std::mem::replace(&mut self.specs, Specs::new(self.id, 0));
-        let values =
-            old.iter().filter_map(|(key, state)| Some((key.clone(), state.value.clone()?)));
-        self.outputs.push_back(Output::SaveSpecs(values.collect()));
-        for (key, _) in old.iter() {
-            // Nothing will confirm the events that the task raised while this member was cut off.
+        for (key, state) in old.iter() {
             if let SpecKey::Task { id } = key {
+                // Nothing will confirm the events that the task raised while this member was cut off.
                 self.events.withdraw(id);
+                self.events.left_behind.extend(state.value.is_some().then(|| id.clone()));
             }
             self.spec_dropped(key);
         }
+        let values =
+            old.iter().filter_map(|(key, state)| Some((key.clone(), state.value.clone()?)));
+        self.outputs.push_back(Output::SaveSpecs(values.collect()));
     }
 
     fn spec_dropped(&mut self, key: &SpecKey) {

@@ -125,7 +125,7 @@ impl Member {
     /// The pending events of a task, for a member that copies its state. Those of each queue are in order.
     pub fn waiting_offers(&self, task: &str) -> impl Iterator<Item = Offer> {
         let of_task = self.pending().filter(move |it| *it.event.body.data.task == *task);
-        of_task.map(|PendingEvent { event, handler, worker }| Offer {
+        of_task.map(|PendingEvent { event, handler, worker, .. }| Offer {
             event,
             handler,
             is_sending: worker == Some(self.id),

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use alert::HandlerSpec;
 use notify::Outcome;
+use rpc::{ClusterState, SpecKey};
 
-use super::world::World;
+use super::world::{World, member_id};
 use crate::{Command, Done, Input, TaskStarted};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -104,6 +105,48 @@ fn another_member_delivers_what_a_stopped_one_could_not() {
     world.run_until(20 * SECOND, |world| world.nodes[first].stopped);
     world.kill(first);
     assert_arrives(&mut world, 60 * SECOND);
+}
+
+#[test]
+fn a_removed_member_does_not_repeat_the_last_events_of_a_shared_task() {
+    let mut world = World::cluster(2);
+    world.command(0, Command::Share(vec![(SpecKey::task("t"), Some("{}".into()))])).unwrap();
+    for n in [0, 1] {
+        world.input(n, started(&["post0"]));
+    }
+    world.run(5 * SECOND);
+    world.begin(0, Command::RemoveMember { id: member_id(1) });
+    world.run_until(SECOND, |world| world.member(1).state() == ClusterState::Uninitialized);
+    world.raise(&[0, 1], TOPIC, "a", 1);
+    world.run(30 * SECOND);
+    assert_eq!(world.sent.len(), 1);
+    // The daemon has kept the task, because it is also in the load directory.
+    world.input(1, Input::SharedTasksStopped);
+    world.raise(&[1], TOPIC, "a", 2);
+    world.run(SECOND);
+    assert_eq!(world.sent.len(), 2);
+}
+
+#[test]
+fn a_removed_member_loses_no_event_of_a_local_task() {
+    let mut world = World::cluster(2);
+    // A shared task had the same id.
+    for value in [Some("{}".into()), None] {
+        world.command(0, Command::Share(vec![(SpecKey::task("t"), value)])).unwrap();
+    }
+    for n in [0, 1] {
+        world.input(n, started(&["post0"]));
+    }
+    world.run(5 * SECOND);
+    world.latency = SECOND / 20;
+    world.begin(0, Command::RemoveMember { id: member_id(1) });
+    for at in 1..=200 {
+        world.raise(&[1], TOPIC, &format!("e{at}"), at);
+        world.run(SECOND / 100);
+    }
+    assert_eq!(world.member(1).state(), ClusterState::Uninitialized);
+    world.run(30 * SECOND);
+    assert_eq!(world.copies().len(), 200);
 }
 
 #[test]

@@ -129,7 +129,8 @@ impl World {
                     task.replica.handle_levels_changed();
                 }
             }
-            Output::SaveSpecs(_) | Output::ClusterKey(_) | Output::DefinitionChanged(_) => {}
+            Output::SaveSpecs(_) => self.later(n, super::tasks::PAUSE, Job::StopShared),
+            Output::ClusterKey(_) | Output::DefinitionChanged(_) => {}
             Output::Record(update) => self.recorded(n, &update),
             Output::Log(line) => self.logged(n, &line),
         }

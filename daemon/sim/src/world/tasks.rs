@@ -106,6 +106,10 @@ impl World {
                 }
                 self.place_tasks(n);
             }
+            Job::StopShared => {
+                self.place_tasks(n);
+                self.input(n, Input::SharedTasksStopped);
+            }
             Job::Save => {
                 self.later(n, SNAPSHOT_INTERVAL, job);
                 self.task_ids(n).iter().for_each(|id| self.save(n, id));

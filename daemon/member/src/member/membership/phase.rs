@@ -55,6 +55,14 @@ impl Phase {
     }
 }
 
+/// The moment up to which a leaving member hands everything over. It cannot wait until nothing is left to send, because
+/// events may keep coming.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Cutoff {
+    time: Duration,
+    write: WriteNumber,
+}
+
 impl Member {
     /// Creates the cluster that this member was waiting to join, because no seed has one.
     pub(in crate::member) fn begin_cluster(&mut self) {
@@ -163,6 +171,7 @@ impl Member {
 
     /// Stops sending alerts, and hands over the pending ones. Without a `caller`, this member is removing itself.
     pub(super) fn drain(&mut self, caller: Option<InboundId>) {
+        self.membership.extend_handover();
         if let Phase::Draining { callers, .. } = &mut self.membership.phase {
             return callers.extend(caller);
         }
@@ -193,6 +202,7 @@ impl Member {
         self.gossip.merge_roster(self.now.elapsed, entries);
         self.log(Warn, "this member was removed from its cluster", &[]);
         self.membership.phase = Phase::Removed { until: self.now.elapsed + HAND_OVER_WAIT };
+        self.membership.extend_handover();
         self.events.leave();
     }
 
@@ -200,23 +210,35 @@ impl Member {
     pub(in crate::member) fn stop(&mut self) {
         if !self.membership.is_stopping() {
             self.membership.phase = Phase::Stopping;
+            self.membership.extend_handover();
             self.events.leave();
         }
     }
 
+    /// True once the other members have all that this one had when it finished its own work.
+    fn has_handed_over(&mut self) -> bool {
+        let phase = &self.membership.phase;
+        let has_work = !self.events.is_idle()
+            || (matches!(phase, Phase::Draining { handed_over: false, .. })
+                && self.placement().is_needed());
+        if has_work {
+            self.membership.extend_handover();
+            return false;
+        }
+        // The others refuse the pushes of a removed member.
+        let is_removed = matches!(phase, Phase::Removed { .. });
+        let now = Cutoff { time: self.now.elapsed, write: self.gate.written };
+        let Cutoff { time, write } = *self.membership.cutoff.get_or_insert(now);
+        write <= self.gate.committed
+            && self.peers.values().all(|peer| {
+                peer.outbox.has_sent_until(time)
+                    && (is_removed || peer.changes.has_sent_until(time))
+            })
+    }
+
     /// Takes the next step if this member is leaving and has handed everything over. Returns true if it did.
     pub(in crate::member) fn advance_leaving(&mut self) -> bool {
-        // The others refuse the pushes of a removed member.
-        let is_removed = matches!(self.membership.phase, Phase::Removed { .. });
-        let is_done = self.membership.is_leaving()
-            && self.events.is_idle()
-            && self.gate.is_settled()
-            && self
-                .peers
-                .values()
-                .all(|peer| peer.outbox.is_empty() && (is_removed || !peer.changes.has_states()))
-            && !(matches!(self.membership.phase, Phase::Draining { handed_over: false, .. })
-                && self.placement().is_needed());
+        let is_done = self.membership.is_leaving() && self.has_handed_over();
         match &mut self.membership.phase {
             Phase::Draining { callers, handed_over, .. }
                 if is_done && (!*handed_over || !callers.is_empty()) =>
@@ -253,7 +275,8 @@ impl Member {
         let Some(next) = self.membership.next_cluster.take() else { return false };
         self.outputs.push_back(Output::NeedCluster);
         self.forget_specs();
-        self.events.leave_cluster(&self.config);
+        let cutoff = self.membership.cutoff.take().map_or(self.now.elapsed, |it| it.time);
+        self.events.leave_cluster(&self.config, cutoff);
         self.calls.cancel(|_, _| true);
         self.syncs = Syncs::default();
         let result = match self.membership.step() {

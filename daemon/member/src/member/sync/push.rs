@@ -2,7 +2,7 @@
 //!
 //! Only keys are queued. A row is read when it is sent, so many changes to one row cost one transfer.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::MemberId;
@@ -17,11 +17,14 @@ const GAP: Duration = Duration::from_millis(200);
 /// Maximum number of keys queued for one peer. Further changes of event states are left to the next sync.
 const MAX_QUEUED: usize = 100_000;
 
+/// Rows, each with the time of its first change that the peer does not have.
+type Rows = BTreeMap<(SharedTable, RowKey), Duration>;
+
 /// The changed rows that one peer does not have yet. One push is in flight at a time.
 #[derive(Debug, Default)]
 pub(in crate::member) struct Changes {
-    queued: BTreeSet<(SharedTable, RowKey)>,
-    in_flight: BTreeSet<(SharedTable, RowKey)>,
+    queued: Rows,
+    in_flight: Rows,
     not_before: Duration,
 }
 
@@ -32,18 +35,19 @@ impl Changes {
     }
 
     pub(in crate::member) fn has_specs(&self) -> bool {
-        self.has(SharedTable::Specs)
+        self.changed_at(SharedTable::Specs).next().is_some()
     }
 
-    pub(in crate::member) fn has_states(&self) -> bool {
+    /// True if the peer has all changes of states that were made until this time.
+    pub(in crate::member) fn has_sent_until(&self, time: Duration) -> bool {
         [SharedTable::States, SharedTable::OkStates, SharedTable::Reports]
             .into_iter()
-            .any(|table| self.has(table))
+            .all(|table| self.changed_at(table).all(|at| time < at))
     }
 
-    fn has(&self, table: SharedTable) -> bool {
-        let rows = (table, 0)..=(table, RowKey::MAX);
-        [&self.queued, &self.in_flight].iter().any(|keys| keys.range(rows.clone()).next().is_some())
+    fn changed_at(&self, table: SharedTable) -> impl Iterator<Item = Duration> {
+        let keys = (table, 0)..=(table, RowKey::MAX);
+        self.queued.range(keys.clone()).chain(self.in_flight.range(keys)).map(|(_, at)| *at)
     }
 }
 
@@ -60,7 +64,7 @@ impl Member {
             self.counters.messages_dropped += 1;
             return;
         }
-        changes.queued.insert((table, key));
+        changes.queued.entry((table, key)).or_insert(self.now.elapsed);
         if table == SharedTable::Specs {
             changes.not_before = Duration::ZERO;
         }
@@ -72,10 +76,10 @@ impl Member {
         let mut rows = SharedRows::default();
         let mut bytes = 0;
         while bytes < PAGE_BYTES
-            && let Some((table, key)) = changes.queued.pop_first()
+            && let Some(((table, key), changed_at)) = changes.queued.pop_first()
         {
             bytes += self.read_row(table, key, &mut rows);
-            changes.in_flight.insert((table, key));
+            changes.in_flight.insert((table, key), changed_at);
         }
         if changes.queued.is_empty() {
             changes.not_before = self.now.elapsed + GAP;
