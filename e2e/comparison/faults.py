@@ -71,6 +71,18 @@ def no_network(stage, seconds):
     network.heal()
 
 
+def slow_return(stage):
+    """A member has no network. Then it reaches one member a second before the others."""
+    network = stage.lab.network
+    victim = stage.victim()
+    network.cut(victim.number, network.hosts)
+    time.sleep(30)
+    others = [member.number for member in stage.lab.members if member is not victim]
+    network.heal(except_for=others[1:])
+    time.sleep(1)
+    network.heal()
+
+
 def dropped_subscription(stage):
     victim = stage.victim()
     missing = 0
@@ -190,7 +202,9 @@ FAULTS = {
     'pause-20s': functools.partial(pause, seconds=20),
     'refused-writes': refused_writes,
     'no-network-4s': functools.partial(no_network, seconds=4),
+    'no-network-12s': functools.partial(no_network, seconds=12),
     'no-network-40s': functools.partial(no_network, seconds=40),  # InfluxDB gives a write up after 30 s
+    'slow-return': slow_return,
     'dropped-subscription': dropped_subscription,
     'join': join,
     'rolling-restart': rolling_restart,

@@ -24,7 +24,7 @@ together() {
 
 gaps=restart-all,kill-all,down-60s,all-subscriptions-dropped,all-writes-refused,all-writes-blocked
 # In a partition, a member starts the tasks of the others with only their history, and its alerts differ (docs/faults.md).
-spread=pause-3s,pause-20s,refused-writes,no-network-4s,no-network-40s,dropped-subscription,join,rolling-restart,kill,redefine,edit,wipe,remove-offline,remove
+spread=pause-3s,pause-20s,refused-writes,no-network-4s,no-network-12s,no-network-40s,slow-return,dropped-subscription,join,rolling-restart,kill,redefine,edit,wipe,remove-offline,remove
 # At most two clusters are edited at a time. More saturate two cores, so that a task stays disabled for longer than the
 # five seconds in which it misses nothing (docs/changes-and-gaps.md).
 together "--members 2" "--members 5" "--members 3 --faults $gaps"

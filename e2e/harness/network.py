@@ -83,6 +83,7 @@ class Network:
     def block(self, host, sender, port):
         self.filter(host, [sender], 'tcp dport %d drop' % port)
 
-    def heal(self):
-        while self.filtering:
-            run(self.filtering.pop(), 'nft flush ruleset')
+    def heal(self, except_for=()):
+        for host in self.filtering.difference(except_for):
+            run(host, 'nft flush ruleset')
+            self.filtering.remove(host)

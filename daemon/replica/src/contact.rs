@@ -15,6 +15,8 @@ pub const COMPARE_INTERVAL: Duration = Duration::from_millis(250);
 const VALID: Duration = Duration::from_secs(1);
 /// A member is cut off after its comparisons have failed for this long, or at once if all others are down.
 const CUT_OFF_AFTER: Duration = Duration::from_secs(3);
+/// When its network returns, a member reaches all others within this time after the first.
+const RECONNECT_TIME: Duration = Duration::from_secs(3);
 /// A member goes on comparing for this long after its last write, because the next one may be the one it misses.
 const AFTER_WRITE: Duration = Duration::from_mins(1);
 /// It compares for this long after it was asked to.
@@ -159,6 +161,12 @@ impl Contact {
     pub(crate) fn answering(&self) -> Vec<MemberId> {
         let answering = self.peers.iter().filter(|(_, peer)| peer.answers(self.running));
         answering.map(|(id, _)| *id).collect()
+    }
+
+    /// True if this member has just ceased to be cut off, and some peers have yet to answer.
+    pub(crate) fn is_reconnecting(&self, now: Duration) -> bool {
+        self.returned.is_some_and(|at| now < at + RECONNECT_TIME)
+            && self.peers.values().any(|peer| peer.failed.is_some())
     }
 
     fn is_in_contact(&self) -> bool {

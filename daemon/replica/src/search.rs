@@ -75,6 +75,11 @@ impl Search {
         Some(self.asked.clone())
     }
 
+    /// Keeps the search from ending with this round, unless it finds a state.
+    pub(crate) fn expect_more_members(&mut self) {
+        self.has_hope = true;
+    }
+
     /// Returns false if the search is over, and the task should go on with what it has. It waits for `patience` for
     /// members that are not `answering` comparisons, and takes no copy before `copy_after`.
     pub(crate) fn goes_on(

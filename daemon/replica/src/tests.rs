@@ -1,6 +1,7 @@
 //! A few replicas of one task, with calls that take no time. The simulator has a network with faults.
 
 mod catch_up;
+mod reconnect;
 mod write_log;
 
 use std::collections::BTreeMap;
@@ -38,6 +39,7 @@ struct Host {
     /// Its calls for a state get no response.
     holds_asks: bool,
     copies: usize,
+    confirmations: Vec<Confirmation>,
 }
 
 impl Host {
@@ -46,8 +48,9 @@ impl Host {
         let log = WriteLog::new(n as u64);
         let spec = spec(n);
         let replica = Replica::starting(spec.clone(), spec.start().expect("valid"), at(now), &log);
-        let (is_paused, is_dead, is_returning, holds_asks, copies) = Default::default();
-        Self { log, replica, is_paused, is_dead, is_returning, holds_asks, copies }
+        let (is_paused, is_dead, is_returning, holds_asks, copies, confirmations) =
+            Default::default();
+        Self { log, replica, is_paused, is_dead, is_returning, holds_asks, copies, confirmations }
     }
 }
 
@@ -181,6 +184,9 @@ impl Cluster {
                     }
                     Output::Load => self.hosts[n].replica.handle_loaded(self.now, None),
                     Output::Copied => self.hosts[n].copies += 1,
+                    Output::Tell(Input::TaskConfirmed(_, it)) => {
+                        self.hosts[n].confirmations.push(it)
+                    }
                     Output::Ask(_) if self.hosts[n].holds_asks => {}
                     Output::Ask(ask) => {
                         let response = self.ask(n, &ask);

@@ -25,15 +25,17 @@ impl Replica {
                 (None, _) => self.wait_for_comparison(log),
             }
         }
+        let raises_events = matches!(self.phase, Phase::Running | Phase::CatchingUp(_));
+        if log.is_cut_off() && raises_events && !self.is_unconfirmed {
+            self.is_unconfirmed = true;
+            self.tell(|id| Input::TaskConfirmed(id, Confirmation::Pending));
+        }
         if self.is_quiet() {
             self.cleared_until = Duration::ZERO;
             return self.ask(now, log);
         }
         if !log.is_cut_off() {
             self.confirm(Confirmation::Confirmed);
-        } else if matches!(self.phase, Phase::Running) && !self.is_unconfirmed {
-            self.is_unconfirmed = true;
-            self.tell(|id| Input::TaskConfirmed(id, Confirmation::Pending));
         }
         while let Some(next) = self.inbox.front().filter(|_| self.done == 0)
             && log.is_before(next.write.fingerprint, &self.state.includes)
@@ -124,6 +126,9 @@ impl Replica {
     fn ask(&mut self, now: Duration, log: &WriteLog) {
         let (Phase::Starting(search) | Phase::Behind(search)) = &mut self.phase else { return };
         let Some(asked) = search.ask(now) else { return };
+        if log.contact.is_reconnecting(now) {
+            search.expect_more_members();
+        }
         let needs = (self.lag.copy_after <= now).then_some(search.needs);
         let own = self.standing(now, log);
         let is_whole =

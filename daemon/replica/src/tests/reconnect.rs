@@ -1,0 +1,64 @@
+//! Host 0 has no network for a while, and only some hosts run the task.
+
+use std::sync::Arc;
+
+use member::Confirmation::{Confirmed, Pending, Replaced};
+
+use super::{Cluster, SECOND, at, spec};
+use crate::{Replica, Slice, Stop, TaskSpec};
+
+/// Host 0 has missed five writes, and now reaches only host 1, which does not run the task.
+fn partly_reconnected() -> Cluster {
+    let mut cluster = Cluster::start(3);
+    cluster.hosts[1].replica.stop(Stop::Suspend);
+    cluster.cut = vec![(0, 1), (0, 2)];
+    cluster.write(5, &[2]);
+    cluster.cut = vec![(0, 2)];
+    cluster.hosts[2].is_returning = true;
+    cluster
+}
+
+#[test]
+fn a_task_waits_for_the_members_that_answer_a_little_later_than_the_first() {
+    let mut cluster = partly_reconnected();
+    cluster.run(2 * SECOND);
+    cluster.cut.clear();
+    cluster.hosts[2].is_returning = false;
+    cluster.run(SECOND);
+    assert_eq!(cluster.hosts[0].confirmations, [Pending, Replaced]);
+}
+
+#[test]
+fn a_task_goes_on_without_the_members_that_stay_silent() {
+    let mut cluster = partly_reconnected();
+    cluster.run(4 * SECOND);
+    assert_eq!(cluster.hosts[0].confirmations, [Pending, Confirmed]);
+}
+
+#[test]
+fn the_events_from_the_history_of_a_stand_in_can_be_withdrawn() {
+    for is_read_before_contact in [true, false] {
+        let mut cluster = Cluster::start(2);
+        cluster.cut = vec![(0, 1)];
+        cluster.write(5, &[1]);
+
+        let spec = Arc::into_inner(spec(0)).expect("not shared");
+        let spec = Arc::new(TaskSpec { catch_up: model::Duration::from_secs(60), ..spec });
+        let task = spec.start().expect("valid");
+        cluster.hosts[0].replica = Replica::running(spec, task, None, at(cluster.now));
+        cluster.hosts[0].confirmations.clear();
+        cluster.write(1, &[1]);
+        if !is_read_before_contact {
+            cluster.cut.clear();
+            cluster.write(1, &[0, 1]);
+        }
+        assert!(cluster.hosts[0].replica.is_catching_up());
+        assert_eq!(cluster.hosts[0].confirmations, [Pending]);
+
+        cluster.hosts[0].replica.handle_slice(Slice::End);
+        cluster.run(SECOND / 2);
+        cluster.cut.clear();
+        cluster.write(2, &[0, 1]);
+        assert_eq!(cluster.hosts[0].confirmations, [Pending, Replaced]);
+    }
+}
