@@ -274,11 +274,14 @@ impl Replica {
         self.inbox.push_back(points);
     }
 
-    /// Notes that points for this task were dropped.
-    pub fn handle_dropped(&mut self, now: Duration) {
+    /// Notes that points for this task were dropped. Their write must be in the log.
+    pub fn handle_dropped(&mut self, now: Duration, log: &WriteLog) {
         self.dropped = Some(now);
         // Until then, a copy may lack them, too.
         self.lag.copy_after = self.lag.copy_after.max(now + GRACE);
+        if let Phase::Starting(search) | Phase::Behind(search) = &mut self.phase {
+            search.needs = log.last_shared(&self.spec.settings.dbrps);
+        }
     }
 
     /// Queues the result of a request of a node.

@@ -45,7 +45,7 @@ pub enum Response {
 
 #[derive(Debug)]
 pub(crate) struct Search {
-    /// The last write that this task has handled, or that came before its start. A copy must include it.
+    /// The last write that this task has handled or dropped, or that came before its start. A copy must include it.
     pub(crate) needs: LogPosition,
     /// The time of the next ask; `None` while one is open.
     pub(crate) next: Option<Duration>,

@@ -73,6 +73,10 @@ fn dbrp() -> Dbrp {
     ("d".into(), "r".into())
 }
 
+fn body(number: u64) -> String {
+    format!("m n={number},one=1 {number}")
+}
+
 fn spec(n: usize) -> Arc<TaskSpec> {
     let task_type = tick::TaskType::Stream;
     let vars = &BTreeMap::new();
@@ -115,7 +119,7 @@ impl Cluster {
     }
 
     fn deliver(&mut self, n: usize, number: u64, kind: WriteKind) {
-        let body = format!("m n={number},one=1 {number}");
+        let body = body(number);
         let dbrp = dbrp();
         let precision = Precision::Seconds;
         let interner = &mut Interner::new();
@@ -394,6 +398,24 @@ fn a_copy_does_not_get_the_old_writes_that_its_source_has_gone_on_without() {
     }
     cluster.write(3, &[0, 1]);
     assert_eq!((cluster.sums(), cluster.copies()), (vec![12; 2], vec![0, 1]));
+}
+
+#[test]
+fn a_copy_includes_the_writes_that_were_dropped_during_the_search() {
+    let mut cluster = Cluster::start(3);
+    // Host 0 drops two writes. Host 1, which it asks first, never gets the second one.
+    for (number, to) in [(4, [1, 2].as_slice()), (5, &[2])] {
+        let Host { replica, log, .. } = &mut cluster.hosts[0];
+        let print = fingerprint(&dbrp(), 0, body(number).as_bytes());
+        log.add(cluster.now, &dbrp(), WriteKind::Cluster, print);
+        replica.handle_dropped(cluster.now, log);
+        for n in to {
+            cluster.deliver(*n, number, WriteKind::Cluster);
+        }
+        cluster.run(SECOND / 2);
+    }
+    cluster.run(3 * SECOND);
+    assert_eq!(cluster.sums(), [5; 3]);
 }
 
 #[test]

@@ -321,7 +321,7 @@ impl Loop {
             }
             Job::Dropped { key } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
-                    running.replica.handle_dropped(clock::elapsed());
+                    running.replica.handle_dropped(clock::elapsed(), &self.host.log().read());
                 }
             }
             Job::LevelsChanged { key } => {

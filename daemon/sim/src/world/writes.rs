@@ -93,7 +93,7 @@ impl World {
                 self.observed.complete.entry(id.clone()).or_default().insert(write.sent);
             }
             if is_dropped {
-                task.replica.handle_dropped(now);
+                task.replica.handle_dropped(now, &node.runner.log);
             } else {
                 let points = write.points[id].clone();
                 task.replica.handle_points(Points { write: logged, points, bytes: 0 });
