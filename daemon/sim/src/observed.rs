@@ -129,7 +129,7 @@ pub struct Observed {
     pub(crate) faults: Vec<Fault>,
     /// The events that a member dropped because its windows were filling.
     pub(crate) dropped: BTreeSet<EventName>,
-    /// The times at which hosts lost their disks, or got old ones.
+    /// The times at which hosts lost their disks, got old ones, or exited with full ones.
     pub(crate) lost_disks: Vec<(Duration, usize)>,
     /// The last time at which each task went on from a disk or from nothing, after the first write.
     pub(crate) loaded: BTreeMap<Str, Duration>,

@@ -48,6 +48,9 @@ impl World {
     pub(super) fn end(&mut self, n: usize) {
         self.keep_decisions(n);
         let node = &mut self.nodes[n];
+        if node.disk.full {
+            self.observed.lost_disks.push((self.now, n));
+        }
         node.member = None;
         node.paused = None;
         node.stopping = false;
