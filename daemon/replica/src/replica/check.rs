@@ -25,8 +25,7 @@ impl Replica {
                 (None, _) => self.wait_for_comparison(log),
             }
         }
-        let raises_events = matches!(self.phase, Phase::Running | Phase::CatchingUp(_));
-        if log.is_cut_off() && raises_events && !self.is_unconfirmed {
+        if log.is_cut_off() && self.needs_confirmation() && !self.is_unconfirmed {
             self.is_unconfirmed = true;
             self.tell(|id| Input::TaskConfirmed(id, Confirmation::Pending));
         }
@@ -115,6 +114,16 @@ impl Replica {
     fn wait_for_comparison(&mut self, log: &WriteLog) {
         let overdue = self.lacking(log).filter_map(|(_, mut all)| Some(all.next()?.0));
         self.cleared_until = overdue.fold(log.contact.cleared_until(), Duration::min);
+    }
+
+    /// True if the events that the task raises now may be false, should its member be cut off. Those from a gap come
+    /// from its own state and the points in InfluxDB, and no other member may ever raise them.
+    fn needs_confirmation(&self) -> bool {
+        match self.phase {
+            Phase::Running => true,
+            Phase::CatchingUp(_) => self.state.missed.is_none(),
+            _ => false,
+        }
     }
 
     pub(super) fn confirm(&mut self, confirmation: Confirmation) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use member::Confirmation::{Confirmed, Pending, Replaced};
 
 use super::{Cluster, SECOND, at, spec};
-use crate::{Replica, Slice, Stop, TaskSpec};
+use crate::{Replica, Slice, State, Stop, TaskSpec};
 
 /// Host 0 has missed five writes, and now reaches only host 1, which does not run the task.
 fn partly_reconnected() -> Cluster {
@@ -35,6 +35,31 @@ fn a_task_goes_on_without_the_members_that_stay_silent() {
     assert_eq!(cluster.hosts[0].confirmations, [Pending, Confirmed]);
 }
 
+fn with_influxdb() -> Arc<TaskSpec> {
+    let spec = Arc::into_inner(spec(0)).expect("not shared");
+    let catch_up = model::Duration::from_secs(60);
+    Arc::new(TaskSpec { catch_up, enabled: at(SECOND).wall, ..spec })
+}
+
+#[test]
+fn the_events_from_a_gap_are_kept_if_the_task_stops() {
+    let mut cluster = Cluster::start(2);
+    cluster.hosts[1].is_dead = true;
+    cluster.run(SECOND);
+
+    let spec = with_influxdb();
+    let now = at(cluster.now);
+    let state = State::recover(spec.start().expect("valid"), &spec, now.wall);
+    let task = spec.start().expect("valid");
+    cluster.hosts[0].replica = Replica::running(spec, task, state, now);
+    cluster.run(SECOND);
+    assert!(cluster.hosts[0].replica.is_catching_up());
+
+    cluster.hosts[0].replica.stop(Stop::Restart);
+    cluster.run(SECOND);
+    assert!(!cluster.hosts[0].confirmations.contains(&Replaced));
+}
+
 #[test]
 fn the_events_from_the_history_of_a_stand_in_can_be_withdrawn() {
     for is_read_before_contact in [true, false] {
@@ -42,8 +67,7 @@ fn the_events_from_the_history_of_a_stand_in_can_be_withdrawn() {
         cluster.cut = vec![(0, 1)];
         cluster.write(5, &[1]);
 
-        let spec = Arc::into_inner(spec(0)).expect("not shared");
-        let spec = Arc::new(TaskSpec { catch_up: model::Duration::from_secs(60), ..spec });
+        let spec = with_influxdb();
         let task = spec.start().expect("valid");
         cluster.hosts[0].replica = Replica::running(spec, task, None, at(cluster.now));
         cluster.hosts[0].confirmations.clear();
