@@ -189,7 +189,7 @@ impl Cluster {
                     Output::Load => self.hosts[n].replica.handle_loaded(self.now, None),
                     Output::Copied => self.hosts[n].copies += 1,
                     Output::Tell(Input::TaskConfirmed(_, it)) => {
-                        self.hosts[n].confirmations.push(it)
+                        self.hosts[n].confirmations.push(it);
                     }
                     Output::Ask(_) if self.hosts[n].holds_asks => {}
                     Output::Ask(ask) => {
