@@ -27,6 +27,8 @@ pub(crate) struct Node {
     pub(crate) life: u64,
     /// Time of the last start.
     pub(crate) since: Duration,
+    /// The last time at which it was up together with another host.
+    pub(crate) last_overlap: Duration,
     pub(crate) disk: Disk,
     pub(crate) copy: Option<Backup>,
     /// Inputs that wait while the process is paused.
@@ -73,6 +75,7 @@ impl Node {
             positions: alert::Positions::default(),
             life: 0,
             since: Duration::ZERO,
+            last_overlap: Duration::ZERO,
             disk: Disk::default(),
             copy: None,
             paused: None,
@@ -110,6 +113,15 @@ pub(crate) fn true_time(now: Duration) -> Time {
 /// The time of the simulation at a wall time in nanoseconds.
 pub(crate) fn since_start(wall: i64) -> Duration {
     Duration::from_nanos(u64::try_from(wall - EPOCH).unwrap_or_default())
+}
+
+/// Updates [`Node::last_overlap`]. Call this before you read it, and before a host goes down.
+pub(crate) fn note_overlap(nodes: &mut [Node], now: Duration) {
+    if nodes.iter().filter(|node| node.is_up()).count() > 1 {
+        for node in nodes.iter_mut().filter(|node| node.is_up()) {
+            node.last_overlap = now;
+        }
+    }
 }
 
 /// Returns the processes that exist, paused or not, with their hosts.

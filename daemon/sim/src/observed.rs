@@ -83,8 +83,8 @@ pub struct EventHistory {
     pub arrivals: BTreeMap<Str, Vec<(Duration, usize)>>,
     /// The only disk that held the event was lost.
     pub excused: bool,
-    /// The number of arrivals for which the sender was the only member that ran.
-    pub(crate) lone_arrivals: usize,
+    /// The number of repeats whose sender had not been up together with another member since the first arrival.
+    pub(crate) lone_repeats: usize,
     /// A disk was restored to a state in which it held the event.
     pub revived: bool,
     /// A member raised it while it was cut off, and then dropped it for the state of another member.

@@ -258,16 +258,18 @@ impl Summary {
         self.unused.extend(invariants.map(String::from));
     }
 
-    pub(crate) fn passed(&self) -> bool {
-        // The rate of overtaken events is close to its limit, so it gets two standard deviations for sampling noise.
-        let is_rare = |(name, max)| {
-            let allowed: u64 = max * self.events / 1000;
+    /// Returns the entries of [`MAX_PER_THOUSAND`] that the campaign has exceeded.
+    fn exceeded_limits(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        MAX_PER_THOUSAND.into_iter().filter(|&(name, max)| {
+            let allowed = max * self.events / 1000;
+            // The rate of overtaken events is close to its limit, so it gets two standard deviations for sampling noise.
             let noise = if name == "overtaken" { 2 * allowed.isqrt() } else { 0 };
-            self.irregular.get(name) <= allowed + noise
-        };
-        self.failures.is_empty()
-            && self.unused.is_empty()
-            && (self.events < MIN_EVENTS || MAX_PER_THOUSAND.into_iter().all(is_rare))
+            self.events >= MIN_EVENTS && self.irregular.get(name) > allowed + noise
+        })
+    }
+
+    pub(crate) fn passed(&self) -> bool {
+        self.failures.is_empty() && self.unused.is_empty() && self.exceeded_limits().count() == 0
     }
 
     fn text(&self, options: &ChaosOptions) -> String {
@@ -305,6 +307,10 @@ impl Summary {
         );
         if !self.false_alerts.is_empty() {
             let _ = writeln!(text, "false alerts by seed: {:?}", self.false_alerts);
+        }
+        for (name, max) in self.exceeded_limits() {
+            let count = self.irregular.get(name);
+            let _ = writeln!(text, "over the limit of {max} per 1000 events: {name} {count}");
         }
         if !self.unused.is_empty() {
             let _ = writeln!(text, "never happened or never checked: {}", self.unused.join(", "));

@@ -31,9 +31,8 @@ pub(crate) fn judge(observed: &Observed, now: Duration, checks: &mut Checks) {
     // The events are sorted by topic, id and time.
     for (name, event) in &observed.events {
         if is_repeated(observed, name, event) {
-            let by_turns =
-                event.lone_arrivals == event.arrivals.values().map(Vec::len).sum::<usize>();
-            let apart = by_turns
+            let repeats: usize = event.arrivals.values().map(|arrivals| arrivals.len() - 1).sum();
+            let apart = event.lone_repeats == repeats
                 || event.revived
                 || event.raised.is_some_and(|(at, _)| is_apart(observed, at));
             checks.irregular.add(if apart { "twice-apart" } else { "twice" }, 1);

@@ -76,6 +76,31 @@ fn duplicates_under_faults_are_counted_and_those_of_partitions_separately() {
 }
 
 #[test]
+fn a_duplicate_from_a_member_that_had_no_one_to_ask_is_counted_separately() {
+    type Step = (fn(&mut World, usize), usize);
+    let send = |world: &mut World, n| world.arrive(n, name("a", 1), "h".into());
+    let (pause, resume, kill) = (World::pause, World::resume, World::kill);
+    let cases: [(&[Step], &str); 5] = [
+        (&[(pause, 2), (send, 0), (kill, 0), (kill, 1), (resume, 2)], "twice-apart 1"),
+        (&[(pause, 2), (send, 0), (kill, 0), (resume, 2)], "twice 1"),
+        (&[(pause, 2), (send, 0), (kill, 0), (resume, 2), (pause, 1)], "twice 1"),
+        (&[(pause, 2), (kill, 1), (send, 0), (resume, 2), (kill, 0)], "twice 1"),
+        (&[(send, 0), (kill, 0), (kill, 1)], "twice 1"),
+    ];
+    for (case, (steps, wanted)) in cases.into_iter().enumerate() {
+        let mut world = World::formed(1, 3, Settings::default());
+        for (step, n) in steps {
+            step(&mut world, *n);
+            world.run(SECOND);
+        }
+        send(&mut world, 2);
+        let mut checks = Checks::default();
+        judge(&world.observed, world.now, &mut checks);
+        assert_eq!(checks.irregular.to_string(), wanted, "case {case}");
+    }
+}
+
+#[test]
 fn a_level_that_returns_at_a_later_position_is_no_duplicate() {
     for (has_moved, level, wanted) in
         [(true, Level::Ok, ""), (false, Level::Ok, "twice 1"), (true, Level::Critical, "twice 1")]

@@ -14,7 +14,7 @@ use rpc::{ClusterState, Frame, Header, Request};
 use super::tasks::{HAND_OVER_TIMEOUT, VERSION};
 use super::{Happening, World, addresses, member_id, new_cluster};
 use crate::chaos::FaultKind;
-use crate::node::Backup;
+use crate::node::{Backup, note_overlap};
 use crate::observed::EventName;
 use crate::runner::Runner;
 
@@ -47,6 +47,7 @@ impl World {
     /// Cleans up after a process has exited.
     pub(super) fn end(&mut self, n: usize) {
         self.keep_decisions(n);
+        note_overlap(&mut self.nodes, self.now);
         let node = &mut self.nodes[n];
         if node.disk.full {
             self.observed.lost_disks.push((self.now, n));
@@ -102,6 +103,7 @@ impl World {
     pub(crate) fn pause(&mut self, n: usize) {
         if self.nodes[n].is_up() {
             self.say(|| format!("m{n} is paused"));
+            note_overlap(&mut self.nodes, self.now);
             self.nodes[n].paused = Some(std::collections::VecDeque::new());
         }
     }

@@ -10,6 +10,7 @@ use notify::{Attempt, Outcome};
 use replica::Clearance;
 
 use super::{Happening, Trap, World};
+use crate::node::note_overlap;
 use crate::observed::EventName;
 use crate::receiver::TIMEOUT;
 use crate::runner::{Job, Stage};
@@ -110,9 +111,12 @@ impl World {
 
     pub(crate) fn arrive(&mut self, n: usize, name: EventName, handler: Str) {
         let now = self.now;
-        let is_alone = self.nodes.iter().enumerate().all(|(other, it)| other == n || !it.is_up());
+        note_overlap(&mut self.nodes, now);
         let event = self.observed.event(&name);
-        event.lone_arrivals += usize::from(is_alone);
+        let first = event.arrivals.get(&handler).and_then(|arrivals| arrivals.first());
+        if first.is_some_and(|(at, _)| self.nodes[n].last_overlap < *at) {
+            event.lone_repeats += 1;
+        }
         if event.raised.is_some_and(|(_, by)| by == n) && event.arrivals.is_empty() {
             let task = event.task.clone();
             self.observed.event(&name).is_apart |= self.is_apart(n, &task);
