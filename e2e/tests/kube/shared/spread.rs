@@ -14,24 +14,29 @@ use crate::space::{Space, must};
 const TASKS: usize = 120;
 const POINTS_PER_SECOND: u64 = 100;
 
-/// The CPU seconds that each of the members uses for ten seconds' worth of points.
-fn cpu(cluster: &Cluster<'_>, members: usize, events: &Events) -> Vec<f64> {
-    let used = |ordinal| {
+/// For each member, the number of tasks that handle a point, on average over ten seconds.
+fn tasks_per_point(cluster: &Cluster<'_>, members: usize, events: &Events) -> Vec<f64> {
+    let counts = |ordinal| {
         let metrics = must(cluster.metrics(ordinal));
-        let seconds =
-            metrics.lines().find_map(|it| it.strip_prefix("kapacitor_cpu_seconds_total "));
-        seconds.and_then(|it| it.parse::<f64>().ok()).expect("members report their CPU time")
+        let sum = |prefix| -> f64 {
+            let series = metrics.lines().filter(|line| line.starts_with(prefix));
+            series.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum()
+        };
+        let handled = sum(r#"kapacitor_node_collected_total{node="window2""#);
+        let received = sum(r#"kapacitor_points_received_total{database="telegraf""#);
+        (handled, received)
     };
-    let before: Vec<_> = (0..members).map(used).collect();
+    let before: Vec<_> = (0..members).map(counts).collect();
     let goal = events.next() + 10 * POINTS_PER_SECOND;
     until(Duration::from_mins(1), "the points are written", || {
         (events.next() >= goal).then_some(()).ok_or("not yet")
     });
-    (0..members).map(|ordinal| used(ordinal) - before[ordinal]).collect()
+    let after = (0..members).map(counts);
+    after.zip(before).map(|(after, before)| (after.0 - before.0) / (after.1 - before.1)).collect()
 }
 
 #[test]
-fn scaling_out_lowers_the_cpu_of_each_member() {
+fn scaling_out_lowers_the_load_of_each_member() {
     let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     let Some(space) = Space::new("spread") else { return };
     let spec = "{replicas: 2, storage: {size: 64Mi}, cluster: {taskMembers: 2}}";
@@ -62,17 +67,17 @@ fn scaling_out_lowers_the_cpu_of_each_member() {
             if seen == (2 * TASKS, 2 * TASKS, members) { Ok(()) } else { Err(format!("{seen:?}")) }
         });
         // Points have queued up while the tasks were moving.
-        cpu(&cluster, members, &events);
-        cpu(&cluster, members, &events)
+        tasks_per_point(&cluster, members, &events);
+        tasks_per_point(&cluster, members, &events)
     };
     let before = measure(2);
     cluster.scale(5);
     cluster.await_sync(5, LONG);
     let after = measure(5);
     let least = before.iter().copied().fold(f64::MAX, f64::min);
-    let figures = format!("CPU seconds of 2 members: {before:.2?}; of 5 members: {after:.2?}");
-    let _ = std::io::Write::write_all(&mut std::io::stderr(), format!("{figures}\n").as_bytes());
-    assert!(after.iter().all(|used| *used < 0.8 * least), "{figures}");
+    // An even share is two fifths.
+    let is_share = |tasks: &f64| (0.2..0.6).contains(&(tasks / least));
+    assert!(after.iter().all(is_share), "tasks per point: {before:.0?}, then {after:.0?}");
 }
 
 #[test]
