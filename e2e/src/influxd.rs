@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 use std::ops::Deref;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rustix::process::Signal;
@@ -22,6 +22,7 @@ pub struct Influxd {
     program: PathBuf,
     directory: TempDir,
     auth: bool,
+    ca_certs: PathBuf,
 }
 
 impl Deref for Influxd {
@@ -54,12 +55,26 @@ impl Influxd {
         let program = program::need("influxd")?;
         let directory = tempfile::Builder::new().prefix("influxd-").tempdir().expect("a directory");
         let api = Influx((host, 8086).into());
-        Some(Self { host, api, program, directory, auth: false, process: None })
+        Some(Self {
+            host,
+            api,
+            program,
+            directory,
+            auth: false,
+            ca_certs: PathBuf::new(),
+            process: None,
+        })
     }
 
     /// Requires a user and password from the next start.
     pub fn set_auth(&mut self, auth: bool) -> &mut Self {
         self.auth = auth;
+        self
+    }
+
+    /// Sets the file of the certificates that subscriptions trust, from the next start.
+    pub fn set_ca_certs(&mut self, file: &Path) -> &mut Self {
+        self.ca_certs = file.into();
         self
     }
 
@@ -101,6 +116,7 @@ impl Influxd {
     fn config(&self) -> String {
         let host = self.host;
         let auth = self.auth;
+        let ca_certs = self.ca_certs.display();
         let dir = self.directory.path().display();
         format!(
             "reporting-disabled = true\nbind-address = \"{host}:8088\"\n\
@@ -108,7 +124,7 @@ impl Influxd {
              [data]\n  dir = \"{dir}/data\"\n  wal-dir = \"{dir}/wal\"\n\
              [monitor]\n  store-enabled = false\n\
              [http]\n  bind-address = \"{host}:8086\"\n  auth-enabled = {auth}\n  log-enabled = false\n\
-             [subscriber]\n  enabled = true\n"
+             [subscriber]\n  enabled = true\n  ca-certs = \"{ca_certs}\"\n"
         )
     }
 }

@@ -28,6 +28,20 @@ pub struct Subscription {
     pub source: Source,
     pub name: String,
     pub destinations: Vec<Url>,
+    /// InfluxDB still sends to a previous destination. It tracks subscriptions by name in the background, and can miss
+    /// that one was dropped and created again. Only [`observe`] detects this.
+    pub is_stale: bool,
+}
+
+/// InfluxDB's statistics for a destination that it sends to.
+pub struct WriterStats {
+    pub source: Source,
+    /// The name of the subscription.
+    pub name: String,
+    /// It may contain a token: never log it.
+    pub destination: Url,
+    pub points_written: u64,
+    pub write_failures: u64,
 }
 
 impl Subscription {
@@ -80,6 +94,8 @@ pub enum DropReason {
     Unwanted,
     /// It sends to another address or path, or to none.
     WrongDestination,
+    /// See [`Subscription::is_stale`].
+    Stale,
     /// The member would reject its writes: the credentials are wrong or missing, or the port is not open.
     Rejected,
     /// It has a name from an old release.
@@ -109,6 +125,8 @@ pub fn plan(
                 || !same_path(&subscription.destinations, &desired.destination)
             {
                 DropReason::WrongDestination
+            } else if subscription.is_stale {
+                DropReason::Stale
             } else if !accepts(subscription) {
                 DropReason::Rejected
             } else {
@@ -209,7 +227,37 @@ pub async fn observe(client: &Client) -> Result<(BTreeSet<Source>, Vec<Subscript
             Err(e) => return Err(e),
         }
     }
-    Ok((sources, list(client).await?))
+    let mut subscriptions = list(client).await?;
+    mark_stale(&mut subscriptions, &writer_stats(client).await);
+    Ok((sources, subscriptions))
+}
+
+fn mark_stale(subscriptions: &mut [Subscription], writers: &[WriterStats]) {
+    for Subscription { source, name, destinations, is_stale } in subscriptions {
+        let mut own = writers.iter().filter(|it| it.name == *name && it.source == *source);
+        *is_stale = own.any(|writer| !destinations.contains(&writer.destination));
+    }
+}
+
+/// The destinations that the server sends to. The result is empty if it provides no statistics.
+pub async fn writer_stats(client: &Client) -> Vec<WriterStats> {
+    let series = client.query("", "SHOW STATS FOR 'subscriber'").await.unwrap_or_default();
+    series.iter().filter_map(parse_writer_stats).collect()
+}
+
+fn parse_writer_stats(series: &Series) -> Option<WriterStats> {
+    let tag = |name| series.tags.get(name).cloned();
+    let value = |name: &str| {
+        let at = series.columns.iter().position(|column| column == name)?;
+        series.values.first()?.get(at)?.as_u64()
+    };
+    Some(WriterStats {
+        source: Source { database: tag("database")?, policy: tag("retention_policy")? },
+        name: tag("name")?,
+        destination: tag("destination")?.parse().ok()?,
+        points_written: value("pointsWritten")?,
+        write_failures: value("writeFailures")?,
+    })
 }
 
 /// All subscriptions on the server, including those of other programs.
@@ -229,6 +277,7 @@ fn parse(series: &[Series]) -> Vec<Subscription> {
                 source: Source { database: s.name.clone(), policy: text("retention_policy") },
                 name: text("name"),
                 destinations: urls.filter_map(|url| url.as_str()?.parse().ok()).collect(),
+                is_stale: false,
             });
         }
     }
@@ -248,6 +297,7 @@ mod tests {
             source: source(database, policy),
             name: name.into(),
             destinations: destinations.iter().map(|d| d.parse().expect("a URL")).collect(),
+            is_stale: false,
         }
     }
 
@@ -328,6 +378,29 @@ mod tests {
         for (port, changes) in [(4000, 1), (4001, 0)] {
             let accepts = |s: &Subscription| s.port() == Some(port);
             assert_eq!(plan(&udp, &BTreeSet::new(), &now, accepts).len(), changes, "{port}");
+        }
+    }
+
+    #[test]
+    fn one_that_still_sends_to_a_previous_destination_is_replaced() {
+        for (database, name, sends_to, changes) in [
+            ("d", "kapacitor-1", "http://me:9092", 0),
+            ("d", "kapacitor-1", "https://me:9092", 2),
+            ("d", "kapacitor-1", "http://~subscriber:old@me:9092", 2),
+            ("d", "kapacitor-2", "http://other:9092", 0),
+            ("e", "kapacitor-1", "https://me:9092", 0),
+        ] {
+            let writer = WriterStats {
+                source: source(database, "r"),
+                name: name.into(),
+                destination: sends_to.parse().unwrap(),
+                points_written: 0,
+                write_failures: 0,
+            };
+            let mut now = [present("d", "r", "kapacitor-1", &["http://me:9092"])];
+            mark_stale(&mut now, &[writer]);
+            let done = statements(&desired(), &[source("d", "r")], &now);
+            assert_eq!(done.len(), changes, "{name} on {database} sends to {sends_to}");
         }
     }
 

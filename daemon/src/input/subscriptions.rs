@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use influx::subscription::{
     DesiredSubscriptions, Source, Subscription, SubscriptionChange, drop_statement, observe, plan,
+    writer_stats,
 };
 use influx::{Client, Error, Version};
 use model::{ClusterId, MemberId, Str};
@@ -90,6 +91,8 @@ enum SyncError {
     Socket(#[from] std::io::Error),
     #[error("the subscription destination is not allowed: {0}")]
     Refused(String),
+    #[error("InfluxDB still sends points to the previous destination of a subscription")]
+    Stale,
 }
 
 /// Receives the result of a pass.
@@ -306,7 +309,8 @@ impl SubscriptionSync {
     async fn check_transfers(&mut self, all: &Subscriptions) {
         let mut unheard = Vec::new();
         if self.subscribes {
-            unheard = self.transfers.failing(&self.client, &self.desired(all.names()).name).await;
+            let writers = writer_stats(&self.client).await;
+            unheard = self.transfers.failing(&writers, &self.desired(all.names()).name);
         }
         if let Some(health) = all.health_mut().get_mut(&self.config.name) {
             health.unheard = unheard;
@@ -337,7 +341,14 @@ impl SubscriptionSync {
     async fn pass(&mut self, names: SubscriberIdentity) -> Result<BTreeSet<Source>, SyncError> {
         let version = self.client.ping().await?;
         self.subscribes = !self.config.disable_subscriptions && version == Version::One;
-        if self.subscribes { self.reconcile(names).await } else { Ok(BTreeSet::new()) }
+        if !self.subscribes {
+            return Ok(BTreeSet::new());
+        }
+        match self.reconcile(names).await {
+            // This is a race in InfluxDB, and not worth reporting unless it repeats.
+            Err(SyncError::Stale) => self.reconcile(names).await,
+            result => result,
+        }
     }
 
     async fn reconcile(
@@ -394,6 +405,9 @@ impl SubscriptionSync {
         let used: BTreeSet<&str> = present.iter().filter_map(Subscription::token).collect();
         let tokens = &self.tokens.subscribers;
         tokio::task::block_in_place(|| tokens.retain(&self.config.name, &used))?;
+        if present.iter().any(|subscription| subscription.is_stale) {
+            return Err(SyncError::Stale);
+        }
         Ok(present.into_iter().map(|it| it.source).collect())
     }
 

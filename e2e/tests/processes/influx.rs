@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use e2e::cluster::{add, cluster_of};
 use e2e::program::need;
 use e2e::{Influxd, Member, Receiver, holds, until};
+use rustix::fs::{CWD, Mode, OFlags, mkfifoat, open};
 use serde_json::json;
 
 use crate::member::EVERY;
@@ -157,6 +158,35 @@ fn subscriptions_of_others_are_never_touched() {
         member.send("POST", "/config/influxdb/default", &change).expect("accepted");
     }
     has(&influxd, "", &others);
+}
+
+#[test]
+fn a_subscription_that_still_sends_to_its_previous_destination_is_replaced() {
+    let Some(mut influxd) = Influxd::prepare() else { return };
+    let directory = tempfile::tempdir().unwrap();
+    let ca_certs = directory.path().join("ca.pem");
+    mkfifoat(CWD, &ca_certs, Mode::RWXU).unwrap();
+    influxd.set_ca_certs(&ca_certs).run();
+    let Some(mut member) = follower(&influxd) else { return };
+    member.run();
+    let subscription = format!("SUBSCRIPTION {:?} ON telegraf.autogen", own_name(&member));
+    member.kill();
+
+    // While InfluxDB waits for the certificates of the first destination, it misses the change to the second.
+    influxd.query("CREATE DATABASE telegraf");
+    influxd.query(&format!("CREATE {subscription} DESTINATIONS ANY 'https://127.0.0.1:1'"));
+    let pipe = until(SOON, "InfluxDB reads its certificates", || {
+        open(&ca_certs, OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())
+    });
+    influxd.query(&format!("DROP {subscription}"));
+    influxd.query(&format!("CREATE {subscription} DESTINATIONS ANY '{}'", destination(&member)));
+    drop(pipe);
+
+    member.run();
+    until(SOON, "points arrive", || {
+        influxd.write("telegraf", "cpu value=1");
+        member.metric("kapacitor_points_received_total{database=\"telegraf\"")
+    });
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use influx::{Client, Series};
+use influx::subscription::WriterStats;
 
 /// InfluxDB's counters for one of this member's subscriptions, since InfluxDB started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -18,32 +18,21 @@ struct Transfer {
 pub(super) struct Transfers(BTreeMap<String, Transfer>);
 
 impl Transfers {
-    /// Returns the databases and retention policies whose recent writes all failed. The result is empty if
-    /// InfluxDB provides no statistics.
-    pub(super) async fn failing(&mut self, client: &Client, subscription: &str) -> Vec<String> {
-        let series = client.query("", "SHOW STATS FOR 'subscriber'").await.unwrap_or_default();
-        self.compare(&series, subscription)
-    }
-
-    fn compare(&mut self, series: &[Series], subscription: &str) -> Vec<String> {
-        let tag = |series: &Series, name| series.tags.get(name).cloned().unwrap_or_default();
-        let own = series.iter().filter(|series| tag(series, "name") == subscription);
-        let read = |series: &Series| {
-            let value = |name: &str| {
-                let at = series.columns.iter().position(|column| column == name)?;
-                series.values.first()?.get(at)?.as_u64()
-            };
-            let source = format!("{}.{}", tag(series, "database"), tag(series, "retention_policy"));
-            let (written, failed) = (value("pointsWritten")?, value("writeFailures")?);
+    /// Returns the databases and retention policies whose recent writes all failed.
+    pub(super) fn failing(&mut self, writers: &[WriterStats], subscription: &str) -> Vec<String> {
+        let own = writers.iter().filter(|writer| writer.name == subscription);
+        let read = |writer: &WriterStats| {
+            let source = format!("{}.{}", writer.source.database, writer.source.policy);
+            let (written, failed) = (writer.points_written, writer.write_failures);
             let fails = match self.0.get(&source) {
                 // Ignore failures from before this member started.
                 None => false,
                 Some(before) if written != before.written => false,
                 Some(before) => before.fails || failed > before.failed,
             };
-            Some((source, Transfer { written, failed, fails }))
+            (source, Transfer { written, failed, fails })
         };
-        self.0 = own.filter_map(read).collect();
+        self.0 = own.map(read).collect();
         let failing = self.0.iter().filter(|(_, transfer)| transfer.fails);
         failing.map(|(source, _)| source.clone()).collect()
     }
@@ -51,18 +40,18 @@ impl Transfers {
 
 #[cfg(test)]
 mod tests {
+    use influx::subscription::Source;
+
     use super::*;
 
     #[test]
     fn a_subscription_is_failing_while_all_its_writes_fail() {
-        let series = |name: &str, written: u64, failed: u64| {
-            let tags = [("database", "lab"), ("retention_policy", "autogen"), ("name", name)];
-            Series {
-                name: "subscriber".to_owned(),
-                tags: tags.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
-                columns: ["pointsWritten", "writeFailures"].map(str::to_owned).into(),
-                values: vec![vec![written.into(), failed.into()]],
-            }
+        let writer = |name: &str, points_written, write_failures| WriterStats {
+            source: Source { database: "lab".into(), policy: "autogen".into() },
+            name: name.into(),
+            destination: "http://me:9092".parse().unwrap(),
+            points_written,
+            write_failures,
         };
         let mut transfers = Transfers::default();
         for (written, failed, fails) in [
@@ -77,8 +66,8 @@ mod tests {
             (0, 0, false),
         ] {
             let seen =
-                [series("kapacitor-other", 0, written + failed), series("own", written, failed)];
-            let failing = transfers.compare(&seen, "own");
+                [writer("kapacitor-other", 0, written + failed), writer("own", written, failed)];
+            let failing = transfers.failing(&seen, "own");
             assert_eq!(failing == ["lab.autogen"], fails, "{written} written, {failed} failed");
         }
     }
