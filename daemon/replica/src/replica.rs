@@ -267,6 +267,9 @@ impl Replica {
     pub fn handle_points(&mut self, points: Points) {
         self.last_write = self.last_write.max(points.write.number);
         self.is_fed_locally = Some(!points.write.is_shared() && self.is_fed_locally != Some(false));
+        if let Phase::Behind(search) = &mut self.phase {
+            search.note_write(points.write);
+        }
         // Most tasks never have more than one write waiting.
         if self.inbox.capacity() == 0 {
             self.inbox.reserve_exact(1);
@@ -320,12 +323,13 @@ impl Replica {
             return;
         }
         let copied_at = search.asked_at;
+        let needs = search.needs;
         self.better_source =
             search.unanswered().filter(|_| !matches!(response, Response::Copied(_)));
         match response {
             Response::Copied(state) => {
                 self.adopt(now, *state, copied_at);
-                self.skip_given_up(copied_at, log);
+                self.skip_given_up(copied_at, needs, log);
             }
             _ if self.is_behind() => {
                 self.sort_inbox();
@@ -364,13 +368,15 @@ impl Replica {
         self.run_from(copied_at);
     }
 
-    /// Drops the writes that the source of a copy has gone on without. They are older than the copy.
-    fn skip_given_up(&mut self, copied_at: Duration, log: &WriteLog) {
+    /// Drops the writes that the source of a copy has gone on without. They are older than the copy. A source that has
+    /// restarted may also include writes that its log lacks, but it has settled all those that the search `needs`.
+    fn skip_given_up(&mut self, copied_at: Duration, needs: LogPosition, log: &WriteLog) {
         let Some(&source) = self.state.includes.first() else { return };
         let whole_log = [LogPosition { number: u64::MAX, ..source }];
         self.inbox.retain(|Points { write, bytes, .. }| {
-            let is_overdue = write.is_shared() && log.first_seen(*write) + GRACE < copied_at;
-            let is_given_up = is_overdue && !log.is_before(write.fingerprint, &whole_log);
+            let is_settled = write.is_shared()
+                && (write.number <= needs.number || log.first_seen(*write) + GRACE < copied_at);
+            let is_given_up = is_settled && !log.is_before(write.fingerprint, &whole_log);
             self.freed += if is_given_up { *bytes } else { 0 };
             !is_given_up
         });

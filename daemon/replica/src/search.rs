@@ -8,6 +8,7 @@ use model::MemberId;
 use rpc::{LogPosition, Standing, StateRequest};
 
 use crate::state::State;
+use crate::write_log::Logged;
 
 /// The pause between two rounds doubles from the first value to the second.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(250));
@@ -45,7 +46,7 @@ pub enum Response {
 
 #[derive(Debug)]
 pub(crate) struct Search {
-    /// The last write that this task has handled or dropped, or that came before its start. A copy must include it.
+    /// The last write that this task has handled or dropped, or that came before the search. A copy must include it.
     pub(crate) needs: LogPosition,
     /// The time of the next ask; `None` while one is open.
     pub(crate) next: Option<Duration>,
@@ -66,6 +67,13 @@ impl Search {
         let next = Some(begin);
         let asked_at = begin;
         Self { needs, next, asked_at, asked, has_hope, pause, waiting_since, failing_since }
+    }
+
+    /// A copy must also include the backlog that arrives before the first ask.
+    pub(crate) fn note_write(&mut self, write: Logged) {
+        if write.is_shared() && self.next.is_some() && write.arrived < self.asked_at {
+            self.needs.number = self.needs.number.max(write.number);
+        }
     }
 
     /// Opens an ask if one is due. Returns the members to skip.
