@@ -36,6 +36,8 @@ pub(crate) struct LastMessage {
     arrival: (Duration, usize),
     /// The latest time that the clock of a sender of this group has shown.
     clock: Duration,
+    /// No other member was up.
+    was_alone: bool,
 }
 
 impl LastMessage {
@@ -43,7 +45,8 @@ impl LastMessage {
     /// while a clock that had been ahead kept them from ordering their messages.
     fn may_be_unknown(&self, observed: &Observed) -> bool {
         let (at, _) = self.arrival;
-        is_forgotten(observed, self.arrival) || (self.clock > at && is_apart(observed, at))
+        let were_apart = self.was_alone || is_apart(observed, at);
+        is_forgotten(observed, self.arrival) || (self.clock > at && were_apart)
     }
 }
 
@@ -76,7 +79,8 @@ impl World {
         let key = (handler, id.clone());
         let clock = self.observed.told.get(&key).map(|it| it.clock).unwrap_or_default();
         let clock = clock.max(since_start(self.nodes[n].wall(self.now).0));
-        let last = LastMessage { on: on.clone(), arrival: (self.now, n), clock };
+        let was_alone = self.nodes.iter().enumerate().all(|(other, it)| other == n || !it.is_up());
+        let last = LastMessage { on: on.clone(), arrival: (self.now, n), clock, was_alone };
         let before = self.observed.told.insert(key, last).map(|it| it.on);
         let is_repeat = before == Some(on)
             && (!has_ended_alert || !group.alerts.iter().any(|it| it.was_missed));

@@ -84,8 +84,13 @@ impl World {
                 task.late_write = Some(task.late_write.unwrap_or(write.sent).min(write.sent));
                 task.check_late_write(&mut self.number);
             }
-            let last = task.last_write.replace(write.number);
-            if !is_well || last.is_some_and(|last| last + 1 != write.number) {
+            let is_next = match task.last_write.replace(write.number) {
+                Some(last) => last + 1 == write.number,
+                None => {
+                    write.number == 1 || write.sent <= task.provenance.logged_from + WRITE_INTERVAL
+                }
+            };
+            if !is_well || !is_next {
                 task.provenance.complete_from = self.now + MEMORY;
             }
             // A member needs its disk and the handlers of the cluster to send anything.
