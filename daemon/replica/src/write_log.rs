@@ -234,8 +234,10 @@ impl WriteLog {
         while self.own.front().is_some_and(|(write, ..)| is_old(write.arrived, self.own.len())) {
             self.own.pop_front();
         }
+        // The logs that it cannot read now may have these writes as late ones. They would then seem to be missed here.
+        let extension = if self.is_cut_off() { RETENTION } else { Duration::ZERO };
         while let Some(&(at, fingerprint)) = self.expiry.front()
-            && is_old(at, self.expiry.len())
+            && is_old(at + extension, self.expiry.len())
         {
             self.expiry.pop_front();
             if self.known.get(&fingerprint).is_some_and(|known| known.added == at) {

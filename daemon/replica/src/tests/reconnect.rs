@@ -112,3 +112,21 @@ fn a_backlog_from_before_the_restart_of_the_source_is_not_handled_again() {
         assert_eq!(cluster.raised, [], "{case}");
     }
 }
+
+#[test]
+fn a_write_that_came_late_to_the_other_side_of_a_partition_is_not_missed() {
+    for (complete, late) in [(0, 1), (1, 0)] {
+        let mut cluster = Cluster::start(2);
+        cluster.cut = vec![(0, 1)];
+        cluster.write(2, &[complete]);
+        cluster.write(25, &[0, 1]);
+        for number in [4, 5] {
+            cluster.deliver(late, number, WriteKind::Cluster);
+        }
+        cluster.write(1, &[complete]);
+        cluster.write(40, &[0, 1]);
+        cluster.cut.clear();
+        cluster.write(5, &[0, 1]);
+        assert_eq!(cluster.sums(), [cluster.written; 2], "host {complete} is complete");
+    }
+}
