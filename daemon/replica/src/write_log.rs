@@ -139,10 +139,7 @@ impl WriteLog {
     ) -> Option<Logged> {
         let is_shared = kind != WriteKind::Local;
         self.expire(now);
-        // All members must agree on whether it is a repeat, also one that has learned of it later.
-        if self.known.get(&fingerprint).is_some_and(|known| known.repeats_until < now) {
-            self.forget(fingerprint);
-        }
+        self.forget_unless_repeat(fingerprint, now);
         let index = self.index_of(dbrp);
         if kind == WriteKind::Subscription {
             self.note_heard(now, index);
@@ -246,6 +243,13 @@ impl WriteLog {
         }
     }
 
+    /// All members must agree on whether a write is a repeat, however long each has known the earlier one.
+    fn forget_unless_repeat(&mut self, fingerprint: u64, arrived: Duration) {
+        if self.known.get(&fingerprint).is_some_and(|known| known.repeats_until < arrived) {
+            self.forget(fingerprint);
+        }
+    }
+
     fn forget(&mut self, fingerprint: u64) {
         if let Some(Known { dbrp, overdue_since: Some(since), .. }) =
             self.known.remove(&fingerprint)
@@ -346,6 +350,7 @@ impl WriteLog {
             let Some(&(index, subscribes)) = dbrps.get(write.dbrp as usize) else { continue };
             let age = Duration::from_millis(write.age_ms.into());
             let since = now.saturating_sub(age);
+            self.forget_unless_repeat(write.fingerprint, since);
             let known = self.remember(now, index, write.fingerprint);
             known.first_seen = known.first_seen.min(since);
             known.repeats_until = known.repeats_until.min((now + RETENTION).saturating_sub(age));
