@@ -18,6 +18,7 @@ use self::held::{Columns, Emission, Held, WholePoints};
 use super::{
     COUNTS, Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure,
 };
+use crate::ClockStep;
 use crate::column::Reading;
 use crate::graph::{Filling, Out};
 use crate::group::Groups;
@@ -243,6 +244,10 @@ impl<H: Held> RunningNode for TimeWindow<H> {
             self.is_full = false;
             self.has_run = true;
         }
+    }
+
+    fn clock_stepped(&mut self, step: ClockStep) {
+        self.lost.end = self.lost.end.min(step.now);
     }
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {

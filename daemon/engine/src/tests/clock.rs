@@ -102,6 +102,27 @@ fn a_snapshot_from_a_clock_that_was_ahead_holds_up_no_timer() {
 }
 
 #[test]
+fn a_start_with_a_clock_that_is_ahead_silences_nothing_once_the_clock_is_right() {
+    let post = "|httpPost('x/o')";
+    for (script, text) in [
+        (format!("stream|from()|window().period(2s).every(2s)|count('v'){post}"), "count"),
+        (format!("stream|from()|stats(2s){post}"), "emitted"),
+        (format!("stream|from()|barrier().period(2s){post}"), "columns"),
+        ("batch|query('SELECT v FROM d.r.m').period(2s).every(2s)".into(), "query"),
+    ] {
+        for origin in [SnapshotOrigin::Peer, SnapshotOrigin::Stop, SnapshotOrigin::Crash] {
+            let mut bench = start(&script);
+            play(&mut bench, [(-10, true); 8], "");
+            let snapshot = bench.snapshot();
+            bench.clock = at(START + HOUR);
+            bench.restore(&snapshot, origin);
+            let found = play(&mut bench, [(0, true); 8], text);
+            assert!(found.len() >= 2, "{script} {origin:?}: {found:?}");
+        }
+    }
+}
+
+#[test]
 fn a_point_from_the_future_holds_up_no_reminder() {
     for ahead in [60, 540, HOUR] {
         let mut bench =
