@@ -112,6 +112,8 @@ pub struct Replica {
     sorted_until: u64,
     /// Whatever went wrong until this time no longer matters, or cannot be repaired.
     settled: Duration,
+    /// Its latest search began by waiting for the writes that a stall had held up.
+    has_awaited_backlog: bool,
     /// Only points, timeouts and responses from before this time may be handled.
     cleared_until: Duration,
     /// Timeouts from this time on wait until InfluxDB has confirmed that no writes are missing.
@@ -178,6 +180,7 @@ impl Replica {
             is_fed_locally: None,
             sorted_until: 0,
             settled: now.elapsed,
+            has_awaited_backlog: false,
             cleared_until: Duration::ZERO,
             trusted_until: Duration::MAX,
             ran_until: now.wall,
@@ -267,7 +270,9 @@ impl Replica {
     pub fn handle_points(&mut self, points: Points) {
         self.last_write = self.last_write.max(points.write.number);
         self.is_fed_locally = Some(!points.write.is_shared() && self.is_fed_locally != Some(false));
-        if let Phase::Behind(search) = &mut self.phase {
+        if self.may_have_backlog()
+            && let Phase::Starting(search) | Phase::Behind(search) = &mut self.phase
+        {
             search.note_write(points.write);
         }
         // Most tasks never have more than one write waiting.
@@ -316,6 +321,10 @@ impl Replica {
     /// Handles the outcome of an [`Output::Ask`]. Merge the page of a copy into the log first.
     pub fn handle_response(&mut self, both: Now, response: Response, log: &WriteLog) {
         let now = both.elapsed;
+        let is_copied = matches!(response, Response::Copied(_));
+        if !is_copied && self.restart_after_stall(now, log) {
+            return;
+        }
         let own = self.standing(now, log);
         let (Phase::Starting(search) | Phase::Behind(search)) = &mut self.phase else { return };
         let limits = (self.spec.patience, self.lag.copy_after);
@@ -324,15 +333,16 @@ impl Replica {
         }
         let copied_at = search.asked_at;
         let needs = search.needs;
-        self.better_source =
-            search.unanswered().filter(|_| !matches!(response, Response::Copied(_)));
+        self.better_source = search.unanswered().filter(|_| !is_copied);
+        if !is_copied && self.may_have_backlog() {
+            self.sort_inbox();
+        }
         match response {
             Response::Copied(state) => {
                 self.adopt(now, *state, copied_at);
                 self.skip_given_up(copied_at, needs, log);
             }
             _ if self.is_behind() => {
-                self.sort_inbox();
                 if self.lacking(log).any(|(_, mut writes)| writes.next().is_some()) {
                     self.note_missed(both);
                 }
@@ -347,6 +357,10 @@ impl Replica {
                 self.outputs.push_back(Output::Load);
             }
         }
+    }
+
+    fn may_have_backlog(&self) -> bool {
+        self.is_behind() || self.has_awaited_backlog
     }
 
     /// Writes that were held up arrive in any order.

@@ -2,6 +2,7 @@
 
 mod catch_up;
 mod reconnect;
+mod stall;
 mod write_log;
 
 use std::collections::BTreeMap;

@@ -97,6 +97,7 @@ impl Replica {
 
     fn fall_behind(&mut self, now: Duration, cause: Cause, log: &WriteLog) {
         let has_backlog = matches!(cause, Cause::Stall | Cause::CutOff);
+        self.has_awaited_backlog = cause == Cause::Stall;
         let begin = if has_backlog { now + BACKLOG_TIME } else { now };
         self.phase = Phase::Behind(Search::new(begin, log.last_shared(self.dbrps())).into());
         self.gap_began = log.gap_began(self.dbrps()).filter(|_| self.has_gap(log));
@@ -132,7 +133,25 @@ impl Replica {
         }
     }
 
+    /// Begins the search again if the process has stalled during it, so that it waits for the writes that were held up.
+    /// This happens only once, because a process that keeps stalling must go on, too. No ask may be open.
+    pub(super) fn restart_after_stall(&mut self, now: Duration, log: &WriteLog) -> bool {
+        let has_stalled = log.contact.stalled > Some(self.settled) && self.is_compared(log);
+        let (Phase::Starting(search) | Phase::Behind(search)) = &mut self.phase else {
+            return false;
+        };
+        if !has_stalled || self.has_awaited_backlog {
+            return false;
+        }
+        **search = Search::new(now + BACKLOG_TIME, log.last_shared(&self.spec.settings.dbrps));
+        self.has_awaited_backlog = true;
+        true
+    }
+
     fn ask(&mut self, now: Duration, log: &WriteLog) {
+        if matches!(&self.phase, Phase::Starting(it) | Phase::Behind(it) if it.next.is_some()) {
+            self.restart_after_stall(now, log);
+        }
         let (Phase::Starting(search) | Phase::Behind(search)) = &mut self.phase else { return };
         let Some(asked) = search.ask(now) else { return };
         if log.contact.is_reconnecting(now) {
