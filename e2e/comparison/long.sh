@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The long form of the comparison with an undisturbed member: all faults in clusters of several shapes, the gaps, then the scenarios.
-# Takes about twenty minutes. Prints the command that repeats each run.
+# Takes about twenty minutes. Prints the command that repeats each run, and keeps the logs of those that fail.
 #   long.sh PROGRAMS [SEED]
 set -uo pipefail
 main=("$(dirname "$0")/main.py" --programs "${1:?directory of kapacitord}" --seed "${2:-1}")
@@ -9,14 +9,21 @@ trap 'rm -rf "$log"' EXIT
 
 # together OPTIONS…: one run for each argument, all at the same time.
 together() {
-    local runs=("$@") pids=() options n
+    local runs=("$@") pids=() kept=() options n
     for n in "${!runs[@]}"; do
         read -ra options <<<"${runs[n]}"
-        "${main[@]}" "${options[@]}" >"$log/$n" 2>&1 &
+        kept+=("$(mktemp -d -t kapacitor-logs-XXXXXX)")
+        "${main[@]}" "${options[@]}" --keep "${kept[n]}" >"$log/$n" 2>&1 &
         pids+=($!)
     done
     for n in "${!runs[@]}"; do
-        if wait "${pids[n]}"; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
+        if wait "${pids[n]}"; then
+            passed=$((passed + 1))
+            rm -rf "${kept[n]}"
+        else
+            failed=$((failed + 1))
+            echo "The logs and the alerts are in ${kept[n]}" >>"$log/$n"
+        fi
         printf '\n== %s %s\n' "${main[*]}" "${runs[n]}"
         cat "$log/$n"
     done
