@@ -337,11 +337,7 @@ def saturated(stage):
     finally:
         for loop in loops:
             loop.terminate()
-    until(
-        'no task is behind',
-        lambda: not any(member.metric('kapacitor_tasks_behind') for member in lab.members),
-        2 * DELAY,
-    )
+    lab.wait_until_caught_up()
     during = stage.copies() - before
     time.sleep(2 * DELAY)
     later = stage.copies() - before - during

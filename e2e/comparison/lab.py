@@ -125,6 +125,13 @@ class Lab:
         self.members.append(new)
         new.wait_until_ready()
 
+    def wait_until_caught_up(self):
+        until(
+            'no task is behind',
+            lambda: not any(member.metric('kapacitor_tasks_behind') for member in self.members),
+            2 * DELAY,
+        )
+
     def subscriptions(self, member):
         """The names of the subscriptions that lead to a member."""
         subscriptions = self.influxd.subscriptions('lab').items()

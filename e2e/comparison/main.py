@@ -68,6 +68,8 @@ def play(stage, steps, complete, options):
     until('the first points are written', lambda: load.second >= START and not load.is_late(), PATIENCE)
     tasks.wait_until_processed(lab, tasks.STORING)
     for name, fault in steps:
+        # A fault that begins while a member still recovers from the last one would be a double fault.
+        lab.wait_until_caught_up()
         lab.say(name)
         first = int(time.time())
         fault(stage)
