@@ -263,7 +263,9 @@ fn an_exported_folder_changes_nothing_here_and_copies_everything_elsewhere() {
     let task =
         json!({"id": "a.b", "script": script, "vars": vars, "dbrps": [{"db": "x.y", "rp": "z"}]});
     member.send("POST", "/tasks", &task).expect("defined");
-    apply(&member, &folder(&[]), &[]);
+    let handler =
+        "{id: relay, topic: zone, kind: post, options: {url: 'http://127.0.0.1:1'}, notify: {}}";
+    apply(&member, &folder(&[("handlers/relay.yaml", handler)]), &[]);
     let dir = tempfile::tempdir().expect("a folder");
     run(&member, &["export"], &dir, 0);
     assert_eq!(fs::read_to_string(dir.path().join("tasks/disk.tick")).expect("written"), DISK);

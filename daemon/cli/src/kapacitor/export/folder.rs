@@ -75,10 +75,12 @@ fn readable(var: Var) -> Json {
     json!(Var { value, ..var })
 }
 
-/// Leaves out the empty fields.
+/// Leaves out the empty fields, except for `notify: {}`, which switches notifications on.
 fn yaml(mut definition: Json) -> String {
     if let Some(fields) = definition.as_object_mut() {
-        fields.retain(|_, value| ![json!(""), json!([]), json!({})].contains(value));
+        fields.retain(|name, value| {
+            name == "notify" || ![json!(""), json!([]), json!({})].contains(value)
+        });
     }
     serde_yaml::to_string(&definition).expect("JSON is valid YAML")
 }
