@@ -30,5 +30,5 @@ arm64)
 esac
 # Shown by `version`. Only the `main` of each program reads it, so a new commit alone compiles next to nothing.
 KAPACITOR_GIT_COMMIT=$(git rev-parse HEAD 2>/dev/null || echo unknown) \
-    cargo build --quiet --locked --release --target $target "${packages[@]}"
+    cargo build --locked --release --target $target "${packages[@]}"
 echo "target/$target/release"
