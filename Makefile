@@ -3,30 +3,43 @@ SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 
-TARGET   := x86_64-unknown-linux-musl
-RELEASE  := target/$(TARGET)/release
-# The build for development and tests. `make programs` and `make release` build the shipped programs.
-DEBUG    := target/$(TARGET)/debug
+BUILDS   := $(or $(CARGO_TARGET_DIR),target)
+# The Rust target of the static programs, which go into images and packages.
+TARGET    = $(shell release/target.sh)
+RELEASE   = $(BUILDS)/$(TARGET)/release
+# Where `cargo build` puts the programs. They are native, unless CARGO_BUILD_TARGET is set.
+DEBUG     = $(BUILDS)/$(addsuffix /,$(CARGO_BUILD_TARGET))debug
 ARCHS    ?= amd64 arm64
+
+# These share the static build of `make test`.
+e2e kube-up soak: export CARGO_BUILD_TARGET = $(TARGET)
 
 .PHONY: help
 help: ## list the targets
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "%-14s%s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: setup
-setup: ## install the prerequisites for building and testing (Debian packages, Rust target)
+setup: ## install the servers and tools of the end-to-end tests (Debian packages); building needs none of them
+	@e2e/setup.sh --tests
+
+.PHONY: compiler static-compiler cross-compiler
+compiler:
 	@e2e/setup.sh
+static-compiler:
+	@e2e/setup.sh --static
+cross-compiler:
+	@e2e/setup.sh --static python3-venv
 
 .PHONY: programs
-programs: setup ## build the static release programs
+programs: static-compiler ## build the static release programs
 	@release/programs.sh
 
 .PHONY: package
-package: setup ## build Debian packages in target/packages; ARCHS="amd64 arm64" (both by default)
+package: cross-compiler ## build Debian packages in target/packages; ARCHS="amd64 arm64" (both by default)
 	@for arch in $(ARCHS); do programs=$$(release/programs.sh $$arch); daemon/package/build.sh "$$programs" target/packages $$arch; done
 
 .PHONY: release
-release: setup ## set VERSION=X.Y.Z everywhere and build all files of a release in target/release-X.Y.Z; ARCHS as above
+release: cross-compiler ## set VERSION=X.Y.Z everywhere and build all files of a release in target/release-X.Y.Z; ARCHS as above
 	@release/version.sh "$(VERSION)"
 	@for arch in $(ARCHS); do folder=$$(release/programs.sh $$arch); programs+=("$$arch=$$folder"); done; release/assemble.sh target/release-$(VERSION) "$${programs[@]}"
 	@echo "The release is in target/release-$(VERSION). Next: make publish REGISTRY=HOST/PATH"
@@ -37,13 +50,13 @@ publish: ## push and sign the images and charts of that release at REGISTRY=HOST
 
 .PHONY: demo
 demo: ## run a demo with three members, until Ctrl-C; EXIT=1 ends by itself; INFLUX=1 gets the points from a real influxd
-	@e2e/setup.sh --no-tests $(if $(INFLUX),influxdb)
+	@e2e/setup.sh $(if $(INFLUX),influxdb)
 	@echo "Building the programs. The first time, this takes a few minutes."
 	@cargo build --config .cargo/demo.toml -p kapacitord -p cli
 	@e2e/demo/demo.py --programs $(DEBUG) $(if $(INFLUX),--influx) $(if $(EXIT),--exit)
 
 .PHONY: demo-arm64
-demo-arm64: setup ## run the demo with the cross-built arm64 programs, under qemu
+demo-arm64: cross-compiler ## run the demo with the cross-built arm64 programs, under qemu
 	@e2e/setup.sh qemu-user-static
 	@programs=$$(release/programs.sh arm64); e2e/demo/demo.py --programs "$$(e2e/emulated.sh "$$programs")" --exit
 
@@ -52,7 +65,7 @@ kube-demo: $(if $(KUBECONFIG),,programs) ## run a demo of the operator on a loca
 	@e2e/demo/kube.py --programs $(RELEASE)
 
 .PHONY: check
-check: setup ## run this while working: format, lints, unit tests, a few simulated clusters
+check: ## run this while working: format, lints, unit tests, a few simulated clusters
 	@e2e/test.sh check
 
 .PHONY: test
@@ -69,7 +82,7 @@ test-release: ## after `make release`: publish to a registry on this machine, an
 	@e2e/release.sh
 
 .PHONY: soak
-soak: programs ## before a release: load, faults and new seeds, for at least MINUTES (45)
+soak: setup programs ## before a release: load, faults and new seeds, for at least MINUTES (45)
 	@e2e/soak.sh $(or $(MINUTES),45)
 
 .PHONY: e2e
@@ -78,7 +91,7 @@ e2e: programs ## run the cluster scenarios on a real one-node Kubernetes, some i
 	@env -u KUBECONFIG e2e/demo/kube.py --programs $(RELEASE)
 
 .PHONY: bench
-bench: programs ## measure instructions per point and rates, in the format of docs/benchmarks.md
+bench: setup programs ## measure instructions per point and rates, in the format of docs/benchmarks.md
 	@e2e/setup.sh valgrind
 	@e2e/bench/bench.sh $(RELEASE)
 
@@ -88,15 +101,15 @@ kube-bench: programs ## measure the operator on a real Kubernetes (memory, times
 	@e2e/bench/resources.py --programs $(RELEASE)
 
 .PHONY: mutants
-mutants: setup ## mutation-test de-duplication and gossip: their tests must catch 90 % of the mutants; PART=1/4 runs every fourth
+mutants: compiler ## mutation-test de-duplication and gossip: their tests must catch 90 % of the mutants; PART=1/4 runs every fourth
 	@e2e/mutants.sh $(or $(PART),1/1)
 
 .PHONY: model
-model: setup ## check every order in which members are added and removed: up to five minutes per configuration, and 3 GB of memory or more
+model: compiler ## check every order in which members are added and removed: up to five minutes per configuration, and 3 GB of memory or more
 	@MODEL="$(MODEL)" cargo test -p member --lib all_configurations -- --ignored --nocapture
 
 .PHONY: fuzz
-fuzz: setup ## fuzz every decoder of untrusted input for 10 minutes each; FUZZ_SECONDS=30 for a quick run
+fuzz: compiler ## fuzz every decoder of untrusted input for 10 minutes each; FUZZ_SECONDS=30 for a quick run
 	@e2e/fuzz.sh $(or $(FUZZ_SECONDS),600)
 
 .PHONY: generated
@@ -109,12 +122,12 @@ docs: ## build the docs into a site with search, in target/docs/site
 	@docs/build.py
 
 .PHONY: pictures
-pictures: setup ## run the browser tests, and update the pictures in docs/pictures
+pictures: compiler ## run the browser tests, and update the pictures in docs/pictures
 	cargo build --quiet -p kapacitord -p cli
 	UPDATE=1 e2e/browser/run.sh $(DEBUG)
 
 .PHONY: kube-up kube-down
-kube-up: setup ## start a one-node Kubernetes for experiments, with the operator and an InfluxDB (state below e2e/kube)
+kube-up: static-compiler ## start a one-node Kubernetes for experiments, with the operator and an InfluxDB (state below e2e/kube)
 	cargo build --quiet -p kapacitord -p cli -p kapacitor-operator
 	e2e/kube/build.sh helm && e2e/kube/play.sh $(DEBUG)
 kube-down: ## stop that Kubernetes

@@ -15,7 +15,7 @@ if [ ! -x "$program" ]; then
     # Without --touch the files get the tag's date, and cargo would take the build of an older tag for fresh.
     git archive "$tag" | tar -x --touch -C "$folder/source"
     (cd "$folder/source" && cargo build --quiet --locked --target-dir "$folder/target" -p kapacitord)
-    cp "$folder/target/x86_64-unknown-linux-musl/debug/kapacitord" "$program"
+    cp "$folder/target/${CARGO_BUILD_TARGET:+$CARGO_BUILD_TARGET/}debug/kapacitord" "$program"
 fi
 echo "the upgrade test begins with $tag" >&2
 echo "$program"

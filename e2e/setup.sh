@@ -1,21 +1,39 @@
 #!/usr/bin/env bash
-# Installs the missing prerequisites for building and testing, plus any packages given as arguments. Silent if none is missing.
-#   setup.sh [--no-tests] [--browser] [--kubernetes] [PACKAGE…]
+# Installs the Debian packages that are missing, and is silent if there are none. Without apt, it
+# only names what is needed.
+#   setup.sh [OPTION…] [PACKAGE…]    by default, a C compiler and Python
+#     --static        also musl and its Rust target, for static programs
+#     --tests         also the servers and tools of the end-to-end tests
+#     --browser       also chromium
+#     --kubernetes    as --tests, and a container runtime
 set -euo pipefail
 cd "$(dirname "$0")/.."
-packages=(musl-tools gcc libc6-dev python3)
+basics=(gcc libc6-dev python3)
 tests=(influxdb prometheus prometheus-alertmanager nftables python3-venv iproute2 curl openssl jq bc kcat mosquitto mosquitto-clients snmptrapd nginx-light shellcheck)
+packages=()
 for argument; do
     case $argument in
-    --no-tests) tests=() ;;
-    --browser) packages+=(chromium fonts-inter fonts-dejavu-core) ;;
-    --kubernetes) packages+=(containerd runc containernetworking-plugins) ;;
+    --static)
+        packages+=(musl-tools)
+        release/toolchain.sh
+        ;;
+    --tests) packages+=("${tests[@]}") ;;
+    --browser) packages+=(chromium fonts-inter fonts-dejavu-core python3-venv) ;;
+    --kubernetes) packages+=("${tests[@]}" containerd runc containernetworking-plugins) ;;
     *) packages+=("$argument") ;;
     esac
 done
 
+if ! command -v apt-get >/dev/null; then
+    for program in cc python3; do
+        command -v $program >/dev/null || { echo "$program is missing: install it, then try again"; exit 1; }
+    done
+    [ $# = 0 ] || echo "This system has no apt. If a program is missing, install its equivalent of: ${packages[*]}"
+    exit
+fi >&2
+
 missing=() servers=()
-for package in "${packages[@]}" "${tests[@]}"; do
+for package in $(printf '%s\n' "${basics[@]}" "${packages[@]}" | sort -u); do
     [[ $(dpkg-query -W -f '${Status}' "$package" 2>/dev/null) != *'ok installed'* ]] || continue
     missing+=("$package")
     case $package in influxdb | prometheus* | mosquitto | nginx* | containerd | docker-registry) servers+=("$package") ;; esac
@@ -34,9 +52,3 @@ if [ ${#missing[@]} -gt 0 ]; then
     "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -qq -o Acquire::Retries=3 -o DPkg::Lock::Timeout=300 \
         install -y --no-install-recommends --no-remove "${missing[@]}" >/dev/null
 fi >&2
-
-# rust-toolchain.toml names the toolchain, its components and targets; this makes rustup fetch them.
-command -v rustup >/dev/null && rustup show active-toolchain >/dev/null 2>&1 || true
-if command -v rustup >/dev/null && ! rustup target list --installed | grep -q x86_64-unknown-linux-musl; then
-    rustup target add x86_64-unknown-linux-musl
-fi

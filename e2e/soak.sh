@@ -5,7 +5,7 @@
 #   soak.sh MINUTES
 set -uo pipefail
 cd "$(dirname "$0")/.."
-programs=$PWD/target/x86_64-unknown-linux-musl/release end=$((SECONDS + ${1:?minutes} * 60)) failed=0 parts=0
+programs=${CARGO_TARGET_DIR:-$PWD/target}/$(release/target.sh)/release end=$((SECONDS + ${1:?minutes} * 60)) failed=0 parts=0
 
 # part COMMAND…: runs the command, and reports its result.
 part() {

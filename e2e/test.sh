@@ -5,9 +5,16 @@
 # others. With CI=true a skipped test or tier is a failure.
 set -uo pipefail
 cd "$(dirname "$0")/.."
-programs=$PWD/target/x86_64-unknown-linux-musl/debug
+# The programs also go into images, so the one build is static. `check` needs no images.
+if [ "${1-}" != check ]; then
+    CARGO_BUILD_TARGET=$(release/target.sh) || exit
+    export CARGO_BUILD_TARGET
+fi
+programs=${CARGO_TARGET_DIR:-$PWD/target}/${CARGO_BUILD_TARGET:+$CARGO_BUILD_TARGET/}debug
 passed=0 failed=0 log=$(mktemp -d)
 trap 'rm -rf "$log"' EXIT
+
+add_up() { awk '{ sum += $1 } END { print sum + 0 }'; }
 
 # tier NAME COMMAND…: runs the command, shows its output, and adds up the counts of its test runners (or counts the tier as one).
 tier() {
@@ -17,9 +24,8 @@ tier() {
     "$@" 2>&1 | tee "$out"
     status=${PIPESTATUS[0]}
     # "test result: ok. 12 passed; 0 failed; …" of cargo, "12 passed, 0 failed" of our own runners.
-    p=$(grep -oE '(^| )[0-9]+ passed' "$out" | grep -oE '[0-9]+' | paste -sd+ | bc)
-    f=$(grep -oE '[0-9]+ failed' "$out" | grep -oE '[0-9]+' | paste -sd+ | bc)
-    p=${p:-0} f=${f:-0}
+    p=$(grep -oE '(^| )[0-9]+ passed' "$out" | add_up)
+    f=$(grep -oE '[0-9]+ failed' "$out" | add_up)
     [ "$status" = 0 ] && [ "$p" = 0 ] && p=1
     [ "$status" != 0 ] && [ "$f" = 0 ] && f=1
     passed=$((passed + p)) failed=$((failed + f))
@@ -41,10 +47,10 @@ tests() { cargo test --quiet --workspace --no-fail-fast "$@"; }
 
 # simulated SEEDS: clusters of each size with ten minutes of faults. The same seed must give the same run: one size checks that.
 simulated() {
-    local members twice=(--twice)
+    local members twice=--twice
     for members in 2 3 5 10; do
-        tier "$1 simulated clusters of $members" "$programs/simulate" chaos --members $members --seeds "0..$1" --minutes 10 "${twice[@]}"
-        twice=()
+        tier "$1 simulated clusters of $members" "$programs/simulate" chaos --members $members --seeds "0..$1" --minutes 10 ${twice:+"$twice"}
+        twice=
     done
     tier "$1 simulated clusters of 5, each task on 2" "$programs/simulate" chaos --members 5 --task-members 2 --seeds "0..$1" --minutes 10
     tier "$1 simulated clusters of 4 in 2 zones" "$programs/simulate" chaos --members 4 --task-members 2 --zones 2 --seeds "0..$1" --minutes 10
@@ -62,6 +68,7 @@ finish() {
 }
 
 if [ "${1-}" = check ]; then
+    e2e/setup.sh python3-venv || exit
     tier "format" cargo fmt --all --check
     python_tiers
     tier "lints" cargo clippy --workspace --all-targets -- -D warnings
@@ -72,7 +79,7 @@ if [ "${1-}" = check ]; then
 fi
 
 # Install everything now, so that sudo does not ask for a password half an hour into the run.
-packages=(--browser)
+packages=(--static --tests --browser)
 command -v micromamba >/dev/null || command -v go >/dev/null || packages+=(golang-go)
 if is_root; then packages+=(--kubernetes) install_tools=e2e/kube/build.sh; else install_tools=e2e/tools.sh; fi
 e2e/setup.sh "${packages[@]}" || exit

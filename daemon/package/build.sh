@@ -3,7 +3,7 @@
 # uses the same paths and user.
 #   build.sh PROGRAMS OUT [amd64|arm64]    PROGRAMS: a folder with static kapacitord, kapacitorctl and kapacitor
 set -euo pipefail
-programs=$1 out=$2 arch=${3:-amd64}
+programs=$1 out=$2 arch=${3:-$(dpkg --print-architecture)}
 here=$(cd "$(dirname "$0")" && pwd)
 version=$("$here/../../release/version.sh")
 root=$(mktemp -d)

@@ -1,9 +1,13 @@
 # Puts Go on the PATH and sets its flags. Sourced after lib.sh, never run.
 # Go of the version that the tools ask for, or newer; else any Go (Debian's) fetches that one as a module, pinned, beside the programs.
-go_version=1.26.8 go_sha256=30c2b1bf7dcc88d3eb0a1364e47ddd9128edb3110a30e8a0ef61cd5856b31de7
+go_version=1.26.8
+case $(uname -m) in
+x86_64) go_arch=amd64 go_sha256=30c2b1bf7dcc88d3eb0a1364e47ddd9128edb3110a30e8a0ef61cd5856b31de7 ;;
+aarch64) go_arch=arm64 go_sha256=02b36b6787b3ac767668f630e2998df45a3b1f9ffee08d1bf3ef6487cd658d99 ;;
+esac
 have=$( (go version 2>/dev/null || :) | sed -n 's/.* go\([0-9.]*\) .*/\1/p')
 if [ "$(printf '%s\n' 1.26.0 "${have:-0}" | sort -V | head -1)" != 1.26.0 ]; then
-    toolchain=golang.org/toolchain@v0.0.1-go$go_version.linux-amd64
+    toolchain=golang.org/toolchain@v0.0.1-go$go_version.linux-$go_arch
     go_root=$KUBE_BIN/go/$toolchain
     if [ ! -x "$go_root/bin/go" ]; then
         [ "$have" ] || "$here/../setup.sh" golang-go >&2
