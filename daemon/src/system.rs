@@ -5,6 +5,8 @@ pub(crate) mod clock;
 pub(crate) mod fault;
 pub mod logging;
 pub(crate) mod memory;
+pub(crate) mod open_files;
+pub(crate) mod os;
 pub(crate) mod panics;
 pub(crate) mod text_file;
 pub(crate) mod watched;

@@ -8,13 +8,11 @@
 
 use std::fmt::Write as _;
 use std::fs::File;
+use std::io;
 use std::net::Ipv4Addr;
-use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
-
-use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use crate::program::skip;
 
@@ -190,8 +188,7 @@ impl Lab {
 
 impl Drop for Lab {
     fn drop(&mut self) {
-        let network = Some(LinkNameSpaceType::Network);
-        let _ = move_into_link_name_space(self.before.as_fd(), network);
+        let _ = move_thread_into(&self.before);
         for n in 0..usize::from(self.hosts) {
             delete(&self.host_name(n));
         }
@@ -213,8 +210,21 @@ pub(crate) fn within<T: Send>(host: &Host, what: impl FnOnce() -> T + Send) -> T
 
 fn enter(namespace: &Path) {
     let file = File::open(namespace).expect("the namespace exists");
-    let network = Some(LinkNameSpaceType::Network);
-    move_into_link_name_space(file.as_fd(), network).expect("root enters any network");
+    move_thread_into(&file).expect("root enters any network");
+}
+
+#[cfg(target_os = "linux")]
+fn move_thread_into(namespace: &File) -> io::Result<()> {
+    use std::os::fd::AsFd as _;
+
+    use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+
+    Ok(move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn move_thread_into(_namespace: &File) -> io::Result<()> {
+    Err(io::Error::other("only Linux has network namespaces"))
 }
 
 fn address(n: usize) -> Ipv4Addr {

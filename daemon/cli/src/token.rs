@@ -234,6 +234,11 @@ mod tests {
         {
             assert_eq!(other_listener(port, owner, sockets), stranger, "{port:x} {owner}");
         }
+    }
+
+    #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "only Linux lists the owners of sockets")]
+    fn the_owner_of_a_real_port_is_found() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
         let port = listener.local_addr().expect("bound").port();
         let dir = tempfile::tempdir().expect("a directory");

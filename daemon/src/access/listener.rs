@@ -33,6 +33,7 @@ pub(crate) use self::limiter::{ConnectionLimiter, network};
 use self::rejections::Rejections;
 use self::timeouts::TimedStream;
 use super::tls::{Acceptor, ClientCertificates, is_about_certificates};
+use crate::system::os;
 use crate::system::panics::{self, Panic};
 
 /// Maximum size of a request body, also after decompression. InfluxDB sends at most 25 MB at once.
@@ -180,9 +181,7 @@ impl Server {
 
     async fn connection(&self, stream: TcpStream, peer: SocketAddr, permit: &Permit) {
         let _ = stream.set_nodelay(true);
-        // Makes the kernel close the connection if the peer is gone or has stopped reading.
-        let write_time = self.limits.write_time.as_millis() as u32;
-        let _ = rustix::net::sockopt::set_tcp_user_timeout(&stream, write_time);
+        os::set_tcp_user_timeout(&stream, self.limits.write_time);
         let Some(acceptor) = self.tls.as_ref().map(|tls| tls.borrow().clone()) else {
             return self.requests(stream, peer, permit, ClientCertificates::default()).await;
         };

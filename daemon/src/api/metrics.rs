@@ -18,7 +18,7 @@ use crate::app::App;
 use crate::influxdb::write::WriteStatus;
 use crate::input::udp::UdpCounts;
 use crate::status::problems::Problems;
-use crate::system::{clock, memory};
+use crate::system::{clock, memory, os};
 use crate::tasks::workers::RunningTask;
 
 pub(super) async fn metrics(app: AppState, problems: Extension<Arc<Problems>>) -> ApiResult {
@@ -42,7 +42,7 @@ fn process(out: &mut Families, app: &App, problems: &Problems) {
         .by("version", [(crate::VERSION, 1)]);
     out.gauge("kapacitor_resident_memory_bytes", "Resident memory of the process.")
         .value(memory::resident());
-    out.counter("kapacitor_cpu_seconds_total", "CPU time of the process.").value(cpu_seconds());
+    out.counter("kapacitor_cpu_seconds_total", "CPU time of the process.").value(os::cpu_seconds());
     out.gauge("kapacitor_uptime_seconds", "Seconds since the process started.")
         .value(clock::elapsed().as_secs_f64());
     out.gauge("kapacitor_disk_failing", "1 while writes to the disk fail or hang.")
@@ -329,14 +329,4 @@ fn limits(out: &mut Families, app: &App, counters: &Counters) {
     ];
     out.counter("kapacitor_limits_reached_total", "Items dropped, cut or refused at a limit.")
         .by("what", reached);
-}
-
-/// The user and system time in `/proc/self/stat`, or 0 if it cannot be read.
-fn cpu_seconds() -> f64 {
-    // `USER_HZ` on amd64 and arm64. Asking rustix for it crashes under valgrind.
-    const TICKS_PER_SECOND: f64 = 100.0;
-    let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
-    let ticks: u64 = fields.skip(11).take(2).filter_map(|field| field.parse::<u64>().ok()).sum();
-    ticks as f64 / TICKS_PER_SECOND
 }

@@ -8,6 +8,7 @@ use rpc::{Answer, Call, Header, Refusal, Request};
 
 use super::credentials::Credentials;
 use crate::access::listener::rejections::Rejections;
+use crate::system::os;
 
 /// Content type of calls and responses. It distinguishes an RPC port from an HTTP API.
 pub(crate) const CONTENT_TYPE: &str = "application/vnd.kapacitor.rpc";
@@ -34,7 +35,8 @@ pub(super) struct Clients {
 
 impl Clients {
     pub(super) fn new(tls: rustls::ClientConfig) -> reqwest::Result<Self> {
-        let comparing = http2(tls.clone()).tcp_user_timeout(Call::Compare.deadline()).build()?;
+        let comparing =
+            os::with_tcp_user_timeout(http2(tls.clone()), Call::Compare.deadline()).build()?;
         Ok(Self { general: http2(tls).build()?, comparing })
     }
 

@@ -1,5 +1,6 @@
 //! Gossip packets: one UDP socket for both directions.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -44,7 +45,7 @@ impl Sender {
     /// Sends a packet without blocking.
     pub(crate) fn send(&self, member: &MemberHandle, to: Str, bytes: Vec<u8>) {
         if let Ok(address) = to.parse()
-            && self.socket.try_send_to(&bytes, address).is_ok()
+            && self.socket.try_send_to(&bytes, in_family_of(&self.socket, address)).is_ok()
         {
             return;
         }
@@ -56,7 +57,7 @@ impl Sender {
         self.runtime.spawn(async move {
             let _permit = permit;
             let sent = match resolve(&to).await {
-                Ok(address) => socket.send_to(&bytes, address).await,
+                Ok(address) => socket.send_to(&bytes, in_family_of(&socket, address)).await,
                 Err(error) => Err(error),
             };
             if let Err(error) = sent {
@@ -66,9 +67,28 @@ impl Sender {
     }
 }
 
+/// On macOS, a socket at `[::]` reaches an IPv4 address only in its mapped form.
+fn in_family_of(socket: &UdpSocket, to: SocketAddr) -> SocketAddr {
+    match (socket.local_addr(), to) {
+        (Ok(SocketAddr::V6(_)), SocketAddr::V4(to)) => (to.ip().to_ipv6_mapped(), to.port()).into(),
+        _ => to,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_socket_on_all_addresses_reaches_an_ipv4_peer() {
+        let all: [SocketAddr; 2] = ["[::]:0", "0.0.0.0:0"].map(|at| at.parse().expect("valid"));
+        let socket = UdpSocket::bind(&all[..]).await.expect("a socket");
+        let peer = UdpSocket::bind("127.0.0.1:0").await.expect("a socket");
+        let to = in_family_of(&socket, peer.local_addr().expect("bound"));
+        assert_eq!(to.is_ipv6(), socket.local_addr().expect("bound").is_ipv6());
+        socket.send_to(&[7], to).await.expect("sent");
+        assert_eq!(peer.recv(&mut [0; 8]).await.expect("a packet"), 1);
+    }
 
     #[tokio::test]
     async fn packets_that_wait_for_a_name_are_bounded_and_counted() {

@@ -61,7 +61,7 @@ impl UdpInputs {
     pub(crate) fn listen(self: &Arc<Self>, config: &Udp) -> io::Result<UdpListener> {
         let socket = bind(&config.bind.candidates())?;
         if config.read_buffer > 0 {
-            SockRef::from(&socket).set_recv_buffer_size(config.read_buffer)?;
+            set_read_buffer(&socket, config.read_buffer)?;
         }
         socket.set_nonblocking(true)?;
         let address = socket.local_addr()?;
@@ -109,6 +109,14 @@ fn bind(candidates: &[String]) -> io::Result<Bound> {
         }
     }
     Err(last)
+}
+
+/// Linux reduces a size that is too large by itself, while macOS refuses it.
+fn set_read_buffer(socket: &Bound, bytes: usize) -> io::Result<()> {
+    match SockRef::from(socket).set_recv_buffer_size(bytes) {
+        Err(_) if bytes > PACKET_BYTES => set_read_buffer(socket, bytes / 2),
+        result => result,
+    }
 }
 
 async fn receive(socket: UdpSocket, queue: mpsc::Sender<Bytes>, counts: Arc<UdpCounts>) {
@@ -162,7 +170,7 @@ mod tests {
         Udp {
             bind: Listen::parse("127.0.0.1:0").expect("an address"),
             buffer,
-            read_buffer: 1 << 16,
+            read_buffer: 1 << 30,
             database: "d".to_owned(),
             retention_policy: String::new(),
         }

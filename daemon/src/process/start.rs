@@ -32,8 +32,8 @@ use crate::status::problems::{self, Problems};
 use crate::status::statistics;
 use crate::store::Store;
 use crate::store::crashes::CrashFile;
-use crate::system::clock;
 use crate::system::logging::Log;
+use crate::system::{clock, open_files};
 use crate::tasks::workers::Job;
 use crate::tasks::{load, shared};
 use crate::{api, cluster, rpc_port, ui};
@@ -72,6 +72,7 @@ pub struct Handle {
 pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
     #[cfg(debug_assertions)]
     super::later_release::imitate();
+    open_files::raise_limit();
     let config = Arc::new(config);
     let (store, stored) = restore::open_store(&config)?;
     let crash_file = CrashFile::open(&config.data_dir, clock::now());

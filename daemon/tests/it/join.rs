@@ -158,12 +158,12 @@ async fn each_cluster_has_a_unique_key_from_the_start() {
 #[tokio::test(flavor = "multi_thread")]
 async fn members_that_come_back_with_each_others_addresses_find_each_other() {
     let mut members = [Daemon::prepare(), Daemon::prepare()];
-    let mut hosts = ["127.31.1.1", "127.31.1.2"];
+    // Below the ephemeral range, so that no other test takes them between the rounds.
+    let mut ports = [(9790, 9791), (9890, 9891)];
     for round in ["first", "second"] {
-        for (member, host) in members.iter_mut().zip(hosts) {
-            member.set("", "hostname", &format!("\"{host}\""));
-            member.set("[rpc]", "bind-address", &format!("\"{host}:9191\""));
-            member.set("[cluster]", "bind-address", &format!("\"{host}:9190\""));
+        for (member, (gossip, rpc)) in members.iter_mut().zip(ports) {
+            member.set("[rpc]", "bind-address", &format!("\"127.0.0.1:{rpc}\""));
+            member.set("[cluster]", "bind-address", &format!("\"127.0.0.1:{gossip}\""));
             member.run().await;
         }
         if round == "first" {
@@ -173,7 +173,7 @@ async fn members_that_come_back_with_each_others_addresses_find_each_other() {
         for member in &mut members {
             member.stop().await;
         }
-        hosts.reverse();
+        ports.reverse();
     }
 }
 

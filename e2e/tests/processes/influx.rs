@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use e2e::cluster::{add, cluster_of};
 use e2e::program::need;
 use e2e::{Influxd, Member, Receiver, holds, until};
-use rustix::fs::{CWD, Mode, OFlags, mkfifoat, open};
+use rustix::fs::{Mode, OFlags, open};
 use serde_json::json;
 
 use crate::member::EVERY;
@@ -165,7 +165,7 @@ fn a_subscription_that_still_sends_to_its_previous_destination_is_replaced() {
     let Some(mut influxd) = Influxd::prepare() else { return };
     let directory = tempfile::tempdir().unwrap();
     let ca_certs = directory.path().join("ca.pem");
-    mkfifoat(CWD, &ca_certs, Mode::RWXU).unwrap();
+    assert!(std::process::Command::new("mkfifo").arg(&ca_certs).status().unwrap().success());
     influxd.set_ca_certs(&ca_certs).run();
     let Some(mut member) = follower(&influxd) else { return };
     member.run();

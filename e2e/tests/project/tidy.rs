@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 /// Entries allowed in the root directory.
 const TOP: &[&str] = &[
+    ".DS_Store",
     ".cargo",
     ".ci",
     ".git",

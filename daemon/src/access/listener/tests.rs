@@ -158,6 +158,7 @@ async fn a_streamed_response_keeps_a_silent_client_connected() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "only Linux has TCP_USER_TIMEOUT")]
 async fn who_asks_and_never_reads_gives_the_place_back() {
     let limits = limits();
     let (at, _stop, _) = listen_with(limits.clone()).await;
@@ -172,12 +173,8 @@ async fn silent_connections_keep_nobody_out() {
     let limits = ListenerLimits { connections: 8, header_time: long, idle_time: long, ..limits() };
     let (at, _stop, _) = listen_with(limits.clone()).await;
     let mut silent = Vec::new();
-    for host in 2..6 {
-        for _ in 0..5 {
-            let socket = tokio::net::TcpSocket::new_v4().unwrap();
-            socket.bind(SocketAddr::from(([127, 0, 0, host], 0))).unwrap();
-            silent.push(socket.connect(at).await.unwrap());
-        }
+    for _ in 0..20 {
+        silent.push(TcpStream::connect(at).await.unwrap());
     }
     let slow = send(at, &ask("/slow")).await;
     for _ in 0..2 {

@@ -20,7 +20,7 @@ use super::secrets::Secrets;
 use super::{ATTEMPT_LIMIT, permanent, retryable, within};
 use crate::access::tls::{UNUSABLE, read_pem};
 use crate::input::write_log::SharedLog;
-use crate::system::clock;
+use crate::system::{clock, os};
 
 /// Bytes of a response to keep for the log, or for the point of an `httpPost` node.
 pub(crate) const CAPTURE_LIMIT: usize = 4096;
@@ -92,7 +92,7 @@ fn open(
     let log = Arc::clone(log);
     let check = MapFutureLayer::new(move |connecting| connect(connecting, Arc::clone(&log)));
     let builder = http_client_builder(tls, USER_AGENT, guard)?.pool_max_idle_per_host(idle);
-    Ok(builder.tcp_user_timeout(UNACKNOWLEDGED).connector_layer(check).build()?)
+    Ok(os::with_tcp_user_timeout(builder, UNACKNOWLEDGED).connector_layer(check).build()?)
 }
 
 /// A new connection may be the first sign that the network is back, so it is checked before a request is sent.

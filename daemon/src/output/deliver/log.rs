@@ -3,19 +3,19 @@
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
-use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use notify::Outcome;
-use rustix::fs::{Mode, OFlags};
+use rustix::fs::{Mode, OFlags, RawMode};
 use rustix::io::Errno;
 use tokio::time::timeout;
 
 use super::{ATTEMPT_LIMIT, retryable, within};
 use crate::access::auth::host::is_log_file;
+use crate::system::os;
 
 /// An attempt fails if earlier writes to its file take this long, so that the next member can take over.
 const LOCK_WAIT: Duration = Duration::from_secs(1);
@@ -79,17 +79,15 @@ impl Files {
         }
         let refused = || io::Error::other(NOT_A_LOG_FILE);
         let (directory, name) = path.parent().zip(path.file_name()).ok_or_else(refused)?;
-        let held = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
-        let directory = rustix::fs::open(directory, held, Mode::empty())?;
-        let real = std::fs::read_link(format!("/proc/self/fd/{}", directory.as_raw_fd()))?;
+        let (directory, real) = os::open_directory(directory)?;
         if !is_log_file(&real.join(name), &self.data_dir) {
             return Err(refused());
         }
         let appends = OFlags::WRONLY | OFlags::APPEND | OFlags::CREATE | OFlags::CLOEXEC;
         // Opening must not block or have side effects, whatever the type of the file.
         let safely = OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY;
-        let opened =
-            rustix::fs::openat(directory, name, appends | safely, Mode::from_raw_mode(mode));
+        let mode = Mode::from_raw_mode(mode as RawMode);
+        let opened = rustix::fs::openat(directory, name, appends | safely, mode);
         let file = File::from(opened.map_err(|error| match error {
             Errno::LOOP | Errno::NXIO => refused(),
             error => error.into(),
@@ -140,8 +138,8 @@ mod tests {
         symlink(path("none"), path("dangling.log")).unwrap();
         symlink(path("logs"), path("to-logs")).unwrap();
         symlink(path("data"), path("to-data")).unwrap();
-        let fifo = rustix::fs::FileType::Fifo;
-        rustix::fs::mknodat(rustix::fs::CWD, path("fifo.log"), fifo, Mode::RUSR, 0).unwrap();
+        let mkfifo = std::process::Command::new("mkfifo").arg(path("fifo.log")).status();
+        assert!(mkfifo.unwrap().success());
         let files = Files::new(&path("data"));
         for (name, fits) in [
             ("alerts.log", true),

@@ -4,9 +4,13 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use connect::Guard;
 use notify::Outcome;
+use socket2::SockRef;
 use tokio::net::UdpSocket;
 
 use super::{ATTEMPT_LIMIT, retryable, within};
+
+/// Fits the largest packet. With its default, macOS refuses those above 9 KiB.
+const SEND_BUFFER_BYTES: usize = 128 << 10;
 
 pub(super) async fn attempt(address: &str, guard: &Guard, packet: &[u8]) -> Outcome {
     let failed = |e: std::io::Error| retryable(format!("failed to send to {address}: {e}"));
@@ -19,6 +23,7 @@ pub(super) async fn attempt(address: &str, guard: &Guard, packet: &[u8]) -> Outc
             SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
         };
         let socket = UdpSocket::bind((local, 0)).await.map_err(failed)?;
+        SockRef::from(&socket).set_send_buffer_size(SEND_BUFFER_BYTES).map_err(failed)?;
         socket.send_to(packet, target).await.map_err(failed)?;
         Ok(())
     })

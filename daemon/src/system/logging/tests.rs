@@ -114,7 +114,7 @@ fn the_directory_of_the_file_is_created() {
 fn a_file_that_hangs_loses_lines_and_blocks_nothing() {
     let dir = tempfile::tempdir().expect("temp dir");
     let path = dir.path().join("log");
-    rustix::fs::mkfifoat(rustix::fs::CWD, &path, rustix::fs::Mode::RWXU).expect("created");
+    assert!(std::process::Command::new("mkfifo").arg(&path).status().expect("it runs").success());
     let _never_read = OpenOptions::new().read(true).write(true).open(&path).expect("opened");
     let config = Logging { target: Target::File(path), level: Level::Info, format: Format::Logfmt };
     let (subscriber, log) = open(&config).expect("opened");
