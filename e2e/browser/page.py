@@ -117,7 +117,7 @@ def an_alert_shows_its_day_its_values_its_notifications_and_its_dashboard(world,
         latest = page.locator('#events > li').first
         expect(latest).to_contain_text('CRITICAL')
         for handler in ['on-call', 'chat']:
-            expect(latest).to_contain_text(re.compile(handler + r' sent at \d\d:\d\d:\d\d by 127\.0\.1\.\d'))
+            expect(latest).to_contain_text(re.compile(handler + r' sent at \d\d:\d\d:\d\d by 127\.0\.0\.1:\d+'))
     expect(page.locator('#events > li').nth(1)).to_contain_text('on-call not sent: filtered')
     expect(page.locator('.strip .critical')).to_have_count(2)
     expect(page.locator('.strip .warning')).to_have_count(3)

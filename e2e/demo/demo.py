@@ -3,7 +3,7 @@
 
 demo.py --programs DIR [--influx] [--exit]
 
-Starts three kapacitord processes (127.0.1.1 to 127.0.1.3), an alert receiver and, with --influx, a real influxd that
+Starts three kapacitord processes on 127.0.0.1, an alert receiver and, with --influx, a real influxd that
 feeds them through subscriptions. The receiver counts how many copies of each alert arrived. Afterwards the
 cluster keeps running with sample data until Ctrl-C, or stops at once with --exit. Exit code 0 if all checks passed.
 """

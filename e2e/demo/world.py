@@ -16,8 +16,7 @@ from harness.receiver import Receiver
 
 DELAY = 2.0  # seconds: delay-per-member; short, to keep the demo quick: the default is 10
 NAMES = ['one', 'two', 'three']
-HOSTS = {name: '127.0.1.%d' % (n + 1) for n, name in enumerate(NAMES)}
-INFLUXD_HOST = '127.0.1.9'
+HOST = '127.0.0.1'  # macOS has no other loopback address
 RESPONDS_WITHIN = 10  # seconds
 STARTS_WITHIN = 20  # seconds
 STOPS_WITHIN = 15  # seconds
@@ -30,10 +29,11 @@ OPTIONS = {
 
 
 def choose_ports():
-    """Returns the default ports if they are free on the demo's addresses, or else other free ports."""
-    for ports in [DEFAULT_PORTS, *(Ports(first, first + 1, first + 2) for first in range(19090, 29090, 10))]:
-        if all(is_free(host, port) for host in HOSTS.values() for port in ports):
-            return ports
+    """Name -> ports. The first member gets the default ports if they are free, and each next one 100 more."""
+    for offset in [0, *range(10_000, 20_000, 10)]:
+        chosen = {name: Ports(*(port + offset + 100 * n for port in DEFAULT_PORTS)) for n, name in enumerate(NAMES)}
+        if all(is_free(HOST, port) for ports in chosen.values() for port in ports):
+            return chosen
     raise CheckFailed('no free ports')
 
 
@@ -63,7 +63,7 @@ class World:
 
     def start_influxd(self):
         dir = os.path.join(self.dir, 'influxdb')
-        self.influxd = Influxd(dir, host=INFLUXD_HOST, timeout=RESPONDS_WITHIN, ignores_ctrl_c=True)
+        self.influxd = Influxd(dir, host=HOST, timeout=RESPONDS_WITHIN, ignores_ctrl_c=True)
         self.influxd.run(STARTS_WITHIN)
         self.influxd.query('CREATE DATABASE telegraf')
 
@@ -76,9 +76,9 @@ class World:
             kapacitord(self.programs),
             os.path.join(self.dir, name),
             *options,
-            {'http': {'external-url': 'http://%s:%d' % (HOSTS['one'], self.ports.http)}},
-            host=HOSTS[name],
-            ports=self.ports,
+            {'http': {'external-url': 'http://%s:%d' % (HOST, self.ports['one'].http)}},
+            host=HOST,
+            ports=self.ports[name],
             timeout=RESPONDS_WITHIN,
             environment=environment,
             ignores_ctrl_c=True,

@@ -22,7 +22,7 @@ class Connection(http.client.HTTPConnection):
 
     def ask(self, method, path, body=None, headers=None):
         """Returns the response, whatever its status. A body that is neither text nor bytes is sent as JSON."""
-        if isinstance(body, dict | list):
+        if isinstance(body, (dict, list)):
             body = json.dumps(body)
         self.request(method, path, body.encode() if isinstance(body, str) else body, headers or {})
         response = self.getresponse()

@@ -63,20 +63,25 @@ class Listener(socketserver.BaseServer):
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def handle_error(self, request, client_address):
-        if not isinstance(sys.exception(), OSError):  # tests kill members in the middle of a request
+        if not isinstance(sys.exc_info()[1], OSError):  # tests kill members in the middle of a request
             super().handle_error(request, client_address)
 
 
 class Receiver(Listener, socketserver.ThreadingTCPServer):
-    """`reply` gets each request before it is recorded, and returns a `Reply`. `file` gets a line for each alert."""
+    """`reply` gets each request before it is recorded, and returns a `Reply`. `file` gets a line for each alert.
 
-    def __init__(self, host='127.0.0.1', port=0, reply=lambda request: Reply(), file=None):
+    With an `ssl.SSLContext` as `tls`, it serves HTTPS.
+    """
+
+    def __init__(self, host='127.0.0.1', port=0, reply=lambda request: Reply(), file=None, tls=None):
         socketserver.ThreadingTCPServer.__init__(self, (host, port), _Connection)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
         self.reply = reply
         self.file = file
         self.requests = {}  # name -> requests, in order of arrival
         self.serve_in_background()
-        self.url = 'http://' + self.address
+        self.url = ('https://' if tls else 'http://') + self.address
 
     def received(self, name):
         return list(self.requests.get(name, ()))
