@@ -150,7 +150,7 @@ fn outdated(shared: &Shared) -> Vec<(Arc<Definition>, DefinitionStatus)> {
         let selecting = clusters.iter().filter(|(_, it)| shared.selects(it, &definition));
         let verdicts = selecting.map(|(key, _)| Some((key, reports.get(key)?.get(&revision)?)));
         let verdict = match (definition.checked.get(), verdicts.collect::<Option<Vec<_>>>()) {
-            (Some(Err(mistake)), _) => DefinitionReason::InvalidSpec.because(mistake),
+            (Some(Err(mistake)), Some(verdicts)) => invalid(mistake, &verdicts),
             (Some(Ok(_)), Some(verdicts)) => combine(&verdicts).unwrap_or_else(|| {
                 unselected(&clusters, &definition, &shared.labels_of(&definition.namespace))
             }),
@@ -167,6 +167,13 @@ fn outdated(shared: &Shared) -> Vec<(Arc<Definition>, DefinitionStatus)> {
     }
     queue.sort_by_key(|(turn, _)| *turn);
     queue.into_iter().map(|(_, write)| write).collect()
+}
+
+/// The verdict on a resource with a mistake. Clusters report the counts of its previous version.
+pub(super) fn invalid(mistake: &str, verdicts: &[(&ObjectKey, &Verdict)]) -> Verdict {
+    let verdict = DefinitionReason::InvalidSpec.because(mistake);
+    let Some(Verdict { running, members, firing, .. }) = combine(verdicts) else { return verdict };
+    Verdict { running, members, firing, ..verdict }
 }
 
 /// The verdict on a resource that no cluster selects. A cluster that has lost the right to select it still runs it.

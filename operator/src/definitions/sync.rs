@@ -108,7 +108,11 @@ impl ClusterSync {
     ) -> (Option<Report>, Duration) {
         let start = Instant::now();
         self.read_secrets(context, &mut entries).await;
-        let result = self.converge(context, cluster, selection, &entries).await;
+        let (api, inventories) = match read_members(context, cluster).await {
+            Ok((api, inventories)) => (Ok(api), inventories),
+            Err(error) => (Err(error), Vec::new()),
+        };
+        let result = self.converge(cluster, selection, &entries, api, &inventories).await;
         // Clusters without members report that themselves.
         context.metrics.reconciled("definitions", false, start.elapsed());
         if result.is_ok() {
@@ -118,14 +122,18 @@ impl ClusterSync {
         }
         let mut report = Report::new();
         for entry in entries.iter().filter(|entry| entry.is_checked) {
-            let verdict = entry.obstacle.clone().or_else(|| match &result {
-                Ok((inventories, _)) => self.verdict(entry, inventories),
-                Err(error) => Some(DefinitionReason::Pending.because(error.to_string())),
-            });
+            let verdict = match (&entry.obstacle, &result) {
+                (Some(obstacle), _) => Some(with_counts(obstacle, entry, &inventories)),
+                (None, Ok(_)) => self.verdict(entry, &inventories),
+                (None, Err(error)) => {
+                    let pending = DefinitionReason::Pending.because(error.to_string());
+                    Some(with_counts(&pending, entry, &inventories))
+                }
+            };
             report.extend(verdict.map(|verdict| (entry.definition.revision(), verdict)));
         }
         let wait = match result {
-            Ok((_, true)) => Duration::ZERO,
+            Ok(true) => Duration::ZERO,
             _ if report.len() < entries.len() => PAUSE * 2,
             Ok(_) if entries.is_empty() => IDLE,
             _ => POLL,
@@ -133,19 +141,20 @@ impl ClusterSync {
         (Some(report), wait)
     }
 
-    /// Returns the inventories of the members from before the changes, and true if anything changed.
+    /// Returns true if anything changed. `api` is that of the member with the first inventory.
     async fn converge(
         &mut self,
-        context: &Context,
         cluster: &KapacitorCluster,
         selection: &Selection,
         entries: &[Entry],
-    ) -> anyhow::Result<(Vec<Inventory>, bool)> {
+        api: anyhow::Result<MemberApi>,
+        inventories: &[Inventory],
+    ) -> anyhow::Result<bool> {
         ensure!(!cluster.spec.paused, "the cluster is paused");
         if let Some(mistake) = &selection.mistake {
             anyhow::bail!("the cluster has a mistake: {mistake}");
         }
-        let (api, inventories) = read_members(context, cluster).await?;
+        let api = api?;
         let keys: BTreeSet<_> = entries.iter().map(|entry| &entry.key).collect();
         self.attempts.retain(|key, _| keys.contains(key));
 
@@ -156,7 +165,7 @@ impl ClusterSync {
             entry.obstacle.is_none() && !is_recent && current(entry, &inventories[0]).is_none()
         });
         if obsolete.is_empty() && outdated.is_empty() {
-            return Ok((inventories, false));
+            return Ok(false);
         }
         let id = cluster.status.as_ref().and_then(|status| status.cluster_id.as_deref());
         let client = api.admin(id.context("the cluster has not formed yet")?)?;
@@ -168,7 +177,7 @@ impl ClusterSync {
         for batch in outdated.chunks(BATCH) {
             self.send(&client, batch).await?;
         }
-        Ok((inventories, true))
+        Ok(true)
     }
 
     async fn send(&mut self, client: &client::Client, batch: &[&Entry]) -> anyhow::Result<()> {
@@ -208,7 +217,9 @@ impl ClusterSync {
             self.attempts.remove(&entry.key);
         }
         match self.attempt(entry) {
-            Some(Attempt { rejection: Some(rejection), .. }) => Some(rejection.clone()),
+            Some(Attempt { rejection: Some(rejection), .. }) => {
+                Some(with_counts(rejection, entry, inventories))
+            }
             Some(attempt) if attempt.at.elapsed() < PATIENCE => None,
             _ => Some(verdict),
         }
@@ -240,11 +251,10 @@ impl ClusterSync {
     }
 }
 
-/// The state of an entry on all members. Those that leave a task to others are not counted.
+/// The state of an entry on all members.
 pub(super) fn judge(entry: &Entry, inventories: &[Inventory]) -> Verdict {
     let states: Vec<_> = inventories.iter().filter_map(|it| current(entry, it)).collect();
-    let members = inventories.len() - states.iter().filter(|it| it.is_elsewhere).count();
-    let running = states.iter().filter(|it| it.is_ready && !it.is_elsewhere).count();
+    let (running, members) = count_members(&states, inventories);
     let fault = |state: &ManagedState| state.fault.map(DefinitionReason::from);
     let worst = states.iter().max_by_key(|it| (fault(it), !it.error.is_empty()));
     let error = worst.map(|state| state.error.clone()).unwrap_or_default();
@@ -260,8 +270,34 @@ pub(super) fn judge(entry: &Entry, inventories: &[Inventory]) -> Verdict {
         };
         reason.because(format!("all members have {id}"))
     };
-    let firing = states.iter().map(|state| state.firing).max().unwrap_or(0);
-    Verdict { running, members, firing, error, ..verdict }
+    Verdict { running, members, error, ..with_counts(&verdict, entry, inventories) }
+}
+
+/// Adds the counts of whichever version the members have: the old one runs until it is replaced.
+pub(super) fn with_counts(verdict: &Verdict, entry: &Entry, inventories: &[Inventory]) -> Verdict {
+    let states: Vec<_> =
+        inventories.iter().filter_map(|inventory| any_version(entry, inventory)).collect();
+    let Some(firing) = states.iter().map(|state| state.firing).max() else {
+        return verdict.clone();
+    };
+    let (running, members) = count_members(&states, inventories);
+    Verdict { running, members, firing, ..verdict.clone() }
+}
+
+/// Returns how many members run a definition, and how many should. Those that leave a task to
+/// others are not counted.
+fn count_members(states: &[&ManagedState], inventories: &[Inventory]) -> (usize, usize) {
+    let running = states.iter().filter(|state| state.is_ready && !state.is_elsewhere).count();
+    let elsewhere = states.iter().filter(|state| state.is_elsewhere).count();
+    (running, inventories.len() - elsewhere)
+}
+
+/// The state of an entry on a member, whatever its revision. A handler may have its old topic.
+fn any_version<'a>(entry: &Entry, inventory: &'a Inventory) -> Option<&'a ManagedState> {
+    let first = DefinitionKey { topic: String::new(), ..entry.key.clone() };
+    let (key, state) =
+        inventory.get_key_value(&entry.key).or_else(|| inventory.range(first..).next())?;
+    (entry.keeps_its_id() && key.kind == entry.key.kind && key.id == entry.key.id).then_some(state)
 }
 
 /// The state of an entry on a member that has its revision.

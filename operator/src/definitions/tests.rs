@@ -419,3 +419,32 @@ fn a_task_is_judged_by_the_members_that_should_run_it() {
         assert_eq!(got, expect, "{members}");
     }
 }
+
+#[test]
+fn a_refused_change_has_the_counts_of_the_version_that_runs() {
+    let before =
+        plan(&["Task a/cpu -", "Handler a/moved {topic: old, kind: slack}", "Task ops/c.disk -"]);
+    let state = |entry: &Entry| {
+        let state = ManagedState::new(entry.key.clone(), "old".to_owned());
+        (entry.key.clone(), ManagedState { firing: 5, ..state })
+    };
+    let inventories = vec![before.iter().map(state).collect::<sync::Inventory>(); 2];
+    let counts = |verdict: &Verdict| (verdict.running, verdict.members, verdict.firing);
+    let cluster = ObjectKey::of(&cluster("ops", SHARED));
+    for (resource, expect) in [
+        ("Task a/cpu {script: 'stream|'}", (2, 2, 5)),
+        ("Task a/cpu {template: missing}", (2, 2, 5)),
+        ("Handler a/moved {topic: new, kind: slak}", (2, 2, 5)),
+        ("Task a/brand-new {script: 'stream|'}", (0, 0, 0)),
+        // Its ID belongs to a task of another namespace.
+        ("Task c/disk -", (0, 0, 0)),
+    ] {
+        let entry = &plan(&["Task ops/c.disk -", resource])[1];
+        let obstacle = entry.obstacle.as_ref().expect("it is refused");
+        let verdict = sync::with_counts(obstacle, entry, &inventories);
+        assert_eq!((verdict.reason, counts(&verdict)), (obstacle.reason, expect), "{resource}");
+        assert_eq!(counts(&status::invalid("typo", &[(&cluster, &verdict)])), expect, "{resource}");
+    }
+    let on_its_way = sync::judge(&before[0], &inventories);
+    assert_eq!(counts(&on_its_way), (0, 2, 5));
+}

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use e2e::{http, until};
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 
 use crate::cluster::{Cluster, SOON, text};
 use crate::kubectl::list;
@@ -92,6 +92,22 @@ fn a_rule_that_does_not_work_is_loud_until_it_is_corrected() {
         assert_eq!(true_conditions(&resource), ["Accepted", "Ready"], "{name}");
         let events = space.events().into_iter().filter(|it| it.0 == format!("{kind}/{name}"));
         assert_eq!(events.count(), 1, "the old fault of {name} is not blamed on its correction");
+    }
+
+    // The members refuse the first edit, and the operator holds back the others.
+    let wrong_var =
+        r#"{dbrps: [{db: smoke}], vars: {crit: high}, script: "var crit = 9\nstream|from()"}"#;
+    for (spec, paused, reason) in [
+        (wrong_var, false, "InvalidSpec"),
+        ("{dbrps: [{db: smoke}], template: missing}", false, "MissingDependency"),
+        (TYPO, true, "Pending"),
+    ] {
+        cluster.patch(&json!({"paused": paused}));
+        cluster.await_condition("Ready", if paused { "Unknown" } else { "True" }, "", SOON);
+        apply(&space, "KapacitorTask", "hot", spec);
+        let status = &await_reason(&space, "kt", "hot", reason)["status"];
+        let has_counts = status["members"] == "1/1" && status["firing"] == 1;
+        assert!(has_counts, "the first version still runs and fires: {status}");
     }
 }
 
