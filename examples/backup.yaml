@@ -1,4 +1,5 @@
 # Saves a backup of the cluster demo on a volume every night, and keeps it for 30 days.
+# It tries each member in turn. If there are more than three, add them to the loop and the Role.
 #   kubectl apply -f examples/backup.yaml
 #   kubectl create job backup-now --from=cronjob/demo-backup
 # A job with the variable RESTORE restores that file instead: see "Backup and restore" in docs/kubernetes.md.
@@ -24,19 +25,30 @@ spec:
           containers:
             - name: backup
               image: docker.io/alpine/k8s:1.31.1   # or any image with kubectl and a shell
+              workingDir: /backups
               command:
                 - sh
                 - -euc
                 - |
-                  cd /backups
-                  if [ -n "${RESTORE:-}" ]; then
-                    exec kubectl exec -i demo-0 -c kapacitord -- kapacitor restore - < "$RESTORE"
-                  fi
                   umask 077
-                  kubectl exec demo-0 -c kapacitord -- kapacitor backup - > partial
-                  mv partial "demo-$(date -u +%Y%m%d-%H%M%S).redb"
-                  find . -maxdepth 1 -name 'demo-*.redb' -mtime +30 -delete
-                  ls -l
+                  # A member on a lost node does not answer, so each call has a time limit.
+                  run() { timeout 240 kubectl exec -c kapacitord "$member" "$@"; }
+                  for member in demo-0 demo-1 demo-2; do
+                    echo "trying $member"
+                    # A member that is not ready may not have the definitions yet.
+                    run -- kapacitord health > /dev/null || continue
+                    if [ -n "${RESTORE:-}" ]; then
+                      run -i -- kapacitor restore - < "$RESTORE" || continue
+                    else
+                      run -- kapacitor backup - > partial || continue
+                      mv partial "demo-$(date -u +%Y%m%d-%H%M%S).redb"
+                      find . -maxdepth 1 -name 'demo-*.redb' -mtime +30 -delete
+                      ls -l
+                    fi
+                    exit 0
+                  done
+                  echo "failed on every member" >&2
+                  exit 1
               securityContext:
                 allowPrivilegeEscalation: false
                 capabilities: {drop: [ALL]}
@@ -59,8 +71,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: demo-backup}
 rules:
-  - {apiGroups: [""], resources: [pods], resourceNames: [demo-0], verbs: [get]}
-  - {apiGroups: [""], resources: [pods/exec], resourceNames: [demo-0], verbs: [get, create]}
+  - {apiGroups: [""], resources: [pods], resourceNames: [demo-0, demo-1, demo-2], verbs: [get]}
+  - {apiGroups: [""], resources: [pods/exec], resourceNames: [demo-0, demo-1, demo-2], verbs: [get, create]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
