@@ -214,6 +214,11 @@ fn absent_members_and_tasks_are_reported_by_every_member() {
     // Any change of a task makes a member compare the tasks now instead of within a minute.
     members[0].define("other", &format!("{CPU}|log()"));
     reported(&members[..2], &ABSENCE, || ());
+    let doctor = members[0].ctl(&["doctor"]).out;
+    let findings: Vec<_> = doctor.split("\n✗ ").skip(1).collect();
+    let [dead, task] = findings[..] else { panic!("one finding for each cause: {doctor}") };
+    assert!(dead.starts_with(&format!("member {} (failed", members[2].http())), "{dead}");
+    assert!(task.starts_with("task here is not running"), "{task}");
     reported(&[joining], &JOINING, || ());
 }
 

@@ -57,16 +57,10 @@ impl Finding {
 async fn run(call: Call) -> CommandResult {
     let client = call.client()?;
     let cluster = client.cluster().await?;
-    let mut findings = Vec::new();
-    let problems = client.problems().await?;
+    let mut problems = client.problems().await?;
     let are_clocks_reported = problems.iter().any(|problem| problem.kind == "clock");
-    for Problem { text, remedy, since, members, .. } in problems {
-        findings.push(Finding::new(
-            format!("{text} (on {}, since {since})", members.join(", ")),
-            remedy,
-        ));
-    }
     let mut checked = Vec::new();
+    let mut unchecked = Vec::new();
     for member in &cluster.members {
         terminal::progress(&format!("checking {}", member.api_address));
         let start = Timestamp::now();
@@ -76,9 +70,24 @@ async fn run(call: Call) -> CommandResult {
                 let skew = check.time.parse().ok().map(|time: Timestamp| time.duration_since(end));
                 checked.push(Checked { check, skew, took: end.duration_since(start) });
             }
-            Err(error) => findings.push(not_checked(member, &error)),
+            Err(error) => unchecked.push((member, error)),
         }
     }
+    let mut findings = Vec::new();
+    for (member, error) in unchecked {
+        if is_silent(member, &checked) {
+            // One finding replaces all symptoms.
+            let subject = format!("member {}", member.api_address);
+            problems.retain(|problem| problem.kind != "member-away" || problem.subject != subject);
+            for Checked { check, .. } in &mut checked {
+                check.ports.retain(|port| port.member != member.id);
+            }
+            findings.push(not_responding(member, &error));
+        } else {
+            findings.push(not_checked(member, &error));
+        }
+    }
+    findings.extend(problems.into_iter().map(reported));
     findings.extend(ports(&cluster, &checked));
     if !are_clocks_reported {
         findings.extend(clocks(&cluster, &checked));
@@ -102,6 +111,31 @@ async fn run(call: Call) -> CommandResult {
         format!("{responded} of {members} members responded; checked: {scope}\n{list}")
     });
     if findings.is_empty() { Ok(output) } else { Err(Failure::Report(output.out)) }
+}
+
+fn reported(Problem { text, remedy, since, members, .. }: Problem) -> Finding {
+    Finding::new(format!("{text} (on {}, since {since})", members.join(", ")), remedy)
+}
+
+/// True if others have probed this member, and none got an answer. The gossip port does not count:
+/// its probe only connects, which also succeeds while the process hangs.
+fn is_silent(member: &Member, checked: &[Checked]) -> bool {
+    let all = checked.iter().flat_map(|checked| &checked.check.ports);
+    let probes: Vec<_> =
+        all.filter(|port| port.member == member.id && port.service != "gossip").collect();
+    !probes.is_empty() && probes.iter().all(|port| port.problem.is_some() && !is_wrong_key(port))
+}
+
+fn not_responding(member: &Member, error: &client::Error) -> Finding {
+    let Member { id, api_address, status, since, .. } = member;
+    Finding::new(
+        format!(
+            "member {api_address} ({status} since {since}) responds to no other member: {error}"
+        ),
+        format!(
+            "start it, or check its host name and its ports (9090 to 9092); if it is gone for good: kapacitorctl member remove {id}"
+        ),
+    )
 }
 
 fn not_checked(Member { id, status, .. }: &Member, error: &client::Error) -> Finding {
