@@ -45,6 +45,8 @@ fn process(out: &mut Families, app: &App, problems: &Problems) {
     out.counter("kapacitor_cpu_seconds_total", "CPU time of the process.").value(os::cpu_seconds());
     out.gauge("kapacitor_uptime_seconds", "Seconds since the process started.")
         .value(clock::elapsed().as_secs_f64());
+    out.gauge("kapacitor_member_crashes", "Crashes since a planned stop, or a day without any.")
+        .value(app.crash_file.crashes.count(clock::now()));
     out.gauge("kapacitor_disk_failing", "1 while writes to the disk fail or hang.")
         .value(u8::from(app.disk_trouble().is_some()));
     out.gauge("kapacitor_load_errors", "Files in the load directory that failed to load.")
@@ -93,6 +95,8 @@ async fn tasks(out: &mut Families, app: &App) {
             .by("task", tasks.iter().map(|(id, (_, feed, ..))| (id, feed.dropped())));
         out.gauge("kapacitor_task_queue_bytes", "Bytes of points in the task's queue.")
             .by("task", tasks.iter().map(|(id, (_, feed, ..))| (id, feed.waiting())));
+        out.counter("kapacitor_task_processed_bytes_total", "Bytes that left the task's queue.")
+            .by("task", tasks.iter().map(|(id, (_, feed, ..))| (id, feed.released())));
         out.gauge("kapacitor_task_memory_bytes", "Estimated memory of the task's state.")
             .by("task", app.tasks.sizes());
         out.gauge("kapacitor_task_memory_limit_bytes", "Memory that all tasks may take together.")

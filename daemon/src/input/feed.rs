@@ -42,6 +42,7 @@ struct Queue {
     full_since: Option<Duration>,
     is_dropping: bool,
     dropped: u64,
+    released_bytes: u64,
 }
 
 impl Queue {
@@ -89,6 +90,7 @@ impl Feed {
     pub(crate) fn release(&self, bytes: usize) {
         self.update(|queue| {
             queue.bytes -= bytes;
+            queue.released_bytes += bytes as u64;
             if queue.bytes <= QUEUE_BYTES / 2 {
                 queue.is_dropping = false;
                 queue.is_widened = false;
@@ -107,6 +109,11 @@ impl Feed {
     /// Points that were dropped since the task started.
     pub(crate) fn dropped(&self) -> u64 {
         self.queue.lock().dropped
+    }
+
+    /// Bytes that have left the queue since the task started.
+    pub(crate) fn released(&self) -> u64 {
+        self.queue.lock().released_bytes
     }
 
     /// Bytes currently queued.
@@ -134,6 +141,7 @@ mod tests {
         assert_eq!(feed.admit(2, 3, at(1001)), Dropped, "still more than half");
         feed.release(QUEUE_BYTES / 4 + 2);
         assert_eq!((feed.admit(2, 1, at(1002)), feed.dropped()), (Queued, 10));
+        assert_eq!(feed.released(), QUEUE_BYTES as u64 / 2 + 2, "dropped points do not count");
     }
 
     #[test]

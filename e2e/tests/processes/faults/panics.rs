@@ -97,7 +97,9 @@ fn any_other_panic_ends_the_process_and_crashes_are_reported_until_a_planned_res
     member.kill();
     member.run();
     assert_eq!(count(&member, "member-crashed"), 4);
+    assert_eq!(member.metric("kapacitor_member_crashes"), Ok(4.0));
     assert!(member.stop(SOON).success());
     member.run();
     assert_eq!(count(&member, "member-crashed"), 0);
+    assert_eq!(member.metric("kapacitor_member_crashes"), Ok(0.0));
 }
