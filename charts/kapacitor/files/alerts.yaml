@@ -2,6 +2,34 @@
 groups:
   - name: kapacitor
     rules:
+      # A job is a cluster if it has the operator's container, or has had a member's metrics.
+      # A cluster that is stopped or deleted has no pods, and so no series `up`.
+      - alert: KapacitorNoMemberScraped
+        expr: >-
+          max by (namespace, job) (up) == 0
+          and on (namespace, job) (up{container="kapacitord"} or last_over_time(kapacitor_build_info[1w]))
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: No member of the cluster answers
+          description: Prometheus cannot scrape any member of {{ $labels.namespace }}/{{ $labels.job }}. The cluster may be sending no alerts.
+      # Ranges bridge the scrapes that fail while the member is down.
+      - alert: KapacitorMemberCrashing
+        expr: last_over_time(kapacitor_member_crashes[30m]) - min_over_time(kapacitor_member_crashes[30m]) >= 3
+        labels: {severity: critical}
+        annotations:
+          summary: A member keeps crashing
+          description: '{{ $labels.instance }} of {{ $labels.namespace }}/{{ $labels.job }} crashed or was killed {{ $value }} times within 30 minutes.'
+      # `for` is longer than the ranges, so the last samples of a stopped cluster cannot fire this.
+      - alert: KapacitorPointsNotProcessed
+        expr: >-
+          max by (namespace, job, task) (max_over_time(kapacitor_task_queue_bytes[3m])) > 0
+          and sum by (namespace, job, task) (increase(kapacitor_task_processed_bytes_total[3m])) == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A task does not process its points
+          description: Points are waiting for task {{ $labels.task }} of {{ $labels.namespace }}/{{ $labels.job }}, but no member processes them.
       - alert: KapacitorMemberDown
         expr: max by (namespace, job) (kapacitor_cluster_members{status="failed"}) > 0
         for: 2m

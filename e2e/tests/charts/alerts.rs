@@ -10,11 +10,9 @@ use serde_yaml::Value;
 
 use super::tool::{output, root};
 
-/// Charts with alerts, and the source of the metrics that they are about.
+/// Charts with alerts, and the generated list of the metrics that they are about.
 const SOURCES: [(&str, &str); 2] =
-    [("kapacitor", "daemon/src/api/metrics.rs"), ("kapacitor-operator", "operator/src/metrics.rs")];
-/// Prefix that the operator's source omits.
-const OPERATOR: &str = "kapacitor_operator_";
+    [("kapacitor", "docs/metrics.md"), ("kapacitor-operator", "docs/operator-metrics.md")];
 /// Suffixes of the series of a histogram.
 const OF_HISTOGRAMS: [&str; 3] = ["_bucket", "_sum", "_count"];
 /// Grafana's variables, with values that Prometheus accepts.
@@ -109,23 +107,16 @@ fn promtool_reads_every_query_of_the_dashboards() {
     }
 }
 
-/// Names of our metrics in a query.
-fn metrics(query: &str) -> Vec<String> {
-    let words = query.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+/// Names of our metrics in a text.
+fn metrics(text: &str) -> Vec<String> {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     words.filter(|word| word.starts_with("kapacitor_")).map(str::to_owned).collect()
-}
-
-/// Names of metrics in a source: its literals, with and without the operator's prefix.
-fn known(source: &str) -> BTreeSet<String> {
-    let source = read(source);
-    let literals = source.split('"').skip(1).step_by(2);
-    literals.flat_map(|literal| [literal.to_owned(), format!("{OPERATOR}{literal}")]).collect()
 }
 
 #[test]
 fn every_metric_that_is_asked_for_exists() {
     for (chart, source) in SOURCES {
-        let known = known(source);
+        let known: BTreeSet<String> = metrics(&read(source)).into_iter().collect();
         let asked = rules(chart).into_iter().map(|rule| text(&rule["expr"])).chain(queries(chart));
         let asked: BTreeSet<String> = asked.flat_map(|query| metrics(&query)).collect();
         assert!(asked.len() >= 8, "the metrics were found: {asked:?}");

@@ -160,6 +160,106 @@ data:
        ]
       },
       {
+       "id": 21,
+       "title": "Problems",
+       "type": "timeseries",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 8,
+        "w": 8,
+        "x": 0,
+        "y": 8
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "short",
+         "noValue": "No problems reported"
+        },
+        "overrides": []
+       },
+       "targets": [
+        {
+         "expr": "max by (job, kind) (kapacitor_problems{namespace=~\"$namespace\",job=~\"$job\"}) > 0",
+         "legendFormat": "{{kind}}",
+         "refId": "A"
+        }
+       ]
+      },
+      {
+       "id": 22,
+       "title": "Memory of tasks",
+       "type": "timeseries",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 8,
+        "w": 8,
+        "x": 8,
+        "y": 8
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "bytes"
+        },
+        "overrides": []
+       },
+       "targets": [
+        {
+         "expr": "topk(10, max by (job, task) (kapacitor_task_memory_bytes{namespace=~\"$namespace\",job=~\"$job\"}))",
+         "legendFormat": "{{task}}",
+         "refId": "A"
+        },
+        {
+         "expr": "sum by (instance) (kapacitor_task_memory_bytes{namespace=~\"$namespace\",job=~\"$job\"})",
+         "legendFormat": "all tasks on {{instance}}",
+         "refId": "B"
+        },
+        {
+         "expr": "min by (job) (kapacitor_task_memory_limit_bytes{namespace=~\"$namespace\",job=~\"$job\"})",
+         "legendFormat": "limit",
+         "refId": "C"
+        }
+       ]
+      },
+      {
+       "id": 23,
+       "title": "Delivery time",
+       "type": "timeseries",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 8,
+        "w": 8,
+        "x": 16,
+        "y": 8
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "s"
+        },
+        "overrides": []
+       },
+       "targets": [
+        {
+         "expr": "histogram_quantile(0.5, sum by (job, kind, le) (rate(kapacitor_alert_delivery_latency_seconds_bucket{namespace=~\"$namespace\",job=~\"$job\"}[$__rate_interval])))",
+         "legendFormat": "{{kind}}, median",
+         "refId": "A"
+        },
+        {
+         "expr": "histogram_quantile(0.99, sum by (job, kind, le) (rate(kapacitor_alert_delivery_latency_seconds_bucket{namespace=~\"$namespace\",job=~\"$job\"}[$__rate_interval])))",
+         "legendFormat": "{{kind}}, 99th percentile",
+         "refId": "B"
+        }
+       ]
+      },
+      {
        "id": 4,
        "title": "Points received per second",
        "type": "timeseries",
@@ -171,7 +271,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 0,
-        "y": 8
+        "y": 16
        },
        "fieldConfig": {
         "defaults": {
@@ -199,7 +299,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 8,
-        "y": 8
+        "y": 16
        },
        "fieldConfig": {
         "defaults": {
@@ -227,7 +327,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 16,
-        "y": 8
+        "y": 16
        },
        "fieldConfig": {
         "defaults": {
@@ -255,7 +355,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 0,
-        "y": 16
+        "y": 24
        },
        "fieldConfig": {
         "defaults": {
@@ -288,7 +388,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 8,
-        "y": 16
+        "y": 24
        },
        "fieldConfig": {
         "defaults": {
@@ -316,7 +416,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 16,
-        "y": 16
+        "y": 24
        },
        "fieldConfig": {
         "defaults": {
@@ -344,7 +444,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 0,
-        "y": 24
+        "y": 32
        },
        "fieldConfig": {
         "defaults": {
@@ -372,7 +472,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 8,
-        "y": 24
+        "y": 32
        },
        "fieldConfig": {
         "defaults": {
@@ -405,7 +505,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 16,
-        "y": 24
+        "y": 32
        },
        "fieldConfig": {
         "defaults": {
@@ -438,7 +538,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 0,
-        "y": 32
+        "y": 40
        },
        "fieldConfig": {
         "defaults": {
@@ -466,7 +566,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 8,
-        "y": 32
+        "y": 40
        },
        "fieldConfig": {
         "defaults": {
@@ -494,7 +594,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 16,
-        "y": 32
+        "y": 40
        },
        "fieldConfig": {
         "defaults": {
@@ -532,7 +632,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 0,
-        "y": 40
+        "y": 48
        },
        "fieldConfig": {
         "defaults": {
@@ -560,7 +660,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 8,
-        "y": 40
+        "y": 48
        },
        "fieldConfig": {
         "defaults": {
@@ -593,7 +693,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 16,
-        "y": 40
+        "y": 48
        },
        "fieldConfig": {
         "defaults": {
@@ -621,7 +721,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 0,
-        "y": 48
+        "y": 56
        },
        "fieldConfig": {
         "defaults": {
@@ -649,7 +749,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 8,
-        "y": 48
+        "y": 56
        },
        "fieldConfig": {
         "defaults": {
@@ -661,6 +761,34 @@ data:
         {
          "expr": "count by (job, version) (kapacitor_build_info{namespace=~\"$namespace\",job=~\"$job\"})",
          "legendFormat": "{{version}}",
+         "refId": "A"
+        }
+       ]
+      },
+      {
+       "id": 24,
+       "title": "Crashes since the last planned stop",
+       "type": "timeseries",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 8,
+        "w": 8,
+        "x": 16,
+        "y": 56
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "short"
+        },
+        "overrides": []
+       },
+       "targets": [
+        {
+         "expr": "kapacitor_member_crashes{namespace=~\"$namespace\",job=~\"$job\"}",
+         "legendFormat": "{{instance}}",
          "refId": "A"
         }
        ]
@@ -711,6 +839,42 @@ spec:
   groups:
     - name: kapacitor
       rules:
+        -
+          alert: KapacitorNoMemberScraped
+          annotations:
+            description: Prometheus cannot scrape any member of {{ $labels.namespace }}/{{ $labels.job
+              }}. The cluster may be sending no alerts.
+            runbook_url: https://git.example.com/kapacitor/docs/alerts.md#kapacitornomemberscraped
+            summary: No member of the cluster answers
+          expr: max by (namespace, job) (up) == 0 and on (namespace, job) (up{container="kapacitord"}
+            or last_over_time(kapacitor_build_info[1w]))
+          for: 5m
+          labels:
+            severity: critical
+        -
+          alert: KapacitorMemberCrashing
+          annotations:
+            description: '{{ $labels.instance }} of {{ $labels.namespace }}/{{ $labels.job }}
+              crashed or was killed {{ $value }} times within 30 minutes.'
+            runbook_url: https://git.example.com/kapacitor/docs/alerts.md#kapacitormembercrashing
+            summary: A member keeps crashing
+          expr: last_over_time(kapacitor_member_crashes[30m]) - min_over_time(kapacitor_member_crashes[30m])
+            >= 3
+          labels:
+            severity: critical
+        -
+          alert: KapacitorPointsNotProcessed
+          annotations:
+            description: Points are waiting for task {{ $labels.task }} of {{ $labels.namespace
+              }}/{{ $labels.job }}, but no member processes them.
+            runbook_url: https://git.example.com/kapacitor/docs/alerts.md#kapacitorpointsnotprocessed
+            summary: A task does not process its points
+          expr: max by (namespace, job, task) (max_over_time(kapacitor_task_queue_bytes[3m]))
+            > 0 and sum by (namespace, job, task) (increase(kapacitor_task_processed_bytes_total[3m]))
+            == 0
+          for: 5m
+          labels:
+            severity: critical
         -
           alert: KapacitorMemberDown
           annotations:
