@@ -37,7 +37,7 @@ use std::string::FromUtf8Error;
 pub use alert_link::AlertLink;
 pub use error::{ConfigError, ConfigErrors, Origin};
 pub(crate) use influxdb::check_protocols;
-pub use sample::{SAMPLE_DATA_DIR, render, sample};
+pub use sample::render;
 pub use settings::Settings;
 pub use typed::{
     Agent, Alert, Auth, Cluster, Config, Deadman, Function, Http, Https, InfluxDb, Load, Mode,
@@ -93,7 +93,7 @@ impl Environment {
 pub fn load(flags: &Flags, environment: &Environment) -> Result<Config, ConfigErrors> {
     let draft = match find(flags, environment) {
         Some(path) => read_text(&path).map(|text| read::read(&path, &text)),
-        None => defaults_at_home(environment),
+        None => Ok(defaults_at_home(environment)),
     };
     let mut draft = draft.map_err(|error| ConfigErrors(vec![error]))?;
     environment::apply(&mut draft, &environment.vars);
@@ -169,15 +169,12 @@ fn read_text(path: &Path) -> Result<String, ConfigError> {
     })
 }
 
-/// The defaults, with all paths below `~/.kapacitor`.
-fn defaults_at_home(environment: &Environment) -> Result<Draft, ConfigError> {
+/// The defaults, with all paths below `~/.kapacitor` if there is a home directory.
+fn defaults_at_home(environment: &Environment) -> Draft {
     let mut draft = Draft::default();
     if let Some(home) = &environment.home {
         draft.settings.set("", "data_dir", &home.to_string_lossy());
         draft.settings.set("load", "dir", &home.join("load").to_string_lossy());
-    } else if environment.vars.get("KAPACITOR_DATA_DIR").is_none_or(String::is_empty) {
-        let text = "there is no configuration file and HOME is not set; use -config";
-        return Err(ConfigError::new(Origin::Default, "", text));
     }
-    Ok(draft)
+    draft
 }

@@ -10,19 +10,9 @@ use super::values::{defaults, show_duration};
 /// Maximum width of comment lines.
 const WIDTH: usize = 100;
 
-/// The data directory of the packages. A file must set one.
-pub const SAMPLE_DATA_DIR: &str = "/var/lib/kapacitor";
-
 const HEAD: &str = "\
 # Configuration of kapacitord, in TOML. This file lists every option with its value.
 # Each option can also be set by an environment variable: KAPACITOR_SECTION_KEY, with \"_\" for \"-\".";
-
-/// The defaults, with the data directory of the packages.
-pub fn sample() -> Settings {
-    let mut settings = Settings::default();
-    settings.set("", "data_dir", SAMPLE_DATA_DIR);
-    settings
-}
 
 /// Renders a file that reads back as the same settings.
 pub fn render(settings: &Settings) -> String {

@@ -29,10 +29,10 @@ fn with_env(text: &str, vars: &[(&str, &str)]) -> Result<Config, ConfigErrors> {
 
 #[test]
 fn generated_sample_is_fresh_and_reads_back_to_the_defaults() {
-    let text = render(&sample());
+    let text = render(&Settings::default());
     let config = parse(Path::new("sample"), &text).expect("the sample is valid");
-    assert!(config.settings == sample(), "every value survives");
-    assert_eq!(config.data_dir, Path::new(SAMPLE_DATA_DIR));
+    assert!(config.settings == Settings::default(), "every value survives");
+    assert_eq!(config.data_dir, Path::new("/var/lib/kapacitor"));
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/config/sample.conf");
     if std::env::var_os("UPDATE").is_some() {
         std::fs::write(&path, &text).expect("written");
@@ -129,7 +129,6 @@ hostname = "h"
     assert_eq!(
         problems(text),
         [
-            "k.conf: must configure valid data dir",
             "k.conf:4: [http] bind-adress: unknown key; did you mean \"bind-address\"?",
             "k.conf:5: [http] log-enabled: expected true or false, got a string",
             "k.conf:6: [clutser]: unknown section; did you mean [cluster]?",

@@ -96,7 +96,7 @@ fn start(config: Config, serve: impl FnOnce(Config, Log) -> anyhow::Result<()>) 
 
 fn print_config(flags: &config::Flags) -> ExitCode {
     if flags.config.is_none() {
-        return print(&config::render(&config::sample()));
+        return print(&config::render(&config::Settings::default()));
     }
     match config::load(flags, &Environment::of_process()) {
         Ok(config) => print(&config::render(&config.settings)),

@@ -8,7 +8,7 @@ pub(in crate::config) static TOP: ConfigSection = ConfigSection::table("", "").w
     "hostname" = Text("localhost");
     /// Directory for all persistent data: identity, journal and database. It is created if
     /// necessary, but its parent must exist. Only one process can use it at a time.
-    "data_dir" = Text("");
+    "data_dir" = Text("/var/lib/kapacitor");
     /// Ignore configuration changes that were made through the HTTP API.
     "skip-config-overrides" = Bool(false);
     /// Retention policy of points that are written without one. Empty: such points only reach tasks
