@@ -1,12 +1,13 @@
 //! Builds HTTP clients with the TLS options of `kapacitor.conf`, Kubernetes resources and the command lines.
 //!
 //! This crate knows no particular API. All requests to members, InfluxDB and alert receivers use [`http_client`], and
-//! all responses are read through [`response`]. Only `https` needs a certificate store on the system.
+//! all responses are read through [`response`].
 
 mod guard;
 mod proxy;
 mod redirect;
 pub mod response;
+mod system_roots;
 #[cfg(test)]
 mod tests;
 mod trust_all;
@@ -30,9 +31,11 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The server certificates to accept.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Trust {
-    /// Certificates that the system trusts. Without a certificate store, `https` fails with an error.
+    /// Certificates that the system trusts. Mozilla's roots stand in if it has no bundle of roots.
     #[default]
     System,
+    /// Those of [`Trust::System`] and of [`Trust::Only`].
+    SystemAnd(Vec<u8>),
     /// Only these certificates (PEM), and those that they have signed.
     Only(Vec<u8>),
     /// Any certificate: `-skipVerify` or `insecure-skip-verify`.
@@ -68,7 +71,7 @@ pub enum TlsError {
 }
 
 /// Words in the errors of rustls, and what to do about them.
-const TLS_ADVICE: [(&str, &str); 4] = [
+const TLS_ADVICE: [(&str, &str); 5] = [
     (
         "HandshakeFailure",
         "the server must offer ECDHE with AES-GCM or ChaCha20, and may need a client certificate",
@@ -76,10 +79,14 @@ const TLS_ADVICE: [(&str, &str); 4] = [
     ("ProtocolVersion", "the server must offer TLS 1.2 or 1.3"),
     ("UnsupportedCertVersion", "the server needs a certificate of X.509 version 3"),
     ("BadSignature", "an RSA key needs at least 2048 bits"),
+    (
+        "UnknownIssuer",
+        "add its CA to the configured CA file, or else to /etc/ssl/certs; on Kubernetes, set spec.trustedCA",
+    ),
 ];
 
 /// Formats an error and its causes on one line, outermost first. Skips a cause that the text already contains, and
-/// explains why a server with old TLS settings is refused.
+/// explains why a server's TLS settings or certificate are refused.
 pub fn causes(error: &(dyn std::error::Error + 'static)) -> String {
     let mut text = error.to_string();
     let mut next = error.source();
@@ -135,18 +142,11 @@ pub fn client_config(tls: &Tls) -> Result<rustls::ClientConfig, TlsError> {
         .with_safe_default_protocol_versions()
         .expect("the provider supports the default TLS versions");
     let algorithms = provider.signature_verification_algorithms;
-    let mut roots = RootCertStore::empty();
+    let trusting = |roots| Arc::new(TrustRoots { roots, algorithms });
     let verifier: Arc<dyn ServerCertVerifier> = match &tls.trust {
-        Trust::System => {
-            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-            Arc::new(TrustRoots { roots, algorithms })
-        }
-        Trust::Only(authority) => {
-            for certificate in certificates("CA file", authority)? {
-                roots.add(certificate).map_err(|e| TlsError::Unusable("CA file", e))?;
-            }
-            Arc::new(TrustRoots { roots, algorithms })
-        }
+        Trust::System => trusting(system_roots::load()),
+        Trust::SystemAnd(pem) => trusting(with_authorities(system_roots::load(), pem)?),
+        Trust::Only(pem) => trusting(with_authorities(RootCertStore::empty(), pem)?),
         Trust::All => Arc::new(TrustAll(provider)),
     };
     let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
@@ -156,6 +156,13 @@ pub fn client_config(tls: &Tls) -> Result<rustls::ClientConfig, TlsError> {
     builder
         .with_client_auth_cert(chain, key)
         .map_err(|e| TlsError::Unusable("certificate and key pair", e))
+}
+
+fn with_authorities(mut roots: RootCertStore, pem: &[u8]) -> Result<RootCertStore, TlsError> {
+    for certificate in certificates("CA file", pem)? {
+        roots.add(certificate).map_err(|e| TlsError::Unusable("CA file", e))?;
+    }
+    Ok(roots)
 }
 
 fn certificates(what: &'static str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {

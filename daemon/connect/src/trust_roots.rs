@@ -1,4 +1,4 @@
-//! The verifier of [`Trust::System`](crate::Trust::System) and [`Trust::Only`](crate::Trust::Only).
+//! The verifier of each [`Trust`](crate::Trust) that has a list of roots.
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
