@@ -20,10 +20,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use influx::subscription::{
-    DesiredSubscriptions, Source, Subscription, SubscriptionChange, drop_statement, observe, plan,
-    writer_stats,
+    DesiredSubscriptions, DropReason, Source, Subscription, SubscriptionChange, drop_statement,
+    observe, plan, writer_stats,
 };
 use influx::{Client, Error, Version};
+use member::{Member, Readiness};
 use model::{ClusterId, MemberId, Str};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use rpc::ClusterState;
@@ -31,6 +32,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::udp::UdpInputs;
 use crate::access::auth::subscribers::{Grant, Subscribers};
+use crate::cluster::member_handle::MemberHandle;
 use crate::config::{Config, InfluxDb, Mode, Protocol, address};
 use crate::influxdb::InfluxDbs;
 use crate::store::StoreError;
@@ -81,6 +83,14 @@ pub(crate) fn warn_of_mode(config: &Config, state: ClusterState) {
     }
 }
 
+/// True if the member cannot tell that it still belongs to its cluster. While it was cut off, a new
+/// member may have taken its place and its host name.
+fn may_be_replaced(member: &Member) -> bool {
+    let others = member.others();
+    let is_cut_off = !others.is_empty() && others.iter().all(|other| !other.is_up);
+    is_cut_off || matches!(member.readiness(), Readiness::Leaving | Readiness::Joining)
+}
+
 #[derive(Debug, thiserror::Error)]
 enum SyncError {
     #[error(transparent)]
@@ -93,6 +103,8 @@ enum SyncError {
     Refused(String),
     #[error("InfluxDB still sends points to the previous destination of a subscription")]
     Stale,
+    #[error("another member has subscribed with this address, and may have replaced this one")]
+    AddressTaken,
 }
 
 /// Receives the result of a pass.
@@ -122,6 +134,7 @@ pub(crate) struct Tokens {
 
 /// Syncs the subscriptions of one InfluxDB.
 struct SubscriptionSync {
+    member: MemberHandle,
     config: InfluxDb,
     /// The destination port, or 0 with UDP.
     port: u16,
@@ -139,10 +152,10 @@ impl Subscriptions {
     }
 
     /// Updates the identity after a cluster change, and triggers a pass.
-    pub(crate) fn set_cluster(&self, cluster: ClusterId, state: ClusterState) {
+    pub(crate) fn set_cluster(&self, cluster: ClusterId, state: ClusterState, joining: bool) {
         let in_cluster = state == ClusterState::Initialized;
         let member = self.names().member;
-        *self.identity.write() = SubscriberIdentity { cluster, member, in_cluster, joining: false };
+        *self.identity.write() = SubscriberIdentity { cluster, member, in_cluster, joining };
         for ask in self.asks().values() {
             // If the queue is full, a pass will run anyway.
             let _ = ask.try_send(SyncRequest::Pass(oneshot::channel().0));
@@ -254,6 +267,7 @@ impl Subscriptions {
 
 impl SubscriptionSync {
     fn new(
+        member: MemberHandle,
         config: InfluxDb,
         client: Arc<Client>,
         api_port: u16,
@@ -266,7 +280,7 @@ impl SubscriptionSync {
         let sockets = Sockets::new(packets.clone(), &config);
         let transfers = Transfers::default();
         let subscribes = !config.disable_subscriptions;
-        Self { config, port, client, tokens, sockets, transfers, subscribes }
+        Self { member, config, port, client, tokens, sockets, transfers, subscribes }
     }
 
     /// Runs until it is removed or replaced. `first` receives the result of the first pass.
@@ -373,7 +387,14 @@ impl SubscriptionSync {
                 .map(|it| it.source)
                 .collect());
         }
-        for step in plan(&desired, &sources, &present, |subscription| self.takes(subscription)) {
+        let steps = plan(&desired, &sources, &present, |subscription| self.takes(subscription));
+        let takes_over = steps.iter().any(|step| {
+            matches!(step, SubscriptionChange::Drop { reason: DropReason::Duplicate, .. })
+        });
+        if takes_over && self.member.look(may_be_replaced).await.unwrap_or(true) {
+            return Err(SyncError::AddressTaken);
+        }
+        for step in steps {
             match &step {
                 SubscriptionChange::Create { source } => {
                     tracing::info!(

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use gossip::Key;
+use member::{Member, Readiness};
 use model::{ClusterId, Str};
 use rpc::{ClusterState, SpecKey};
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -86,7 +87,9 @@ impl MemberNotices {
             tasks.restart_running().await;
         }
         warn_of_mode(config, state);
-        subscriptions.set_cluster(cluster, state);
+        // A removed member that has seeds waits to join again.
+        let Ok(readiness) = self.app.member.look(Member::readiness).await else { return };
+        subscriptions.set_cluster(cluster, state, readiness == Readiness::Joining);
     }
 
     /// After removal from a cluster, saves the shared definitions as files that a user can define again.

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use e2e::cluster::{add, cluster_of};
+use e2e::cluster::{add, cluster_of, everyone_lists, has_status};
 use e2e::program::need;
 use e2e::{Influxd, Member, Receiver, holds, until};
 use rustix::fs::{Mode, OFlags, open};
+use rustix::process::Signal;
 use serde_json::json;
 
 use crate::member::EVERY;
@@ -158,6 +159,38 @@ fn subscriptions_of_others_are_never_touched() {
         member.send("POST", "/config/influxdb/default", &change).expect("accepted");
     }
     has(&influxd, "", &others);
+}
+
+#[test]
+fn a_replaced_member_leaves_the_subscription_of_its_successor_alone() {
+    let Some(influxd) = Influxd::start() else { return };
+    influxd.query("CREATE DATABASE telegraf");
+    let (Some(mut peer), Some(mut old)) = (Member::start(), follower(&influxd)) else { return };
+    old.set("[cluster]", "seeds", &format!("[\"{}\"]", peer.rpc())).run();
+    everyone_lists(&[&peer, &old], 2);
+    let address = destination(&old);
+    has(&influxd, "", &[("telegraf", &own_name(&old), &address)]);
+
+    peer.kill();
+    has_status(&old, &peer, "failed");
+    let successor = "kapacitor-00000000-0000-4000-8000-000000000001";
+    influxd.query(&format!(
+        "CREATE SUBSCRIPTION \"{successor}\" ON telegraf.autogen DESTINATIONS ANY '{address}'"
+    ));
+    influxd.query(&format!("DROP SUBSCRIPTION \"{}\" ON telegraf.autogen", own_name(&old)));
+    let is_left_alone = || {
+        let names: Vec<String> = influxd.subscriptions("").into_keys().map(|key| key.1).collect();
+        if names == [successor] { Ok(()) } else { Err(format!("{names:?}")) }
+    };
+    holds(Duration::from_secs(3), "it changes nothing while it is cut off", is_left_alone);
+
+    old.signal(Signal::STOP);
+    peer.run();
+    has_status(&peer, &old, "failed");
+    assert_eq!(peer.ctl(&["member", "remove", old.id().trim()]).code, Some(0));
+    old.signal(Signal::CONT);
+    has_status(&old, &peer, "absent");
+    holds(Duration::from_secs(3), "nor when it has learned of its removal", is_left_alone);
 }
 
 #[test]

@@ -10,6 +10,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{MAX_REQUESTS, SubscriptionSync, Subscriptions, SyncRequest, Tokens};
+use crate::cluster::member_handle::MemberHandle;
 use crate::config::{InfluxDb, Mode};
 use crate::influxdb::{Clients, InfluxDbs};
 use crate::input::udp::UdpInputs;
@@ -19,6 +20,7 @@ const UNSUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// All sync tasks, and the parts needed to start more.
 pub(crate) struct SubscriptionSyncs {
+    member: MemberHandle,
     subscriptions: Arc<Subscriptions>,
     influxdbs: Arc<InfluxDbs>,
     /// The default destination port of subscriptions.
@@ -70,13 +72,22 @@ impl FirstPasses {
 
 impl SubscriptionSyncs {
     pub(crate) fn new(
+        member: MemberHandle,
         subscriptions: Arc<Subscriptions>,
         influxdbs: Arc<InfluxDbs>,
         api_port: u16,
         tokens: Tokens,
         udp_inputs: Arc<UdpInputs>,
     ) -> Self {
-        Self { subscriptions, influxdbs, api_port, tokens, udp_inputs, tasks: Mutex::default() }
+        Self {
+            member,
+            subscriptions,
+            influxdbs,
+            api_port,
+            tokens,
+            udp_inputs,
+            tasks: Mutex::default(),
+        }
     }
 
     /// Validates `configs` and plans the change, without applying it.
@@ -94,7 +105,15 @@ impl SubscriptionSyncs {
             let config = config.clone();
             let client = client.clone();
             let tokens = self.tokens.clone();
-            Some(SubscriptionSync::new(config, client, self.api_port, tokens, &self.udp_inputs))
+            let member = self.member.clone();
+            Some(SubscriptionSync::new(
+                member,
+                config,
+                client,
+                self.api_port,
+                tokens,
+                &self.udp_inputs,
+            ))
         };
         let begin = new.into_iter().filter_map(sync).collect();
         let stays = |name: &String| same.iter().any(|config| config.name == *name);

@@ -251,6 +251,7 @@ impl Base {
         let needed = !Needs::WritePoints.is_met_by(&auth.anonymous);
         let tokens = Tokens { subscribers: auth.subscribers.clone(), needed };
         let subscription_syncs = SubscriptionSyncs::new(
+            member.clone(),
             subscriptions.clone(),
             self.influxdbs,
             port,
