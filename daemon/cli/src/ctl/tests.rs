@@ -347,6 +347,25 @@ fn generated_keys_are_32_bytes_and_never_the_same() {
     assert_ne!(keys[0], keys[1]);
 }
 
+#[test]
+fn a_key_file_is_private_and_never_replaced() {
+    use std::os::unix::fs::MetadataExt as _;
+
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("cluster.keys");
+    let generate = || {
+        let words = ["keys", "generate", "-file", path.to_str().expect("UTF-8")];
+        assert_eq!(fake_member::run(&KAPACITORCTL, &words, &[]).out, "");
+        std::fs::read_to_string(&path).expect("a file")
+    };
+    let key = generate();
+    assert_eq!(key.len(), 45);
+    assert_eq!(path.metadata().expect("a file").mode() & 0o777, 0o600);
+    assert_eq!(generate(), key);
+    std::fs::write(&path, "").expect("emptied");
+    assert_eq!(generate().len(), 45);
+}
+
 const NO_PROBLEMS: &str = r#"{"problems":[]}"#;
 
 fn check_json() -> String {
