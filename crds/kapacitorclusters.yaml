@@ -1087,6 +1087,28 @@ spec:
                 x-kubernetes-validations:
                 - message: tls.api and tls.certManager exclude each other
                   rule: '!has(self.api) || !has(self.certManager)'
+              trustedCA:
+                description: |-
+                  Certificate authorities that are trusted for receivers and InfluxDBs, in addition to the
+                  public ones. A change of the certificates restarts the members.
+                nullable: true
+                properties:
+                  key:
+                    default: ca.crt
+                    description: 'Key in it: one or more certificates in PEM format.'
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[-._a-zA-Z0-9]+$
+                    type: string
+                  name:
+                    description: Name of the ConfigMap.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                    type: string
+                required:
+                - name
+                type: object
               updateStrategy:
                 default:
                   paused: false

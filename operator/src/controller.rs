@@ -141,8 +141,8 @@ impl Reconciler<'_> {
         if !is_paused {
             self.drop_subscriptions(&snapshot, &outcome, &mut subscriptions).await;
         }
-        if is_deleted && snapshot.pods.is_empty() && outcome.reason == Reason::Deleting {
-            match self.finish_deletion(&subscriptions).await {
+        if is_deleted && self.has_stopped(&snapshot) && outcome.reason == Reason::Deleting {
+            match self.finish_deletion(&snapshot, &subscriptions).await {
                 Ok(()) => return Ok(None),
                 Err(waiting) => outcome = waiting,
             }

@@ -55,7 +55,7 @@ pub use pod::{
     ClaimPolicy, Image, Load, LoadKind, PodTemplate, PodTemplateMetadata, PullPolicy, Storage,
     UpdateStrategy,
 };
-pub use reference::{ConfigMapRef, SecretKeyRef, SecretRef, UsersSecretRef};
+pub use reference::{CaConfigMapRef, ConfigMapRef, SecretKeyRef, SecretRef, UsersSecretRef};
 pub use service::{Service, ServiceType, TrafficPolicy};
 pub use status::{InfluxdbStatus, KapacitorClusterStatus, MemberState, MemberStatus};
 pub use tls::{CertManager, IssuerRef, Tls, TlsSecrets};
@@ -243,6 +243,11 @@ pub struct KapacitorClusterSpec {
     /// TLS of the members.
     #[serde(default)]
     pub tls: Tls,
+
+    /// Certificate authorities that are trusted for receivers and InfluxDBs, in addition to the
+    /// public ones. A change of the certificates restarts the members.
+    #[serde(default, rename = "trustedCA", skip_serializing_if = "Option::is_none")]
+    pub trusted_ca: Option<CaConfigMapRef>,
 
     /// Changes to the pods.
     #[serde(default)]

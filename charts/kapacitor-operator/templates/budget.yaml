@@ -9,6 +9,7 @@ metadata:
     {{- include "operator.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       {{- include "operator.selector" . | nindent 6 }}

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use client::MemberId;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use kube::api::DeleteParams;
 
 use super::Reconciler;
 use super::pod::PodState;
@@ -66,7 +67,11 @@ impl Snapshot {
             return may_remove.then_some(Change::Remove(ordinal, id));
         }
         let is_settled = |pod: &PodState| {
-            !pod.is_terminating && (pod.is_ready || pod.replace || pod.stuck.is_some())
+            if pod.is_terminating() {
+                pod.is_lost()
+            } else {
+                pod.is_ready || pod.replace || pod.stuck.is_some()
+            }
         };
         let may_replace = (0..self.replicas).all(|it| self.pods.get(&it).is_some_and(is_settled));
         let (ordinal, _) = self.pods.iter().find(|(_, pod)| pod.replace && may_replace)?;
@@ -161,7 +166,13 @@ impl Reconciler<'_> {
         self.check_tasks_remain(snapshot, ordinal).await?;
         // The claim goes first: the pod carries the annotation, and so repeats this step after a crash.
         self.delete::<PersistentVolumeClaim>(&self.names.claim(ordinal), None).await?;
-        self.delete::<Pod>(&pod, snapshot.pods[&ordinal].uid.clone()).await
+        let old = &snapshot.pods[&ordinal];
+        let mut params = DeleteParams::default();
+        if old.is_lost() {
+            // This is safe even if it still runs: its successor has another ID and another volume.
+            params = params.grace_period(0);
+        }
+        self.delete_with::<Pod>(&pod, old.uid.clone(), params).await
     }
 
     /// Refuses to give up a member that runs tasks which no remaining member has.

@@ -75,6 +75,7 @@ impl Reconciler<'_> {
                 return Err(Reason::MissingDependency.because(message));
             }
         }
+        self.default_trust().await?;
         for influxdb in &desired.spec.influxdb {
             self.remember_login(&influxdb.into()).await?;
         }
@@ -161,7 +162,7 @@ impl Reconciler<'_> {
             return Ok(());
         }
         let mut secret = build::cluster_keys(desired, random()?);
-        let is_running = snapshot.pods.values().any(|pod| pod.is_running && !pod.is_terminating);
+        let is_running = snapshot.pods.values().any(|pod| pod.is_running && !pod.is_terminating());
         if is_running && snapshot.replicas > 0 {
             let missing = Reason::MissingDependency.because(format!(
                 "Secret {name} does not exist, and a new key would split the running members: restore it, or set \
@@ -282,7 +283,16 @@ impl Reconciler<'_> {
         name: &str,
         uid: Option<String>,
     ) -> Result<(), Outcome> {
-        let params = DeleteParams::default().preconditions(same_uid(uid));
+        self.delete_with::<K>(name, uid, DeleteParams::default()).await
+    }
+
+    pub(super) async fn delete_with<K: Object>(
+        &self,
+        name: &str,
+        uid: Option<String>,
+        params: DeleteParams,
+    ) -> Result<(), Outcome> {
+        let params = params.preconditions(same_uid(uid));
         match self.context.api::<K>(&self.names.namespace).delete(name, &params).await {
             Err(kube::Error::Api(status)) if status.is_not_found() => Ok(()),
             result => {

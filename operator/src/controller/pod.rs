@@ -12,6 +12,8 @@ use crate::name;
 const SCHEDULE_TIME: SignedDuration = SignedDuration::from_mins(2);
 /// Time until a pod that is not ready counts as stuck.
 const START_TIME: SignedDuration = SignedDuration::from_mins(5);
+/// Time after its grace period until a pod that still exists counts as lost.
+const CONFIRM_TIME: SignedDuration = SignedDuration::from_secs(10);
 /// Reasons for which a healthy container waits.
 const STARTING: [&str; 2] = ["ContainerCreating", "PodInitializing"];
 /// Lines, and bytes of each, that are quoted from the end of the log of a container that failed.
@@ -23,15 +25,36 @@ const LOG_LINE_BYTES: usize = 300;
 pub(super) struct PodState {
     pub(super) uid: Option<String>,
     pub(super) image: Option<String>,
+    /// The name of its node; empty until it is scheduled.
+    pub(super) node: String,
     /// The revision of the StatefulSet that it was created from.
     pub(super) revision: Option<String>,
     pub(super) is_running: bool,
     pub(super) is_ready: bool,
-    pub(super) is_terminating: bool,
+    /// `None` unless it was told to stop.
+    pub(super) termination: Option<Termination>,
     /// It has the annotation `kapacitor.dev/replace`.
     pub(super) replace: bool,
     /// The reason why it will not become ready without help.
     pub(super) stuck: Option<String>,
+}
+
+/// How far a pod is with stopping.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Termination {
+    /// The time since it was told to stop.
+    pub(super) elapsed: SignedDuration,
+    pub(super) grace_period: SignedDuration,
+}
+
+impl Termination {
+    fn of(pod: &Pod, now: Timestamp) -> Option<Self> {
+        // The timestamp of a pod's deletion is the end of its grace period.
+        let end = pod.metadata.deletion_timestamp.as_ref()?.0;
+        let seconds = pod.metadata.deletion_grace_period_seconds.unwrap_or_default();
+        let grace_period = SignedDuration::from_secs(seconds);
+        Some(Self { elapsed: now.duration_since(end).saturating_add(grace_period), grace_period })
+    }
 }
 
 impl PodState {
@@ -44,13 +67,26 @@ impl PodState {
         Self {
             uid: pod.uid(),
             image: spec.and_then(|container| container.image.clone()),
+            node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()).unwrap_or_default(),
             revision: pod.labels().get("controller-revision-hash").cloned(),
             is_running: container.and_then(|it| it.state.as_ref()?.running.as_ref()).is_some(),
             is_ready: is_ready && !is_terminating,
-            is_terminating,
+            termination: Termination::of(pod, now),
             replace: name::is_set(pod, name::REPLACE),
             stuck: if is_ready || is_terminating { None } else { why_stuck(pod, now) },
         }
+    }
+
+    pub(super) fn is_terminating(&self) -> bool {
+        self.termination.is_some()
+    }
+
+    /// True if its node should have killed it by now, but has not said so. The node is down or cut
+    /// off, and Kubernetes would wait for it for ever.
+    pub(super) fn is_lost(&self) -> bool {
+        self.termination.is_some_and(|termination| {
+            termination.elapsed >= termination.grace_period.saturating_add(CONFIRM_TIME)
+        })
     }
 }
 
@@ -106,6 +142,21 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+
+    #[test]
+    fn a_pod_is_lost_soon_after_its_grace_period() {
+        let pod = json!({"metadata":
+            {"deletionTimestamp": "2026-01-01T00:01:00Z", "deletionGracePeriodSeconds": 60}});
+        let pod = serde_json::from_value(pod).expect("a pod");
+        for (time, elapsed, is_lost) in
+            [("00:05", 5, false), ("01:09", 69, false), ("01:10", 70, true)]
+        {
+            let state =
+                PodState::of(&pod, format!("2026-01-01T00:{time}Z").parse().expect("a time"));
+            assert_eq!(state.termination.expect("it stops").elapsed.as_secs(), elapsed);
+            assert_eq!(state.is_lost(), is_lost, "{time}");
+        }
+    }
 
     #[test]
     fn a_stuck_pod_gives_its_reason() {

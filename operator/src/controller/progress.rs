@@ -1,5 +1,7 @@
 //! Compares pods and members with the spec, and explains what is left to do. No I/O.
 
+use std::time::Duration;
+
 use super::pod::PodState;
 use super::snapshot::Snapshot;
 use crate::name;
@@ -8,7 +10,10 @@ use crate::reason::{Outcome, Reason};
 impl Snapshot {
     /// Returns `Ok` if exactly the desired pods exist, are up to date, and are in sync.
     pub(super) fn check_progress(&self) -> Result<(), Outcome> {
-        let pod = |ordinal: &i32| self.names.pod(*ordinal);
+        let pod = |ordinal: &i32| self.pod_and_node(*ordinal);
+        if let Some((ordinal, lost)) = self.pods.iter().find(|(_, pod)| pod.is_lost()) {
+            return Err(Reason::PodStuck.because(self.describe_lost(*ordinal, lost)));
+        }
         let mut staying = self.pods.range(..self.replicas).rev();
         if let Some((ordinal, why)) = staying.find_map(|(n, pod)| Some((n, pod.stuck.as_ref()?))) {
             return Err(Reason::PodStuck.because(format!("pod {} is stuck: {why}", pod(ordinal))));
@@ -46,6 +51,42 @@ impl Snapshot {
         let Some(waiting) = waiting.or_else(|| self.split()) else { return Ok(()) };
         let is_growing = self.listed().count() < self.replicas as usize;
         Err(if is_growing { Reason::Scaling } else { Reason::WaitingForMembers }.because(waiting))
+    }
+
+    /// Names a pod, and its node if it has one.
+    fn pod_and_node(&self, ordinal: i32) -> String {
+        let name = self.names.pod(ordinal);
+        match self.pods.get(&ordinal).filter(|pod| !pod.node.is_empty()) {
+            Some(pod) => format!("{name} on node {}", pod.node),
+            None => name,
+        }
+    }
+
+    /// Explains a pod that does not stop, with the commands that help.
+    pub(super) fn describe_lost(&self, ordinal: i32, pod: &PodState) -> String {
+        let name = self.names.pod(ordinal);
+        let node = &pod.node;
+        let message = format!(
+            "node {node} has not confirmed that pod {name} has stopped. If the node is gone for \
+             good, run `kubectl delete node {node}`"
+        );
+        if ordinal >= self.replicas {
+            return message;
+        }
+        format!(
+            "{message}. For a new member with an empty volume, run `kubectl -n {} annotate pod \
+             {name} {}=true`",
+            self.names.namespace,
+            name::REPLACE,
+        )
+    }
+
+    /// True if each remaining pod is lost, or was told to stop at least `patience` ago.
+    pub(super) fn has_waited_for_pods(&self, patience: Duration) -> bool {
+        self.pods.values().all(|pod| {
+            let waited = pod.termination.and_then(|stop| Duration::try_from(stop.elapsed).ok());
+            pod.is_lost() || waited.is_some_and(|waited| waited >= patience)
+        })
     }
 
     /// Names two members that respond to the operator, but not to each other.
@@ -88,7 +129,7 @@ impl Snapshot {
     fn obstacle(&self, ordinal: i32) -> &str {
         match (self.pods.get(&ordinal), self.errors.get(&ordinal)) {
             (None, _) => "the pod does not exist; the events of the StatefulSet may say why",
-            (Some(pod), _) if pod.is_terminating => "the pod is stopping",
+            (Some(pod), _) if pod.is_terminating() => "the pod is stopping",
             (Some(pod), _) if !pod.is_running => "the pod is starting",
             (_, Some(error)) => error,
             (Some(pod), _) if !pod.is_ready => "the pod is not ready",

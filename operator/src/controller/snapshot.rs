@@ -84,7 +84,8 @@ impl Snapshot {
 
         // A missing key is created or reported when objects are applied.
         let key = member::admin_key(context, cluster).await.ok().map(Arc::new);
-        let running = snapshot.pods.iter().filter(|(_, pod)| pod.is_running && !pod.is_terminating);
+        let running =
+            snapshot.pods.iter().filter(|(_, pod)| pod.is_running && !pod.is_terminating());
         let requests = running.map(|(ordinal, _)| {
             let ordinal = *ordinal;
             let key = key.clone();
@@ -144,7 +145,7 @@ impl Snapshot {
     /// The present size of the StatefulSet. While it is recreated, the size that keeps its pods.
     pub(super) fn size(&self) -> i32 {
         let size = self.set.as_ref().and_then(|set| set.spec.as_ref()?.replicas);
-        let mut pods = self.pods.iter().filter(|(_, pod)| !pod.is_terminating);
+        let mut pods = self.pods.iter().filter(|(_, pod)| !pod.is_terminating());
         size.or_else(|| Some(pods.next_back()?.0 + 1)).unwrap_or(0)
     }
 }

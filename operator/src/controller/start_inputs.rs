@@ -1,17 +1,19 @@
-//! The Secrets and ConfigMaps that pods read only when they start: variables, and the certificates for InfluxDB.
+//! The Secrets and ConfigMaps that pods read only when they start: variables, trusted CAs,
+//! and the certificates for InfluxDB.
 //!
 //! A hash of their values is part of the pod template, so a change rolls the pods. Members reload all other files.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
+use connect::Trust;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Container, PodSpec, Secret};
 use kube::ResourceExt as _;
 
 use super::Reconciler;
 use super::build::hash;
-use crate::crd::Influxdb;
+use crate::crd::{CaConfigMapRef, Influxdb};
 use crate::reason::{Outcome, Reason};
 
 /// Annotation of the pods with the hash.
@@ -46,7 +48,9 @@ impl Reconciler<'_> {
         };
         let variables = template.spec.iter().flat_map(containers).flat_map(variables);
         let certificates = self.cluster.spec.influxdb.iter().flat_map(certificates);
-        let references: Vec<Reference<'_>> = variables.chain(certificates).collect();
+        let authorities = self.cluster.spec.trusted_ca.iter().map(authorities);
+        let references: Vec<Reference<'_>> =
+            variables.chain(certificates).chain(authorities).collect();
         let mut contents = BTreeMap::new();
         let mut hashes = Vec::new();
         for reference in &references {
@@ -62,6 +66,21 @@ impl Reconciler<'_> {
             annotations.insert(ANNOTATION.to_owned(), format!("{:016x}", hash(&hashes)));
         }
         Ok(())
+    }
+
+    /// The servers that members trust by default. Fails if `spec.trustedCA` cannot be used.
+    pub(super) async fn default_trust(&self) -> Result<Trust, Outcome> {
+        let Some(ca) = &self.cluster.spec.trusted_ca else { return Ok(Trust::System) };
+        let unusable = |why: &str| {
+            let message = format!("spec.trustedCA: key {} of ConfigMap {}: {why}", ca.key, ca.name);
+            Reason::MissingDependency.because(message)
+        };
+        let content = self.read_content(&authorities(ca)).await?;
+        let pem = content.and_then(|mut content| content.values.remove(&ca.key));
+        let trust = Trust::SystemAnd(pem.ok_or_else(|| unusable("not found"))?);
+        connect::client_config(&trust.clone().into())
+            .map_err(|error| unusable(&error.to_string()))?;
+        Ok(trust)
     }
 
     async fn read_content(&self, reference: &Reference<'_>) -> Result<Option<Content>, Outcome> {
@@ -123,6 +142,10 @@ fn variables(container: &Container) -> Vec<Reference<'_>> {
         }
     }
     all
+}
+
+fn authorities(ca: &CaConfigMapRef) -> Reference<'_> {
+    Reference { kind: Kind::ConfigMap, name: &ca.name, key: Some(&ca.key), is_optional: false }
 }
 
 fn certificates(influxdb: &Influxdb) -> impl Iterator<Item = Reference<'_>> {

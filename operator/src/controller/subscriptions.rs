@@ -55,6 +55,14 @@ fn has_left(cluster: &KapacitorCluster, influxdb: &InfluxdbStatus) -> bool {
     !subscribed.flat_map(|it| &it.urls).any(|url| influxdb.urls.contains(url))
 }
 
+/// How long the cleanup in an InfluxDB may take.
+fn patience(influxdb: &InfluxdbStatus) -> Duration {
+    match influxdb.cleanup.policy {
+        CleanupPolicy::Required => Duration::MAX,
+        _ => influxdb.cleanup.deadline.time().unwrap_or_default(),
+    }
+}
+
 /// An InfluxDB in which subscriptions could not be dropped.
 pub(super) struct CleanupFailure {
     pub(super) message: String,
@@ -73,6 +81,16 @@ impl Reconciler<'_> {
     /// True if subscriptions must be dropped before the resource is deleted.
     pub(super) fn needs_cleanup(&self) -> bool {
         influxdbs(&self.cluster).next().is_some()
+    }
+
+    /// True if no member should run, and no pod is left to wait for. Deletion does not wait for a
+    /// lost pod, nor for longer than the shortest deadline of its cleanup.
+    pub(super) fn has_stopped(&self, snapshot: &Snapshot) -> bool {
+        if self.cluster.metadata.deletion_timestamp.is_none() {
+            return snapshot.replicas == 0 && snapshot.pods.is_empty();
+        }
+        let shortest = influxdbs(&self.cluster).map(|influxdb| patience(&influxdb)).min();
+        snapshot.has_waited_for_pods(shortest.unwrap_or_default())
     }
 
     /// Drops the subscriptions that are due, and records that.
@@ -94,14 +112,15 @@ impl Reconciler<'_> {
     /// others as stopped.
     async fn drop_members(&self, snapshot: &Snapshot, subscriptions: &mut Subscriptions) {
         let Subscriptions { members, influxdbs, failures } = subscriptions;
-        let is_stopped = snapshot.replicas == 0 && snapshot.pods.is_empty();
+        let is_stopped = self.has_stopped(snapshot);
         let is_due = |member: &MemberStatus| match member.state {
             MemberState::Stopped => false,
+            _ if is_stopped => true,
             // A running member would subscribe again. In a pod that stays, another member has taken its place.
             MemberState::Removed => self.names.ordinal(&member.name).is_none_or(|ordinal| {
                 ordinal < snapshot.replicas || !snapshot.pods.contains_key(&ordinal)
             }),
-            _ => is_stopped,
+            _ => false,
         };
         let due: Vec<MemberStatus> = members.iter().filter(|it| is_due(it)).cloned().collect();
         for influxdb in influxdbs {
@@ -151,10 +170,7 @@ impl Reconciler<'_> {
                 format!("cannot drop subscriptions in InfluxDB {}: {error}", influxdb.name);
             CleanupFailure { message, patience }
         };
-        let patience = match influxdb.cleanup.policy {
-            CleanupPolicy::Required => Duration::MAX,
-            _ => influxdb.cleanup.deadline.time().unwrap_or_default(),
-        };
+        let patience = patience(influxdb);
         let read = self.remember_login(influxdb).await;
         let cached = self.memory.logins.lock().get(&influxdb.urls).cloned();
         let settings = read.or_else(|error| cached.ok_or(error)).map_err(|error| {
@@ -169,6 +185,7 @@ impl Reconciler<'_> {
     /// Removes the finalizer, unless an InfluxDB is still worth waiting for.
     pub(super) async fn finish_deletion(
         &mut self,
+        snapshot: &Snapshot,
         subscriptions: &Subscriptions,
     ) -> Result<(), Outcome> {
         let Subscriptions { members, failures, .. } = subscriptions;
@@ -180,6 +197,10 @@ impl Reconciler<'_> {
         }
         if let Some(failure) = failures.first() {
             self.report_orphans(failure, members).await;
+        }
+        for (ordinal, pod) in &snapshot.pods {
+            let note = snapshot.describe_lost(*ordinal, pod);
+            self.context.publish(&self.cluster, EventType::Warning, "PodLeftBehind", &note).await;
         }
         self.set_finalizer(false).await
     }
@@ -232,6 +253,8 @@ impl Reconciler<'_> {
             tls.trust = Trust::All;
         } else if let Some(ca) = &influxdb.tls.ca_secret_ref {
             tls.trust = Trust::Only(read(&ca.name, "ca.crt").await?);
+        } else {
+            tls.trust = self.default_trust().await?;
         }
         if let Some(client) = &influxdb.tls.client_secret_ref {
             let chain = read(&client.name, "tls.crt").await?;

@@ -1,11 +1,13 @@
 //! Decisions and status for given states of a cluster. The scenarios in e2e/tests/kube cover the requests.
 
+use std::time::Duration;
+
 use client::MemberId;
 use client::problem::Problem;
-use k8s_openapi::jiff::Timestamp;
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 use super::membership::Change;
-use super::pod::PodState;
+use super::pod::{PodState, Termination};
 use super::snapshot::Member;
 use super::*;
 use crate::crd::{KapacitorClusterSpec, KapacitorClusterStatus, MemberState};
@@ -38,6 +40,16 @@ fn cluster(size: i32, replicas: i32) -> Snapshot {
         members: (0..size).map(|n| (n, member(n))).collect(),
         problems: Some(Vec::new()),
         ..Snapshot::default()
+    }
+}
+
+/// Puts a pod on the node `far`, which was told to stop it this many seconds ago.
+fn stopping_for(seconds: i64) -> impl Fn(&mut PodState) {
+    move |pod| {
+        let elapsed = SignedDuration::from_secs(seconds);
+        pod.termination = Some(Termination { elapsed, grace_period: SignedDuration::from_mins(1) });
+        pod.node = "far".to_owned();
+        pod.is_ready = false;
     }
 }
 
@@ -107,8 +119,43 @@ fn members_are_replaced_one_at_a_time() {
     let two =
         || cluster(3, 3).with_pod(1, |it| it.replace = true).with_pod(2, |it| it.replace = true);
     assert_eq!(two().next_change(), Some(Change::Replace(1)));
-    assert_eq!(two().with_pod(1, |it| it.is_terminating = true).next_change(), None);
+    assert_eq!(two().with_pod(1, stopping_for(1)).next_change(), None);
     assert_eq!(two().with_pod(1, |it| *it = PodState::default()).next_change(), None);
+}
+
+#[test]
+fn a_lost_pod_is_replaced_on_request_and_blocks_no_other() {
+    let lost = || cluster(3, 3).silent(&[1]).with_pod(1, stopping_for(100));
+    assert_eq!(lost().next_change(), None);
+    for ordinal in [1, 2] {
+        let asked = lost().with_pod(ordinal, |pod| pod.replace = true);
+        assert_eq!(asked.next_change(), Some(Change::Replace(ordinal)));
+    }
+}
+
+#[test]
+fn whatever_waits_for_a_lost_pod_stalls_and_names_the_node() {
+    for (replicas, suggests_replacing) in [(3, true), (2, false), (0, false)] {
+        let outcome = cluster(3, replicas).silent(&[2]).with_pod(2, stopping_for(100)).outcome();
+        assert_eq!(outcome.reason, Reason::PodStuck);
+        assert!(outcome.message.contains("`kubectl delete node far`"), "{outcome}");
+        assert_eq!(outcome.message.contains("annotate pod demo-2"), suggests_replacing);
+    }
+}
+
+#[test]
+fn deletion_waits_for_a_pod_until_it_is_lost_or_the_deadline_has_passed() {
+    assert!(!cluster(1, 0).has_waited_for_pods(Duration::ZERO), "it was not told to stop");
+    for (elapsed, deadline, expect) in
+        [(29, 30, false), (30, 30, true), (60, 300, false), (70, 300, true)]
+    {
+        let snapshot = cluster(1, 0).with_pod(0, stopping_for(elapsed));
+        assert_eq!(
+            snapshot.has_waited_for_pods(Duration::from_secs(deadline)),
+            expect,
+            "{elapsed}"
+        );
+    }
 }
 
 #[test]

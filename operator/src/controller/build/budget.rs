@@ -15,6 +15,8 @@ pub(super) fn budget(desired: &Desired) -> Option<PodDisruptionBudget> {
             "metadata": super::metadata(desired, &desired.names.cluster),
             "spec": {
                 "maxUnavailable": 1,
+                // Members that cannot start must not block a drain.
+                "unhealthyPodEvictionPolicy": "AlwaysAllow",
                 "selector": {"matchLabels": desired.names.selector()},
             },
         }))

@@ -1,4 +1,4 @@
-//! The volumes of a member: data, kapacitor.conf, Secrets and the load directory.
+//! The volumes of a member: data, kapacitor.conf, Secrets, trusted CAs and the load directory.
 //!
 //! Secrets share one volume, so that the configuration can name each file by a path that follows from
 //! the resource alone.
@@ -19,7 +19,11 @@ pub(super) const SECRETS_DIR: &str = "/etc/kapacitor-secrets";
 pub(super) const LOAD_DIR: &str = "/etc/kapacitor-load";
 
 /// Volumes that `podTemplate` must not change, besides those that begin with [`LOAD`].
-pub(super) const RESERVED: [&str; 3] = ["data", "config", SECRETS];
+pub(super) const RESERVED: [&str; 4] = ["data", "config", SECRETS, TRUSTED_CA];
+/// The volume of `spec.trustedCA`.
+const TRUSTED_CA: &str = "trusted-ca";
+/// The volume for temporary files.
+pub(super) const TMP: &str = "tmp";
 /// The volume with all files from Secrets.
 const SECRETS: &str = "secrets";
 /// Prefix of the volumes of the load directory.
@@ -52,7 +56,7 @@ pub(super) fn influxdb_file(index: usize, key: &str) -> String {
 pub(super) fn volumes(desired: &Desired) -> Vec<Value> {
     let mut all = vec![
         json!({"name": "config", "configMap": {"name": desired.names.config()}}),
-        json!({"name": "tmp", "emptyDir": {}}),
+        json!({"name": TMP, "emptyDir": {}}),
     ];
     let secrets: Vec<Value> = secrets(desired)
         .into_iter()
@@ -62,6 +66,9 @@ pub(super) fn volumes(desired: &Desired) -> Vec<Value> {
         .collect();
     let projected = json!({"defaultMode": SECRET_MODE, "sources": secrets});
     all.push(json!({"name": SECRETS, "projected": projected}));
+    if let Some(ca) = &desired.spec.trusted_ca {
+        all.push(json!({"name": TRUSTED_CA, "configMap": {"name": ca.name}}));
+    }
     for kind in kinds(desired) {
         let maps = desired.spec.load.iter().filter(|load| load.kind == kind);
         let maps: Vec<Value> =
@@ -102,9 +109,15 @@ pub(super) fn mounts(desired: &Desired) -> Vec<Value> {
     let mut all = vec![
         json!({"name": "data", "mountPath": DATA_DIR}),
         read_only("config", CONFIG_DIR),
-        json!({"name": "tmp", "mountPath": "/tmp"}),
+        json!({"name": TMP, "mountPath": "/tmp"}),
         read_only(SECRETS, SECRETS_DIR),
     ];
+    if let Some(ca) = &desired.spec.trusted_ca {
+        // A single file leaves the other certificates of an image visible.
+        let mut file = read_only(TRUSTED_CA, "/etc/ssl/certs/trusted-ca.crt");
+        file["subPath"] = json!(ca.key);
+        all.push(file);
+    }
     for kind in kinds(desired) {
         let kind = kind.as_str();
         all.push(read_only(&format!("{LOAD}{kind}"), &format!("{LOAD_DIR}/{kind}")));

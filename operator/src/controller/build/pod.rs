@@ -21,7 +21,11 @@ pub(super) fn template(desired: &Desired, content: &str) -> Value {
     let mut template = json!({
         "metadata": {
             "labels": desired.names.labels(),
-            "annotations": {"kapacitor.dev/config": content},
+            "annotations": {
+                "kapacitor.dev/config": content,
+                // Cluster Autoscaler would otherwise never remove a node with a member.
+                "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes": mounts::TMP,
+            },
         },
         "spec": pod(desired),
     });

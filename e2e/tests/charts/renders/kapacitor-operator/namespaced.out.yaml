@@ -13,6 +13,7 @@ metadata:
     helm.sh/chart: kapacitor-operator-0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: kapacitor-operator

@@ -166,6 +166,7 @@ spec:
     matchLabels:
       app.kubernetes.io/instance: demo
       app.kubernetes.io/name: kapacitor
+  unhealthyPodEvictionPolicy: AlwaysAllow
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -237,6 +238,7 @@ spec:
   template:
     metadata:
       annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
         kapacitor.dev/config: 10496009846f7f87
       labels:
         app.kubernetes.io/instance: demo
