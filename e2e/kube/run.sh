@@ -1,7 +1,7 @@
 #!/bin/bash
-# The scenarios of e2e/tests/kube on a real Kubernetes of one node.
+# The scenarios of e2e/tests/kube on a real Kubernetes.
 #   run.sh PROGRAMS [FILTER...]    folder of the static release programs; names of tests (default: all)
-# Installs the operator that watches all namespaces, runs `shared`, uninstalls it, runs `own`.
+# Installs the operator that watches all namespaces, runs `shared` and `nodes`, uninstalls it, runs `own`.
 # KUBE_KEEP=1 leaves the Kubernetes up. KUBE_ALERT_RATE sets the alerts per second under load (default 200). Needs root.
 set -uo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -33,6 +33,7 @@ else shared=(shared:: --skip "$alone") own=(own::); fi
 if [ ${#shared[@]} -gt 0 ]; then
     install && scenarios "${shared[@]}" || status=1
     [ $# -gt 0 ] || scenarios "$alone" || status=1
+    [ $# -gt 0 ] || scenarios nodes:: || status=1
 fi
 if [ ${#own[@]} -gt 0 ]; then
     # The definition stays when the chart goes; without the chart it has to come by hand.

@@ -36,7 +36,8 @@ pub(crate) fn list(arguments: &[&str]) -> Vec<Json> {
     get(arguments)["items"].as_array().cloned().unwrap_or_default()
 }
 
-fn run(program: &str, arguments: &[&str], input: &str) -> Result<String, String> {
+/// Runs any program.
+pub(crate) fn run(program: &str, arguments: &[&str], input: &str) -> Result<String, String> {
     let mut child = Command::new(program)
         .args(arguments)
         .stdin(Stdio::piped())
