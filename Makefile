@@ -10,9 +10,13 @@ RELEASE   = $(BUILDS)/$(TARGET)/release
 # Where `cargo build` puts the programs. They are native, unless CARGO_BUILD_TARGET is set.
 DEBUG     = $(BUILDS)/$(addsuffix /,$(CARGO_BUILD_TARGET))debug
 ARCHS    ?= amd64 arm64
+IMAGES   := kapacitord kapacitor-operator
+# The full name of an image. Without REGISTRY, it is the one that the operator's chart expects.
+image     = $(or $(REGISTRY),kapacitor)/$(1):$(shell release/version.sh)
 
 # These share the static build of `make test`.
 e2e kube-up soak: export CARGO_BUILD_TARGET = $(TARGET)
+bench soak: export WITH_SIMULATOR = 1
 
 .PHONY: help
 help: ## list the targets
@@ -33,6 +37,14 @@ cross-compiler:
 .PHONY: programs
 programs: static-compiler ## build the static release programs
 	@release/programs.sh
+
+.PHONY: images
+images: ## build the images of members and operator with Docker, for this machine's architecture; REGISTRY=HOST/PATH names them
+	for name in $(IMAGES); do docker build --target $$name --tag $(call image,$$name) . || exit; done
+
+.PHONY: kind-images
+kind-images: images ## build them, and load them into kind; KIND_CLUSTER_NAME selects its cluster
+	kind load docker-image $(foreach name,$(IMAGES),$(call image,$(name)))
 
 .PHONY: package
 package: cross-compiler ## build Debian packages in target/packages; ARCHS="amd64 arm64" (both by default)
@@ -86,8 +98,9 @@ soak: setup programs ## before a release: load, faults and new seeds, for at lea
 	@e2e/soak.sh $(or $(MINUTES),45)
 
 .PHONY: e2e
-e2e: programs ## run the cluster scenarios on a real one-node Kubernetes, some in parallel, then the demo
+e2e: programs ## run the cluster scenarios on a real Kubernetes with several nodes, then the images and the demo
 	@e2e/kube/run.sh $(RELEASE)
+	@e2e/containers/main.py $(RELEASE)
 	@env -u KUBECONFIG e2e/demo/kube.py --programs $(RELEASE)
 
 .PHONY: bench

@@ -81,14 +81,16 @@ fi
 # Install everything now, so that sudo does not ask for a password half an hour into the run.
 packages=(--static --tests --browser)
 command -v micromamba >/dev/null || command -v go >/dev/null || packages+=(golang-go)
-if is_root; then packages+=(--kubernetes) install_tools=e2e/kube/build.sh; else install_tools=e2e/tools.sh; fi
+if no_kubernetes=$(e2e/kube/supported.sh); then
+    packages+=(--kubernetes) install_tools=(e2e/kube/build.sh docker-compose)
+else install_tools=(e2e/tools.sh); fi
 e2e/setup.sh "${packages[@]}" || exit
 
 # Incremental compilation only pays from the second build on.
 export CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0}
 
 echo "Preparing the tools for charts and Kubernetes in the background. Without micromamba, they are compiled, which takes ten minutes."
-{ nice -n 15 "$install_tools" helm actionlint && nice -n 15 e2e/checkers.sh; } >"$log/tools" 2>&1 &
+{ nice -n 15 "${install_tools[@]}" helm actionlint && nice -n 15 e2e/checkers.sh; } >"$log/tools" 2>&1 &
 tools=$!
 
 tier "format" cargo fmt --all --check
@@ -123,7 +125,10 @@ if tier "build" cargo build --workspace --all-targets; then
     if wait "$tools"; then
         tier "charts, alerts, release files" tests --test charts
         tier "GitHub workflows" "${KUBE_BIN:-e2e/kube/bin}/actionlint"
-        if is_root; then tier "a real Kubernetes" e2e/kube/smoke.sh "$programs"; else skip "a real Kubernetes" "it needs root"; fi
+        if [ -z "$no_kubernetes" ]; then
+            tier "a real Kubernetes" e2e/kube/smoke.sh "$programs"
+            tier "the images, and compose.yaml" e2e/containers/main.py "$programs"
+        else skip "a real Kubernetes, and the images" "$no_kubernetes"; fi
     else tier "tools for charts and Kubernetes" bash -c "cat '$log/tools'; exit 1"; fi
 fi
 wait

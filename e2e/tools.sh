@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs tools that are written in Go, unless already installed, and prints the folder they are in.
-#   tools.sh [kubernetes] [helm] [actionlint] [cosign]
+#   tools.sh [kubernetes] [helm] [actionlint] [cosign] [docker-compose]
 # With micromamba they come from conda-forge, in seconds. Without it, or with FROM_SOURCE=1, they are compiled from their
 # Go modules, which takes about ten minutes and gives a newer Kubernetes.
 set -euo pipefail
@@ -13,6 +13,7 @@ declare -A conda_packages=(
     [kubernetes]="kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16 coredns=1.8.4"
     [helm]=kubernetes-helm=4.2.0
     [actionlint]=actionlint=1.7.12
+    [docker-compose]=docker-compose=5.5.1
 )
 
 download() { # TOOL
@@ -59,7 +60,12 @@ compile() { # TOOL
         ;;
     cosign) go_install cosign github.com/sigstore/cosign/v3 v3.1.3 ;;
     actionlint) go_install actionlint github.com/rhysd/actionlint v1.7.12 ;;
-    *) echo "invalid tool $1: expected kubernetes, helm, actionlint or cosign"; exit 1 ;;
+    docker-compose)
+        # `go install` refuses a module with exclude directives.
+        source=$(cd / && go mod download -json github.com/docker/compose/v5@v5.5.1 | jq -r .Dir)
+        go build -C "$source" -ldflags '-s -w' -o "$KUBE_BIN/docker-compose" ./cmd
+        ;;
+    *) echo "invalid tool $1: expected kubernetes, helm, actionlint, cosign or docker-compose"; exit 1 ;;
     esac
 }
 

@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 out=$1; shift
 names=(kapacitord kapacitorctl kapacitor kapacitor-operator)
 declare -A elf_machines=([amd64]=62 [arm64]=183)
-contexts=()
+folders=()
 
 for pair; do
     arch=${pair%%=*} programs=${pair#*=}
@@ -23,15 +23,15 @@ for pair; do
     daemon/package/build.sh "$programs" "$files" "$arch" >/dev/null
     python3 release/sbom.py kapacitord "$version" "$arch" kapacitord cli >"$files/kapacitord-$version-$arch.cdx.json"
     python3 release/sbom.py kapacitor-operator "$version" "$arch" kapacitor-operator >"$files/kapacitor-operator-$version-$arch.cdx.json"
-    contexts+=(--context "$pair")
+    folders+=(--programs "$pair")
 done
 
-image() { # NAME CONTAINERFILE
-    python3 release/mkimage.py "$files/$1-$version.oci.tar" "kapacitor/$1:$version" --containerfile "$2" "${contexts[@]}" --gzip \
+image() { # NAME
+    python3 release/mkimage.py "$files/$1-$version.oci.tar" "kapacitor/$1:$version" --target "$1" "${folders[@]}" --gzip \
         --label "org.opencontainers.image.version=$version" --label "org.opencontainers.image.revision=$commit"
 }
-image kapacitord daemon/Containerfile
-image kapacitor-operator operator/Containerfile
+image kapacitord
+image kapacitor-operator
 
 for crd in crds/*.yaml; do echo ---; cat "$crd"; done >"$files/kapacitor-crds-$version.yaml"
 install -m 644 library/kubernetes.yaml "$files/kapacitor-library-$version.yaml"

@@ -2,11 +2,13 @@
 # Builds the programs as they are shipped: release, static musl, stripped. Prints the folder they are in.
 #   programs.sh [amd64|arm64]    default: the architecture of this machine
 # That one needs only Rust and musl-tools. The other one is cross-built, which also needs Python.
+# WITH_SIMULATOR=1 also builds `simulate`, which is not shipped.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 target=$(release/target.sh "${1-}")
 release/toolchain.sh "${1-}"
 packages=(-p kapacitord -p cli -p kapacitor-operator)
+[ -z "${WITH_SIMULATOR-}" ] || packages+=(-p sim)
 
 # The same commit must give the same bytes, so neither a path of this machine nor the date (mimalloc) may get in.
 crates=${CARGO_HOME:-$HOME/.cargo}/registry/src
@@ -15,10 +17,7 @@ paths="--remap-path-prefix=$crates=/cargo --remap-path-prefix=$library"
 export CFLAGS="-ffile-prefix-map=$crates=/cargo" SOURCE_DATE_EPOCH=0
 unset RUSTFLAGS CARGO_ENCODED_RUSTFLAGS CARGO_INCREMENTAL
 
-if [ "$target" = "$(release/target.sh)" ]; then
-    # Benchmarks and `make soak` run the simulator.
-    packages+=(-p sim)
-else
+if [ "$target" != "$(release/target.sh)" ]; then
     compiler=$(release/cross.sh "$target")
     export "CC_${target//-/_}=$compiler"
 fi

@@ -104,19 +104,9 @@ class Table:
 
 def images(table, programs):
     with tempfile.TemporaryDirectory() as folder:
-        for name, source, target in [('kapacitord', 'daemon', 25), ('kapacitor-operator', 'operator', 20)]:
+        for name, target in [('kapacitord', 25), ('kapacitor-operator', 20)]:
             archive = os.path.join(folder, name)
-            run(
-                'python3',
-                'release/mkimage.py',
-                archive,
-                name + ':bench',
-                '--gzip',
-                '--containerfile',
-                source + '/Containerfile',
-                '--context',
-                'amd64=' + programs,
-            )
+            run('release/mkimage.py', archive, name + ':bench', '--gzip', '--target', name, '--programs', programs)
             mb = os.path.getsize(archive) / 1e6
             table.row('image %s, packed' % name, mb, '%.1f MB' % mb, target, '≤ %d MB' % target)
 

@@ -35,9 +35,9 @@ def has_commands():
     return all(shutil.which(name, path=PATH) for name in ['kubectl', 'helm'])
 
 
-def build():
-    """Builds the programs of Kubernetes and helm, unless they exist."""
-    run(SCRIPTS / 'build.sh', 'helm')
+def build(*tools):
+    """Builds the programs of Kubernetes, helm and these tools, unless they exist."""
+    run(SCRIPTS / 'build.sh', 'helm', *tools)
 
 
 def check_none_is_running():

@@ -1,12 +1,12 @@
 #!/bin/bash
 # The chart, the operator and real members on a real Kubernetes, under Pod Security `restricted`.
-#   smoke.sh [PROGRAMS]    folder of the static release programs (default: target/x86_64-unknown-linux-musl/release)
+#   smoke.sh PROGRAMS    folder of the static programs
 # Every wait has a deadline. At a failure it says what was awaited and shows resource, events and logs.
 # SMOKE_KEEP=1 leaves the cluster up. Needs root. The last line is `N passed, N failed`.
 set -u
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 root=$(cd "$here/../.." && pwd)
-programs=$(cd "${1:-$root/target/x86_64-unknown-linux-musl/release}" 2>/dev/null && pwd) || { echo "no folder ${1-}: \`make programs\` builds it"; exit 1; }
+programs=$(cd "${1:?name the folder of the static programs}" 2>/dev/null && pwd) || { echo "no folder ${1-}: \`make programs\` builds it"; exit 1; }
 export KUBECONFIG=$KUBE_DIR/admin.conf PATH=$KUBE_BIN:$PATH
 system=kapacitor-system ns=smoke pass=0 fail=0 t0=$SECONDS
 work=$(mktemp -d)
@@ -112,11 +112,10 @@ own_id() { members "$1" | sed -n 's/^Local Member ID: //p'; }
 id_is() { local got; got=$(own_id "$1"); echo "$got"; [ "$got" = "$2" ]; }
 id_differs() { local got; got=$(own_id "$1"); echo "$got"; [ -n "$got" ] && [ "$got" != "$2" ]; }
 lose() { k delete pvc "data-demo-$1" --wait=false && k delete pod "demo-$1"; }
-image() { python3 "$root/release/mkimage.py" "$work/$1.tar" "localhost/$1:smoke" --containerfile "$root/$2/Containerfile" --context "amd64=$programs" && ctr -a $RUN/containerd.sock -n k8s.io images import "$work/$1.tar"; }
 install() {
     helm upgrade --install kapacitor-operator "$root/charts/kapacitor-operator" -n $system --wait --timeout 60s \
-        --set image.repository=localhost/kapacitor-operator --set image.tag=smoke \
-        --set memberImage.repository=localhost/kapacitord --set memberImage.tag=smoke --set "sharedClusterNamespaces={$ns}" "$@"
+        --set image.repository=localhost/kapacitor-operator --set image.tag=e2e \
+        --set memberImage.repository=localhost/kapacitord --set memberImage.tag=e2e --set "sharedClusterNamespaces={$ns}" "$@"
 }
 no_cluster_role() { ! kubectl get clusterrole,clusterrolebinding -o name | grep kapacitor; }
 unsigned() {
@@ -175,8 +174,7 @@ check "Kubernetes is installed" 1 bash "$here/build.sh" helm
 check "the chart is clean" 1 helm lint --strict "$root/charts/kapacitor-operator"
 check "nothing is left of another run" 1 bash "$here/down.sh"
 check "Kubernetes is up" 1 bash "$here/up.sh"
-check "image of members" 1 image kapacitord daemon
-check "image of the operator" 1 image kapacitor-operator operator
+check "the images" 1 bash "$here/images.sh" "$programs"
 check "restricted namespaces" 1 namespaces
 check "helm install" 1 install
 

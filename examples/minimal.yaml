@@ -1,0 +1,5 @@
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorCluster
+metadata: {name: demo}
+spec:
+  replicas: 3
