@@ -44,6 +44,10 @@ impl Cluster for Up {
         self.members.iter().map(|n| member(*n)).collect()
     }
 
+    fn audience(&self, event: &Event) -> Vec<MemberId> {
+        self.order(event)
+    }
+
     fn next<'a>(&self, mut waiting: impl Iterator<Item = &'a Waiting>) -> Option<Next> {
         let Some(Hold { until, is_skipped }) = self.hold else {
             let event = Arc::clone(&waiting.next()?.event);

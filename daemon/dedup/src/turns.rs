@@ -37,6 +37,10 @@ pub trait Cluster {
     /// The members that may deliver this event, in the order of their turns.
     fn order(&self, event: &Event) -> Vec<MemberId>;
 
+    /// The members that are told when this event is done: those in its order, and those that may
+    /// have entered it without this member's knowledge.
+    fn audience(&self, event: &Event) -> Vec<MemberId>;
+
     /// Chooses among the events of a queue, which are oldest first. Returns `None` if there are none.
     fn next<'a>(&self, waiting: impl Iterator<Item = &'a Waiting>) -> Option<Next>;
 }
@@ -236,12 +240,12 @@ impl Dedup {
         let Some(sending) = queue.sending.take() else { return };
         queue.last_activity = now;
         if is_final && let Some(waiting) = queue.events.get(&sending.position) {
-            let order = cluster.order(&waiting.event);
-            let is_first = order.first() == Some(&me);
+            let audience = cluster.audience(&waiting.event);
+            let is_first = cluster.order(&waiting.event).first() == Some(&me);
             self.counters.primary_handled += u64::from(is_first);
             self.counters.secondary_handled += u64::from(!is_first);
             self.advance(id, sending.position);
-            self.report(id, &order);
+            self.report(id, &audience);
         } else if !is_final && queue.worker == Some(me) && !self.leaving && !sending.keeps_turn {
             // Pass the queue on, so that every member gets a turn while the receiver is unreachable.
             self.counters.handed_on += 1;
@@ -438,7 +442,7 @@ impl Dedup {
             let turn = queue.turn(me, &order, delay, next.not_before);
             if turn.is_some() && next.is_skipped && next.not_before <= now {
                 self.advance(id, next.event.body.position);
-                self.report(id, &order);
+                self.report(id, &cluster.audience(&next.event));
                 return self.decide(id, cluster);
             }
             if turn.is_some_and(|at| at <= now) {

@@ -161,6 +161,12 @@ impl DeliveryOrder {
         reported_at.fold(task.not_before.max(self.not_before), Duration::max)
     }
 
+    /// False if each member that raises the event also sends it.
+    fn is_deduplicated(&self, event: &Event) -> bool {
+        let is_replayed = event.body.source.is_replay() && event.forced.is_none();
+        !is_replayed && (self.deduplicate_inline || !AnonymousTopic::is(&event.topic))
+    }
+
     /// The member that writes a task's output points, which are the same on all members that run it.
     pub(crate) fn writer_of(&self, task: &str) -> Option<MemberId> {
         let up = self.tasks.get(task)?.iter().filter(|(id, _)| self.members.contains_key(id));
@@ -178,9 +184,7 @@ impl Cluster for DeliveryOrder {
     /// First come the members on which the task is ready, then those on which it is starting or warming up, then the
     /// rest. The rest cannot deliver for inline handlers.
     fn order(&self, event: &Event) -> Vec<MemberId> {
-        let inline = AnonymousTopic::is(&event.topic);
-        let is_replayed = event.body.source.is_replay() && event.forced.is_none();
-        if is_replayed || (inline && !self.deduplicate_inline) {
+        if !self.is_deduplicated(event) {
             return vec![self.me];
         }
         if event.forced.is_some() || event.group.is_some() {
@@ -189,6 +193,7 @@ impl Cluster for DeliveryOrder {
             order.sort_by_key(|id| !self.members[id]);
             return order;
         }
+        let inline = AnonymousTopic::is(&event.topic);
         let instances = self.tasks.get(&event.body.data.task);
         let rank = |id: &MemberId| {
             let instance = instances.and_then(|instances| instance_on(*id, instances));
@@ -204,6 +209,15 @@ impl Cluster for DeliveryOrder {
         order.retain(|id| rank(id).is_some());
         order.sort_by_key(rank);
         order
+    }
+
+    /// Any member may have just started the task, and have raised the event, too.
+    fn audience(&self, event: &Event) -> Vec<MemberId> {
+        if self.is_deduplicated(event) {
+            self.members.keys().copied().collect()
+        } else {
+            vec![self.me]
+        }
     }
 
     fn next<'a>(&self, waiting: impl Iterator<Item = &'a Waiting>) -> Option<Next> {
@@ -305,5 +319,6 @@ mod tests {
         let mut event = event("cpu", "a", 1);
         Arc::make_mut(&mut event.body).source = alert::Source::of_node(Some("r1"), "t", "alert2");
         assert_eq!(order.order(&event), [member_id(0)]);
+        assert_eq!(order.audience(&event), [member_id(0)]);
     }
 }

@@ -305,3 +305,32 @@ fn the_first_member_waits_for_the_reports_of_a_later_one_that_was_sending() {
     assert_eq!(world.sent, []);
     assert_arrives(&mut world, SECOND);
 }
+
+#[test]
+fn a_member_that_has_just_started_a_task_does_not_repeat_the_last_alert_of_another() {
+    let stops_the_task: fn(&mut World) = |world| world.input(0, stopped(false));
+    let shuts_down: fn(&mut World) = |world| {
+        world.input(0, Input::Stop);
+        world.run_until(SECOND, |world| world.nodes[0].stopped);
+        world.kill(0);
+    };
+    let is_removed: fn(&mut World) = |world| {
+        world.command(1, Command::RemoveMember { id: member_id(0) }).unwrap();
+    };
+    let dies: fn(&mut World) = |world| world.kill(0);
+    let copies = [stops_the_task, shuts_down, is_removed, dies].map(|then| {
+        let mut world = World::cluster(2);
+        world.input(0, started(&["post0"]));
+        world.run(5 * SECOND);
+        // The alert is delivered before its sender hears of the start.
+        world.latency = SECOND / 100;
+        world.input(1, started(&["post0"]));
+        world.raise(&[0, 1], TOPIC, "a", 1);
+        world.run(SECOND / 20);
+        assert_eq!(world.sent.len(), 1);
+        then(&mut world);
+        world.run(30 * SECOND);
+        world.sent.len()
+    });
+    assert_eq!(copies, [1; 4]);
+}

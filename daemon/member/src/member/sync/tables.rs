@@ -42,7 +42,7 @@ impl Member {
         let Some(peer) = self.peers.get(&peer) else { return false };
         let [specs, states, ok_states, reports] = difference(&self.digests(), theirs);
         match table {
-            // Positions have no digest. It would always differ, because members only track the queues that concern them.
+            // Positions have no digest. It would differ whenever a report is under way.
             Positions => !peer.positions_synced,
             Specs => specs != 0,
             Tasks => peer.tasks_version < Some((theirs.boot, theirs.tasks)),
