@@ -402,6 +402,23 @@ fn a_copy_does_not_get_the_old_writes_that_its_source_has_gone_on_without() {
 }
 
 #[test]
+fn a_copy_waits_for_a_write_that_its_source_has_logged_but_not_yet_queued() {
+    let mut cluster = Cluster::start(2);
+    cluster.deliver(0, 4, WriteKind::Cluster);
+    cluster.compare(1);
+    let needs = Some(cluster.hosts[0].log.last());
+    let request = rpc::StateRequest { task: "t".into(), key: 1, needs, read: None, since: None };
+    let now = cluster.now;
+    let Host { replica, log, .. } = &mut cluster.hosts[1];
+    let last = log.last();
+    log.add(now, &dbrp(), WriteKind::Cluster, fingerprint(&dbrp(), 0, body(4).as_bytes()));
+    let served = replica.serve(at(now), (id(0), &request), last, log);
+    assert!(matches!(served, Err(StateReply::Running)));
+    // The write has been passed on, and had no points for this task.
+    assert!(replica.serve(at(now), (id(0), &request), log.last(), log).is_ok());
+}
+
+#[test]
 fn a_copy_includes_the_writes_that_were_dropped_during_the_search() {
     let mut cluster = Cluster::start(3);
     // Host 0 drops two writes. Host 1, which it asks first, never gets the second one.

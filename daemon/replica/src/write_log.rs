@@ -127,7 +127,8 @@ impl WriteLog {
         self.contact.set_peers(now, peers);
     }
 
-    /// Logs a write that some task reads. Returns `None` if it is meant for all members and has arrived before.
+    /// Logs a write that some task reads, or whose database [`WriteLog::is_shared`]. Returns `None`
+    /// if it is meant for all members and has arrived before.
     ///
     /// A single member logs its writes, too: one that joins and copies its state must know which writes that includes.
     pub fn add(
@@ -436,7 +437,7 @@ impl WriteLog {
     }
 
     /// True if members compare the writes to any of these databases.
-    pub(crate) fn is_shared(&self, dbrps: &[Dbrp]) -> bool {
+    pub fn is_shared(&self, dbrps: &[Dbrp]) -> bool {
         self.writes_to(dbrps).any(|writes| writes.is_shared)
     }
 
@@ -459,6 +460,12 @@ impl WriteLog {
     ) -> impl Iterator<Item = (&'a Dbrp, impl Iterator<Item = (Duration, u64)>)> {
         let all = self.writes_to(dbrps).filter(|writes| !writes.overdue.is_empty());
         all.map(move |it| (&it.dbrp, it.overdue.range((settled, 0)..).copied()))
+    }
+
+    /// The writes of this member after the one with this number.
+    pub(crate) fn fingerprints_after(&self, number: u64) -> impl Iterator<Item = u64> {
+        let first = self.own.partition_point(|(write, _)| write.number <= number);
+        self.own.range(first..).map(|(write, _)| write.fingerprint)
     }
 
     /// When a write of this member arrived at the first member.

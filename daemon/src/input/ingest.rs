@@ -162,9 +162,7 @@ impl Ingest {
         let dbrp = (database, policy);
         let (database, policy) = &dbrp;
         let seed = precision.nanos() ^ if uses_default_time { now.0 } else { 0 };
-        let write = self
-            .is_wanted(database, policy)
-            .then(|| fingerprint(&dbrp, seed as u64, body.as_ref()));
+        let write = self.is_logged(&dbrp).then(|| fingerprint(&dbrp, seed as u64, body.as_ref()));
         // The body may be large, and passing its points on takes time.
         drop(body);
         self.count(database, policy, measurements.iter().map(|m| (&m.name, m.lines)));
@@ -178,6 +176,13 @@ impl Ingest {
         }
         let full = write.map(|write| self.distribute(&dbrp, (kind, write), points, bytes));
         (Written { points: taken, errors }, full.unwrap_or_default())
+    }
+
+    /// True if the writes to a database go into the log. A task that moves here takes only a state
+    /// that includes all logged writes, so those that members compare count even without a reader.
+    fn is_logged(&self, dbrp: &Dbrp) -> bool {
+        self.is_wanted(&dbrp.0, &dbrp.1)
+            || self.write_log.read().is_shared(std::slice::from_ref(dbrp))
     }
 
     /// Returns a warning, once per database, if points without a retention policy reach no task because the
@@ -402,6 +407,23 @@ mod tests {
             ingest.connect(TaskKey(1), &[("d".into(), "r".into())], &wanted, target);
         });
         assert_eq!(taken.try_iter().count(), 1);
+    }
+
+    #[test]
+    fn writes_are_still_logged_when_their_last_task_has_moved_away() {
+        let ingest = Ingest::new("", Arc::default());
+        let logged_after = |line: &str| {
+            ingest.route(WriteKind::Subscription, "d", "r", Precision::default(), Time(0), line);
+            ingest.distributed().number
+        };
+        assert_eq!(logged_after("m v=1 1"), 0, "no task has read this database");
+        let (inbox, _taken) = channel::<TaskKey>();
+        let target = Target { inbox: Arc::new(inbox), feed: Arc::default() };
+        let wanted = [engine::Filter::default()];
+        ingest.connect(TaskKey(1), &[("d".into(), "r".into())], &wanted, target);
+        assert_eq!(logged_after("m v=2 2"), 1);
+        ingest.disconnect(TaskKey(1));
+        assert_eq!(logged_after("m v=3 3"), 2, "a task that returns needs a state with this write");
     }
 
     #[test]

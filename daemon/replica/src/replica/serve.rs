@@ -59,9 +59,9 @@ impl Replica {
         let is_ready = self.done == 0
             && is_in_order
             && !self.is_unconfirmed
-            && !self.is_ahead_of_log(now.elapsed, log);
+            && !self.is_ahead_of_log(now.elapsed, last, log);
         let is_served =
-            request.needs.is_some_and(|needs| is_ready && self.has_all(from, needs, log));
+            request.needs.is_some_and(|needs| is_ready && self.has_all(from, needs, last, log));
         let snapshot = is_served.then(|| self.snapshot(now.wall)).flatten();
         Ok(StateOffer {
             snapshot: snapshot.ok_or(StateReply::Running)?,
@@ -72,24 +72,36 @@ impl Replica {
 
     /// True if the state is a copy that includes writes which are still on their way to this task. The caller may not
     /// have heard from the source of that copy, and would handle them again.
-    fn is_ahead_of_log(&self, now: Duration, log: &WriteLog) -> bool {
+    fn is_ahead_of_log(&self, now: Duration, last: LogPosition, log: &WriteLog) -> bool {
         let under_way =
             log.overdue(self.dbrps(), now.saturating_sub(GRACE)).flat_map(|(_, all)| all);
-        let queued = self.inbox.iter().map(|points| points.write.fingerprint);
         under_way
             .map(|(_, write)| write)
-            .chain(queued)
+            .chain(self.unhandled(last, log))
             .any(|it| log.is_before(it, &self.state.includes))
     }
 
     /// True if the state includes all writes that another member had logged by `needs`.
-    fn has_all(&self, member: MemberId, needs: LogPosition, log: &WriteLog) -> bool {
+    fn has_all(
+        &self,
+        member: MemberId,
+        needs: LogPosition,
+        last: LogPosition,
+        log: &WriteLog,
+    ) -> bool {
         let is_read = |read: LogPosition| read.log == needs.log && read.number >= needs.number;
         let overdue = self.lacking(log).flat_map(|(_, all)| all).map(|(_, write)| write);
-        let mut lacking = overdue.chain(self.inbox.iter().map(|points| points.write.fingerprint));
+        let mut lacking = overdue.chain(self.unhandled(last, log));
         needs.number == 0
             || (log.read(member).is_some_and(is_read)
                 && !lacking.any(|write| log.is_before(write, &[needs])))
+    }
+
+    /// The writes that this member has logged, and the task has yet to handle. Another thread logs
+    /// them, so those after `last` may not have reached its queue.
+    fn unhandled(&self, last: LogPosition, log: &WriteLog) -> impl Iterator<Item = u64> {
+        let queued = self.inbox.iter().map(|points| points.write.fingerprint);
+        queued.chain(log.fingerprints_after(last.number.max(self.last_write)))
     }
 
     fn includes(&self, last: LogPosition) -> Vec<LogPosition> {

@@ -71,7 +71,7 @@ impl World {
         let now = self.moment(n).elapsed;
         let is_clustered = self.nodes.len() == 1 || self.is_in_cluster(n);
         let node = &mut self.nodes[n];
-        if node.runner.tasks.is_empty() {
+        if node.runner.tasks.is_empty() && !node.runner.log.is_shared(std::slice::from_ref(&DBRP)) {
             return;
         }
         let logged = node.runner.log.add(now, &DBRP, WriteKind::Subscription, write.fingerprint);
