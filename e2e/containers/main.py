@@ -23,6 +23,7 @@ TESTS = [
     image.it_reads_a_mounted_configuration_and_knows_time_zones,
     trust.the_guide_reaches_slack_and_influxdb_behind_a_private_ca,
     trust.a_mounted_certificate_adds_to_the_public_roots_and_a_bundle_replaces_them,
+    trust.a_certificate_that_cannot_be_read_is_named,
 ]
 
 

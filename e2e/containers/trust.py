@@ -104,3 +104,11 @@ def a_mounted_certificate_adds_to_the_public_roots_and_a_bundle_replaces_them(na
         pod.alert('private', ".crit(lambda: TRUE).post('%s/%s')" % (company.url, name))
         until('the alert arrives', lambda: company.receiver.received(name), SOON, POLL)
         check_public_root(pod, public, expected)
+
+
+def a_certificate_that_cannot_be_read_is_named(namespace):
+    private = namespace.folder / 'ca.crt'
+    private.touch(mode=0o600)
+    pod = namespace.run('member', mounts=[(private, '/etc/ssl/certs/company-ca.crt', True)])
+    pod.server()
+    pod.log_line('lvl=warn', 'company-ca.crt', 'Permission denied')
