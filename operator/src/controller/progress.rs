@@ -54,7 +54,7 @@ impl Snapshot {
     }
 
     /// Names a pod, and its node if it has one.
-    fn pod_and_node(&self, ordinal: i32) -> String {
+    pub(super) fn pod_and_node(&self, ordinal: i32) -> String {
         let name = self.names.pod(ordinal);
         match self.pods.get(&ordinal).filter(|pod| !pod.node.is_empty()) {
             Some(pod) => format!("{name} on node {}", pod.node),

@@ -199,7 +199,14 @@ impl Reconciler<'_> {
             self.report_orphans(failure, members).await;
         }
         for (ordinal, pod) in &snapshot.pods {
-            let note = snapshot.describe_lost(*ordinal, pod);
+            let note = if pod.is_lost() {
+                snapshot.describe_lost(*ordinal, pod)
+            } else {
+                format!(
+                    "pod {} was still stopping at the deadline",
+                    snapshot.pod_and_node(*ordinal)
+                )
+            };
             self.context.publish(&self.cluster, EventType::Warning, "PodLeftBehind", &note).await;
         }
         self.set_finalizer(false).await
