@@ -4,14 +4,17 @@
 # Releases and tests build the same two stages without Docker, with release/mkimage.py.
 
 FROM docker.io/library/rust:1.95.0-slim-bookworm AS build
-RUN apt-get update && apt-get install --yes --no-install-recommends musl-tools
+RUN apt-get update && apt-get install --yes --no-install-recommends musl-tools rsync
 RUN rustup target add "$(uname -m)-unknown-linux-musl"
 WORKDIR /src
-COPY . .
-# With these caches, the next build compiles only what has changed.
+COPY . /context
+# With these caches, the next build compiles only what has changed. Cargo goes by the times of
+# files, which mislead if the cache is from another clone, so rsync renews those that differ.
 ARG TARGETARCH
 RUN --mount=type=cache,id=kapacitor-crates,target=/usr/local/cargo/registry,sharing=locked \
+    --mount=type=cache,id=kapacitor-source-$TARGETARCH,target=/src,sharing=locked \
     --mount=type=cache,id=kapacitor-target-$TARGETARCH,target=/src/target,sharing=locked \
+    rsync --recursive --links --perms --checksum --delete --exclude=/target /context/ . && \
     programs=$(release/programs.sh) && mkdir /programs /empty && cd "$programs" && \
     cp kapacitord kapacitorctl kapacitor kapacitor-operator /programs/
 
