@@ -182,7 +182,7 @@ data:
        },
        "targets": [
         {
-         "expr": "max by (job, kind) (kapacitor_problems{namespace=~\"$namespace\",job=~\"$job\"}) > 0",
+         "expr": "max by (job, kind) (kapacitor_problems{namespace=~\"$namespace\",job=~\"$job\"}) > 0 or on (job) max by (job) (kapacitor_problems{namespace=~\"$namespace\",job=~\"$job\"})",
          "legendFormat": "{{kind}}",
          "refId": "A"
         }
