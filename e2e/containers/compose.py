@@ -129,7 +129,9 @@ def the_site_forms_a_cluster_and_shows_an_alert(namespace):
 
     def shows_alert():
         site.telegraf.flush(site.pods)
-        return 'has expired' in site.pods['kapacitor-1'].server().call('GET', '/ui/')
+        member = site.pods['kapacitor-1'].server()
+        page = urllib.parse.urljoin('/', member.ask('GET', '/').headers['Location'])
+        return 'has expired' in member.call('GET', page)
 
     until('the status page shows an alert', shows_alert, deadline - time.monotonic(), site.telegraf.interval)
     cluster = site.await_cluster()
