@@ -68,7 +68,10 @@ fn check_image(release: &Path, name: &str, programs: &[&str]) {
         let layer = manifest["layers"][0]["digest"].as_str().expect("a digest").replace(':', "/");
         let layer = format!("tar -xOf {} blobs/{layer}", archive.display());
         let files = bash(release, &format!("{layer} | tar -tz | grep -v '/$'")).expect("a layer");
-        let expected: String = programs.iter().map(|p| format!("usr/bin/{p}\n")).collect();
+        let mut expected: String = programs.iter().map(|p| format!("usr/bin/{p}\n")).collect();
+        if name == "kapacitord" {
+            expected += "etc/kapacitor/kapacitor.conf\n";
+        }
         assert_eq!(files, expected, "no shell, no libraries");
         let header =
             bash(release, &format!("{layer} | tar -xzO usr/bin/{name} | od -An -tu2 -j18"));
