@@ -47,6 +47,37 @@ pub struct Task {
     /// With `?memory=true`: the estimated bytes that the state of a running task takes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory: Option<usize>,
+    /// `None` unless the task runs, and delays results or has dropped points.
+    #[serde(rename = "event-time", skip_serializing_if = "Option::is_none")]
+    pub event_time: Option<EventTime>,
+}
+
+/// What a running task has done to compute by the times of its points.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct EventTime {
+    /// How long results wait for the points of other series, such as `30s`.
+    pub delay: Option<String>,
+    /// The points that it has left out since it started, by reason. No count is zero.
+    pub dropped: BTreeMap<String, u64>,
+    /// A sentence about the last of them that was not a repeat.
+    pub last_dropped: Option<String>,
+}
+
+impl EventTime {
+    /// Labels and texts for people.
+    pub fn describe(&self) -> Vec<(&'static str, String)> {
+        let mut lines = Vec::new();
+        if let Some(delay) = &self.delay {
+            lines.push(("Delay", format!("results wait {delay} for the points of all series")));
+        }
+        if !self.dropped.is_empty() {
+            let counts = self.dropped.iter().map(|(reason, count)| format!("{count} {reason}"));
+            lines.push(("Dropped points", counts.collect::<Vec<_>>().join(", ")));
+        }
+        lines.extend(self.last_dropped.clone().map(|text| ("Last dropped", text)));
+        lines
+    }
 }
 
 /// A template as the API returns it. The fields mean the same as in [`Task`].

@@ -8,7 +8,7 @@ mod kept;
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use model::{Fields, Group, Str, Tags, Time, Value, ValueKind};
+use model::{BatchPoint, Duration, Fields, Group, Str, Tags, Time, Value, ValueKind};
 use smallvec::SmallVec;
 
 use self::kept::KeptPoints;
@@ -115,6 +115,20 @@ impl Column {
             Some(run) if run.kind == kind && run.tags.is_equal(point.tags) => run.length += 1,
             _ => self.runs.push(Run { length: 1, kind, tags: point.tags.clone() }),
         }
+    }
+
+    /// Its points, each with the fields that the reading still needs.
+    pub(crate) fn points(&self, reading: &Reading) -> impl Iterator<Item = BatchPoint> {
+        self.entries().map(|Entry { index, time, tags, value }| {
+            let only_value =
+                || value.map(|value| (reading.field.clone(), value)).into_iter().collect();
+            let kept = self.kept.as_ref().and_then(|kept| kept.fields(index));
+            BatchPoint { fields: kept.unwrap_or_else(only_value), tags: tags.clone(), time }
+        })
+    }
+
+    pub(crate) fn rewind(&mut self, by: Duration) {
+        self.cells.0.iter_mut().for_each(|(time, _)| *time = time.minus(by));
     }
 
     pub(crate) fn drop_oldest(&mut self, count: usize) {

@@ -4,21 +4,26 @@
 //! continues. Children always have higher ids than their parents, so the slots after a node can be
 //! borrowed while it runs. A node that waits for a response queues later messages in its inbox.
 
+mod stages;
+
 use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration as Elapsed;
 
 use model::{Batch, BatchPoint, Duration, Group, Point, Str, Tags, Time};
+use serde::{Deserialize, Serialize};
 
+pub(crate) use self::stages::Marks;
 use crate::column::ColumnBatch;
 use crate::effect::{Answer, Effect, LogEntry, LogLevel, NodeRequest, Token};
 use crate::inbox::Inbox;
 use crate::message::{GroupedPoint, Message, MessageRef, PointView};
 use crate::node::RunningNode;
+use crate::order::Stage;
 use crate::plan::{Link, PlannedNode};
 use crate::size::{self, Allowance};
-use crate::task::{Dropped, DroppedSeries, FailedMessages, Outage, TaskInput, World};
+use crate::task::{Dropped, FailedMessages, Outage, TaskInput, World};
 
 /// Errors that one node may log per call of the task. Further errors are only counted.
 const LOGGED_ERRORS_PER_CALL: u32 = 10;
@@ -46,7 +51,7 @@ pub enum Sending {
 }
 
 /// How far a message can be trusted to change a level, if the task lacks the history that it once had.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Doubt {
     #[default]
     None,
@@ -104,14 +109,14 @@ pub(crate) struct Context {
     /// Measure the execution time of nodes. Costs two clock reads per message and node.
     pub(crate) timed: bool,
     pub(crate) sending: Sending,
-    /// That of the current message.
-    doubt: Doubt,
+    /// Those of the current message.
+    pub(crate) marks: Marks,
+    /// The point that is running through the task, as it was written.
+    written: Option<Arc<Point>>,
     /// Time spent in the children of the node that is being measured.
     time_in_children: Elapsed,
     now: Time,
     last_token: u64,
-    /// A window is emitting a batch that does not cover its whole period.
-    partial: bool,
     /// The batches that windows are emitting, from the first window to the last.
     windows: Vec<Emitting>,
     /// The current message derives from rows that a query filled in.
@@ -134,6 +139,8 @@ pub(crate) struct Slot {
     pub(crate) node: Box<dyn RunningNode>,
     pub(crate) info: NodeInfo,
     pub(crate) inbox: Inbox,
+    /// The stage on each input. Empty if none has one.
+    pub(crate) stages: Box<[Option<Stage>]>,
 }
 
 #[derive(Default)]
@@ -146,6 +153,10 @@ pub(crate) struct NodeInfo {
     watchers: Arc<[usize]>,
     /// How far ahead of the clock its data may be.
     lead: Duration,
+    /// How far it and the nodes before it can move times forward.
+    shift: Duration,
+    /// One of its inputs has a stage.
+    is_ordered: bool,
     quiet: bool,
     /// The node has no state from earlier, and may still get its history.
     pub(crate) is_empty: bool,
@@ -185,7 +196,13 @@ impl NodeInfo {
 
 impl Slot {
     /// `lead` is how far ahead of the clock the task's input may be.
-    pub(crate) fn new(planned: &PlannedNode, node: Box<dyn RunningNode>, lead: Duration) -> Self {
+    pub(crate) fn new(
+        planned: &PlannedNode,
+        node: Box<dyn RunningNode>,
+        stages: Box<[Option<Stage>]>,
+        lead: Duration,
+    ) -> Self {
+        let is_ordered = stages.iter().any(Option::is_some);
         let info = NodeInfo {
             id: planned.id,
             name: planned.name.clone(),
@@ -194,10 +211,13 @@ impl Slot {
             watchers: planned.watchers.clone(),
             lead: Duration(lead.0.saturating_add(planned.lead.0)),
             quiet: planned.quiet,
+            shift: planned.lead,
+            is_ordered,
             is_empty: true,
             ..NodeInfo::default()
         };
-        Self { node, info, inbox: Inbox::default() }
+        let stages = if is_ordered { stages } else { Box::default() };
+        Self { node, info, inbox: Inbox::default(), stages }
     }
 
     /// True if the node waits for a response or has queued messages.
@@ -216,7 +236,9 @@ impl Graph {
 
     /// Delivers a point to the root.
     pub(crate) fn point(&mut self, point: &GroupedPoint, world: &dyn World) {
-        deliver(&mut self.slots, MessageRef::Point(point), &mut self.context, world);
+        self.context.written = Some(point.point.clone());
+        enter(&mut self.slots, MessageRef::Point(point), &mut self.context, world);
+        self.context.written = None;
     }
 
     /// Returns a node and its output, for calls outside the flow of messages.
@@ -260,8 +282,17 @@ fn first<'a>(
     (&mut *slot.node, Out { info: &mut slot.info, tail, context, world })
 }
 
-/// Delivers a message to the first node of `slots`, or queues it there.
+/// Delivers a message to the current input of the first node of `slots`.
+#[inline]
 fn deliver(slots: &mut [Slot], message: MessageRef<'_>, context: &mut Context, world: &dyn World) {
+    match slots[0].stages.get(context.input) {
+        Some(Some(_)) => stages::deliver(slots, message, context, world),
+        _ => enter(slots, message, context, world),
+    }
+}
+
+/// Lets the first node of `slots` handle a message, or queues it there.
+fn enter(slots: &mut [Slot], message: MessageRef<'_>, context: &mut Context, world: &dyn World) {
     if slots[0].is_busy() {
         return slots[0].inbox.push(message.owned());
     }
@@ -346,12 +377,12 @@ impl Out<'_> {
     fn in_window(&mut self, window: Emitting, filling: Filling, emit: impl FnOnce(&mut Self)) {
         let Filling { is_partial, has_run } = filling;
         let is_doubtful = is_partial && (has_run || self.sending() == Sending::Nothing);
-        let was_partial = self.context.partial;
-        self.context.partial |= is_partial;
+        let was_partial = self.context.marks.is_partial;
+        self.context.marks.is_partial |= is_partial;
         self.context.windows.push(window);
         self.with_doubt(if is_doubtful { Doubt::Incomplete } else { Doubt::None }, emit);
         self.context.windows.pop();
-        self.context.partial = was_partial;
+        self.context.marks.is_partial = was_partial;
     }
 
     /// The tags that a point lacks, and that all points have in the window from which it derives.
@@ -370,18 +401,14 @@ impl Out<'_> {
 
     /// Adds a doubt to whatever `emit` emits.
     pub(crate) fn with_doubt(&mut self, doubt: Doubt, emit: impl FnOnce(&mut Self)) {
-        let before = self.context.doubt;
-        self.context.doubt = before.max(doubt);
+        let before = self.context.marks.doubt;
+        self.context.marks.doubt = before.max(doubt);
         emit(self);
-        self.context.doubt = before;
+        self.context.marks.doubt = before;
     }
 
     pub(crate) fn doubt(&self) -> Doubt {
-        self.context.doubt
-    }
-
-    pub(crate) fn sending(&self) -> Sending {
-        self.context.sending
+        self.context.marks.doubt
     }
 
     /// Emits a batch that a query filled in. `stats` and `deadman` do not count it.
@@ -521,27 +548,6 @@ impl Out<'_> {
         if self.is_ahead(time) { self.context.now } else { time }
     }
 
-    /// Reports data that is dropped because it is too far ahead of the clock.
-    pub(crate) fn report_ahead(&mut self, name: &str, tags: &Tags, time: Time) {
-        let series = self.note_dropped(name, tags, time);
-        let ahead = Duration::from_secs(time.since(self.now()).0 / 1_000_000_000).to_go_string();
-        self.error(format_args!(
-            "dropped data of {series}: its time {time} is {ahead} ahead of this member's clock"
-        ));
-    }
-
-    /// Notes data that is dropped because its time is far off the clock. Returns its series.
-    pub(crate) fn note_dropped(&mut self, name: &str, tags: &Tags, time: Time) -> String {
-        let tags: String = tags.iter().map(|(key, value)| format!(",{key}={value}")).collect();
-        let name = format!("{name}{tags}");
-        let at = self.now();
-        if !self.info.quiet {
-            let series = DroppedSeries { name: name.clone(), ahead: time.since(at), at };
-            self.context.dropped.get_or_insert_default().add(series);
-        }
-        name
-    }
-
     /// State of an event in a topic, including effects of this task that were not polled yet.
     pub(crate) fn topic_state(&self, topic: &str, id: &str) -> Option<alert::EventState> {
         let pending = self.context.effects.iter().rev().find_map(|it| it.event_state(topic, id));
@@ -559,6 +565,6 @@ impl Out<'_> {
 
     /// True while a window before this node is emitting a batch that does not cover its whole period.
     pub(crate) fn is_partial(&self) -> bool {
-        self.context.partial
+        self.context.marks.is_partial
     }
 }

@@ -235,6 +235,10 @@ impl<S: Clone> Groups<S> {
         at
     }
 
+    pub(crate) fn get(&self, group: &Group) -> Option<&S> {
+        slot(&self.pieces, self.position(group)?).map(|(_, state)| state)
+    }
+
     pub(crate) fn get_mut(&mut self, group: &Group) -> Option<&mut S> {
         let at = self.position(group)?;
         self.slot_mut(at).as_mut().map(|(_, state)| state)

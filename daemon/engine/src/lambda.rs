@@ -11,6 +11,7 @@ use tick::limit::Work;
 use crate::advice;
 use crate::graph::Out;
 use crate::message::PointView;
+use crate::order::Timing;
 use crate::task::Settings;
 
 /// A compiled lambda with the task settings that its functions need.
@@ -52,6 +53,9 @@ impl Expression {
         context: &str,
         out: &mut Out<'_>,
     ) -> Option<bool> {
+        if self.skips(out) {
+            return None;
+        }
         let env = Env { now: out.now(), zone: &self.zone, seed: self.seed, work: &Work::default() };
         let result = self.code.test(state, &scope(point), &env);
         result.map_err(|error| self.report(&error, point, context, out)).ok()
@@ -70,6 +74,11 @@ impl Expression {
             let error = advice::for_lambda(error, self.references(), point);
             out.error_in_line(self.code.line(), format_args!("{context}: {error}"));
         }
+    }
+
+    /// True if it has no result for the current point, because `rate` has had a newer one.
+    pub(crate) fn skips(&self, out: &Out<'_>) -> bool {
+        out.timing() == Timing::LateInSeries && self.has_counters()
     }
 
     /// True if it calls `rate`.

@@ -4,8 +4,9 @@
 //! Layer 4. Imports `model`, `tick`, `template` and `alert`. Sans-IO: no clock, socket, thread or file.
 //! The time and all responses come in as values, and all output is returned as values.
 //!
-//! Invariants: each point runs through the whole task before the next, and nodes are called in graph
-//! order, so a task's output depends only on its input. A point that no task wants costs a few lookups in
+//! Invariants: each point runs through the task, or up to a stage of `order.rs` that holds it,
+//! before the next. Nodes are called in graph order, so a task's output depends only on its input.
+//! A point that no task wants costs a few lookups in
 //! the shared [`Index`], regardless of the number of tasks.
 //!
 //! Start with [`Plan::build`] and [`Task`]. The kinds of nodes are listed in `node.rs`.
@@ -21,6 +22,7 @@ mod inhibit;
 mod lambda;
 mod message;
 mod node;
+mod order;
 mod plan;
 mod seen;
 mod selector;
@@ -45,6 +47,7 @@ pub use node::Edge;
 pub use node::alert::{AlertOutline, JudgedField, JudgedValues, PendingAlert};
 pub use node::deadman::DeadmanTexts;
 pub use node::query::{PastQueries, UserQuery};
+pub use order::DEFAULT_LATENESS;
 pub use plan::{Definition, Plan, PlanError};
 pub use seen::{MAX_LATENESS, Seen, SeriesKey};
 pub use series::{Series, SeriesList};
@@ -52,8 +55,9 @@ pub use size::Measurement;
 pub use snapshot::{Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
 pub use tag_filter::TagFilter;
 pub use task::{
-    ClockStep, Dropped, DroppedSeries, EdgeStats, Failure, NoSideloads, NodeActivity, NodeOutline,
-    NodeStats, Outage, Settings, Sideload, Sideloads, Task, TaskInput, TaskStats, World,
+    ClockStep, DropReason, Dropped, DroppedSeries, EdgeStats, Failure, NoSideloads, NodeActivity,
+    NodeOutline, NodeStats, Outage, Settings, Sideload, Sideloads, Task, TaskInput, TaskStats,
+    World,
 };
 pub use task_index::{Filter, Index, Matches, TaskKey};
 pub use udf::{

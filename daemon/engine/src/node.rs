@@ -3,13 +3,13 @@
 //! **To add a node**, write `node/<kind>.rs` with a `static KIND: NodeKind`, a table of
 //! [`Property`]s, a [`NodeDefinition`] and a [`RunningNode`], and add it to [`KINDS`]. A node that
 //! handles one point at a time implements [`Transform`] instead of [`RunningNode`]. A node that
-//! remembers something names those fields in `saves!`.
+//! remembers something names those fields in `saves!`, and has a [`NodeDefinition::ordering`].
 //!
 //! A chain call creates a definition and property calls modify it. It is validated after the whole
 //! script has been evaluated, and can then be started any number of times.
 
 pub(crate) mod alert;
-mod barrier;
+pub(crate) mod barrier;
 pub(crate) mod batch;
 mod change_detect;
 mod combine;
@@ -62,7 +62,7 @@ use crate::column::{ColumnBatch, Reading};
 use crate::effect::Answer;
 use crate::graph::Out;
 use crate::message::GroupedPoint;
-use crate::plan::Lookback;
+use crate::plan::{Lookback, Ordering};
 use crate::size::Measurement;
 use crate::snapshot::codec::{Decoded, Decoder};
 use crate::snapshot::{Resumption, SavedFields};
@@ -207,6 +207,11 @@ pub(crate) trait NodeDefinition: Any + Send + Sync {
         false
     }
 
+    /// Decides whether its points are put in order first.
+    fn ordering(&self) -> Ordering {
+        Ordering::Ignores
+    }
+
     /// How far the node can move times forward.
     fn lead(&self) -> Duration {
         Duration(0)
@@ -269,6 +274,11 @@ pub(crate) struct StartContext<'a> {
 }
 
 impl StartContext<'_> {
+    /// See [`crate::Plan::lateness`].
+    pub(crate) fn lateness(&self) -> Duration {
+        self.plan.lateness(self.settings)
+    }
+
     /// The definition of the node that starts. It is shared with the plan, which takes less memory than a clone.
     pub(crate) fn shared<T: NodeDefinition>(&self) -> Arc<T> {
         let definition: Arc<dyn Any + Send + Sync> = self.definition.clone();
@@ -323,6 +333,9 @@ pub(crate) trait RunningNode: Send {
 
     /// The wall clock was set. A node that keeps times of that clock moves them.
     fn clock_stepped(&mut self, _step: ClockStep) {}
+
+    /// The clock that writes a group was set back. A node that keeps times of that group moves them.
+    fn rewind(&mut self, _group: &Group, _by: Duration) {}
 
     /// The task stops for good. Emits buffered data, where the original does.
     fn finish(&mut self, _out: &mut Out<'_>) {}

@@ -5,9 +5,10 @@ pub(crate) mod fields;
 pub(crate) mod fingerprint;
 mod lookback;
 mod mistakes;
+mod stages;
 
 use std::any::Any;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 use std::sync::Arc;
 
@@ -18,8 +19,10 @@ use tick::{Diagnostic, Inputs, TaskType, Var};
 use self::builder::PlanBuilder;
 use self::fingerprint::Calls;
 pub(crate) use self::lookback::Lookback;
+pub(crate) use self::stages::Ordering;
 use crate::column::Reading;
 use crate::node::alert::Alert;
+use crate::node::barrier::Barrier;
 use crate::node::from::FromDefinition;
 use crate::node::http_out::HttpOut;
 use crate::node::influxdb_out::InfluxDbOut;
@@ -96,6 +99,8 @@ pub(crate) struct PlannedNode {
     pub(crate) quiet: bool,
     /// One of its lambdas calls `now()` or `rand()`.
     is_nondeterministic: bool,
+    /// One of its lambdas remembers earlier points.
+    has_stateful_lambda: bool,
 }
 
 impl PlannedNode {
@@ -379,25 +384,20 @@ impl Plan {
     pub fn disagreeing(&self) -> Vec<(Str, &'static str)> {
         let why = |node: &PlannedNode| {
             let functions = "now() and rand() return different values on each member";
-            let disagrees = node.definition.disagrees().filter(|_| !self.only_deletes_groups(node));
+            let disagrees = node.definition.disagrees();
             disagrees.or(node.is_nondeterministic.then_some(functions))
         };
         self.nodes.iter().filter_map(|node| Some((node.name.clone(), why(node)?))).collect()
     }
 
-    /// True for a `barrier` after which no node emits data at a barrier.
-    fn only_deletes_groups(&self, barrier: &PlannedNode) -> bool {
-        const WAITING: [&str; 6] = ["window", "join", "union", "flatten", "groupby", "udf"];
-        if barrier.kind.label != "barrier" {
-            return false;
+    /// True if the node with this name comes after a `barrier` that does not delete its groups.
+    pub(crate) fn gets_lasting_barriers(&self, name: &str) -> bool {
+        let mut gets: Vec<bool> = Vec::with_capacity(self.nodes.len());
+        for node in &*self.nodes {
+            let makes = node.get::<Barrier>().is_some_and(|barrier| !barrier.delete);
+            gets.push(makes || node.parents().iter().any(|parent| gets[*parent]));
         }
-        let mut after = BTreeSet::from([barrier.id]);
-        for node in &self.nodes[barrier.id..] {
-            if node.inputs.iter().any(|id| after.contains(id)) {
-                after.insert(node.id);
-            }
-        }
-        after.iter().all(|id| !WAITING.contains(&self.nodes[*id].kind.label))
+        self.nodes.iter().any(|node| *node.name == *name && gets[node.id])
     }
 
     /// Finds the errors of [`crate::Task::start`] that no configuration can mend, except those in the options of

@@ -3,12 +3,14 @@
 //! InfluxDB does not know when a point arrived. So points that are read from it overlap with those that came live,
 //! and this tells them apart.
 
-use std::hash::{Hash as _, Hasher as _};
+use std::hash::Hasher as _;
+use std::num::NonZeroU64;
 
 use model::{Duration, Point, Time};
 use rustc_hash::{FxHashMap, FxHasher};
+use serde::{Deserialize, Serialize};
 
-use crate::snapshot::codec::codec;
+use crate::snapshot::codec::{codec, plain_codec};
 use crate::task::MAX_AHEAD;
 
 /// How late a point may reach InfluxDB and still be found there.
@@ -17,15 +19,31 @@ pub const MAX_LATENESS: Duration = Duration::from_secs(300);
 /// InfluxDB gives up on sending a write after half this time.
 const IN_TRANSIT: Duration = Duration::from_secs(60);
 
-/// Identifies the measurement and tags of a point.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct SeriesKey(u64);
+/// Identifies the database, measurement and tags of a point.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct SeriesKey(NonZeroU64);
+
+plain_codec!(SeriesKey);
 
 impl SeriesKey {
     pub fn of(point: &Point) -> Self {
         let mut hasher = FxHasher::default();
-        (&point.database, &point.retention_policy, &point.name, &point.tags).hash(&mut hasher);
-        Self(hasher.finish())
+        for name in [&point.database, &point.retention_policy, &point.name] {
+            hasher.write(name.as_bytes());
+        }
+        for (key, value) in &point.tags {
+            hasher.write(key.as_bytes());
+            hasher.write(value.as_bytes());
+        }
+        Self::from_bits(hasher.finish())
+    }
+
+    pub(crate) fn from_bits(bits: u64) -> Self {
+        Self(NonZeroU64::new(bits).unwrap_or(NonZeroU64::MIN))
+    }
+
+    pub(crate) fn bits(self) -> u64 {
+        self.0.get()
     }
 }
 
@@ -34,7 +52,7 @@ impl SeriesKey {
 pub struct Seen {
     /// Its last points did not come from a subscription, so InfluxDB cannot fill its gaps.
     pub is_fed_directly: bool,
-    last: FxHashMap<u64, Time>,
+    last: FxHashMap<SeriesKey, Time>,
     /// The size of `last` after old series were last dropped.
     kept: usize,
     read: Option<Box<ReadPoints>>,
@@ -46,7 +64,7 @@ codec!(Seen { is_fed_directly, last, kept, read });
 #[derive(Clone, Default)]
 struct ReadPoints {
     /// The first and last time of each series.
-    times: FxHashMap<u64, (Time, Time)>,
+    times: FxHashMap<SeriesKey, (Time, Time)>,
     /// When the last read ended.
     ended: Option<Time>,
 }
@@ -56,7 +74,7 @@ codec!(ReadPoints { times, ended });
 impl Seen {
     /// The time of the newest point of a series, if that is recent.
     pub fn last(&self, series: SeriesKey) -> Option<Time> {
-        self.last.get(&series.0).copied()
+        self.last.get(&series).copied()
     }
 
     /// Records a point of a subscription.
@@ -64,7 +82,7 @@ impl Seen {
         if time > now.plus(MAX_AHEAD) {
             return;
         }
-        let last = self.last.entry(series.0).or_insert(time);
+        let last = self.last.entry(series).or_insert(time);
         *last = time.max(*last);
         if self.last.len() > 2 * self.kept {
             let oldest = now.minus(MAX_LATENESS).minus(MAX_LATENESS);
@@ -77,7 +95,7 @@ impl Seen {
     pub fn add_read(&mut self, series: SeriesKey, time: Time, now: Time) {
         self.add(series, time, now);
         let read = self.read.get_or_insert_default();
-        let (_, last) = read.times.entry(series.0).or_insert((time, time));
+        let (_, last) = read.times.entry(series).or_insert((time, time));
         *last = time.max(*last);
     }
 
@@ -95,7 +113,7 @@ impl Seen {
 
     /// True if the task has had this live point from InfluxDB.
     pub fn was_read(&self, series: SeriesKey, time: Time) -> bool {
-        let times = self.read.as_ref().and_then(|read| read.times.get(&series.0));
+        let times = self.read.as_ref().and_then(|read| read.times.get(&series));
         times.is_some_and(|(first, last)| (*first..=*last).contains(&time))
     }
 }

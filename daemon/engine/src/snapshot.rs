@@ -17,7 +17,7 @@ use self::codec::{Codec, Decoder, Encoder};
 use crate::seen::Seen;
 
 /// The first byte of a snapshot. Increase it whenever a node saves other fields.
-const FORMAT: u8 = 8;
+const FORMAT: u8 = 9;
 
 /// The reason why a snapshot cannot be restored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -24,7 +24,7 @@ use jiff::tz::TimeZone;
 use model::{Batch, Duration, Group, Point, Str, Time, Value};
 
 pub use self::clock_step::ClockStep;
-pub use self::dropped::{Dropped, DroppedSeries};
+pub use self::dropped::{DropReason, Dropped, DroppedSeries};
 pub(crate) use self::failure::FailedMessages;
 pub use self::failure::Failure;
 pub use self::outline::{NodeActivity, NodeOutline};
@@ -35,6 +35,7 @@ use crate::graph::{Context, Graph, Slot};
 use crate::message::GroupedPoint;
 use crate::node::deadman::DeadmanTexts;
 use crate::node::ensure;
+use crate::order::{DEFAULT_LATENESS, Policy, Stage};
 use crate::plan::Plan;
 use crate::seen::Seen;
 use crate::udf::FromAgent;
@@ -85,6 +86,8 @@ pub struct Settings {
     pub server: Arc<alert::ServerInfo>,
     /// Align windows even without `.align()`, so that the members of a cluster agree.
     pub align_windows: bool,
+    /// `[task] lateness`. With zero, nodes take points in the order of their arrival.
+    pub lateness: Duration,
     /// The task has run before, here or elsewhere. Its alerts then keep their levels for as long as it lacks the
     /// history to judge them.
     pub has_run: bool,
@@ -117,6 +120,7 @@ impl Settings {
             dbrps: dbrps.into(),
             server: Arc::default(),
             align_windows: false,
+            lateness: DEFAULT_LATENESS,
             has_run: false,
             sections: Arc::default(),
             influxdbs: Box::default(),
@@ -215,8 +219,10 @@ impl Task {
         // The times of a replay are unrelated to the clock.
         let lead = if settings.replay.is_none() { MAX_AHEAD } else { Duration(i64::MAX) };
         let mut slots = Vec::with_capacity(plan.nodes.len());
+        let mut stages = start_stages(plan, settings, lead);
         for node in plan.ordered() {
-            slots.push(Slot::new(node, node.start(settings, plan)?, lead));
+            let stages = std::mem::take(&mut stages[node.id]);
+            slots.push(Slot::new(node, node.start(settings, plan)?, stages, lead));
         }
         slots.sort_by_key(|slot| slot.info.id);
         Ok(Self {
@@ -232,11 +238,22 @@ impl Task {
         })
     }
 
-    /// Runs each point through the whole task, in order. The points must be those that the
+    /// Runs the points of one write through the task. They must be those that the
     /// [`crate::Index`] selected for this task. `now` is the wall clock.
     ///
     /// Returns how many points were processed. That is fewer than given if the time slice ran out.
     pub fn handle_points(&mut self, now: Time, points: &[Arc<Point>], world: &dyn World) -> usize {
+        self.begin_write();
+        self.continue_write(now, points, world)
+    }
+
+    /// Identical points in one write are separate events, but those of a later write are repeats.
+    pub fn begin_write(&mut self) {
+        self.graph.slots.iter_mut().flat_map(Slot::stages_mut).for_each(Stage::begin_write);
+    }
+
+    /// Like [`Task::handle_points`], for a part of the write that has begun.
+    pub fn continue_write(&mut self, now: Time, points: &[Arc<Point>], world: &dyn World) -> usize {
         if self.finishing.is_some() {
             return points.len();
         }
@@ -304,10 +321,17 @@ impl Task {
 
     /// Call this when the time from [`Task::poll_timeout`] has passed.
     pub fn handle_timeout(&mut self, now: Time, world: &dyn World) {
+        self.handle_timeouts_until(now, now, world);
+    }
+
+    /// Like [`Task::handle_timeout`], but leaves the timers after `until`, because points that
+    /// arrived then are still waiting.
+    pub fn handle_timeouts_until(&mut self, until: Time, now: Time, world: &dyn World) {
         self.graph.begin_call(now);
         for id in 0..self.graph.slots.len() {
+            self.graph.release(id, until, world);
             let (node, mut out) = self.graph.node(id, world);
-            if node.wakes_at().is_some_and(|at| at <= now) {
+            if node.wakes_at().is_some_and(|at| at <= until) {
                 node.wake(&mut out);
             }
         }
@@ -315,7 +339,21 @@ impl Task {
 
     /// The wall-clock time at which to call [`Task::handle_timeout`].
     pub fn poll_timeout(&self) -> Option<Time> {
-        self.graph.slots.iter().filter_map(|slot| slot.node.wakes_at()).min()
+        let timers = self.graph.slots.iter().filter_map(|slot| slot.node.wakes_at());
+        timers.chain(self.next_release()).min()
+    }
+
+    /// The wall-clock time at which the next held points go on, if there are any.
+    pub fn next_release(&self) -> Option<Time> {
+        self.graph.slots.iter().filter_map(|slot| Some(slot.next_release()?.0)).min()
+    }
+
+    /// Like [`Task::handle_timeout`], but fires no timer of a node. For the end of the input.
+    pub fn release_held(&mut self, now: Time, world: &dyn World) {
+        self.graph.begin_call(now);
+        for id in 0..self.graph.slots.len() {
+            self.graph.release(id, now, world);
+        }
     }
 
     pub fn poll_effect(&mut self) -> Option<Effect> {
@@ -360,6 +398,10 @@ impl Task {
             && self.graph.slots.get(id).is_some_and(|slot| !slot.is_busy())
             && !self.graph.is_open(id)
         {
+            if !self.is_suspending && self.graph.slots[id].next_release().is_some() {
+                self.graph.release(id, Time(i64::MAX), world);
+                continue;
+            }
             let (node, mut out) = self.graph.node(id, world);
             if self.is_suspending {
                 node.suspend(&mut out);
@@ -384,4 +426,21 @@ impl Task {
     pub fn http_out(&self, name: &str) -> Option<String> {
         self.graph.slots.iter().find_map(|slot| slot.node.served(name))
     }
+}
+
+/// The stages on the inputs of each node. Together they may hold half of what one result may take.
+fn start_stages(
+    plan: &Plan,
+    settings: &Settings,
+    max_ahead: Duration,
+) -> Vec<Box<[Option<Stage>]>> {
+    let lateness = plan.lateness(settings);
+    let roles = plan.stages();
+    let count = roles.iter().flatten().flatten().count();
+    let max_held_bytes = settings.max_result_bytes / 2 / count.max(1);
+    let start = |role: Option<_>| {
+        let role = role.filter(|_| lateness.0 > 0)?;
+        Some(Stage::new(Policy { role, lateness, max_ahead, max_held_bytes }))
+    };
+    roles.into_iter().map(|inputs| inputs.into_iter().map(start).collect()).collect()
 }

@@ -9,6 +9,7 @@ mod chains;
 mod clock;
 mod columns;
 mod edits;
+mod fleet;
 mod flow;
 mod index;
 mod influxdb_out;
@@ -17,6 +18,7 @@ mod k8s_autoscale;
 mod memory;
 mod mistakes;
 mod nodes;
+mod order;
 mod outline;
 mod pace;
 mod pending;
@@ -60,8 +62,10 @@ impl World for Topics {
     }
 }
 
+/// Without lateness, so that nodes get points just as a test writes them.
 fn settings() -> Settings {
     Settings {
+        lateness: model::Duration(0),
         influxdbs: ["".into(), "far".into()].into(),
         deadman: Arc::new(DeadmanTexts {
             id: "{{ .Group }}:NODE_NAME".into(),
@@ -69,6 +73,11 @@ fn settings() -> Settings {
         }),
         ..Settings::new("t".into(), vec![("d".into(), "r".into())])
     }
+}
+
+/// With the default lateness.
+fn ordered_settings() -> Settings {
+    Settings { lateness: crate::DEFAULT_LATENESS, ..settings() }
 }
 
 pub(crate) fn plan(script: &str, vars: &BTreeMap<String, Var>) -> Result<Plan, String> {
@@ -230,6 +239,24 @@ impl Bench {
         }
     }
 
+    /// Moves the clock forward, and fires each timer when it is due.
+    fn pass_until(&mut self, time: Time) {
+        while let Some(due) = self.task.poll_timeout().filter(|due| *due <= time) {
+            self.clock = self.clock.max(due);
+            self.task.handle_timeout(self.clock, &self.topics);
+            self.drain();
+        }
+        self.clock = time;
+    }
+
+    /// One write of these lines, which arrives at this time.
+    fn write_at(&mut self, time: Time, lines: &[String]) {
+        self.pass_until(time);
+        let points: Vec<_> = lines.iter().map(|line| point(line)).collect();
+        self.task.handle_points(self.clock, &points, &self.topics);
+        self.drain();
+    }
+
     fn drain(&mut self) {
         while let Some(effect) = self.task.poll_effect() {
             match effect {
@@ -238,7 +265,7 @@ impl Bench {
                     self.posts.push((name.to_owned(), request.body.trim_end().to_owned()));
                     if self.answers {
                         let answer = Answer::Http { status: 200, body: String::new() };
-                        self.task.handle_answer(Time(0), token, answer, &Nowhere);
+                        self.task.handle_answer(self.clock, token, answer, &Nowhere);
                     } else {
                         self.open.push(token);
                     }

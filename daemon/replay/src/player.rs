@@ -26,6 +26,8 @@ pub struct Player {
     task: Task,
     index: Index,
     now: Time,
+    /// The arrival and the time of the last point. Points that share both form one write.
+    write: Option<(Time, Time)>,
 }
 
 impl Player {
@@ -33,7 +35,7 @@ impl Player {
     pub fn start(plan: &Plan, settings: &Settings, now: Time) -> Result<Self, String> {
         let mut index = Index::default();
         index.insert(KEY, &settings.dbrps, &plan.measurements());
-        Ok(Self { task: Task::start(plan, settings)?, index, now })
+        Ok(Self { task: Task::start(plan, settings)?, index, now, write: None })
     }
 
     /// The virtual time. It never moves backwards.
@@ -50,13 +52,20 @@ impl Player {
     /// time.
     pub fn points(&mut self, points: &[Arc<Point>], host: &mut impl Host) {
         for point in points {
-            self.advance(point.time, host);
-            if self.wants(point) {
-                let input = std::slice::from_ref(point);
-                self.at(point.time, host, |task, now, world| {
-                    task.handle_points(now, input, world);
-                });
-            }
+            self.point_at(point.time, point, host);
+        }
+    }
+
+    /// Plays a point that arrives at this time.
+    pub fn point_at(&mut self, arrival: Time, point: &Arc<Point>, host: &mut impl Host) {
+        let write = Some((arrival.max(self.now), point.time));
+        if std::mem::replace(&mut self.write, write) != write {
+            self.advance(arrival, host);
+            self.task.begin_write();
+        }
+        if self.wants(point) {
+            self.task.continue_write(self.now, std::slice::from_ref(point), &*host);
+            self.drain(host);
         }
     }
 
@@ -95,6 +104,16 @@ impl Player {
     pub fn answer(&mut self, token: Token, answer: Answer, host: &mut impl Host) {
         self.task.handle_answer(self.now, token, answer, &*host);
         self.drain(host);
+    }
+
+    /// Ends the input: each point that is still held goes on when it is due. No other timer fires,
+    /// because a `deadman` would take the end for silence.
+    pub fn release_held(&mut self, host: &mut impl Host) {
+        while let Some(due) = self.task.next_release() {
+            self.now = self.now.max(due);
+            self.task.release_held(self.now, &*host);
+            self.drain(host);
+        }
     }
 
     /// Stops the task, so that nodes emit their buffered data. Returns false while it waits for an

@@ -83,7 +83,12 @@ fn spec(n: usize) -> Arc<TaskSpec> {
     let vars = &BTreeMap::new();
     let functions = &Functions::new();
     let definition = Definition { task_type, vars, template: false, functions, deadman: None };
-    let settings = Settings { align_windows: true, ..Settings::new("t".into(), vec![dbrp()]) };
+    // Without lateness, each write that is missed, repeated or out of order shows at once.
+    let settings = Settings {
+        align_windows: true,
+        lateness: model::Duration(0),
+        ..Settings::new("t".into(), vec![dbrp()])
+    };
     let plan = Plan::build(SCRIPT, definition).expect("valid");
     Arc::new(TaskSpec { key: 1, patience: 10 * SECOND, ..TaskSpec::new(plan, settings, id(n)) })
 }
@@ -128,11 +133,8 @@ impl Cluster {
             line_protocol::parse(body.as_bytes(), Time(0), precision, interner, &dbrp.0, &dbrp.1);
         let host = &mut self.hosts[n];
         let points = points.expect("valid").into();
-        if let Some(write) =
-            host.log.add(self.now, &dbrp, kind, fingerprint(&dbrp, 0, body.as_bytes()))
-        {
-            host.replica.handle_points(Points { write, points, bytes: 0 });
-        }
+        let write = host.log.add(self.now, &dbrp, kind, fingerprint(&dbrp, 0, body.as_bytes()));
+        host.replica.handle_points(Points { write, points, bytes: 0 });
     }
 
     fn answers(&self, n: usize) -> bool {

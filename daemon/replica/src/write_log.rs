@@ -56,13 +56,9 @@ impl Logged {
 #[derive(Debug)]
 struct Known {
     dbrp: usize,
-    /// When this member learned of it.
-    added: Duration,
     /// When it arrived at the first member.
     first_seen: Duration,
-    /// Until then, the same write is a repeat. `first_seen` cannot tell, because it is never before this process started.
-    repeats_until: Duration,
-    /// When it arrived here, if it has.
+    /// When it first arrived here, if it has.
     arrived: Option<Duration>,
     /// When it arrived at the first other member, if it is overdue or missed here.
     overdue_since: Option<Duration>,
@@ -127,28 +123,18 @@ impl WriteLog {
         self.contact.set_peers(now, peers);
     }
 
-    /// Logs a write that some task reads, or whose database [`WriteLog::is_shared`]. Returns `None`
-    /// if it is meant for all members and has arrived before.
+    /// Logs a write that some task reads, or whose database [`WriteLog::is_shared`].
     ///
     /// A single member logs its writes, too: one that joins and copies its state must know which writes that includes.
-    pub fn add(
-        &mut self,
-        now: Duration,
-        dbrp: &Dbrp,
-        kind: WriteKind,
-        fingerprint: u64,
-    ) -> Option<Logged> {
+    pub fn add(&mut self, now: Duration, dbrp: &Dbrp, kind: WriteKind, fingerprint: u64) -> Logged {
         let is_shared = kind != WriteKind::Local;
         self.expire(now);
-        self.forget_unless_repeat(fingerprint, now);
         let index = self.index_of(dbrp);
         if kind == WriteKind::Subscription {
             self.note_heard(now, index);
         }
         let known = self.remember(now, index, fingerprint);
-        if known.arrived.replace(now).is_some() && is_shared {
-            return None;
-        }
+        known.arrived.get_or_insert(now);
         let in_time = known.overdue_since.take_if(|since| now <= *since + GRACE);
         self.last.number += 1;
         let writes = &mut self.writes[index];
@@ -166,7 +152,7 @@ impl WriteLog {
         }
         let logged = Logged { number: self.last.number, fingerprint, arrived: now, kind };
         self.own.push_back((logged, index));
-        Some(logged)
+        logged
     }
 
     /// The other members have probably got the writes before the first one here. So that one waits for a comparison.
@@ -205,9 +191,7 @@ impl WriteLog {
                 Default::default();
             Known {
                 dbrp,
-                added: now,
                 first_seen: now,
-                repeats_until: now + RETENTION,
                 arrived,
                 overdue_since,
                 is_subscribed_elsewhere,
@@ -238,15 +222,6 @@ impl WriteLog {
             && is_old(at + extension, self.expiry.len())
         {
             self.expiry.pop_front();
-            if self.known.get(&fingerprint).is_some_and(|known| known.added == at) {
-                self.forget(fingerprint);
-            }
-        }
-    }
-
-    /// All members must agree on whether a write is a repeat, however long each has known the earlier one.
-    fn forget_unless_repeat(&mut self, fingerprint: u64, arrived: Duration) {
-        if self.known.get(&fingerprint).is_some_and(|known| known.repeats_until < arrived) {
             self.forget(fingerprint);
         }
     }
@@ -351,10 +326,8 @@ impl WriteLog {
             let Some(&(index, subscribes)) = dbrps.get(write.dbrp as usize) else { continue };
             let age = Duration::from_millis(write.age_ms.into());
             let since = now.saturating_sub(age);
-            self.forget_unless_repeat(write.fingerprint, since);
             let known = self.remember(now, index, write.fingerprint);
             known.first_seen = known.first_seen.min(since);
-            known.repeats_until = known.repeats_until.min((now + RETENTION).saturating_sub(age));
             known.places.push(LogPosition { log, number });
             known.is_subscribed_elsewhere |= write.kind == WriteKind::Subscription;
             known.is_gap = write.kind == WriteKind::Gap;

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use alert::HandlerName;
 use axum::Extension;
-use engine::NodeStats;
+use engine::{DropReason, NodeStats};
 use member::{ClusterView, Counters, Member};
 
 use super::AppState;
@@ -16,6 +16,7 @@ use super::families::Families;
 use super::response::{ApiResult, text};
 use crate::app::App;
 use crate::influxdb::write::WriteStatus;
+use crate::input::feed::Feed;
 use crate::input::udp::UdpCounts;
 use crate::status::problems::Problems;
 use crate::system::{clock, memory, os};
@@ -76,40 +77,61 @@ fn points(out: &mut Families, app: &App) {
         .by("address", udp(|counts| &counts.dropped));
 }
 
+/// What the metrics need of a running task.
+struct TaskSample {
+    nodes: Vec<NodeStats>,
+    feed: Arc<Feed>,
+    is_behind: bool,
+    is_warming_up: bool,
+    left_out: Vec<(DropReason, u64)>,
+}
+
 async fn tasks(out: &mut Families, app: &App) {
     let (executing, all) = app.tasks.counts();
     out.gauge("kapacitor_tasks", "Tasks that run on this member, and those that do not.")
         .by("executing", [(true, executing), (false, all - executing)]);
     let look = |RunningTask { replica, feed, .. }: &RunningTask| {
         let task = replica.task();
-        (task.stats(clock::now()).nodes, feed.clone(), replica.is_behind(), task.is_warming_up())
+        TaskSample {
+            nodes: task.stats(clock::now()).nodes,
+            feed: feed.clone(),
+            is_behind: replica.is_behind(),
+            is_warming_up: task.is_warming_up(),
+            left_out: task.dropped().counts().collect(),
+        }
     };
     let tasks = app.tasks.runner.look_at(&app.tasks.runner.running(), look).await;
     let nodes = |value: fn(&NodeStats) -> u64| {
-        tasks.iter().flat_map(move |(id, (nodes, ..))| {
-            nodes.iter().map(move |node| ([&node.name, id], value(node)))
+        tasks.iter().flat_map(move |(id, task)| {
+            task.nodes.iter().map(move |node| ([&node.name, id], value(node)))
         })
     };
     tokio::task::block_in_place(|| {
         out.counter("kapacitor_task_points_dropped_total", "Points dropped by a full task queue.")
-            .by("task", tasks.iter().map(|(id, (_, feed, ..))| (id, feed.dropped())));
+            .by("task", tasks.iter().map(|(id, task)| (id, task.feed.dropped())));
+        let left_out = tasks.iter().flat_map(|(id, task)| {
+            task.left_out.iter().map(move |(reason, count)| ([reason.name(), &**id], *count))
+        });
+        out.counter(
+            "kapacitor_task_points_left_out_total",
+            "Points dropped for their times, or as repeats.",
+        )
+        .series(["reason", "task"], left_out);
         out.gauge("kapacitor_task_queue_bytes", "Bytes of points in the task's queue.")
-            .by("task", tasks.iter().map(|(id, (_, feed, ..))| (id, feed.waiting())));
+            .by("task", tasks.iter().map(|(id, task)| (id, task.feed.waiting())));
         out.counter("kapacitor_task_processed_bytes_total", "Bytes that left the task's queue.")
-            .by("task", tasks.iter().map(|(id, (_, feed, ..))| (id, feed.released())));
+            .by("task", tasks.iter().map(|(id, task)| (id, task.feed.released())));
         out.gauge("kapacitor_task_memory_bytes", "Estimated memory of the task's state.")
             .by("task", app.tasks.sizes());
         out.gauge("kapacitor_task_memory_limit_bytes", "Memory that all tasks may take together.")
             .value(app.tasks.runner.context.memory_limit);
-        out.gauge("kapacitor_task_warming_up", "1 until the task's windows have filled.").by(
-            "task",
-            tasks.iter().map(|(id, (.., is_warming_up))| (id, u8::from(*is_warming_up))),
-        );
+        out.gauge("kapacitor_task_warming_up", "1 until the task's windows have filled.")
+            .by("task", tasks.iter().map(|(id, task)| (id, u8::from(task.is_warming_up))));
         out.gauge(
             "kapacitor_tasks_behind",
             "Tasks that are quiet because they may have missed points.",
         )
-        .value(tasks.values().filter(|(_, _, is_behind, _)| *is_behind).count());
+        .value(tasks.values().filter(|task| task.is_behind).count());
         out.counter("kapacitor_task_copies_total", "States of tasks copied from other members.")
             .value(app.tasks.runner.takeovers.copies.load(Relaxed));
         out.counter("kapacitor_node_collected_total", "Messages that a node received.")

@@ -67,6 +67,7 @@ pub(super) fn build(draft: &Draft, flags: &Flags) -> Config {
         functions: build_functions(&draft.table("udf")),
         snapshot_interval: draft.table("task").duration("snapshot-interval"),
         catch_up: draft.table("task").duration("catch-up"),
+        lateness: draft.table("task").duration("lateness"),
         memory_limit: Some(draft.table("task").get::<usize>("memory-limit") << 20)
             .filter(|it| *it > 0),
         replay: Replay { dir: resolve(&data_dir, draft.table("replay").text("dir")) },

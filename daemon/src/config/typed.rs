@@ -56,6 +56,8 @@ pub struct Config {
     pub snapshot_interval: Duration,
     /// `[task] catch-up`
     pub catch_up: Duration,
+    /// `[task] lateness`
+    pub lateness: Duration,
     /// `[task] memory-limit` in bytes, if it is set.
     pub memory_limit: Option<usize>,
     pub tls: Tls,

@@ -293,7 +293,7 @@ impl Ingest {
         if errors.count() == 0 { Ok(()) } else { Err(errors) }
     }
 
-    /// Logs a write and passes its points to the tasks that want them, unless it has come before. `bytes` is their
+    /// Logs a write and passes its points to the tasks that want them. `bytes` is their
     /// approximate size as line protocol, which is used to estimate their size in memory. Returns the feeds that
     /// are full.
     fn distribute(
@@ -309,9 +309,7 @@ impl Ingest {
         let shares = matches.map(|it| it.share(points)).unwrap_or_default();
         let _order = self.order.lock();
         let now = clock::elapsed();
-        let Some(write) = self.write_log.write().add(now, dbrp, kind, fingerprint) else {
-            return Vec::new();
-        };
+        let write = self.write_log.write().add(now, dbrp, kind, fingerprint);
         let mut full = Vec::new();
         for (key, points) in shares {
             let Some(Target { inbox, feed }) = routes.targets.get(&key) else { continue };

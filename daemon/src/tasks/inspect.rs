@@ -1,5 +1,6 @@
 //! Everything that the status page reads from a running task, as one serializable request and result.
 
+use client::task::EventTime;
 use engine::{JudgedValues, NodeOutline, Plan};
 use model::Str;
 use serde::{Deserialize, Serialize};
@@ -8,7 +9,7 @@ use serde_json::{Map, Value as Json};
 use super::definition::TaskDefinition;
 use super::live::LiveQuestion;
 use super::workers::RunningTask;
-use super::{TaskError, TaskResult, Tasks, vars};
+use super::{TaskError, TaskResult, Tasks, vars, view};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct InspectionRequest {
@@ -29,6 +30,7 @@ pub(crate) struct TaskInspection {
     pub(crate) judged: Option<JudgedValues>,
     /// The bytes that its state takes, if they were requested and it is running.
     pub(crate) memory: Option<usize>,
+    pub(crate) event_time: Option<EventTime>,
     /// The API addresses of the members that run it.
     pub(crate) members: Vec<Str>,
     /// True if other members run it, and none of them responded.
@@ -61,16 +63,18 @@ impl Tasks {
             if memory { self.measure(std::slice::from_ref(&id)).await.remove(&*id) } else { None };
         let look = move |running: &RunningTask| {
             let task = running.task();
-            (
-                task.outline(),
-                alert.as_ref().and_then(|(node, alert)| task.judged_values(node, alert)),
-            )
+            TaskInspection {
+                nodes: task.outline(),
+                judged: alert.as_ref().and_then(|(node, alert)| task.judged_values(node, alert)),
+                event_time: view::event_time(task),
+                ..TaskInspection::default()
+            }
         };
-        let (nodes, judged) =
+        let inspection =
             self.runner.look_at(&[&id], look).await.into_values().next().unwrap_or_default();
         let error = self.task(&id).and_then(|(_, state)| self.run_error(&id, &state));
         let error = error.or_else(|| self.problems.lock().get(&id).cloned());
-        TaskInspection { error, nodes, judged, memory, ..<_>::default() }
+        TaskInspection { error, memory, ..inspection }
     }
 
     /// Plans a task without running it. The vars are the script's defaults and the task's own values.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use client::task::EventTime;
 use member::{Callee, Member};
 use model::Str;
 use rpc::{Call, Question};
@@ -47,6 +48,7 @@ pub(super) struct LiveFields {
     pub(super) index: BTreeSet<String>,
     /// The bytes that its state takes.
     pub(super) memory: Option<usize>,
+    pub(super) event_time: Option<EventTime>,
 }
 
 impl Tasks {
@@ -88,7 +90,12 @@ impl Tasks {
             let task = running.task();
             let now = clock::now();
             let WantedFields { stats, dot, labels, .. } = wanted;
-            (stats.then(|| task.stats(now)), dot.then(|| task.dot_running(id, labels, now)))
+            let fields = LiveFields {
+                dot: dot.then(|| task.dot_running(id, labels, now)),
+                event_time: view::event_time(task),
+                ..LiveFields::default()
+            };
+            (stats.then(|| task.stats(now)), fields)
         };
         let seen = match ids {
             // The numbers of a single task include all points that have been written.
@@ -102,10 +109,10 @@ impl Tasks {
             ids => self.runner.look_at(ids, look).await,
         };
         let sizes = self.measure(if wanted.memory { ids } else { &[] }).await;
-        let fields = |(id, (stats, dot)): (Str, (Option<_>, _))| {
+        let fields = |(id, (stats, fields)): (Str, (Option<_>, _))| {
             let index = self.runner.conditions(&id);
             let memory = sizes.get(&id).copied();
-            (id, LiveFields { stats: stats.as_ref().map(view::stats), dot, index, memory })
+            (id, LiveFields { stats: stats.as_ref().map(view::stats), index, memory, ..fields })
         };
         seen.into_iter().map(fields).collect()
     }

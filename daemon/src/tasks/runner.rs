@@ -107,6 +107,8 @@ pub(crate) struct TaskContext {
     pub(crate) reader: Arc<Reader>,
     /// `[task] catch-up`
     pub(crate) catch_up: model::Duration,
+    /// `[task] lateness`
+    pub(crate) lateness: model::Duration,
     /// `[alert] delay-per-member`
     pub(crate) delay_per_member: Duration,
     pub(crate) disabled_handlers: Arc<BTreeSet<Str>>,
@@ -270,6 +272,7 @@ impl Runner {
             dbrps: self.dbrps.share(&task.dbrps),
             server: cluster.server,
             align_windows: cluster.align_windows,
+            lateness: self.context.lateness,
             has_run: task.has_run
                 || task.last_enabled.is_some_and(|at| at.plus(NEW_FOR) < clock::now()),
             sections: self.context.services.sections(),

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::{NodeStats, TaskStats};
+use client::task::EventTime;
+use engine::{DroppedSeries, NodeStats, Task, TaskStats};
 use member::Member;
 use model::{Str, Time};
 use rpc::ClusterState;
@@ -81,12 +82,16 @@ impl Tasks {
             let mut live = live.remove(&**id).unwrap_or_default();
             let index = std::mem::take(&mut live.index);
             let memory = live.memory;
+            let event_time = live.event_time.take();
             let mut task = self.task_json(id, live, options, fields)?;
             if with_index && !index.is_empty() {
                 task["index"] = json!(index);
             }
             if let Some(bytes) = memory {
                 task["memory"] = bytes.into();
+            }
+            if let Some(event_time) = event_time {
+                task["event-time"] = json!(event_time);
             }
             if self.is_elsewhere(id) {
                 task["executing"] = members.as_ref().is_some_and(|it| !it.is_empty()).into();
@@ -215,6 +220,17 @@ impl ViewOptions {
             .flatten()
             .unwrap_or_else(|| stored.to_owned())
     }
+}
+
+/// Renders the `event-time` field of a running task, unless there is nothing to say.
+pub(super) fn event_time(task: &Task) -> Option<EventTime> {
+    let counts = task.dropped().counts().filter(|(_, count)| *count > 0);
+    let event_time = EventTime {
+        delay: Some(task.delay()).filter(|delay| delay.0 > 0).map(|delay| delay.to_string()),
+        dropped: counts.map(|(reason, count)| (reason.name().to_owned(), count)).collect(),
+        last_dropped: task.dropped().last().map(DroppedSeries::explain),
+    };
+    (event_time != EventTime::default()).then_some(event_time)
 }
 
 /// Renders the `stats` field of a running task.

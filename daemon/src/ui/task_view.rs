@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use axum::Extension;
+use client::task::EventTime;
 use engine::NodeOutline;
 use maud::{Markup, html};
 use model::{ByteSize, Duration, Time};
@@ -82,6 +83,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
             div { @if !nodes.is_empty() { (card("Nodes", &graph(nodes))) } }
             div {
                 (pending_alerts(nodes))
+                @if let Some(event_time) = &inspection.event_time { (event_time_card(event_time)) }
                 @if let Some((time, text, node)) = latest {
                     section #last-error .card .padded {
                         h2 { "Last error" }
@@ -127,6 +129,15 @@ fn source_line<'a>(script: &'a str, error: &str) -> Option<&'a str> {
     let (number, _) = error.strip_prefix("line ")?.split_once(':')?;
     let index = number.parse::<usize>().ok()?.checked_sub(1)?;
     script.lines().nth(index).map(str::trim)
+}
+
+fn event_time_card(event_time: &EventTime) -> Markup {
+    let pairs = html! {
+        dl #event-time .pairs {
+            @for (label, text) in event_time.describe() { dt { (label) } dd { (cut(&text, PARAGRAPH)) } }
+        }
+    };
+    card("Late and repeated points", &pairs)
 }
 
 /// The alerts that wait because of `.for()`.

@@ -1,6 +1,6 @@
 //! `kapacitor show` and `kapacitor show-template`, in the layout of the original.
 
-use client::task::{Task, Template};
+use client::task::{EventTime, Task, Template};
 use jiff::tz::TimeZone;
 
 use super::{dbrp, value};
@@ -51,6 +51,8 @@ pub(super) fn render_task(task: &Task) -> String {
     };
     let memory =
         task.memory.map(|it| format!("Memory: {}\n", model::ByteSize(it))).unwrap_or_default();
+    let event_time = task.event_time.iter().flat_map(EventTime::describe);
+    let event_time: String = event_time.map(|(label, text)| format!("{label}: {text}\n")).collect();
     let problem = match &*task.problem {
         "" => String::new(),
         text => format!("Problem: {text}\n"),
@@ -67,7 +69,7 @@ pub(super) fn render_task(task: &Task) -> String {
     let vars = if task.vars.is_empty() { String::new() } else { format!("Vars:\n{vars}") };
     format!(
         "ID: {id}\nError: {error}\n{problem}Template: {template_id}\nType: {kind}\nStatus: {status}\n\
-         Executing: {executing}\n{members}{memory}\
+         Executing: {executing}\n{members}{memory}{event_time}\
          Created: {created}\nModified: {modified}\n{author}LastEnabled: {enabled}\n\
          Databases Retention Policies: {dbrps}\n{index}TICKscript:\n{script}\n{vars}DOT:\n{dot}\n"
     )

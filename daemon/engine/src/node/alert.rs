@@ -31,7 +31,7 @@ pub use self::judged::{JudgedField, JudgedValues};
 pub use self::pending::PendingAlert;
 use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
 use crate::plan::fields::needed_by;
-use crate::plan::{Lookback, fingerprint};
+use crate::plan::{Lookback, Ordering, fingerprint};
 
 pub(super) static KIND: NodeKind = NodeKind {
     define: |_| Ok(Box::new(Alert::new())),
@@ -261,6 +261,10 @@ impl Alert {
 }
 
 impl NodeDefinition for Alert {
+    fn ordering(&self) -> Ordering {
+        Ordering::Follows
+    }
+
     fn needed_names(&self) -> Vec<Str> {
         needed_by(self.conditions.iter().chain(&self.resets).flatten())
     }

@@ -1,13 +1,16 @@
 //! `barrier`: emits barriers by the wall clock, so that windows and joins advance without data.
 //!
-//! With `idle`, a group that has been silent for that long gets a barrier at the time of its last point
-//! plus `idle`, repeatedly. With `period`, each group gets a barrier at the current time in every
-//! period. Data older than the last barrier of its group is dropped. With `delete(TRUE)`, the group is
-//! deleted after each barrier.
+//! With `idle`, a group that has been silent for that long gets a barrier at the time of its newest
+//! point plus `idle`, repeatedly. With `period`, each group gets a barrier in every period, at the
+//! time when that was due minus the task's lateness. A cluster aligns these times. With
+//! `delete(TRUE)`, the group is deleted after each barrier.
+//!
+//! Without lateness, data older than the last barrier of its group is dropped, as in the original.
+//! With it, the nodes after the barrier decide what a late point can still change.
 
 use std::collections::BTreeMap;
 
-use model::{Batch, Duration, Group, Tags, Time};
+use model::{Batch, Duration, Group, Time};
 use tick::Signature;
 
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
@@ -17,7 +20,7 @@ use crate::group::Groups;
 use crate::message::GroupedPoint;
 use crate::snapshot::codec::codec;
 use crate::snapshot::{Resumption, saves};
-use crate::task::MAX_AHEAD;
+use crate::task::DropReason;
 
 /// The minimum time between two barriers of a group.
 const MIN_INTERVAL: Duration = Duration::from_millis(1);
@@ -35,10 +38,10 @@ const PROPERTIES: &[Property<Barrier>] = &[
 ];
 
 #[derive(Clone, Copy, Default)]
-struct Barrier {
+pub(crate) struct Barrier {
     idle: Duration,
     period: Duration,
-    delete: bool,
+    pub(crate) delete: bool,
 }
 
 impl NodeDefinition for Barrier {
@@ -50,22 +53,42 @@ impl NodeDefinition for Barrier {
         ensure(period >= 0, "period must be greater than zero")
     }
 
-    fn disagrees(&self) -> Option<&'static str> {
-        Some(
-            "barriers follow each member's clock, so windows and joins can end at different points",
-        )
+    fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        let timer = Timer {
+            interval: self.idle.max(self.period).max(MIN_INTERVAL),
+            is_aligned: self.period.0 > 0 && start.settings.align_windows,
+            lateness: start.lateness(),
+        };
+        Ok(Box::new(BarrierNode { definition: *self, timer, ..BarrierNode::default() }))
+    }
+}
+
+#[derive(Clone, Copy, Default)]
+struct Timer {
+    interval: Duration,
+    is_aligned: bool,
+    lateness: Duration,
+}
+
+impl Timer {
+    /// The wall-clock time of the next barrier after `now`.
+    fn next(self, now: Time) -> Time {
+        self.align(now).plus(self.interval)
     }
 
-    fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
-        let interval = self.idle.max(self.period).max(MIN_INTERVAL);
-        Ok(Box::new(BarrierNode { definition: *self, interval, ..BarrierNode::default() }))
+    /// Rounds a wall-clock time down to one at which the barrier's own time is aligned.
+    fn align(self, time: Time) -> Time {
+        if !self.is_aligned {
+            return time;
+        }
+        time.minus(self.lateness).truncate(self.interval).plus(self.lateness)
     }
 }
 
 #[derive(Default)]
 struct BarrierNode {
     definition: Barrier,
-    interval: Duration,
+    timer: Timer,
     groups: Groups<GroupState>,
     /// Wall-clock times at which to check groups. Each group is listed at or before its `due`.
     queue: BTreeMap<Time, Vec<Group>>,
@@ -75,21 +98,23 @@ struct BarrierNode {
 struct GroupState {
     /// Wall-clock time of the next barrier.
     due: Time,
-    /// Event time of the last message or barrier.
+    /// Event time of the newest message, or without lateness, of the last one.
     last: Time,
-    /// Time of the last barrier.
+    /// Time of the last barrier, if older data is dropped.
     barrier: Option<Time>,
+    /// The idle time that barriers have added to `last`.
+    silence: Duration,
 }
 
-codec!(GroupState { due, last, barrier });
+codec!(GroupState { due, last, barrier, silence });
 
 impl BarrierNode {
     /// Records a message at event time `time`. Returns false if it is too late to pass.
     fn admit(&mut self, group: &Group, time: Time, out: &Out<'_>) -> bool {
-        let due = out.now().plus(self.interval);
+        let due = self.timer.next(out.now());
         let state = self.groups.entry(group, || {
             self.queue.entry(due).or_default().push(group.clone());
-            GroupState { due, last: out.now(), barrier: None }
+            GroupState { due, last: out.plausible(time), barrier: None, silence: Duration(0) }
         });
         if out.is_ahead(state.last) && !out.is_ahead(time) {
             // The clock was ahead, and has been set back.
@@ -98,20 +123,15 @@ impl BarrierNode {
         if Some(time) < state.barrier {
             return false;
         }
-        if !out.is_ahead(time) {
+        let is_older = self.timer.lateness.0 > 0 && time < state.last && state.last <= out.now();
+        if !out.is_ahead(time) && !is_older {
             state.last = time;
+            state.silence = Duration(0);
         }
         if self.definition.period.0 == 0 {
             state.due = due;
         }
         true
-    }
-}
-
-/// Notes data that came too late, if it is so old that a wrong clock is the likely cause.
-fn note_late(name: &str, tags: &Tags, time: Time, out: &mut Out<'_>) {
-    if time < out.now().minus(MAX_AHEAD) {
-        out.note_dropped(name, tags, time);
     }
 }
 
@@ -131,7 +151,7 @@ impl RunningNode for BarrierNode {
         if self.admit(&point.group, point.point.time, out) {
             out.point(point);
         } else {
-            note_late(&point.point.name, &point.point.tags, point.point.time, out);
+            out.report_late(point.view());
         }
     }
 
@@ -141,7 +161,7 @@ impl RunningNode for BarrierNode {
             let points = batch.points.iter().filter(|p| Some(p.time) >= barrier).cloned().collect();
             out.batch(&Batch { points, ..batch.clone() });
         } else {
-            note_late(&batch.name, batch.group.tags(), batch.tmax, out);
+            out.report_dropped(DropReason::Late, &batch.name, batch.group.tags(), batch.tmax);
         }
     }
 
@@ -166,9 +186,17 @@ impl RunningNode for BarrierNode {
         for group in std::mem::replace(&mut self.queue, later).into_values().flatten() {
             let Some(state) = self.groups.get_mut(&group) else { continue };
             if state.due <= now {
-                let last = if period.0 > 0 { now } else { state.last.plus(idle) };
-                *state = GroupState { due: now.plus(self.interval), last, barrier: Some(last) };
-                out.barrier(&group, last);
+                let Timer { interval, lateness, .. } = self.timer;
+                state.silence = Duration(state.silence.0.saturating_add(idle.0));
+                let time = match period {
+                    Duration(0) => state.last.plus(state.silence),
+                    _ => self.timer.align(state.due).minus(lateness),
+                };
+                state.barrier = (lateness.0 == 0).then_some(time);
+                // A timer that is late by a whole interval skips the barriers in between.
+                let has_skipped = state.due.plus(interval) <= now;
+                state.due = self.timer.next(if has_skipped { now } else { state.due });
+                out.barrier(&group, time);
                 if delete {
                     self.groups.delete(&group, out);
                     continue;
@@ -181,7 +209,7 @@ impl RunningNode for BarrierNode {
     fn clock_stepped(&mut self, step: ClockStep) {
         self.queue.clear();
         for (group, state) in self.groups.iter_mut() {
-            state.due = step.moved(state.due, self.interval);
+            state.due = step.moved(state.due, self.timer.interval);
             self.queue.entry(state.due).or_default().push(group.clone());
             if self.definition.period.0 > 0 {
                 state.barrier.take_if(|barrier| *barrier > step.now);

@@ -7,7 +7,7 @@ use tick::{ArgType, Signature};
 use super::{NodeDefinition, NodeKind, RunningNode, StartContext, Step, Transform};
 use crate::graph::Out;
 use crate::message::PointView;
-use crate::plan::Lookback;
+use crate::plan::{Lookback, Ordering};
 
 pub(super) static KIND: NodeKind = NodeKind {
     define: |args| Ok(Box::new(ChangeDetect { fields: args.strs(0) })),
@@ -20,6 +20,10 @@ struct ChangeDetect {
 }
 
 impl NodeDefinition for ChangeDetect {
+    fn ordering(&self) -> Ordering {
+        Ordering::Follows
+    }
+
     fn lookback(&self) -> Lookback {
         Lookback::Points(1)
     }
@@ -32,6 +36,10 @@ impl NodeDefinition for ChangeDetect {
 impl Transform for ChangeDetect {
     /// The fields of the last point kept.
     type State = Option<Fields>;
+
+    fn skips_late_points(&self) -> bool {
+        true
+    }
 
     fn apply(&mut self, last: &mut Self::State, point: PointView<'_>, out: &mut Out<'_>) -> Step {
         for name in &self.fields {

@@ -15,6 +15,7 @@ use crate::graph::Out;
 use crate::group::Groups;
 use crate::lambda::{EVALUATING, Expected, Expression, FunctionState};
 use crate::message::{GroupedPoint, Message, PointView, views};
+use crate::plan::Ordering;
 use crate::snapshot::codec::codec;
 use crate::snapshot::saves;
 
@@ -50,6 +51,10 @@ struct Combine {
 }
 
 impl NodeDefinition for Combine {
+    fn ordering(&self) -> Ordering {
+        Ordering::Combines
+    }
+
     fn validate(&self) -> Result<(), String> {
         let wanted = (self.lambdas.len(), "combine expressions");
         let shown = format!("character {}", self.delimiter);
@@ -208,6 +213,9 @@ impl RunningNode for CombineNode {
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let slot = self.groups.entry(&point.group, || None);
         let slot = slot.get_or_insert_with(|| self.combiner.slot(point.clone()));
+        if out.is_too_late(point.point.time.round(self.combiner.tolerance), slot.time) {
+            return out.report_late(point.view());
+        }
         self.combiner.add(slot, point.view(), out);
         if slot.count == 1 {
             // Results keep the measurement of the group's first point.
@@ -223,6 +231,12 @@ impl RunningNode for CombineNode {
         let mut slot = self.combiner.slot(origin);
         views(batch).for_each(|point| self.combiner.add(&mut slot, point, out));
         self.combiner.emit(&mut slot, out);
+    }
+
+    fn rewind(&mut self, group: &Group, by: Duration) {
+        if let Some(Some(slot)) = self.groups.get_mut(group) {
+            slot.time = slot.time.minus(by);
+        }
     }
 
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {

@@ -8,6 +8,7 @@ use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext};
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, PointView, map_points};
+use crate::plan::Ordering;
 use crate::snapshot::saves;
 
 pub(super) static KIND: NodeKind = NodeKind {
@@ -29,6 +30,10 @@ struct Delete {
 }
 
 impl NodeDefinition for Delete {
+    fn ordering(&self) -> Ordering {
+        if self.tags.is_empty() { Ordering::Ignores } else { Ordering::Regroups }
+    }
+
     fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         Ok(Box::new(DeleteNode { names: self.clone(), ..DeleteNode::default() }))
     }

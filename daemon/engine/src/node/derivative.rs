@@ -10,7 +10,7 @@ use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, Step,
 use crate::ClockStep;
 use crate::graph::Out;
 use crate::message::PointView;
-use crate::plan::Lookback;
+use crate::plan::{Lookback, Ordering};
 use crate::snapshot::Resumption;
 
 pub(super) static KIND: NodeKind = NodeKind {
@@ -42,6 +42,10 @@ pub(super) struct Derivative {
 }
 
 impl NodeDefinition for Derivative {
+    fn ordering(&self) -> Ordering {
+        Ordering::Follows
+    }
+
     fn needed_names(&self) -> Vec<Str> {
         vec![self.field.clone()]
     }
@@ -93,6 +97,16 @@ impl Transform for Derivative {
     fn clock_stepped(&self, previous: &mut Previous, step: ClockStep) {
         if let Some((_, time)) = previous.as_mut().filter(|_| self.is_deadman) {
             *time = time.plus(step.by);
+        }
+    }
+
+    fn skips_late_points(&self) -> bool {
+        true
+    }
+
+    fn rewind(previous: &mut Previous, by: Duration) {
+        if let Some((_, time)) = previous {
+            *time = time.minus(by);
         }
     }
 

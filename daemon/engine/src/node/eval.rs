@@ -110,6 +110,10 @@ impl Transform for EvalNode {
     type State = Vec<FunctionState>;
 
     fn apply(&mut self, states: &mut Self::State, point: PointView<'_>, out: &mut Out<'_>) -> Step {
+        if self.steps.iter().any(|step| step.expression.skips(out)) {
+            out.report_late(point);
+            return Step::Drop;
+        }
         if states.is_empty() {
             *states = vec![FunctionState::default(); self.steps.len()];
         }

@@ -14,6 +14,7 @@ use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensur
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, PointView, views};
+use crate::plan::Ordering;
 use crate::snapshot::codec::codec;
 use crate::snapshot::saves;
 
@@ -47,6 +48,10 @@ struct Flatten {
 }
 
 impl NodeDefinition for Flatten {
+    fn ordering(&self) -> Ordering {
+        Ordering::Combines
+    }
+
     fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         Ok(Box::new(FlattenNode { definition: self.clone(), groups: Groups::default() }))
     }
@@ -112,6 +117,9 @@ impl RunningNode for FlattenNode {
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let time = point.point.time.round(self.definition.tolerance);
         let state = self.groups.entry(&point.group, GroupState::default);
+        if state.first.is_some() && out.is_too_late(time, state.time) {
+            return out.report_late(point.view());
+        }
         state.first.get_or_insert_with(|| point.clone());
         if state.time != time {
             // As in the original, a late point gets the time of the point just emitted.
@@ -139,8 +147,18 @@ impl RunningNode for FlattenNode {
     fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
         if let Some(state) = self.groups.get_mut(group).filter(|state| time > state.time) {
             state.emit(group, out);
+            if out.is_ordered() {
+                // The result must not be emitted again.
+                state.time = state.time.plus(Duration(1));
+            }
         }
         out.barrier(group, time);
+    }
+
+    fn rewind(&mut self, group: &Group, by: Duration) {
+        if let Some(state) = self.groups.get_mut(group) {
+            state.time = state.time.minus(by);
+        }
     }
 
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {

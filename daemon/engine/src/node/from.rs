@@ -17,6 +17,7 @@ use crate::graph::Out;
 use crate::group::Grouper;
 use crate::lambda::{Expected, Expression, FunctionState, conjunction};
 use crate::message::GroupedPoint;
+use crate::plan::Ordering;
 use crate::plan::fields::needed_by;
 use crate::snapshot::{Resumption, saves};
 use crate::task_index::Filter;
@@ -55,6 +56,10 @@ pub(crate) struct FromDefinition {
 }
 
 impl NodeDefinition for FromDefinition {
+    fn ordering(&self) -> Ordering {
+        Ordering::Regroups
+    }
+
     fn needed_names(&self) -> Vec<Str> {
         needed_by(&self.condition)
     }

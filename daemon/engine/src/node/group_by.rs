@@ -11,7 +11,9 @@ use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, dimen
 use crate::graph::{Doubt, Out};
 use crate::group::{Grouper, Groups};
 use crate::message::GroupedPoint;
+use crate::plan::Ordering;
 use crate::snapshot::{Resumption, saves};
+use crate::task::DropReason;
 
 pub(super) static KIND: NodeKind = NodeKind {
     label: "groupby",
@@ -35,6 +37,10 @@ struct GroupBy {
 }
 
 impl NodeDefinition for GroupBy {
+    fn ordering(&self) -> Ordering {
+        Ordering::Regroups
+    }
+
     fn validate(&self) -> Result<(), String> {
         dimensions::parse(&self.by, &self.except).map(drop)
     }
@@ -84,6 +90,10 @@ impl RunningNode for GroupByNode {
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
+        if out.timing().is_late() {
+            let tags = batch.group.tags();
+            return out.report_dropped(DropReason::Late, &batch.name, tags, batch.tmax);
+        }
         if self.tmax != Some(batch.tmax) {
             self.flush(out);
         }

@@ -9,6 +9,7 @@ use super::{NodeDefinition, NodeKind, RunningNode, StartContext};
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, Message};
+use crate::plan::Ordering;
 use crate::size::Allowance;
 use crate::snapshot::saves;
 
@@ -23,6 +24,10 @@ pub(crate) struct HttpOut {
 }
 
 impl NodeDefinition for HttpOut {
+    fn ordering(&self) -> Ordering {
+        Ordering::Follows
+    }
+
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let allowance = Allowance::new(start.settings.max_result_bytes);
         Ok(Box::new(HttpOutNode { name: self.name.clone(), latest: Groups::default(), allowance }))

@@ -27,7 +27,7 @@ use crate::advice;
 use crate::column::Reading;
 use crate::graph::Out;
 use crate::message::PointView;
-use crate::plan::Lookback;
+use crate::plan::{Lookback, Ordering};
 use crate::selector::Selector;
 
 /// The maximum window of `movingAverage`.
@@ -154,6 +154,13 @@ struct InfluxQl {
 }
 
 impl NodeDefinition for InfluxQl {
+    fn ordering(&self) -> Ordering {
+        match self.function {
+            Function::Aggregate(_) => Ordering::Combines,
+            Function::Running(_) => Ordering::Follows,
+        }
+    }
+
     fn needed_names(&self) -> Vec<Str> {
         vec![self.field.clone()]
     }

@@ -21,6 +21,7 @@ use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, prefi
 use crate::graph::{Doubt, Out};
 use crate::group::Groups;
 use crate::message::{GroupedPoint, Message};
+use crate::plan::Ordering;
 use crate::size::Measurement;
 use crate::snapshot::SavedFields;
 use crate::snapshot::codec::{Codec as _, Decoded, Decoder, codec};
@@ -61,6 +62,10 @@ struct Join {
 }
 
 impl NodeDefinition for Join {
+    fn ordering(&self) -> Ordering {
+        Ordering::Combines
+    }
+
     fn validate(&self) -> Result<(), String> {
         // The original's message ends with a tab.
         let shown = format!("{:?}\t", &*self.delimiter);
@@ -72,11 +77,12 @@ impl NodeDefinition for Join {
         )
     }
 
-    fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+    fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         Ok(Box::new(JoinNode {
             join: self.clone(),
             merger: Merger::new(self)?,
-            matching: (!self.on.is_empty()).then(|| Matching::new(&self.on, self.inputs)),
+            matching: (!self.on.is_empty())
+                .then(|| Matching::new(&self.on, self.inputs, start.lateness())),
             groups: Groups::default(),
             held: 0,
             doubts: vec![Doubt::None; self.inputs],
@@ -126,13 +132,15 @@ struct Pending {
     times: BTreeMap<Time, TimeSlot>,
     /// By input: the time of its last message. It can move backwards.
     heads: SmallVec<[Option<Time>; 2]>,
+    /// The time of the last set that was emitted.
+    emitted: Option<Time>,
 }
 
-codec!(Pending { times, heads });
+codec!(Pending { times, heads, emitted });
 
 impl Pending {
     fn new(inputs: usize) -> Self {
-        Self { times: BTreeMap::new(), heads: smallvec![None; inputs] }
+        Self { times: BTreeMap::new(), heads: smallvec![None; inputs], emitted: None }
     }
 
     fn insert(&mut self, time: Time, input: usize, message: Message) {
@@ -160,6 +168,7 @@ impl Pending {
         if !has_more {
             oldest.remove();
         }
+        self.emitted = Some(time);
         Some((time, set, passed || has_more))
     }
 }
@@ -236,6 +245,11 @@ impl RunningNode for JoinNode {
         let time = point.point.time;
         if out.is_ahead(time) {
             return out.report_ahead(&point.point.name, &point.point.tags, time);
+        }
+        let pending = self.groups.get(&point.group).filter(|_| out.timing().is_late());
+        let emitted = pending.and_then(|pending| pending.emitted);
+        if emitted.is_some_and(|emitted| time.round(self.join.tolerance) < emitted) {
+            return out.report_late(point.view());
         }
         self.receive(&point.group, time, Message::Point(point.clone()), out);
     }

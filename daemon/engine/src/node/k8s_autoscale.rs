@@ -19,6 +19,7 @@ use crate::graph::{Out, Sending};
 use crate::group::Groups;
 use crate::lambda::{EvalError, Expected, Expression, FunctionState, LValue};
 use crate::message::GroupedPoint;
+use crate::plan::Ordering;
 use crate::snapshot::codec::codec;
 use crate::snapshot::saves;
 
@@ -88,6 +89,10 @@ pub(crate) struct K8sAutoscale {
 }
 
 impl NodeDefinition for K8sAutoscale {
+    fn ordering(&self) -> Ordering {
+        Ordering::Follows
+    }
+
     fn validate(&self) -> Result<(), String> {
         let Self { kind, min, max, .. } = self;
         let has_one_name = self.name.is_empty() != self.name_tag.is_empty();

@@ -7,6 +7,7 @@ use tick::{ArgType, Signature, Value};
 use super::{COUNTS, NodeDefinition, NodeKind, RunningNode, StartContext, Step, Transform, ensure};
 use crate::graph::Out;
 use crate::message::PointView;
+use crate::plan::Ordering;
 
 pub(super) static KIND: NodeKind = NodeKind {
     define: |args| match args.0 {
@@ -24,6 +25,13 @@ enum Rate {
 }
 
 impl NodeDefinition for Rate {
+    fn ordering(&self) -> Ordering {
+        match self {
+            Self::Points(_) => Ordering::Follows,
+            Self::Time(_) => Ordering::Ignores,
+        }
+    }
+
     fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let is_positive = matches!(self, Self::Points(1..) | Self::Time(Duration(1..)));
         ensure(is_positive, "invalid sample rate: must be positive integer or duration")?;

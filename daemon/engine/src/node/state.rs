@@ -11,8 +11,8 @@ use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext,
 use crate::graph::{Out, Sending};
 use crate::lambda::{EVALUATING, Expected, Expression, FunctionState};
 use crate::message::PointView;
-use crate::plan::Lookback;
 use crate::plan::fields::needed_by;
+use crate::plan::{Lookback, Ordering};
 use crate::snapshot::codec::codec;
 
 pub(super) static DURATION: NodeKind = NodeKind {
@@ -50,6 +50,10 @@ struct StateTracking {
 }
 
 impl NodeDefinition for StateTracking {
+    fn ordering(&self) -> Ordering {
+        Ordering::Follows
+    }
+
     fn needed_names(&self) -> Vec<Str> {
         needed_by([&self.lambda])
     }
@@ -97,7 +101,8 @@ impl Transform for StateNode {
         let (since, count) = state.streak.unwrap_or((time, 0));
         // It is ahead if the clock has been set back.
         let since = if !state.is_batch && out.is_ahead(since) { time } else { since };
-        state.streak = holds.then_some((since, count + 1));
+        let is_late = out.timing().is_late() && !state.is_batch;
+        let since = if is_late { since.min(time) } else { since };
         let value = match self.unit {
             Some(unit) if holds => Value::Float(time.since(since).0 as f64 / unit.0 as f64),
             Some(_) => Value::Float(-1.0),
@@ -105,9 +110,19 @@ impl Transform for StateNode {
         };
         let is_cut_short = holds
             && state.is_cut_short.unwrap_or(self.has_run || out.sending() == Sending::Nothing);
-        state.is_cut_short = Some(is_cut_short);
+        // A late point neither begins nor ends a streak.
+        if !is_late {
+            state.streak = holds.then_some((since, count + 1));
+            state.is_cut_short = Some(is_cut_short);
+        }
         let point = point.with_fields(point.fields.with(self.name.clone(), value));
         if is_cut_short { Step::AtLeast(point) } else { Step::Replace(point) }
+    }
+
+    fn rewind(state: &mut GroupState, by: Duration) {
+        if let Some((since, _)) = &mut state.streak {
+            *since = since.minus(by);
+        }
     }
 
     fn begin_batch(state: &mut GroupState) {

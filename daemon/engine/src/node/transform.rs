@@ -2,7 +2,7 @@
 //!
 //! A batch is emitted even if all of its points are dropped.
 
-use model::{Batch, BatchPoint, Group};
+use model::{Batch, BatchPoint, Duration, Group};
 
 use super::RunningNode;
 use crate::ClockStep;
@@ -48,6 +48,14 @@ pub(super) trait Transform: Send + Sized + 'static {
     /// Adapts the state of a group to a step of the wall clock.
     fn clock_stepped(&self, _state: &mut Self::State, _step: ClockStep) {}
 
+    /// See [`RunningNode::rewind`].
+    fn rewind(_state: &mut Self::State, _by: Duration) {}
+
+    /// True if it compares a point with the one before, which a late point does not follow.
+    fn skips_late_points(&self) -> bool {
+        false
+    }
+
     fn into_node(self) -> Box<dyn RunningNode> {
         Box::new(TransformNode { transform: self, groups: Groups::default() })
     }
@@ -71,7 +79,16 @@ impl<T: Transform> RunningNode for TransformNode<T> {
         self.groups.iter_mut().for_each(|(_, state)| self.transform.clock_stepped(state, step));
     }
 
+    fn rewind(&mut self, group: &Group, by: Duration) {
+        if let Some(state) = self.groups.get_mut(group) {
+            T::rewind(state, by);
+        }
+    }
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        if self.transform.skips_late_points() && out.timing().is_late() {
+            return out.report_late(point.view());
+        }
         let state = self.groups.entry(&point.group, T::State::default);
         match self.transform.apply(state, point.view(), out) {
             Step::Drop => {}

@@ -10,6 +10,7 @@ use super::{NodeDefinition, NodeKind, Placement, RunningNode, StartContext, ensu
 use crate::effect::Effect;
 use crate::graph::Out;
 use crate::message::{GroupedPoint, Message};
+use crate::plan::Ordering;
 use crate::udf::{Data, FromAgent, Function, OptionType, OptionValue, SetOption, ToAgent};
 
 /// The name, edges and options of such a node come from its function.
@@ -48,6 +49,10 @@ impl UdfCall {
 }
 
 impl NodeDefinition for UdfCall {
+    fn ordering(&self) -> Ordering {
+        Ordering::Interleaves
+    }
+
     fn lead(&self) -> Duration {
         // The function may forecast.
         Duration(i64::MAX)

@@ -8,13 +8,14 @@
 
 use std::collections::VecDeque;
 
-use model::{Batch, Group, Point, Str, Time};
+use model::{Batch, Duration, Group, Point, Str, Time};
 use tick::{ArgType, Signature};
 
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext};
 use crate::ClockStep;
 use crate::graph::Out;
 use crate::message::{GroupedPoint, Message};
+use crate::plan::Ordering;
 use crate::snapshot::codec::codec;
 use crate::snapshot::saves;
 
@@ -36,6 +37,10 @@ struct Union {
 }
 
 impl NodeDefinition for Union {
+    fn ordering(&self) -> Ordering {
+        Ordering::Interleaves
+    }
+
     fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let inputs = vec![Input::default(); self.inputs];
         Ok(Box::new(UnionNode { rename: self.rename.clone(), inputs, held: 0, must_flush: false }))
@@ -139,6 +144,10 @@ impl RunningNode for UnionNode {
 
     fn clock_stepped(&mut self, step: ClockStep) {
         self.must_flush |= step.is_back();
+    }
+
+    fn rewind(&mut self, _: &Group, _: Duration) {
+        self.must_flush = true;
     }
 
     fn finish(&mut self, out: &mut Out<'_>) {

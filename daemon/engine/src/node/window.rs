@@ -5,13 +5,15 @@
 //! empty windows. If `every` is 0, every point triggers one. In a cluster, windows are aligned even
 //! without `align`, so that all members emit at the same times.
 //!
+//! A point that comes too late for a batch counts only in the later batches that cover its time.
+//!
 //! A window is *filling* until it has emitted a batch whose whole period it has seen.
 
 mod held;
 
 use std::ops::Range;
 
-use model::{Duration, Fields, Group, Str, Time};
+use model::{BatchPoint, Duration, Fields, Group, Str, Time};
 use tick::Signature;
 
 use self::held::{Columns, Emission, Held, WholePoints};
@@ -23,7 +25,8 @@ use crate::column::Reading;
 use crate::graph::{Filling, Out};
 use crate::group::Groups;
 use crate::message::{GroupedPoint, PointView};
-use crate::plan::Lookback;
+use crate::order::Timing;
+use crate::plan::{Lookback, Ordering};
 use crate::snapshot::codec::codec;
 use crate::snapshot::{Resumption, SnapshotOrigin, saves};
 
@@ -58,6 +61,10 @@ struct Window {
 }
 
 impl NodeDefinition for Window {
+    fn ordering(&self) -> Ordering {
+        Ordering::Combines
+    }
+
     fn validate(&self) -> Result<(), String> {
         if self.period_count == 0 {
             return Ok(());
@@ -133,6 +140,13 @@ impl Window {
         if self.align { next.truncate(self.every) } else { next }
     }
 
+    /// True if all batches that cover `time` come before the one at `next`.
+    fn has_passed(&self, time: Time, next: Time, timing: Timing) -> bool {
+        // With `fillPeriod`, or a period shorter than `every`, some points belong to no batch.
+        let unused = if self.fill && timing == Timing::InOrder { self.every } else { Duration(0) };
+        time < next.minus(self.period.max(self.every)).minus(unused)
+    }
+
     /// The first emission time of a group whose first message came at `time`.
     fn first_emission(&self, time: Time) -> Time {
         let full = time.plus(self.period);
@@ -152,6 +166,8 @@ struct TimeWindow<H> {
     /// See [`crate::column::Column::push`].
     pattern: Fields,
     groups: Groups<Buffer<H>>,
+    /// Points that came out of order. They move to their buffer before its next emission.
+    late: Groups<Vec<BatchPoint>>,
     /// Event time of the first point that did not come from a filling window.
     origin: Option<Time>,
     /// A full batch has been emitted.
@@ -203,7 +219,19 @@ impl<H: Held> TimeWindow<H> {
             }
         };
         if time < *next {
-            return add(points);
+            match point.filter(|_| out.is_ordered()) {
+                Some(point) if window.has_passed(time, *next, out.timing()) => {
+                    out.report_late(point)
+                }
+                Some(point) if out.timing() != Timing::InOrder => {
+                    self.late.entry(group, Vec::new).push(point.to_batch_point());
+                }
+                _ => add(points),
+            }
+            return;
+        }
+        if let Some(late) = self.late.remove(group) {
+            points.add_late(&late, group, readings);
         }
         let has_interval = window.every.0 > 0;
         let tmax = if has_interval { *next } else { time };
@@ -233,7 +261,7 @@ impl<H: Held> TimeWindow<H> {
 }
 
 impl<H: Held> RunningNode for TimeWindow<H> {
-    saves!(groups, origin, is_full, has_run);
+    saves!(groups, late, origin, is_full, has_run);
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
         if resumption.origin == SnapshotOrigin::Crash {
@@ -262,7 +290,19 @@ impl<H: Held> RunningNode for TimeWindow<H> {
         self.advance(group, time, None, out);
     }
 
+    fn rewind(&mut self, group: &Group, by: Duration) {
+        self.late.remove(group);
+        if let Some(Buffer { next, points, .. }) = self.groups.get_mut(group) {
+            points.rewind(by);
+            *next = next.minus(by);
+            if self.window.align && next.truncate(self.window.every) != *next {
+                *next = self.window.next_emission(*next);
+            }
+        }
+    }
+
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
+        self.late.remove(group);
         self.groups.delete(group, out);
     }
 

@@ -15,10 +15,10 @@ use super::{Link, PlanError, PlannedNode};
 use crate::column::{Reading, Selects};
 use crate::node::alert::{Alert, AlertPart};
 use crate::node::noop::{self, NoOp};
+use crate::node::stream::{self, Stream};
 use crate::node::udf::{self, UdfCall};
 use crate::node::{
-    Args, Edge, NodeDefinition, NodeKind, Placement, Provides, QUIET, batch, deadman, ensure,
-    kinds, stream,
+    Args, Edge, NodeDefinition, NodeKind, Placement, Provides, QUIET, batch, deadman, ensure, kinds,
 };
 use crate::udf::Functions;
 
@@ -109,6 +109,7 @@ impl<'a> PlanBuilder<'a> {
             calls: Calls::default(),
             quiet: false,
             is_nondeterministic: false,
+            has_stateful_lambda: false,
         });
         if let Some(watched) = watched {
             push(&mut self.nodes[watched].watchers, id);
@@ -242,10 +243,17 @@ fn is_nondeterministic(args: &[Value]) -> bool {
     args.iter().any(|arg| matches!(arg, Value::Lambda(lambda) if lambda.calls(&["now", "rand"])))
 }
 
+fn has_stateful_lambda(args: &[Value]) -> bool {
+    const STATEFUL: [&str; 4] = ["count", "rate", "sigma", "spread"];
+    args.iter().any(|arg| matches!(arg, Value::Lambda(lambda) if lambda.calls(&STATEFUL)))
+}
+
 impl tick::Builder for PlanBuilder<'_> {
     fn root(&mut self, task_type: TaskType) -> NodeRef {
-        let kind = if task_type == TaskType::Stream { &stream::KIND } else { &batch::KIND };
-        let id = self.add(kind, Box::new(NoOp), Vec::new());
+        let id = match task_type {
+            TaskType::Stream => self.add(&stream::KIND, Box::<Stream>::default(), Vec::new()),
+            TaskType::Batch => self.add(&batch::KIND, Box::new(NoOp), Vec::new()),
+        };
         self.refer(id, AlertPart::Node)
     }
 
@@ -282,6 +290,7 @@ impl tick::Builder for PlanBuilder<'_> {
         }
         self.nodes[id].calls.add(name, &args);
         self.nodes[id].is_nondeterministic = is_nondeterministic(&args);
+        self.nodes[id].has_stateful_lambda = has_stateful_lambda(&args);
         Ok(node)
     }
 
@@ -296,6 +305,7 @@ impl tick::Builder for PlanBuilder<'_> {
         check_arguments(node.arguments as usize + args.len()).map_err(CallError::Calling)?;
         node.arguments += args.len() as u32;
         node.is_nondeterministic |= is_nondeterministic(&args);
+        node.has_stateful_lambda |= has_stateful_lambda(&args);
         if name == QUIET.name {
             node.quiet = true;
             return Ok(self.refer(id, part));

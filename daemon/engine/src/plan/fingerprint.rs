@@ -64,8 +64,13 @@ impl Fingerprints {
     fn of(node: &PlannedNode, inputs: &[Self]) -> Self {
         let label = node.kind.label;
         let first = inputs.first().copied().unwrap_or_default();
-        // An alert only passes data on, so its conditions and handlers do not count.
-        let own = if label == "alert" { 0 } else { hash((node.calls.all, &node.readings)) };
+        // An alert only passes data on, so its conditions and handlers do not count. Nor does the
+        // lateness of the stream.
+        let own = if matches!(label, "alert" | "stream") {
+            0
+        } else {
+            hash((node.calls.all, &node.readings))
+        };
         let chain = |own: u64, part: fn(&Self) -> u64| {
             hash((label, own, inputs.iter().map(part).collect::<Vec<_>>()))
         };

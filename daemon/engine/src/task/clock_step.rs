@@ -36,6 +36,9 @@ impl ClockStep {
 impl Task {
     /// Moves the timers with the clock. Call it before any other input after the step.
     pub fn handle_clock_step(&mut self, step: ClockStep) {
-        self.graph.slots.iter_mut().for_each(|slot| slot.node.clock_stepped(step));
+        for slot in &mut self.graph.slots {
+            slot.node.clock_stepped(step);
+            slot.stages_mut().for_each(|stage| stage.postpone(step.by));
+        }
     }
 }

@@ -1,47 +1,187 @@
-//! Remembers the series that a task drops because their times are far off the clock.
+//! Counts the points that a task leaves out because of their times, and names their series.
 
-use model::{Duration, Time};
+use std::fmt;
+
+use model::{Duration, Str, Tags, Time};
 
 use super::Task;
 
 /// The number of series that a task names.
 const MAX_NAMED: usize = 5;
 
-/// A series whose data a task has dropped.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DroppedSeries {
-    /// `cpu,host=a`
-    pub name: String,
-    /// How far the last of its data was ahead of the clock. Negative if it was behind.
-    pub ahead: Duration,
-    /// The wall-clock time at which that was dropped.
-    pub at: Time,
+const MINUTE: Duration = Duration::from_secs(60);
+
+/// A series that is left out in so many minutes has a lasting cause, unlike one late write.
+const LASTING_MINUTES: u32 = 3;
+
+/// A series that was not left out for this long is no longer named.
+const NAMED_FOR: Duration = Duration::from_secs(600);
+
+/// Why a point is left out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DropReason {
+    /// An earlier write had the same point.
+    Repeated,
+    /// It is older than the newest point of its series by more than the lateness.
+    Stale,
+    /// The result that it belongs to was already computed.
+    Late,
+    /// It is too far ahead of the clock.
+    Ahead,
 }
 
-/// The data that a task has dropped because of its times.
+impl DropReason {
+    pub const ALL: [Self; 4] = [Self::Repeated, Self::Stale, Self::Late, Self::Ahead];
+
+    /// Its name in the API and in metrics.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Repeated => "repeated",
+            Self::Stale => "stale",
+            Self::Late => "late",
+            Self::Ahead => "ahead",
+        }
+    }
+}
+
+/// A series, and the last of its points that a task has left out. Displays as `cpu,host=a`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DroppedSeries {
+    pub reason: DropReason,
+    name: Str,
+    tags: Tags,
+    time: Time,
+    /// The wall-clock time at which the point was left out.
+    at: Time,
+}
+
+impl DroppedSeries {
+    pub fn new(reason: DropReason, name: &Str, tags: &Tags, time: Time, at: Time) -> Self {
+        Self { reason, name: name.clone(), tags: tags.clone(), time, at }
+    }
+
+    /// How far the point was ahead of the clock. Negative if it was behind.
+    pub fn ahead(&self) -> Duration {
+        self.time.since(self.at)
+    }
+
+    /// Names the series, and says why its point was dropped.
+    pub fn explain(&self) -> String {
+        let distance = self.ahead().0.saturating_abs() / 1_000_000_000;
+        let distance = Duration::from_secs(distance).to_go_string();
+        let why = match self.reason {
+            DropReason::Repeated => "came before with the same fields".to_owned(),
+            DropReason::Stale => "is older than the newest point of that series by more than the \
+                                  lateness. Write a newer time, or raise stream.lateness()"
+                .to_owned(),
+            DropReason::Late => "belongs to a result that was already computed. Write a newer \
+                                 time, or raise stream.lateness()"
+                .to_owned(),
+            DropReason::Ahead => format!("is {distance} ahead of this member's clock"),
+        };
+        format!("{self}: its time {} {why}", self.time)
+    }
+
+    fn is_recent(&self, now: Time) -> bool {
+        now.since(self.at).0.saturating_abs() < NAMED_FOR.0
+    }
+}
+
+impl fmt::Display for DroppedSeries {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name)?;
+        self.tags.iter().try_for_each(|(key, value)| write!(f, ",{key}={value}"))
+    }
+}
+
+/// A series whose points are left out again and again at the same distance from the clock.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Streak {
+    last: DroppedSeries,
+    /// The first point of the last minute that was counted.
+    counted: DroppedSeries,
+    minutes: u32,
+}
+
+impl Streak {
+    fn extend(&mut self, series: DroppedSeries) {
+        if series.at.since(self.counted.at) >= MINUTE {
+            // An import does not keep pace with the clock.
+            let drift = series.ahead().0.abs_diff(self.counted.ahead().0);
+            self.minutes = if drift < MINUTE.0.unsigned_abs() { self.minutes + 1 } else { 1 };
+            self.counted = series.clone();
+        }
+        self.last = series;
+    }
+
+    fn is_lasting(&self) -> bool {
+        self.minutes >= LASTING_MINUTES || self.last.reason == DropReason::Ahead
+    }
+}
+
+/// The data that a task has left out since it started. Each node that leaves out a point counts it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Dropped {
-    /// Points and batches since the task started.
-    pub count: u64,
-    /// The series that were dropped most recently, the latest last.
-    pub series: Vec<DroppedSeries>,
+    counts: [u64; DropReason::ALL.len()],
+    last: Option<DroppedSeries>,
+    streaks: Vec<Streak>,
 }
 
 impl Dropped {
-    pub(crate) fn add(&mut self, series: DroppedSeries) {
-        self.count += 1;
-        self.series.retain(|known| known.name != series.name);
-        if self.series.len() == MAX_NAMED {
-            self.series.remove(0);
+    pub(crate) fn count(&mut self, reason: DropReason) {
+        self.counts[reason as usize] += 1;
+    }
+
+    /// Returns true if the series is named from now on, and was not before.
+    pub(crate) fn name(&mut self, series: DroppedSeries) -> bool {
+        self.last = Some(series.clone());
+        self.streaks.retain(|streak| streak.last.is_recent(series.at));
+        let is_same = |streak: &&mut Streak| {
+            streak.last.tags.is_equal(&series.tags) && streak.last.name == series.name
+        };
+        if let Some(streak) = self.streaks.iter_mut().find(is_same) {
+            streak.extend(series);
+            return false;
         }
-        self.series.push(series);
+        let has_room = self.streaks.len() < MAX_NAMED;
+        if has_room {
+            self.streaks.push(Streak { last: series.clone(), counted: series, minutes: 1 });
+        }
+        has_room
+    }
+
+    /// The number of points and batches for each reason.
+    pub fn counts(&self) -> impl Iterator<Item = (DropReason, u64)> + use<> {
+        DropReason::ALL.into_iter().zip(self.counts)
+    }
+
+    /// The last one, except for repeats and for nodes with `.quiet()`.
+    pub fn last(&self) -> Option<&DroppedSeries> {
+        self.last.as_ref()
+    }
+
+    /// Some of the series that keep being left out.
+    pub fn lasting(&self, now: Time) -> impl Iterator<Item = &DroppedSeries> {
+        let lasting = self.streaks.iter().filter(|streak| streak.is_lasting());
+        lasting.map(|streak| &streak.last).filter(move |series| series.is_recent(now))
     }
 }
 
 impl Task {
-    /// The data that was dropped because of its times, except in nodes with `.quiet()`.
     pub fn dropped(&self) -> &Dropped {
-        static NOTHING: Dropped = Dropped { count: 0, series: Vec::new() };
+        static NOTHING: Dropped = Dropped { counts: [0; 4], last: None, streaks: Vec::new() };
         self.graph.context.dropped.as_deref().unwrap_or(&NOTHING)
+    }
+
+    /// The time by which its results wait for the points of other series, on the slowest path.
+    pub fn delay(&self) -> Duration {
+        let mut delays = vec![0; self.graph.slots.len()];
+        for (node, slot) in self.plan.nodes.iter().zip(&self.graph.slots) {
+            delays[node.id] += slot.stages().map(|stage| stage.delay().0).max().unwrap_or(0);
+            for child in &*node.children {
+                delays[child.node] = delays[child.node].max(delays[node.id]);
+            }
+        }
+        Duration(delays.into_iter().max().unwrap_or(0))
     }
 }

@@ -9,7 +9,7 @@ impl Task {
     /// Copies the state of all nodes. Statistics, and messages that are queued behind an open request,
     /// are left out.
     pub fn snapshot(&self, times: SnapshotTimes) -> Snapshot {
-        let nodes = self.graph.slots.iter().map(|slot| (slot.info.name.clone(), slot.node.save()));
+        let nodes = self.graph.slots.iter().map(|slot| (slot.info.name.clone(), slot.save()));
         Snapshot { times, seen: self.seen.clone(), nodes: nodes.collect() }
     }
 
@@ -29,11 +29,11 @@ impl Task {
             if from.read::<Str>()? != slot.info.name {
                 return Err(SnapshotError::OtherNodes);
             }
-            slot.node.restore(&mut from)?;
+            slot.restore(&mut from)?;
             slot.info.is_empty = false;
         }
         let resumption = Resumption { origin, taken: times.taken, now, groups: &from.groups };
-        self.graph.slots.iter_mut().for_each(|slot| slot.node.resume(&resumption));
+        self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));
         // The clock that took the snapshot was ahead of this one.
         if let Some(step) = ClockStep::between(times.taken, now).filter(|step| step.is_back()) {
             self.handle_clock_step(step);
@@ -44,7 +44,7 @@ impl Task {
     /// Adapts the state to a time in which the task has missed all points. The state is from `taken`.
     pub fn skip(&mut self, origin: SnapshotOrigin, taken: Time, now: Time) {
         let resumption = Resumption { origin, taken, now, groups: &[] };
-        self.graph.slots.iter_mut().for_each(|slot| slot.node.resume(&resumption));
+        self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));
     }
 
     /// Makes the next point of each alert send its level, if the topic has another one from this task.

@@ -88,6 +88,7 @@ impl Task {
             for slot in &self.graph.slots {
                 slot.node.measure(measurement);
                 slot.inbox.measure(measurement);
+                slot.stages().for_each(|stage| stage.state.measure(measurement));
             }
         });
     }

@@ -19,7 +19,7 @@ impl Task {
         let predecessors = self.plan.predecessors(&old.plan, is_same_input);
         let pairs = || predecessors.iter().enumerate().filter_map(|(id, old)| Some((id, (*old)?)));
         // Nodes can exchange their state only in its encoded form.
-        let nodes = pairs().map(|(_, id)| ("".into(), old.graph.slots[id].node.save())).collect();
+        let nodes = pairs().map(|(_, id)| ("".into(), old.graph.slots[id].save())).collect();
         let times = SnapshotTimes { gap: (now, now), taken: now };
         let bytes = Snapshot { times, seen: old.seen.clone(), nodes }.encode();
         let needs = self.plan.lookbacks();
@@ -31,7 +31,7 @@ impl Task {
             for (id, old_id) in pairs() {
                 from.read::<model::Str>()?;
                 let slot = &mut self.graph.slots[id];
-                slot.node.restore(&mut from)?;
+                slot.restore(&mut from)?;
                 // A streak was only followed back as far as the old thresholds needed.
                 let is_streak =
                     matches!(self.plan.nodes[id].definition.lookback(), Lookback::Streak { .. });
@@ -46,7 +46,7 @@ impl Task {
         let groups = read().expect("a node can read the state of one that it continues");
         let resumption =
             Resumption { origin: SnapshotOrigin::Peer, taken: now, now, groups: &groups };
-        self.graph.slots.iter_mut().for_each(|slot| slot.node.resume(&resumption));
+        self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));
     }
 
     /// The history that the nodes without state need. It is huge if the script does not tell.
@@ -67,6 +67,7 @@ impl Task {
         {
             if slot.info.is_empty {
                 slot.node = past.node;
+                slot.stages = past.stages;
             }
         }
         self.graph.slots.iter_mut().for_each(|slot| slot.info.is_empty = false);
@@ -77,6 +78,7 @@ impl Task {
     pub fn set_sending(&mut self, sending: Sending, now: Time, world: &dyn World) {
         self.graph.begin_call(now);
         self.graph.context.sending = sending;
+        self.graph.context.marks.is_backlog = sending == Sending::Late;
         for id in 0..self.graph.slots.len() {
             let (node, mut out) = self.graph.node(id, world);
             node.sending_changed(&mut out);

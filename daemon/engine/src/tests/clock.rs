@@ -139,9 +139,8 @@ fn series_that_are_dropped_for_their_times_are_named() {
     // The node, the seconds by which each host is ahead, and the hosts that are named.
     for (node, hosts, expect) in [
         (window, &[0, HOUR, 600, -HOUR][..], &[1][..]),
-        (window, &[HOUR; 7], &[2, 3, 4, 5, 6]),
+        (window, &[HOUR; 7], &[0, 1, 2, 3, 4]),
         (&format!("{window}.quiet()"), &[HOUR], &[]),
-        ("barrier().period(1s)", &[0, HOUR, -60, -HOUR], &[3]),
     ] {
         let mut bench = start(&format!("stream|from().groupBy('host')|{node}"));
         for second in START..START + 3 {
@@ -151,7 +150,11 @@ fn series_that_are_dropped_for_their_times_are_named() {
             }
             bench.task.handle_timeout(bench.clock, &Nowhere);
         }
-        let named = bench.task.dropped().series.iter().map(|it| (it.name.clone(), it.ahead));
+        let named = bench
+            .task
+            .dropped()
+            .lasting(bench.clock)
+            .map(|series| (series.to_string(), series.ahead()));
         let series = |n: &usize| (format!("m,host={n}"), Duration::from_secs(hosts[*n]));
         assert_eq!(
             named.collect::<Vec<_>>(),

@@ -318,5 +318,5 @@ fn nodes_that_make_members_disagree_say_why() {
         |window().period(1m).every(1m)|barrier().idle(1h).delete(TRUE)|where(lambda: \"sum\" > 2)";
     let plan = super::plan(script, &std::collections::BTreeMap::new()).expect("valid");
     let nodes: Vec<String> = plan.disagreeing().iter().map(|(node, _)| node.to_string()).collect();
-    assert_eq!(nodes, ["eval2", "window3", "barrier5", "alert6"]);
+    assert_eq!(nodes, ["eval2", "window3", "alert6"]);
 }

@@ -11,7 +11,7 @@ use model::{Duration, Str};
 use serde_json::Value as Json;
 
 use super::{Bench, Time, plan_of, settings};
-use crate::{Settings, SnapshotOrigin};
+use crate::{DEFAULT_LATENESS, Settings, SnapshotOrigin};
 
 /// Cases that differ, and why.
 const KNOWN: &[(&str, &str)] = &[
@@ -115,7 +115,7 @@ fn is_told(want: &str, have: &str) -> bool {
 }
 
 /// Runs a case, and calls `between` before each point. Returns all of its output.
-fn check(case: &Json, between: fn(&mut Bench)) -> Result<String, String> {
+fn check(case: &Json, lateness: Duration, between: fn(&mut Bench)) -> Result<String, String> {
     let list = |v: &Json| v.as_array().cloned().unwrap_or_default();
     let text = |v: &Json| v.as_str().unwrap_or_default().to_owned();
     let script = text(&case["script"]).replace("{{CAPTURE}}", "http://capture");
@@ -124,7 +124,7 @@ fn check(case: &Json, between: fn(&mut Bench)) -> Result<String, String> {
     let mut dbrps = vec![pair(case)];
     dbrps.extend(list(&case["dbrps"]).iter().map(pair));
     let settings =
-        Settings { dbrps: dbrps.into(), task_id: text(&case["db"]).into(), ..settings() };
+        Settings { dbrps: dbrps.into(), task_id: text(&case["db"]).into(), lateness, ..settings() };
     let program = tick::parse(&script);
     let kind = match program.as_ref().map(tick::ast::Program::task_type) {
         Ok(None) => Err("invalid task type: invalid".to_owned()),
@@ -156,6 +156,9 @@ fn check(case: &Json, between: fn(&mut Bench)) -> Result<String, String> {
         }
     }
     between(&mut bench);
+    while let Some(due) = bench.task.next_release() {
+        bench.pass_until(due);
+    }
     // `httpOut` results are read before the task stops.
     let names = list(&case["outputs"]);
     let names = names.iter().filter_map(Json::as_str);
@@ -267,11 +270,26 @@ fn assert_none(failures: &[String]) {
 fn recorded_cases_come_out_as_recorded() {
     let mut failures = Vec::new();
     for (name, case) in cases() {
-        match (check(&case, |_| {}), KNOWN.iter().any(|(listed, _)| *listed == name)) {
+        match (check(&case, Duration(0), |_| {}), KNOWN.iter().any(|(listed, _)| *listed == name)) {
             (Err(error), false) if !error.contains(NOT_YET) => {
                 failures.push(format!("{name}: {error}"));
             }
             (Ok(_), true) => failures.push(format!("{name}: passes, take it off the list")),
+            _ => {}
+        }
+    }
+    assert_none(&failures);
+}
+
+#[test]
+fn lateness_changes_only_the_listed_cases() {
+    let list = include_str!("../../../../e2e/conformance/arrival-order.txt");
+    let mut failures = Vec::new();
+    for (name, case) in cases() {
+        let is_listed = list.lines().any(|line| line.split(' ').next() == Some(&name));
+        match (check(&case, Duration(0), |_| {}), check(&case, DEFAULT_LATENESS, |_| {})) {
+            (Ok(_), Err(error)) if !is_listed => failures.push(format!("{name}: {error}")),
+            (Ok(_), Ok(_)) if is_listed => failures.push(format!("{name}: take it off the list")),
             _ => {}
         }
     }
@@ -284,13 +302,15 @@ fn restarting_or_moving_a_task_before_every_point_changes_no_result() {
     let take_over = |bench: &mut Bench| bench.restore(&bench.snapshot(), SnapshotOrigin::Peer);
     let mut failures = Vec::new();
     let mut compared = 0;
-    for (name, mut case) in cases() {
+    let both =
+        |case| [Duration(0), DEFAULT_LATENESS].map(|lateness| (Clone::clone(&case), lateness));
+    for ((name, mut case), lateness) in cases().into_iter().flat_map(both) {
         // Statistics start over.
         case.as_object_mut().unwrap().remove("node_stats");
-        let Ok(expected) = check(&case, |_| {}) else { continue };
+        let Ok(expected) = check(&case, lateness, |_| {}) else { continue };
         compared += usize::from(!expected.is_empty());
         for (how, between) in [("restarted", restart as fn(&mut Bench)), ("moved", take_over)] {
-            match check(&case, between) {
+            match check(&case, lateness, between) {
                 Ok(got) if got == expected => {}
                 Ok(got) => {
                     let first = got.lines().zip(expected.lines()).find(|(a, b)| a != b);
@@ -301,5 +321,5 @@ fn restarting_or_moving_a_task_before_every_point_changes_no_result() {
         }
     }
     assert_none(&failures);
-    assert!(compared > 350, "only {compared} cases have any output");
+    assert!(compared > 700, "only {compared} cases have any output");
 }

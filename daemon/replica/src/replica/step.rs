@@ -48,7 +48,9 @@ impl Replica {
     fn time_out(&mut self, now: Now, world: &dyn World) -> bool {
         let is_due = self.next_timeout(now).is_some_and(|at| at <= now.elapsed);
         if is_due {
-            self.state.task.handle_timeout(now.wall, world);
+            let task = &mut self.state.task;
+            let due = task.poll_timeout().unwrap_or(now.wall);
+            task.handle_timeouts_until(due, now.wall, world);
         }
         is_due
     }
@@ -73,12 +75,15 @@ impl Replica {
         let points = &rest[..rest.len().min(limit)];
         let (is_late, alike) = self.backlog.first_run(now, points);
         let points = &points[..alike];
+        if self.done == 0 {
+            task.begin_write();
+        }
         task.seen.is_fed_directly = next.write.kind != WriteKind::Subscription;
         if is_late {
             task.set_sending(Sending::Late, now.wall, world);
         }
         self.done += if self.spec.catch_up.0 == 0 || task.seen.is_fed_directly {
-            task.handle_points(now.wall, points, world)
+            task.continue_write(now.wall, points, world)
         } else {
             handle_subscribed(task, now.wall, points, world)
         };
@@ -111,7 +116,7 @@ fn handle_subscribed(
         points = &points[skipped..];
         points = &points[..points.iter().take_while(|point| !was_read(point)).count()];
     }
-    let done = task.handle_points(now, points, world);
+    let done = task.continue_write(now, points, world);
     for point in &points[..done] {
         task.seen.add(SeriesKey::of(point), point.time, now);
     }

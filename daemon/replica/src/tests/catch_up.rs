@@ -123,7 +123,7 @@ impl Lab {
             if let Some(replica) = self.replica.as_mut().filter(|_| self.fault.is_none()) {
                 let print = fingerprint(&dbrp, 0, body.as_bytes());
                 let write = self.log.add(now.elapsed, &dbrp, WriteKind::Subscription, print);
-                replica.handle_points(Points { write: write.expect("new"), points, bytes: 0 });
+                replica.handle_points(Points { write, points, bytes: 0 });
                 self.known = self.stored.len();
             }
             for quarter in 0..4 {

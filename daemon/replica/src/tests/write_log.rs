@@ -1,14 +1,13 @@
-//! Which writes members compare, and how they recognize one that they have had before.
+//! Which writes members compare.
 
 use rpc::WriteKind;
 
-use super::{Cluster, Host, SECOND, STEP, dbrp, id};
+use super::{Cluster, Host, SECOND, STEP, dbrp};
 use crate::*;
 
 #[test]
-fn a_write_counts_once_however_often_and_late_it_comes() {
+fn a_write_that_a_copy_includes_is_skipped_however_late_it_comes() {
     let mut cluster = Cluster::start(2);
-    cluster.deliver(0, 3, WriteKind::Cluster);
     cluster.write(1, &[1]);
     cluster.write(30, &[0, 1]);
     cluster.deliver(0, 4, WriteKind::Cluster);
@@ -17,23 +16,6 @@ fn a_write_counts_once_however_often_and_late_it_comes() {
         (cluster.sums(), cluster.copies(), cluster.raised),
         (vec![36; 2], vec![1, 0], vec![])
     );
-}
-
-#[test]
-fn a_member_that_has_restarted_agrees_on_whether_a_write_is_a_repeat() {
-    let add = |log: &mut WriteLog, at| log.add(at, &dbrp(), WriteKind::Cluster, 7).is_some();
-    let mut steady = WriteLog::new(0);
-    add(&mut steady, SECOND);
-    // Its clock begins anew.
-    let start = 25 * SECOND;
-    let mut restarted = WriteLog::new(1);
-    restarted.merge(SECOND, id(0), &steady.page(start + SECOND, None, 10), |_| false);
-    let copied = [steady.last()];
-    for (at, counts) in [(30 * SECOND, false), (64 * SECOND, true), (100 * SECOND, false)] {
-        let is_new =
-            add(&mut restarted, at.saturating_sub(start)) && !restarted.is_before(7, &copied);
-        assert_eq!([add(&mut steady, at), is_new], [counts; 2], "{at:?}");
-    }
 }
 
 #[test]

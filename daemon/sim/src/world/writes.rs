@@ -75,7 +75,6 @@ impl World {
             return;
         }
         let logged = node.runner.log.add(now, &DBRP, WriteKind::Subscription, write.fingerprint);
-        let Some(logged) = logged else { return };
         let is_dropped = node.inflow == Inflow::Dropped;
         let is_late = self.now > write.sent + SPREAD;
         let is_well = !is_late && !is_dropped && node.skew == 0;

@@ -122,6 +122,10 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// How far back tasks read points from InfluxDB: those that they have missed, and the
         /// history that a new rule needs. A longer time costs more queries at a start. 0s: never.
         "catch-up" = Duration("1h0m0s"), ZeroOrWithin("1s", "168h");
+        /// How late a point may arrive and still count as if it were in order. Results that combine
+        /// several series are delayed by this time. If it is shorter than the writers take to flush
+        /// and retry, sums over hosts lack points. 0s: points count in the order of their arrival.
+        "lateness" = Duration("30s"), ZeroOrWithin("1ms", "1h");
         /// Memory that the state of all tasks may take together, in MiB. Above it, the largest task
         /// is stopped and reported. If it is too high, one task can exhaust the member's memory. 0:
         /// half of what the cgroup, the limits of the process and the host allow,

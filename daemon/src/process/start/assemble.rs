@@ -199,6 +199,7 @@ impl Base {
                 memory_limit,
             )),
             catch_up: model::Duration(config.catch_up.as_nanos() as i64),
+            lateness: model::Duration(config.lateness.as_nanos() as i64),
             subscriptions,
             delay_per_member: config.alert.delay_per_member,
             disabled_handlers: Arc::new(disabled.iter().map(|it| Str::from(it.as_str())).collect()),

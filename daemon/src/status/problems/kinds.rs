@@ -313,19 +313,21 @@ fn lagging_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
 }
 
 fn point_times(seen: &Observation<'_>) -> Vec<Symptom> {
-    let remedy = "correct the clock or the time zone of the host that writes them";
     let describe = |series: &engine::DroppedSeries| {
-        let minutes = (series.ahead.as_secs_f64() / 60.0).round();
+        let minutes = (series.ahead().as_secs_f64() / 60.0).round();
         let side = if minutes > 0.0 { "ahead" } else { "behind" };
-        format!("{} ({} minutes {side})", series.name, minutes.abs())
+        format!("{series} (about {} min {side})", minutes.abs().max(1.0))
     };
     let found = seen.mistimed.iter().map(|(id, dropped)| {
-        let series: BTreeSet<String> = dropped.series.iter().map(describe).collect();
+        let remedy = if dropped.iter().all(|series| series.reason == engine::DropReason::Ahead) {
+            "correct the clock or the time zone of the host that writes them"
+        } else {
+            "correct the clock of the host that writes them, or raise the task's stream.lateness()"
+        };
+        let series: BTreeSet<String> = dropped.iter().map(describe).collect();
         let series = series.into_iter().collect::<Vec<_>>().join("; ");
-        let text = format!(
-            "task {id} drops points whose times are far from this member's clock: {series}"
-        );
-        Symptom { count: dropped.count, ..symptom(format!("task {id}"), text, remedy) }
+        let text = format!("task {id} keeps dropping points because of their times: {series}");
+        Symptom { count: dropped.len() as u64, ..symptom(format!("task {id}"), text, remedy) }
     });
     found.collect()
 }

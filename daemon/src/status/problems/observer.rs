@@ -39,9 +39,6 @@ const PAUSE_FACTOR: u32 = 50;
 /// A task that failed on fewer inputs is reported only if no input succeeds for [`AUDIT_INTERVAL`].
 const CERTAIN_FAILURES: u64 = 3;
 
-/// A series that was dropped because of its times is named for this long.
-const MISTIMED: Duration = Duration::from_mins(10);
-
 /// A gap is a problem for this long after its end.
 const GAP_SHOWN: Duration = Duration::from_hours(1);
 
@@ -58,7 +55,7 @@ pub(super) struct Observation<'a> {
     /// Recent losses: the things lost, their number, and the reason.
     pub(super) losses: Vec<(String, u64, String)>,
     /// Tasks that have recently dropped data because of its times.
-    pub(super) mistimed: Vec<(Str, engine::Dropped)>,
+    pub(super) mistimed: Vec<(Str, Vec<engine::DroppedSeries>)>,
     /// Clocks that differ: the member that is ahead, the other one, and the seconds.
     pub(super) skews: Vec<(Str, Str, u64)>,
     /// Pairs of members with different time zones.
@@ -92,7 +89,7 @@ struct TaskFacts {
     gaps: Vec<(Str, replica::Gap)>,
     /// The number of points that each task has dropped because it could not keep up.
     dropped: Vec<(Str, u64)>,
-    mistimed: Vec<(Str, engine::Dropped)>,
+    mistimed: Vec<(Str, Vec<engine::DroppedSeries>)>,
 }
 
 /// Facts from the member thread.
@@ -297,16 +294,16 @@ impl Observer {
 
     async fn tasks(&self, now: Time) -> TaskFacts {
         let tasks = &self.app.tasks.runner;
-        let look = |running: &RunningTask| {
+        let look = move |running: &RunningTask| {
             let failure = running.task().failure();
             let cause = running.replica.lag().lasting_cause(clock::elapsed()).cloned();
             let dropped = running.feed.dropped();
-            let off = running.task().dropped().clone();
+            let off: Vec<_> = running.task().dropped().lasting(now).cloned().collect();
             let gap = running.gap.as_deref().cloned();
             let is_well = failure.is_none()
                 && cause.is_none()
                 && dropped == 0
-                && off.series.is_empty()
+                && off.is_empty()
                 && gap.is_none();
             (!is_well).then(|| Box::new((failure, cause, dropped, off, gap)))
         };
@@ -320,14 +317,13 @@ impl Observer {
         let mut facts = TaskFacts::default();
         for (id, symptoms) in seen {
             let Some(symptoms) = symptoms else { continue };
-            let (failure, cause, dropped, mut off, gap) = *symptoms;
+            let (failure, cause, dropped, off, gap) = *symptoms;
             let gap = gap.filter(|gap| now.since(gap.until).to_std() < GAP_SHOWN);
             facts.gaps.extend(gap.map(|gap| (id.clone(), gap)));
             if let Some(cause) = cause {
                 facts.lagging.entry(cause).or_default().push(id.clone());
             }
-            off.series.retain(|it| now.since(it.at).0.unsigned_abs() < MISTIMED.as_nanos() as u64);
-            facts.mistimed.extend((!off.series.is_empty()).then(|| (id.clone(), off)));
+            facts.mistimed.extend((!off.is_empty()).then(|| (id.clone(), off)));
             let failure = failure.filter(is_tasks_fault);
             facts.failing.extend(failure.map(|failure| (id.clone(), failure)));
             facts.dropped.extend((dropped > 0).then_some((id, dropped)));

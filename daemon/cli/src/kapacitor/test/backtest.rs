@@ -101,12 +101,13 @@ pub(super) async fn run(call: &Call, name: &str) -> CommandResult {
         }
         for rule in &mut rules {
             rule.pass(point.time, &influx).await?;
-            rule.simulation.point(&point)?;
+            rule.simulation.point(point.time, &point)?;
             rule.count();
         }
     }
     for rule in &mut rules {
         rule.pass(now, &influx).await?;
+        rule.simulation.release_held();
         rule.count();
     }
     let read = scripts.iter().flat_map(|(_, script)| script.measurements());

@@ -62,11 +62,12 @@ pub(super) fn check(
         points.extend(more);
         length = length.max(end);
     }
-    points.sort_by_key(|point| point.time);
-    given.points(&points);
+    points.sort_by_key(|arrival| arrival.at);
+    given.points(&points.iter().map(|arrival| arrival.point.clone()).collect::<Vec<_>>());
     let mut answers = Answers::default();
     for (part, sources) in &test.answers.0 {
         let (lines, end) = data::read(sources, folder, start, &script.dbrps()[0])?;
+        let lines: Vec<_> = lines.into_iter().map(|arrival| arrival.point).collect();
         given.answers(&lines);
         answers.0.push((part.clone(), lines));
         length = length.max(end);
@@ -90,8 +91,8 @@ pub(super) fn check(
         checks.iter().map(|it| (it.at, Step::Check(it))).chain(acknowledgements).collect();
     steps.sort_by_key(|(at, _)| *at);
     for (at, step) in steps {
-        while let Some(point) = points.next_if(|point| point.time <= start.plus(at)) {
-            simulation.point(point)?;
+        while let Some(arrival) = points.next_if(|arrival| arrival.at <= start.plus(at)) {
+            simulation.point(arrival.at, &arrival.point)?;
         }
         match step {
             Step::Acknowledge(id) => simulation.acknowledge(start.plus(at), id)?,
@@ -102,7 +103,7 @@ pub(super) fn check(
             }
         }
     }
-    points.try_for_each(|point| simulation.point(point))?;
+    points.try_for_each(|arrival| simulation.point(arrival.at, &arrival.point))?;
     simulation.pass(start.plus(length))?;
     let (observed, stats) = simulation.end();
 

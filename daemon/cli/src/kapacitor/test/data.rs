@@ -16,29 +16,43 @@ use crate::file;
 /// Maximum size of a recording after decompression, in bytes.
 const LIMIT: u64 = 1 << 30;
 
-/// Returns the points of all sources in order of time, and the time at which the last source ends.
+/// A point, and the time at which it reaches the script.
+#[derive(Debug)]
+pub(super) struct Arrival {
+    pub(super) at: Time,
+    pub(super) point: Arc<Point>,
+}
+
+impl Arrival {
+    fn after(delay: Duration, point: Arc<Point>) -> Self {
+        Self { at: point.time.plus(delay), point }
+    }
+}
+
+/// Returns the points of all sources in order of arrival, and the time at which the last source ends.
 pub(super) fn read(
     sources: &[Source],
     folder: &Path,
     start: Time,
     place: &(Str, Str),
-) -> Result<(Vec<Arc<Point>>, Duration), String> {
+) -> Result<(Vec<Arrival>, Duration), String> {
     let mut points = Vec::new();
     let mut end = Duration(0);
     for source in sources {
         match source {
             Source::Line(line) => {
-                points.extend(line.points(start, &mut Interner::default(), place)?);
-                end = end.max(line.when.end());
+                let of_line = line.points(start, &mut Interner::default(), place)?;
+                points.extend(of_line.into_iter().map(|point| Arrival::after(line.delay, point)));
+                end = end.max(Duration(line.when.end().0 + line.delay.0));
             }
             Source::File(source) => {
                 let file = read_file(source, folder, start, place)?;
                 end = file.iter().map(|p| p.time.since(start)).fold(end, Duration::max);
-                points.extend(file);
+                points.extend(file.into_iter().map(|point| Arrival::after(Duration(0), point)));
             }
         }
     }
-    points.sort_by_key(|point| point.time);
+    points.sort_by_key(|arrival| arrival.at);
     Ok((points, end))
 }
 
@@ -135,7 +149,7 @@ mod tests {
         ] {
             let (points, end) = read(&[source(name, at)], path, Time(0), &place).expect(name);
             let shown: Vec<_> =
-                points.iter().map(|p| (p.time.0 / 1_000_000_000, &*p.database)).collect();
+                points.iter().map(|p| (p.at.0 / 1_000_000_000, &*p.point.database)).collect();
             assert_eq!(shown, expect, "{name}");
             assert_eq!(end.0 / 1_000_000_000, expect[1].0);
         }

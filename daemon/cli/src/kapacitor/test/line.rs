@@ -5,7 +5,7 @@ use std::fmt::{self, Write as _};
 use std::sync::Arc;
 
 use model::line_protocol::{Interner, Precision, parse};
-use model::{Point, Str, Time};
+use model::{Duration, Point, Str, Time};
 use serde::{Deserialize, Deserializer, de};
 
 use super::sentence::{self, When};
@@ -15,6 +15,8 @@ use super::sentence::{self, When};
 pub(super) struct Line {
     pieces: Vec<Piece>,
     pub(super) when: When,
+    /// How long after its time each point arrives.
+    pub(super) delay: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -27,12 +29,16 @@ enum Piece {
 impl Line {
     /// Parses a line, and validates it by building its first point.
     pub(super) fn read(sentence: &str) -> Result<Self, String> {
+        let (sentence, delay) = sentence::read_delay(sentence);
         let (text, when) = sentence::read(sentence)?;
+        if let Some(("delayed" | "late" | "delay", time)) = sentence::unknown_word(text) {
+            return Err(format!("for points that arrive late, end the line with `delayed {time}`"));
+        }
         let pieces = pieces(text);
         if pieces.len() > 1 && when.range.is_none() {
             return Err("a changing value needs a time range: add `every 10s for 5m`".to_owned());
         }
-        let line = Self { pieces, when };
+        let line = Self { pieces, when, delay };
         let first = line.render(Time(0), 0.0);
         let nowhere = "".into();
         match parse_lines(&first, &mut Interner::default(), &nowhere, &nowhere) {
@@ -203,6 +209,7 @@ mod tests {
             ("cpu usage=95 at soon", "invalid point \"cpu usage=95 at soon\": "),
             ("cpu v=1 after 5m", "unknown word `after`: write `at 5m`, or `every 10s for 5m`"),
             ("cpu v=1 every 10s during 5m", "unknown word `during`: write `at 5m`, or `every"),
+            ("cpu v=1 delayed 5s at 1m", "for points that arrive late, end the line with `delayed"),
             ("", "invalid point \"\": "),
             ("# cpu", "invalid point: write"),
             ("cpu usage=0..5", "a changing value needs a time range: add `every 10s for 5m`"),

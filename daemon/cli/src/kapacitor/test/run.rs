@@ -98,14 +98,14 @@ impl Simulation {
         Ok(())
     }
 
-    /// Advances to the time of a point, then feeds it to the script.
-    pub(super) fn point(&mut self, point: &Arc<Point>) -> Result<(), String> {
-        self.pass(point.time)?;
+    /// Advances to the time at which a point arrives, then feeds it to the script.
+    pub(super) fn point(&mut self, arrival: Time, point: &Arc<Point>) -> Result<(), String> {
+        self.pass(arrival)?;
         if !self.player.wants(point) {
             self.host.note_unread(point);
             return Ok(());
         }
-        self.player.points(std::slice::from_ref(point), &mut self.host);
+        self.player.point_at(arrival, point, &mut self.host);
         self.loop_back()
     }
 
@@ -154,8 +154,14 @@ impl Simulation {
         std::mem::take(&mut self.host.observed)
     }
 
+    /// Lets the points go on that still wait for others, because none will come.
+    pub(super) fn release_held(&mut self) {
+        self.player.release_held(&mut self.host);
+    }
+
     /// Ends the run. Returns the remaining output and the statistics of the nodes.
     pub(super) fn end(mut self) -> (Observations, TaskStats) {
+        self.release_held();
         let now = self.player.now();
         let summaries = self.host.receivers.advance(now);
         self.host.record_deliveries(summaries);

@@ -72,6 +72,14 @@ pub(super) fn read(sentence: &str) -> Result<(&str, When), String> {
     Ok((what, When { at, range }))
 }
 
+/// Splits `delayed 20s` off the end of a line.
+pub(super) fn read_delay(sentence: &str) -> (&str, Duration) {
+    match last_words(sentence) {
+        Some(("delayed", time, before)) if let Some(delay) = duration(time) => (before, delay),
+        _ => (sentence, Duration(0)),
+    }
+}
+
 /// Returns the last two words, and the text before them.
 fn last_words(text: &str) -> Option<(&str, &str, &str)> {
     let (rest, last) = text.trim_end().rsplit_once(char::is_whitespace)?;

@@ -110,6 +110,17 @@ impl LevelHistory {
         self.is_unsent |= has_new_topic && self.published != Level::Ok;
     }
 
+    pub(super) fn rewind(&mut self, by: Duration) {
+        self.first = self.first.map(|first| first.minus(by));
+        self.last = self.last.minus(by);
+        self.present = None;
+    }
+
+    /// The time of its last event.
+    pub(super) fn last(&self) -> Time {
+        self.last
+    }
+
     /// Notes the time of the next message, so that an event in the future holds up no reminder.
     pub(super) fn note_time(&mut self, time: Time, now: Time) {
         if time <= now && now < self.last {

@@ -92,7 +92,9 @@ impl Conditions {
         if self.has_counters {
             let states = state.enter.iter_mut().chain(&mut state.reset);
             for (condition, state) in self.enter.iter().chain(&self.reset).zip(states) {
-                if let Some(condition) = condition {
+                if let Some(condition) = condition
+                    && !condition.skips(out)
+                {
                     condition.read_counters(point, state);
                 }
             }

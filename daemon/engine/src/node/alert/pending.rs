@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::levels::Judgement;
 use crate::graph::Out;
+use crate::message::GroupedPoint;
 use crate::snapshot::codec::codec;
 
 /// An alert whose condition has not held for long enough yet.
@@ -24,9 +25,22 @@ pub(super) struct Pending {
     id: Str,
     /// For INFO, WARNING and CRITICAL: the time since which the conditions have given that level or a higher one.
     since: [Option<Time>; 3],
+    /// After a `barrier`: the last point, whose values hold until the next one.
+    pub(super) point: Option<GroupedPoint>,
 }
 
-codec!(Pending { id, since });
+codec!(Pending { id, since, point });
+
+impl Pending {
+    /// The highest level that it waits for.
+    pub(super) fn level(&self) -> Level {
+        self.since.iter().rposition(Option::is_some).map_or(Level::Ok, |i| Level::ALL[i + 1])
+    }
+
+    pub(super) fn rewind(&mut self, by: Duration) {
+        self.since = self.since.map(|since| Some(since?.minus(by)));
+    }
+}
 
 /// The `.for()` of a node.
 pub(super) struct Delay {
@@ -67,7 +81,7 @@ impl Delay {
         match pending {
             _ if since == [None; 3] => *pending = None,
             Some(pending) => pending.since = since,
-            None => *pending = Some(Box::new(Pending { id: id(), since })),
+            None => *pending = Some(Box::new(Pending { id: id(), since, point: None })),
         }
         entered
     }

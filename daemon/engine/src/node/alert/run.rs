@@ -1,5 +1,6 @@
 //! The running alert node: keeps the level of each alert id and raises events.
 
+mod barrier;
 mod topics;
 
 use std::collections::BTreeMap;
@@ -8,7 +9,7 @@ use std::sync::Arc;
 use alert::{
     Body, Data, HandlerSpec, Level, Position, Positions, Series, SeriesRow, ServerInfo, Source,
 };
-use model::{Batch, Duration, Group, Str};
+use model::{Batch, Duration, Group, Str, Time};
 
 use super::forward::Additions;
 use super::inhibition::Inhibition;
@@ -37,6 +38,8 @@ pub(super) struct AlertNode {
     outage: Option<Box<OutageWatch>>,
     /// It belongs to a `deadman`, and its next count has to look for an alert that there is no data at all.
     checks_no_data: bool,
+    /// Barriers let the time of `.for()` pass. Those that end their group do not.
+    follows_barriers: bool,
     evaluator: Evaluator,
 }
 
@@ -74,6 +77,8 @@ struct Subject<'a> {
     /// For a batch: the tags of its group, and the fields of its worst point.
     point: PointView<'a>,
     batch: Option<&'a Batch>,
+    /// The alert has had newer data, so this can only raise its level.
+    is_late: bool,
 }
 
 impl AlertNode {
@@ -111,7 +116,14 @@ impl AlertNode {
             triggered: [0; 4],
             inhibited: 0,
         };
-        Ok(Self { states: States::default(), checks_no_data: outage.is_some(), outage, evaluator })
+        Ok(Self {
+            states: States::default(),
+            checks_no_data: outage.is_some(),
+            follows_barriers: evaluator.delay.is_some()
+                && start.plan.gets_lasting_barriers(start.name),
+            outage,
+            evaluator,
+        })
     }
 
     fn register_inhibitions(&mut self) {
@@ -184,7 +196,7 @@ impl RunningNode for AlertNode {
     }
 
     fn point(&mut self, grouped: &GroupedPoint, out: &mut Out<'_>) {
-        let Self { states, outage, checks_no_data, evaluator } = self;
+        let Self { states, outage, checks_no_data, follows_barriers, evaluator } = self;
         if outage.as_mut().is_some_and(|outage| !outage.admits(grouped, out)) {
             // Another member may have evaluated this count, so restore the level from the topics later.
             states.remove(&grouped.group);
@@ -195,13 +207,29 @@ impl RunningNode for AlertNode {
             *checks_no_data = false;
             evaluator.end_no_data(point, out);
         }
+        let is_late = states.is_late(point, evaluator, out.timing());
         let slot = states.of(point, evaluator, out);
         let Some(judgement) = evaluator.judge(point, slot, point, out) else { return };
-        let subject = Subject { point, batch: None };
-        let Some(event) = evaluator.advance(slot, judgement, subject, out) else { return };
-        match evaluator.additions() {
-            Some(additions) => out.point(&grouped.with(additions.to_point(point, &event))),
-            None => out.point(grouped),
+        let subject = Subject { point, batch: None, is_late };
+        if let Some(event) = evaluator.advance(slot, judgement, subject, out) {
+            evaluator.forward(grouped, &event, out);
+        }
+        if *follows_barriers && !is_late {
+            barrier::remember(slot, grouped, judgement);
+        }
+    }
+
+    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
+        for tracked in self.states.of_group(group) {
+            self.evaluator.pass_time(&mut tracked.slot, time, out);
+        }
+        out.barrier(group, time);
+    }
+
+    fn rewind(&mut self, group: &Group, by: Duration) {
+        for state in self.states.of_group(group).filter_map(|tracked| tracked.slot.as_mut()) {
+            state.history.rewind(by);
+            state.pending.iter_mut().for_each(|pending| pending.rewind(by));
         }
     }
 
@@ -228,7 +256,7 @@ impl RunningNode for AlertNode {
         let time = if evaluator.alert.all || level == Level::Ok { batch.tmax } else { worst.time };
         let point = PointView { fields: worst.fields, time, ..whole };
         let judgement = Judgement { level, undecided };
-        let subject = Subject { point, batch: Some(batch) };
+        let subject = Subject { point, batch: Some(batch), is_late: out.timing().is_late() };
         let Some(event) = evaluator.advance(slot, judgement, subject, out) else { return };
         match evaluator.additions() {
             Some(additions) => out.batch(&additions.to_batch(batch, &event)),
@@ -283,6 +311,14 @@ impl Evaluator {
         let mut texts = GroupTexts::new(point.group);
         let group = texts.group.clone();
         self.templates.id(&self.template_data(point, &group), &mut texts, &mut Vec::new())
+    }
+
+    /// Passes on the point that has raised an event.
+    fn forward(&self, grouped: &GroupedPoint, event: &Body, out: &mut Out<'_>) {
+        match self.additions() {
+            Some(additions) => out.point(&grouped.with(additions.to_point(grouped.view(), event))),
+            None => out.point(grouped),
+        }
     }
 
     fn additions(&self) -> Option<&Additions> {
@@ -343,7 +379,7 @@ impl Evaluator {
         out: &mut Out<'_>,
     ) -> Option<Arc<Body>> {
         let state = slot.as_mut()?;
-        let time = out.plausible(subject.point.time);
+        let mut time = out.plausible(subject.point.time);
         let current = state.history.level();
         let mut level = judgement.level;
         match out.doubt() {
@@ -352,7 +388,12 @@ impl Evaluator {
             _ => {}
         }
         let point = subject.point;
-        if let Some(delay) = &self.delay {
+        if subject.is_late {
+            if level < current || self.delay.as_ref().is_some_and(|delay| delay.duration.0 > 0) {
+                return None;
+            }
+            time = time.max(state.history.last());
+        } else if let Some(delay) = &self.delay {
             let end = subject.batch.map_or(time, |batch| out.plausible(batch.tmax));
             let id = || self.id(point);
             level = delay.apply(&mut state.pending, current, (judgement, end), id, out);

@@ -13,6 +13,7 @@ use super::text::GroupTexts;
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::PointView;
+use crate::order::Timing;
 use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder, codec};
 
 /// Alert ids kept per group. One more clears them all; their levels are then restored from the topics.
@@ -111,6 +112,23 @@ impl States {
             Some(Check::Sent) => tracked.unchecked = node.read_sent(&mut tracked.slot, point, out),
         }
         &mut tracked.slot
+    }
+
+    /// True if the alert of this point has had newer data. Other alerts of its group do not count.
+    pub(super) fn is_late(&self, point: PointView<'_>, node: &Evaluator, timing: Timing) -> bool {
+        let first = self.name.as_ref().unwrap_or(point.name);
+        match timing {
+            Timing::LateInSeries => true,
+            Timing::LateInGroup => node.templates.group_determines_id(point, first),
+            Timing::InOrder | Timing::Backfill => false,
+        }
+    }
+
+    /// The states of all alert ids in a group.
+    pub(super) fn of_group(&mut self, group: &Group) -> impl Iterator<Item = &mut Tracked> {
+        let ids = self.ids.as_mut().and_then(|ids| ids.get_mut(group));
+        let by_id = ids.into_iter().flat_map(FxHashMap::values_mut);
+        self.groups.get_mut(group).into_iter().chain(by_id)
     }
 
     /// Returns true if the group was known.

@@ -1,6 +1,6 @@
 //! The node for aggregates and selectors: decides when a result is emitted, and with which time.
 
-use model::{Batch, BatchPoint, Fields, Group, Str, Tags, Time};
+use model::{Batch, BatchPoint, Duration, Fields, Group, Str, Tags, Time};
 
 use super::Call;
 use super::reduce::{Accumulator, Aggregate, Outcome, Sample, Selected};
@@ -158,6 +158,9 @@ impl RunningNode for AggregateNode {
         let point = point.view();
         let fresh = || GroupState { name: point.name.clone(), time: point.time, open: None };
         let state = self.groups.entry(point.group, fresh);
+        if out.is_too_late(point.time, state.time) {
+            return out.report_late(point);
+        }
         if state.time != point.time {
             let open = state.open.take().filter(|open| open.kind.is_some());
             if let Some(outcome) = open.and_then(|open| open.finish(aggregator.function)) {
@@ -187,6 +190,12 @@ impl RunningNode for AggregateNode {
         let column = batch.column(&self.aggregator.reading);
         let point_at = |index| (column.fields(index), column.tags(index).clone());
         self.reduce((name, group, tmax), |it, out| it.of_column(batch, out), point_at, out);
+    }
+
+    fn rewind(&mut self, group: &Group, by: Duration) {
+        if let Some(state) = self.groups.get_mut(group) {
+            state.time = state.time.minus(by);
+        }
     }
 
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {

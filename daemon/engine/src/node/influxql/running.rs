@@ -72,6 +72,16 @@ impl GroupState {
 impl Transform for RunningFunctionNode {
     type State = GroupState;
 
+    fn skips_late_points(&self) -> bool {
+        matches!(self.function, Running::Elapsed(_) | Running::Difference)
+    }
+
+    fn rewind(state: &mut GroupState, by: Duration) {
+        if let Some((_, time)) = &mut state.previous {
+            *time = time.minus(by);
+        }
+    }
+
     fn apply(&mut self, state: &mut GroupState, point: PointView<'_>, out: &mut Out<'_>) -> Step {
         match self.call.input(point, &mut state.kind, out) {
             Some(value) => {

@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Group, Str, Time};
+use model::{Duration, Group, Str, Time};
 
 use super::waiting::Specific;
 use super::{Arrival, MAX_HELD};
@@ -22,6 +22,8 @@ pub(super) struct Matching {
     /// Number of distinct `on` tags.
     tags: usize,
     inputs: usize,
+    /// Matched data is kept this much longer, for groups that flush later than the others.
+    lateness: Duration,
     pub(super) state: MatchingState,
 }
 
@@ -90,10 +92,10 @@ impl Matching {
         self.state.measure(measurement);
     }
 
-    pub(super) fn new(on: &[Str], inputs: usize) -> Self {
+    pub(super) fn new(on: &[Str], inputs: usize, lateness: Duration) -> Self {
         let tags = on.iter().collect::<BTreeSet<_>>().len();
         let grouper = Grouper::new(Grouping::tags(on.to_vec()));
-        Self { grouper, tags, inputs, state: MatchingState::default() }
+        Self { grouper, tags, inputs, lateness, state: MatchingState::default() }
     }
 
     fn is_specific(&self, group: &Group) -> bool {
@@ -153,7 +155,7 @@ impl Matching {
         if let Some(mark) = if full { Some(Time(i64::MAX)) } else { low_mark } {
             self.state.held -= state.pass(mark, &mut out);
             if is_specific || full {
-                self.state.held -= state.pass_matched(mark);
+                self.state.held -= state.pass_matched(mark.minus(self.lateness));
             }
         }
         out

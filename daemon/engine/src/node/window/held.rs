@@ -1,6 +1,6 @@
 //! The two ways in which a window holds the points of a group: whole, or in columns.
 
-use model::{Batch, BatchPoint, Fields, Group, Str, Time};
+use model::{Batch, BatchPoint, Duration, Fields, Group, Str, Time};
 use smallvec::SmallVec;
 
 use crate::column::{Column, ColumnBatch, Reading};
@@ -25,9 +25,14 @@ pub(super) struct Emission<'a> {
     pub(super) is_last: bool,
 }
 
-/// Points in order of arrival.
+/// Points in the order in which they were added.
 pub(super) trait Held: Codec + Clone + Default {
     fn add(&mut self, point: PointView<'_>, readings: &[Reading], pattern: &mut Fields);
+
+    /// Inserts late points at their times. It takes as long as adding all points again.
+    fn add_late(&mut self, late: &[BatchPoint], group: &Group, readings: &[Reading]);
+
+    fn rewind(&mut self, by: Duration);
 
     fn count(&self) -> usize;
 
@@ -47,6 +52,15 @@ impl Held for WholePoints {
         let shared = previous.filter(|it| it.is_equal(point.tags));
         let tags = shared.unwrap_or(point.tags).clone();
         self.push(BatchPoint { fields: point.fields.clone(), tags, time: point.time });
+    }
+
+    fn add_late(&mut self, late: &[BatchPoint], _: &Group, _: &[Reading]) {
+        self.extend(late.iter().cloned());
+        self.sort_by_key(|point| point.time);
+    }
+
+    fn rewind(&mut self, by: Duration) {
+        self.iter_mut().for_each(|point| point.time = point.time.minus(by));
     }
 
     fn count(&self) -> usize {
@@ -77,6 +91,25 @@ impl Held for Columns {
         for (column, reading) in self.iter_mut().zip(readings) {
             column.push(point, reading, pattern);
         }
+    }
+
+    fn add_late(&mut self, late: &[BatchPoint], group: &Group, readings: &[Reading]) {
+        self.resize_with(readings.len(), Column::default);
+        let name = &Str::default();
+        let mut pattern = Fields::empty();
+        for (column, reading) in self.iter_mut().zip(readings) {
+            let mut points: Vec<_> = column.points(reading).chain(late.iter().cloned()).collect();
+            points.sort_by_key(|point| point.time);
+            *column = Column::default();
+            for BatchPoint { fields, tags, time } in &points {
+                let point = PointView { name, group, tags, fields, time: *time };
+                column.push(point, reading, &mut pattern);
+            }
+        }
+    }
+
+    fn rewind(&mut self, by: Duration) {
+        self.iter_mut().for_each(|column| column.rewind(by));
     }
 
     fn count(&self) -> usize {

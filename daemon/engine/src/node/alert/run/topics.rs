@@ -126,7 +126,12 @@ impl Evaluator {
         if is_orphan {
             let mut slot = None;
             self.read_topics(&mut slot, point, out);
-            self.advance(&mut slot, Judgement::default(), Subject { point, batch: None }, out);
+            self.advance(
+                &mut slot,
+                Judgement::default(),
+                Subject { point, batch: None, is_late: false },
+                out,
+            );
         }
     }
 }

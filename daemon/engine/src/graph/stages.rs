@@ -1,0 +1,214 @@
+//! Passes messages through the stages before a node, and tells nodes what those have found.
+
+use std::collections::BTreeSet;
+
+use model::{Duration, Group, Str, Tags, Time};
+use serde::{Deserialize, Serialize};
+
+use super::{Context, Doubt, Graph, Out, Sending, Slot, enter, first};
+use crate::effect::{LogEntry, LogLevel};
+use crate::message::{Message, MessageRef, PointView};
+use crate::order::{Arrival, Output, Stage, StageState, Stamp, Timing};
+use crate::snapshot::codec::{Decoded, Decoder, plain_codec};
+use crate::snapshot::{Resumption, SavedFields};
+use crate::task::{DropReason, DroppedSeries, World};
+
+/// What earlier nodes have noted about a message. It keeps these while a stage holds it.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct Marks {
+    pub(crate) timing: Timing,
+    pub(crate) doubt: Doubt,
+    /// It derives from a window that does not cover its whole period.
+    pub(crate) is_partial: bool,
+    /// It arrived with [`Sending::Late`].
+    pub(crate) is_backlog: bool,
+}
+
+plain_codec!(Marks);
+
+impl Slot {
+    pub(crate) fn stages(&self) -> impl Iterator<Item = &Stage> {
+        self.stages.iter().flatten()
+    }
+
+    pub(crate) fn stages_mut(&mut self) -> impl Iterator<Item = &mut Stage> {
+        self.stages.iter_mut().flatten()
+    }
+
+    /// Copies the state of the node and of its stages.
+    pub(crate) fn save(&self) -> SavedFields {
+        let state = |stage: &Option<Stage>| stage.as_ref().map(|stage| stage.state.clone());
+        let mut fields = self.node.save();
+        fields.push(Box::new(self.stages.iter().map(state).collect::<Vec<_>>()));
+        fields
+    }
+
+    /// Reads what [`Slot::save`] returned. An edit may have added or removed stages since.
+    pub(crate) fn restore(&mut self, from: &mut Decoder<'_>) -> Decoded<()> {
+        self.node.restore(from)?;
+        for (stage, saved) in self.stages.iter_mut().zip(from.list::<Option<StageState>>()?) {
+            if let (Some(stage), Some(saved)) = (stage, saved) {
+                stage.state = saved;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adapts the restored state. Points go on waiting, because their writers may have waited, too.
+    pub(crate) fn resume(&mut self, resumption: &Resumption<'_>) {
+        self.node.resume(resumption);
+        self.stages_mut().for_each(|stage| stage.postpone(resumption.downtime()));
+    }
+
+    /// When the next held points are due, and on which input.
+    pub(crate) fn next_release(&self) -> Option<(Time, usize)> {
+        let stages = self.stages.iter().enumerate();
+        stages.filter_map(|(input, stage)| Some((stage.as_ref()?.poll_timeout()?, input))).min()
+    }
+
+    fn stage(&mut self, input: usize) -> &mut Stage {
+        self.stages[input].as_mut().expect("this input has a stage")
+    }
+}
+
+impl Graph {
+    /// Gives a node the held points that are due by `until`.
+    pub(crate) fn release(&mut self, id: usize, until: Time, world: &dyn World) {
+        while let Some((_, input)) = self.slots[id].next_release().filter(|(due, _)| *due <= until)
+        {
+            self.slots[id].stage(input).handle_timeout(self.context.now);
+            drain(&mut self.slots[id..], input, &mut self.context, world);
+        }
+    }
+}
+
+/// Delivers a message to the stage on the current input of the first node of `slots`.
+pub(super) fn deliver(
+    slots: &mut [Slot],
+    message: MessageRef<'_>,
+    context: &mut Context,
+    world: &dyn World,
+) {
+    let input = context.input;
+    if offer(&mut slots[0], message, context) {
+        let timing = std::mem::take(&mut context.marks.timing);
+        enter(slots, message, context, world);
+        context.marks.timing = timing;
+    } else {
+        drain(slots, input, context, world);
+    }
+}
+
+/// Returns true if the message goes on at once.
+#[inline]
+fn offer(slot: &mut Slot, message: MessageRef<'_>, context: &Context) -> bool {
+    let Context { now, input, marks, .. } = *context;
+    let shift = slot.info.shift;
+    let stage = slot.stage(input);
+    let everything = stage.policy.role.merges_groups.then(Group::none);
+    let (group, stamp) = match message {
+        MessageRef::Point(point) if stage.policy.role.is_first => {
+            let written = context.written.as_ref().expect("no node holds points before a stage");
+            (&point.group, Stamp::of_written(written))
+        }
+        MessageRef::Point(point) => (&point.group, Stamp::of_computed(&point.point, shift)),
+        MessageRef::Batch(batch) => (&batch.group, Stamp::of_batch(batch, shift)),
+        MessageRef::Barrier(group, _) | MessageRef::DeleteGroup(group) => {
+            stage.handle_signal(now, everything.as_ref().unwrap_or(group), message.owned());
+            return false;
+        }
+    };
+    let group = everything.as_ref().unwrap_or(group);
+    stage.handle_data(now, Arrival { message, group, stamp, marks })
+}
+
+/// Carries out the outputs of a stage before the first node of `slots`.
+fn drain(slots: &mut [Slot], input: usize, context: &mut Context, world: &dyn World) {
+    while let Some(output) = slots[0].stage(input).poll_output() {
+        match output {
+            Output::Message(message, marks) => {
+                context.input = input;
+                let outer = std::mem::replace(&mut context.marks, marks);
+                enter(slots, message.borrowed(), context, world);
+                context.marks = outer;
+            }
+            Output::Dropped(Message::Point(grouped), reason) => {
+                let point = grouped.view();
+                let (_, mut out) = first(slots, context, world);
+                out.report_dropped(reason, point.name, point.tags, point.time);
+            }
+            // Each input of a `join` or `union` notices the same step, and it must count once.
+            Output::Rewind(group, by) if input == 0 => rewind(slots, &group, by),
+            Output::Dropped(..) | Output::Rewind(..) => {}
+        }
+    }
+}
+
+/// Rewinds a group in the first node of `slots`, and in the nodes that are chained to it.
+fn rewind(slots: &mut [Slot], group: &Group, by: Duration) {
+    let first = slots[0].info.id;
+    let mut affected = BTreeSet::from([first]);
+    while let Some(id) = affected.pop_first() {
+        let slot = &mut slots[id - first];
+        slot.node.rewind(group, by);
+        if id != first {
+            slot.stages_mut().take(1).for_each(|stage| stage.forget(group));
+        }
+        let chained = slot.info.children.iter().filter(|link| link.input == 0);
+        affected.extend(chained.map(|link| link.node));
+    }
+}
+
+impl Out<'_> {
+    pub(crate) fn timing(&self) -> Timing {
+        self.context.marks.timing
+    }
+
+    /// True if the node has a stage. Whatever reaches it out of order has then come too late.
+    pub(crate) fn is_ordered(&self) -> bool {
+        self.info.is_ordered
+    }
+
+    /// True if data belongs to a result that was emitted before the `open` one.
+    pub(crate) fn is_too_late(&self, time: Time, open: Time) -> bool {
+        time < open
+            && self.is_ordered()
+            && self.timing() != Timing::Backfill
+            && !self.is_ahead(open)
+    }
+
+    /// Counts data that is left out because of its time, and names its series.
+    #[cold]
+    pub(crate) fn report_dropped(&mut self, why: DropReason, name: &Str, tags: &Tags, time: Time) {
+        let now = self.now();
+        let dropped = self.context.dropped.get_or_insert_default();
+        dropped.count(why);
+        if why == DropReason::Repeated || self.info.quiet {
+            return;
+        }
+        let series = DroppedSeries::new(why, name, tags, time, now);
+        if dropped.name(series.clone()) && why != DropReason::Ahead {
+            let text = format!("dropped data of {}", series.explain());
+            self.log(LogLevel::Warn, Str::default(), LogEntry::Text(text));
+        }
+    }
+
+    /// Reports a point whose result was already computed.
+    pub(crate) fn report_late(&mut self, point: PointView<'_>) {
+        self.report_dropped(DropReason::Late, point.name, point.tags, point.time);
+    }
+
+    /// Like [`Out::report_dropped`], for data that is too far ahead of the clock. It is an error.
+    pub(crate) fn report_ahead(&mut self, name: &Str, tags: &Tags, time: Time) {
+        self.report_dropped(DropReason::Ahead, name, tags, time);
+        let series = DroppedSeries::new(DropReason::Ahead, name, tags, time, self.now());
+        self.error(format_args!("dropped data of {}", series.explain()));
+    }
+
+    pub(crate) fn sending(&self) -> Sending {
+        match self.context.sending {
+            Sending::All if self.context.marks.is_backlog => Sending::Late,
+            sending => sending,
+        }
+    }
+}

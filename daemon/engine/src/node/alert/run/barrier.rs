@@ -1,0 +1,43 @@
+//! Lets `.for()` fire at a barrier, for a source that sends a point only when its value changes.
+
+use model::{BatchPoint, Time};
+
+use super::{Evaluator, Subject};
+use crate::graph::Out;
+use crate::message::GroupedPoint;
+use crate::node::alert::levels::Judgement;
+use crate::node::alert::states::StateSlot;
+
+/// Keeps the point for which an alert is pending.
+pub(super) fn remember(slot: &mut StateSlot, point: &GroupedPoint, judgement: Judgement) {
+    let pending = slot.as_mut().and_then(|state| state.pending.as_mut());
+    if let Some(pending) = pending.filter(|pending| pending.level() <= judgement.level) {
+        pending.point = Some(point.clone());
+    }
+}
+
+impl Evaluator {
+    /// Enters the levels that are due by `until`. Each event has the time at which it was due, so
+    /// it is the same on all members.
+    pub(super) fn pass_time(&mut self, slot: &mut StateSlot, until: Time, out: &mut Out<'_>) {
+        let mut previous = None;
+        while let Some((point, judgement)) = self.next_due(slot)
+            && point.point.time <= until
+            && previous.replace(point.point.time) < Some(point.point.time)
+        {
+            let subject = Subject { point: point.view(), batch: None, is_late: false };
+            if let Some(event) = self.advance(slot, judgement, subject, out) {
+                self.forward(&point, &event, out);
+            }
+        }
+    }
+
+    /// The last point of a pending alert, moved to the time at which the next level is due.
+    fn next_due(&self, slot: &StateSlot) -> Option<(GroupedPoint, Judgement)> {
+        let pending = slot.as_ref()?.pending.as_ref()?;
+        let last = pending.point.as_ref()?;
+        let time = self.delay.as_ref()?.describe(pending)?.due;
+        let point = last.with(BatchPoint { time, ..last.view().to_batch_point() });
+        Some((point, Judgement { level: pending.level(), ..Judgement::default() }))
+    }
+}

@@ -1,0 +1,302 @@
+//! Event time: gives a node its points once, and in the order of their times.
+//!
+//! The planner puts a [`Stage`] on the edges that need one (`plan/stages.rs`). A stage first
+//! *holds* a point for as long as older ones may be under way, and then *admits* it, unless it is a
+//! repeat or stale. [`timeline`] makes both decisions. `docs/time.md` describes the rules.
+
+mod cadence;
+mod holding;
+mod recent;
+mod series;
+mod stamp;
+mod timeline;
+
+use std::collections::VecDeque;
+
+use model::{Duration, Group, Time};
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::holding::Held;
+use self::holding::{Holding, Lane};
+use self::stamp::Occurrences;
+pub(crate) use self::stamp::Stamp;
+use self::timeline::{Timeline, Verdict};
+use crate::graph::Marks;
+use crate::group::Groups;
+use crate::message::{Message, MessageRef};
+use crate::snapshot::codec::codec;
+use crate::task::DropReason;
+
+/// The default of `[task] lateness`.
+pub const DEFAULT_LATENESS: Duration = Duration::from_secs(30);
+
+/// The maximum of `[task] lateness` and `stream.lateness()`.
+pub(crate) const MAX_LATENESS: Duration = Duration::from_secs(3_600);
+
+/// How a message relates to those that its node has had before.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Timing {
+    #[default]
+    InOrder,
+    /// Another series of its group has had a newer point.
+    LateInGroup,
+    /// Its own series has had a newer point.
+    LateInSeries,
+    /// It is stale, in a branch that keeps such points. Nodes take it as it comes.
+    Backfill,
+}
+
+impl Timing {
+    pub(crate) fn is_late(self) -> bool {
+        matches!(self, Self::LateInGroup | Self::LateInSeries)
+    }
+}
+
+/// The job of a stage, which follows from its place in the script.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Role {
+    /// It is the first on its path, and so the one that drops repeats and stale points.
+    pub(crate) is_first: bool,
+    /// Its node combines the series of a group.
+    pub(crate) combines: bool,
+    /// Its node merges the batches of all groups, so they count as the series of one.
+    pub(crate) merges_groups: bool,
+    /// Its branch writes points and raises no alert.
+    pub(crate) keeps_stale: bool,
+}
+
+/// The settings of a stage.
+#[derive(Clone, Copy)]
+pub(crate) struct Policy {
+    pub(crate) role: Role,
+    /// Always positive.
+    pub(crate) lateness: Duration,
+    /// Points that are further ahead of the clock pass without moving any time.
+    pub(crate) max_ahead: Duration,
+    /// Beyond this, the points that are due next go on early.
+    pub(crate) max_held_bytes: usize,
+}
+
+/// What a stage has for its node.
+pub(crate) enum Output {
+    Message(Message, Marks),
+    Dropped(Message, DropReason),
+    /// The clock of this group's writer was set back by so much.
+    Rewind(Group, Duration),
+}
+
+/// The part of a stage that a snapshot contains.
+#[derive(Clone, Default)]
+pub(crate) struct StageState {
+    timelines: Groups<Timeline>,
+    holding: Holding,
+}
+
+codec!(StageState { timelines, holding });
+
+/// Orders the messages of one edge.
+///
+/// After [`Stage::handle_data`], [`Stage::handle_signal`] and [`Stage::handle_timeout`], call
+/// [`Stage::poll_output`] until it returns `None`. Times are those of the wall clock.
+pub(crate) struct Stage {
+    pub(crate) policy: Policy,
+    pub(crate) state: StageState,
+    occurrences: Occurrences,
+    outputs: VecDeque<Output>,
+    /// It has delayed points in order to combine series.
+    has_waited: bool,
+}
+
+/// A point or batch that reaches a stage.
+#[derive(Clone, Copy)]
+pub(crate) struct Arrival<'a> {
+    pub(crate) message: MessageRef<'a>,
+    /// The group within which it is ordered.
+    pub(crate) group: &'a Group,
+    pub(crate) stamp: Stamp,
+    pub(crate) marks: Marks,
+}
+
+impl Arrival<'_> {
+    fn to_held(self) -> Held {
+        Held { message: self.message.owned(), stamp: self.stamp, marks: self.marks }
+    }
+}
+
+impl Stage {
+    pub(crate) fn new(policy: Policy) -> Self {
+        Self {
+            policy,
+            state: StageState::default(),
+            occurrences: Occurrences::default(),
+            outputs: VecDeque::new(),
+            has_waited: false,
+        }
+    }
+
+    /// The following points belong to another write.
+    pub(crate) fn begin_write(&mut self) {
+        self.occurrences.clear();
+    }
+
+    /// Returns true if the data is in order, and goes on at once. There is no output then.
+    #[inline]
+    pub(crate) fn handle_data(&mut self, now: Time, mut arrival: Arrival<'_>) -> bool {
+        let Self { policy, state: StageState { timelines, holding }, .. } = self;
+        let Arrival { group, stamp: Stamp { series, time, .. }, .. } = arrival;
+        let horizon = now.plus(policy.max_ahead);
+        if time > horizon {
+            return true;
+        }
+        let timeline = timelines.entry(group, || Timeline::new(series));
+        if timeline.newest() > horizon {
+            // This member's clock was ahead, and has been set back.
+            *timeline = Timeline::new(series);
+        }
+        timeline.include(series, now);
+        timeline.note_arrival(arrival.stamp, policy);
+        let lane = timeline.lane(series, policy);
+        let is_queued = holding.oldest(group, lane).is_some();
+        if policy.role.is_first {
+            let is_newest = !is_queued && time > timeline.newest();
+            self.occurrences.number(&mut arrival.stamp, is_newest);
+        }
+        // Points that fill a hole wait for the end of their write, which may have more of them.
+        let due = timeline.deadline(now, &arrival, policy).or(is_queued.then_some(now));
+        if let Some(due) = due {
+            self.has_waited |= timeline.waits_for_series(policy);
+            self.hold(now, (group, lane), arrival.to_held(), due);
+            return false;
+        }
+        let verdict = timeline.admit(now, arrival.stamp, policy);
+        let is_in_order = matches!(verdict, Verdict::Pass(Timing::InOrder));
+        if !is_in_order {
+            self.carry_out(now, group, arrival.to_held(), verdict);
+        }
+        is_in_order
+    }
+
+    /// Takes a barrier, which has a time, or the deletion of a group. Both queue behind held data.
+    pub(crate) fn handle_signal(&mut self, now: Time, group: &Group, message: Message) {
+        let timeline = self.state.timelines.get(group);
+        let waits = timeline.is_some_and(|timeline| timeline.waits_for_series(&self.policy));
+        let last = self.state.holding.last(group);
+        let (time, due) = match (&message, last) {
+            (Message::Barrier(_, time), _) if waits => (*time, now.plus(self.policy.lateness)),
+            (Message::Barrier(_, time), Some(last)) => (*time, last.due),
+            (_, Some(last)) => (last.time, last.due),
+            (_, None) => return self.pass_signal(message, false),
+        };
+        let held = Held { message, stamp: Stamp::of_signal(time), marks: Marks::default() };
+        self.hold(now, (group, Lane::Group), held, due);
+    }
+
+    /// When the next points are due.
+    pub(crate) fn poll_timeout(&self) -> Option<Time> {
+        self.state.holding.next_due()
+    }
+
+    /// Releases the points of one lane that are due at [`Stage::poll_timeout`], even if it is
+    /// earlier than that.
+    pub(crate) fn handle_timeout(&mut self, now: Time) {
+        let Some((group, lane, mut up_to)) = self.state.holding.pop_deadline() else { return };
+        loop {
+            self.release(now, &group, lane, up_to);
+            let timeline = self.state.timelines.get(&group);
+            let is_ready = |time| timeline.is_none_or(|it| it.is_next(lane, time, &self.policy));
+            match self.state.holding.oldest(&group, lane) {
+                Some(oldest) if is_ready(oldest) => up_to = oldest,
+                _ => break,
+            }
+        }
+    }
+
+    pub(crate) fn poll_output(&mut self) -> Option<Output> {
+        let output = self.outputs.pop_front();
+        if output.is_none() {
+            self.outputs.shrink_to_fit();
+        }
+        output
+    }
+
+    /// Moves all deadlines, after a downtime or a step of the clock.
+    pub(crate) fn postpone(&mut self, by: Duration) {
+        self.state.holding.postpone(by);
+    }
+
+    /// Lets a group begin anew, because an earlier stage has rewound it.
+    pub(crate) fn forget(&mut self, group: &Group) {
+        self.state.timelines.remove(group);
+    }
+
+    /// The time by which it delays results that combine series.
+    pub(crate) fn delay(&self) -> Duration {
+        if self.has_waited { self.policy.lateness } else { Duration(0) }
+    }
+
+    fn hold(&mut self, now: Time, (group, lane): (&Group, Lane), held: Held, due: Time) {
+        self.state.holding.push(group, lane, held, due);
+        while self.state.holding.bytes() > self.policy.max_held_bytes {
+            self.handle_timeout(now);
+        }
+    }
+
+    fn release(&mut self, now: Time, group: &Group, lane: Lane, up_to: Time) {
+        for held in self.state.holding.take(group, lane, up_to) {
+            if held.is_signal() {
+                let has_more = self.state.holding.last(group).is_some();
+                self.pass_signal(held.message, has_more);
+            } else {
+                self.admit(now, group, held);
+            }
+        }
+    }
+
+    /// `has_more` is true if later data of the group is held.
+    fn pass_signal(&mut self, message: Message, has_more: bool) {
+        if let Message::DeleteGroup(group) = &message
+            && !has_more
+        {
+            self.forget(group);
+        }
+        self.outputs.push_back(Output::Message(message, Marks::default()));
+    }
+
+    fn admit(&mut self, now: Time, group: &Group, held: Held) {
+        let series = held.stamp.series;
+        let timeline = self.state.timelines.entry(group, || Timeline::new(series));
+        timeline.include(series, now);
+        let verdict = timeline.admit(now, held.stamp, &self.policy);
+        self.carry_out(now, group, held, verdict);
+    }
+
+    fn carry_out(&mut self, now: Time, group: &Group, held: Held, verdict: Verdict) {
+        let output = match verdict {
+            Verdict::Pass(timing) => Output::Message(held.message, Marks { timing, ..held.marks }),
+            Verdict::Repeat => Output::Dropped(held.message, DropReason::Repeated),
+            Verdict::Stale => {
+                if let Some(timeline) = self.state.timelines.get_mut(group) {
+                    timeline.keep_stale(held.clone());
+                }
+                Output::Dropped(held.message, DropReason::Stale)
+            }
+            Verdict::Restart { rewind, mut kept } => {
+                self.outputs.extend(rewind.map(|by| Output::Rewind(group.clone(), by)));
+                kept.push(held);
+                return self.restart(now, group, kept);
+            }
+        };
+        self.outputs.push_back(output);
+    }
+
+    /// Queues the points with which a series begins anew. Other series of its host follow soon.
+    fn restart(&mut self, now: Time, group: &Group, points: Vec<Held>) {
+        let Some(timeline) = self.state.timelines.get(group) else { return };
+        let waits = timeline.waits_for_series(&self.policy);
+        let due = if waits { now.plus(self.policy.lateness) } else { now };
+        for held in points {
+            let lane = timeline.lane(held.stamp.series, &self.policy);
+            self.state.holding.push(group, lane, held, due);
+        }
+    }
+}

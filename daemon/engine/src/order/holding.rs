@@ -1,0 +1,194 @@
+//! The messages that a stage holds back, and their deadlines.
+//!
+//! Messages wait in *lanes*. When one is due, all older ones of its lane go on before it.
+//! Invariant: each held message is covered by a deadline of its lane.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use model::{Duration, Fields, Group, Str, Tags, Time, Value};
+use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
+
+use super::Stamp;
+use crate::graph::Marks;
+use crate::group::Groups;
+use crate::message::Message;
+use crate::seen::SeriesKey;
+use crate::snapshot::codec::{codec, plain_codec};
+
+/// The approximate memory of a held message, and of each of its fields.
+const MESSAGE_BYTES: usize = 256;
+const FIELD_BYTES: usize = 40;
+
+/// The messages of a group that are ordered together.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) enum Lane {
+    Group,
+    Series(SeriesKey),
+}
+
+plain_codec!(Lane);
+
+#[derive(Clone)]
+pub(crate) struct Held {
+    pub(super) message: Message,
+    pub(super) stamp: Stamp,
+    pub(super) marks: Marks,
+}
+
+codec!(Held { message, stamp, marks });
+
+impl Held {
+    /// True for a barrier, or the deletion of a group.
+    pub(super) fn is_signal(&self) -> bool {
+        self.series().is_none()
+    }
+
+    fn series(&self) -> Option<(&Tags, &Str)> {
+        match &self.message {
+            Message::Point(grouped) => Some((&grouped.point.tags, &grouped.point.name)),
+            Message::Batch(batch) => Some((batch.group.tags(), &batch.name)),
+            Message::Barrier(..) | Message::DeleteGroup(_) => None,
+        }
+    }
+
+    /// Series decide between equal times, so that the order of their arrival does not.
+    fn sort_key(&self) -> impl Ord {
+        (self.stamp.time, self.is_signal(), self.series())
+    }
+
+    /// A rough estimate of its memory. Unlike a measurement, it does not change while it is held.
+    fn bytes(&self) -> usize {
+        let text = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
+        let of_fields = |fields: &Fields| -> usize {
+            fields.iter().map(|(_, value)| FIELD_BYTES + text(value)).sum()
+        };
+        let fields = match &self.message {
+            Message::Point(grouped) => of_fields(&grouped.point.fields),
+            Message::Batch(batch) => {
+                batch.points.iter().map(|point| of_fields(&point.fields)).sum()
+            }
+            Message::Barrier(..) | Message::DeleteGroup(_) => 0,
+        };
+        MESSAGE_BYTES + fields
+    }
+}
+
+/// The messages of one lane. It is never empty.
+#[derive(Clone, Default)]
+struct Queue {
+    /// Those that were the newest when they came.
+    in_order: VecDeque<Held>,
+    others: BTreeMap<Time, Vec<Held>>,
+    /// By wall-clock time: the newest event time that is due then.
+    deadlines: BTreeMap<Time, Time>,
+}
+
+codec!(Queue { in_order, others, deadlines });
+
+/// The newest time and the last deadline among the held messages of a group.
+#[derive(Clone, Copy)]
+pub(super) struct Last {
+    pub(super) time: Time,
+    pub(super) due: Time,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Holding {
+    queues: Groups<FxHashMap<Lane, Queue>>,
+    /// The lanes that have a deadline at each wall-clock time, unless they were emptied since.
+    timers: BTreeMap<Time, VecDeque<(Group, Lane)>>,
+    bytes: usize,
+}
+
+codec!(Holding { queues, timers, bytes });
+
+impl Holding {
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(super) fn push(&mut self, group: &Group, lane: Lane, held: Held, due: Time) {
+        let time = held.stamp.time;
+        let queue = self.queues.entry(group, FxHashMap::default).entry(lane).or_default();
+        let up_to = queue.deadlines.entry(due).or_insert_with(|| {
+            self.timers.entry(due).or_default().push_back((group.clone(), lane));
+            time
+        });
+        *up_to = time.max(*up_to);
+        self.bytes += held.bytes();
+        if queue.in_order.back().is_none_or(|newest| newest.stamp.time <= time) {
+            queue.in_order.push_back(held);
+        } else {
+            queue.others.entry(time).or_insert_with(|| Vec::with_capacity(1)).push(held);
+        }
+    }
+
+    /// The time of the oldest message in a lane.
+    #[inline]
+    pub(super) fn oldest(&self, group: &Group, lane: Lane) -> Option<Time> {
+        if self.bytes == 0 {
+            return None;
+        }
+        let queue = self.queues.get(group)?.get(&lane)?;
+        let in_order = queue.in_order.front()?.stamp.time;
+        Some(queue.others.keys().next().map_or(in_order, |other| in_order.min(*other)))
+    }
+
+    pub(super) fn last(&self, group: &Group) -> Option<Last> {
+        let queues = self.queues.get(group)?.values();
+        let time = queues.clone().filter_map(|queue| Some(queue.in_order.back()?.stamp.time)).max();
+        let due = queues.filter_map(|queue| queue.deadlines.keys().next_back()).max();
+        Some(Last { time: time?, due: *due? })
+    }
+
+    pub(super) fn next_due(&self) -> Option<Time> {
+        self.timers.keys().next().copied()
+    }
+
+    /// Removes the first timer. Returns its lane and the event time that is due, if any.
+    pub(super) fn pop_deadline(&mut self) -> Option<(Group, Lane, Time)> {
+        let mut first = self.timers.first_entry()?;
+        let due = *first.key();
+        let (group, lane) = first.get_mut().pop_front().expect("a timer has a lane");
+        if first.get().is_empty() {
+            first.remove();
+        }
+        let up_to = self.queues.get_mut(&group)?.get_mut(&lane)?.deadlines.remove(&due)?;
+        Some((group, lane, up_to))
+    }
+
+    /// Removes the messages of a lane up to a time, and returns them in order.
+    pub(super) fn take(&mut self, group: &Group, lane: Lane, up_to: Time) -> Vec<Held> {
+        let Some(lanes) = self.queues.get_mut(group) else { return Vec::new() };
+        let Some(queue) = lanes.get_mut(&lane) else { return Vec::new() };
+        let count = queue.in_order.partition_point(|held| held.stamp.time <= up_to);
+        let mut taken: Vec<Held> = queue.in_order.drain(..count).collect();
+        while let Some(others) = queue.others.first_entry().filter(|first| *first.key() <= up_to) {
+            taken.extend(others.remove());
+        }
+        if queue.in_order.is_empty() {
+            lanes.remove(&lane);
+        }
+        if lanes.is_empty() {
+            self.queues.remove(group);
+        }
+        self.bytes -= taken.iter().map(Held::bytes).sum::<usize>();
+        if self.bytes == 0 {
+            self.timers.clear();
+        }
+        taken.sort_by(|a, b| a.sort_key().cmp(&b.sort_key()));
+        taken
+    }
+
+    pub(super) fn postpone(&mut self, by: Duration) {
+        fn shift<T>(by_time: &mut BTreeMap<Time, T>, by: Duration) {
+            let entries = std::mem::take(by_time).into_iter();
+            *by_time = entries.map(|(due, value)| (due.plus(by), value)).collect();
+        }
+        shift(&mut self.timers, by);
+        for queue in self.queues.iter_mut().flat_map(|(_, lanes)| lanes.values_mut()) {
+            shift(&mut queue.deadlines, by);
+        }
+    }
+}

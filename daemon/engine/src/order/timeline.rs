@@ -1,0 +1,285 @@
+//! The times that a group has had. They decide how long a point waits, and what becomes of it.
+//!
+//! The series of a group either *take turns*, like those of a check with its result in a tag, or
+//! are *concurrent*, like those of several hosts. Series that take turns are ordered as one.
+
+use model::{Duration, Time};
+use rustc_hash::FxHashMap;
+
+use super::cadence::{Cadence, NEVER};
+use super::holding::Lane;
+use super::series::{Lag, Series};
+use super::{Arrival, Held, Policy, Stamp, Timing};
+use crate::message::MessageRef;
+use crate::seen::SeriesKey;
+use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder, codec};
+
+/// How long a point waits for the hole before it to be filled.
+const HOLE_WAIT: Duration = Duration::from_secs(10);
+
+/// How long the very first points wait for other series, if all series are combined.
+const FIRST_WAIT: Duration = Duration::from_secs(1);
+
+/// A group with more series than this forgets the idle ones whenever their number has doubled.
+const REMEMBERED_SERIES: usize = 1_024;
+
+/// A series is idle once its group has gone on without it for this long, beyond the lateness.
+const IDLE: Duration = Duration::from_secs(300);
+
+/// What becomes of a point whose wait is over.
+pub(super) enum Verdict {
+    Pass(Timing),
+    Repeat,
+    Stale,
+    /// Its clock was set back. Admit the points that were `kept`, and then this one again.
+    Restart {
+        /// The step of the clock, if it is that of the whole group.
+        rewind: Option<Duration>,
+        kept: Vec<Held>,
+    },
+}
+
+#[derive(Clone)]
+pub(super) enum Timeline {
+    One(SeriesKey, Series),
+    Several(Box<Several>),
+}
+
+#[derive(Clone)]
+pub(super) struct Several {
+    series: FxHashMap<SeriesKey, Series>,
+    /// The size of `series` at which the idle ones are forgotten.
+    limit: usize,
+    /// That of all series together.
+    cadence: Cadence,
+    /// The series that first had the newest time.
+    leader: SeriesKey,
+    /// The newest time that was not in the future. A fast clock must not make the others late.
+    present: Time,
+    is_concurrent: bool,
+    /// False until the first stale point, so that no lag has to be looked for.
+    had_stale: bool,
+    /// Set while all points of the group are far older than its newest.
+    lag: Option<Lag>,
+}
+
+codec!(Several { series, limit, cadence, leader, present, is_concurrent, had_stale, lag });
+
+impl Timeline {
+    pub(super) fn new(key: SeriesKey) -> Self {
+        Self::One(key, Series::default())
+    }
+
+    /// Notes that the group has this series. Call it before the other methods.
+    #[inline]
+    pub(super) fn include(&mut self, key: SeriesKey, now: Time) {
+        if let Self::One(first, series) = self
+            && *first != key
+        {
+            *self = Self::Several(Several::new(*first, std::mem::take(series), now));
+        }
+    }
+
+    /// See [`Series::note_arrival`].
+    #[inline]
+    pub(super) fn note_arrival(&mut self, stamp: Stamp, policy: &Policy) {
+        match self {
+            Self::One(_, series) => series.note_arrival(stamp.time),
+            Self::Several(several) if several.had_stale => several.note_arrival(stamp, policy),
+            Self::Several(_) => {}
+        }
+    }
+
+    /// The newest time that it has admitted.
+    pub(super) fn newest(&self) -> Time {
+        self.cadence().newest
+    }
+
+    fn cadence(&self) -> &Cadence {
+        match self {
+            Self::One(_, series) => &series.cadence,
+            Self::Several(several) => &several.cadence,
+        }
+    }
+
+    fn is_concurrent(&self) -> bool {
+        matches!(self, Self::Several(several) if several.is_concurrent)
+    }
+
+    /// True if each point waits for the whole lateness, because any series may have older ones.
+    pub(super) fn waits_for_series(&self, policy: &Policy) -> bool {
+        policy.role.combines && self.is_concurrent()
+    }
+
+    pub(super) fn lane(&self, key: SeriesKey, policy: &Policy) -> Lane {
+        if self.is_concurrent() && !policy.role.combines { Lane::Series(key) } else { Lane::Group }
+    }
+
+    /// True if no older point is expected before one with this time.
+    #[inline]
+    pub(super) fn is_next(&self, lane: Lane, time: Time, policy: &Policy) -> bool {
+        match (self, lane) {
+            (Self::Several(several), _) if policy.role.combines => several.is_next(time),
+            // The first stage has already waited for holes.
+            _ if !policy.role.is_first => true,
+            (Self::Several(several), Lane::Series(key)) => {
+                several.series.get(&key).is_none_or(|series| !series.cadence.has_hole_before(time))
+            }
+            _ => !self.cadence().has_hole_before(time),
+        }
+    }
+
+    /// The wall-clock time until which a point waits at most, or `None` if it need not wait.
+    #[inline]
+    pub(super) fn deadline(&self, now: Time, data: &Arrival<'_>, policy: &Policy) -> Option<Time> {
+        let Stamp { series, time, .. } = data.stamp;
+        if self.is_next(self.lane(series, policy), time, policy) {
+            let is_first_of_many =
+                policy.role.combines && self.newest() == NEVER && is_one_of_all(data);
+            is_first_of_many.then(|| now.plus(FIRST_WAIT.min(policy.lateness)))
+        } else if policy.role.combines && matches!(self, Self::Several(_)) {
+            Some(now.max(time).plus(policy.lateness))
+        } else {
+            Some(now.plus(HOLE_WAIT.min(policy.lateness)))
+        }
+    }
+
+    #[inline]
+    pub(super) fn admit(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> Verdict {
+        match self {
+            Self::One(_, series) => series.admit(now, stamp, policy),
+            Self::Several(several) => several.admit(now, stamp, policy),
+        }
+    }
+
+    /// See [`Series::keep_stale`].
+    pub(super) fn keep_stale(&mut self, held: Held) {
+        let series = match self {
+            Self::One(_, series) => series,
+            Self::Several(several) => several.series.entry(held.stamp.series).or_default(),
+        };
+        series.keep_stale(held);
+    }
+}
+
+/// True for data that has tags, but is grouped by none.
+fn is_one_of_all(data: &Arrival<'_>) -> bool {
+    let has_tags = match data.message {
+        MessageRef::Point(grouped) => !grouped.point.tags.is_empty(),
+        MessageRef::Batch(batch) => !batch.group.tags().is_empty(),
+        MessageRef::Barrier(..) | MessageRef::DeleteGroup(_) => false,
+    };
+    has_tags && data.group.tags().is_empty()
+}
+
+impl Several {
+    #[cold]
+    fn new(key: SeriesKey, first: Series, now: Time) -> Box<Self> {
+        let cadence = first.cadence;
+        let had_stale = first.has_disorder();
+        Box::new(Self {
+            series: [(key, first)].into_iter().collect(),
+            limit: REMEMBERED_SERIES,
+            cadence,
+            leader: key,
+            present: cadence.newest.min(now),
+            is_concurrent: false,
+            had_stale,
+            lag: None,
+        })
+    }
+
+    fn is_stale(&self, time: Time, policy: &Policy) -> bool {
+        self.cadence.newest.since(time) > policy.lateness
+    }
+
+    fn note_arrival(&mut self, stamp: Stamp, policy: &Policy) {
+        if !self.is_stale(stamp.time, policy) {
+            self.lag = None;
+        }
+        if let Some(series) = self.series.get_mut(&stamp.series) {
+            series.note_arrival(stamp.time);
+        }
+    }
+
+    /// For a node that combines the series.
+    fn is_next(&self, time: Time) -> bool {
+        let takes_turns = !self.is_concurrent && self.cadence.newest != NEVER;
+        time <= self.cadence.newest || (takes_turns && !self.cadence.has_hole_before(time))
+    }
+
+    #[inline]
+    fn admit(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> Verdict {
+        let is_stale = self.is_stale(stamp.time, policy);
+        self.had_stale |= is_stale;
+        if is_stale && let Some(lag) = Lag::extend(&mut self.lag, now, stamp.time) {
+            return self.restart(&lag);
+        }
+        if self.series.len() >= self.limit {
+            self.forget_idle(policy.lateness);
+        }
+        let timing = match self.series.entry(stamp.series).or_default().admit(now, stamp, policy) {
+            Verdict::Pass(timing) => timing,
+            Verdict::Restart { kept, .. } => return Verdict::Restart { rewind: None, kept },
+            dropped => return dropped,
+        };
+        if stamp.time > self.cadence.newest {
+            self.cadence.advance(stamp.time);
+            self.leader = stamp.series;
+            // Without a cadence, nothing tells which series is next.
+            self.is_concurrent |= policy.role.combines && self.cadence.is_regular() == Some(false);
+        } else if stamp.series != self.leader {
+            // An import says little about the live points, but it is safer to wait.
+            self.is_concurrent |= policy.role.combines || !is_stale;
+        }
+        if stamp.time <= now {
+            self.present = self.present.max(stamp.time);
+        }
+        Verdict::Pass(match timing {
+            _ if is_stale && policy.role.keeps_stale => Timing::Backfill,
+            Timing::InOrder if stamp.time < self.present => Timing::LateInGroup,
+            _ => timing,
+        })
+    }
+
+    /// All series have the clock that was set back, so they begin anew together.
+    #[cold]
+    fn restart(&mut self, lag: &Lag) -> Verdict {
+        let before = std::mem::take(&mut self.cadence);
+        self.present = NEVER;
+        let kept = self.series.drain().flat_map(|(_, series)| series.into_kept()).collect();
+        Verdict::Restart { rewind: Some(lag.step_back(&before)), kept }
+    }
+
+    #[cold]
+    fn forget_idle(&mut self, lateness: Duration) {
+        let oldest = self.cadence.newest.minus(lateness).minus(IDLE);
+        self.series.retain(|_, series| series.cadence.newest >= oldest);
+        self.limit = REMEMBERED_SERIES.max(2 * self.series.len());
+    }
+}
+
+impl Codec for Timeline {
+    fn encode(&self, to: &mut Encoder<'_>) {
+        matches!(self, Self::One(..)).encode(to);
+        match self {
+            Self::One(key, series) => {
+                key.encode(to);
+                series.encode(to);
+            }
+            Self::Several(several) => several.encode(to),
+        }
+    }
+
+    fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
+        let is_one = from.read()?;
+        Ok(if is_one { Self::One(from.read()?, from.read()?) } else { Self::Several(from.read()?) })
+    }
+
+    fn heap_bytes(&self) -> usize {
+        match self {
+            Self::One(_, series) => series.heap_bytes(),
+            Self::Several(several) => several.heap_bytes(),
+        }
+    }
+}

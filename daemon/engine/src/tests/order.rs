@@ -1,0 +1,258 @@
+//! What becomes of points that are late, repeated or stale, or that come from a wrong clock.
+//!
+//! A write is `ARRIVAL: HOST=VALUE@TIME …`, and writes are separated by `;`. Times are in seconds.
+//! A result is `VALUE@TIME`, followed by `+DELAY` if it came after its own time.
+
+use std::ops::Range;
+
+use model::{Duration, Time};
+use serde_json::Value as Json;
+
+use super::{Bench, ordered_settings};
+use crate::Settings;
+
+const START: Time = Time(1_800_000_000_000_000_000);
+const BY_HOST: &str = "stream|from().groupBy('host')";
+const ALL: &str = "stream|from()";
+const THRESHOLD: &str = r#"|alert().crit(lambda: "v" > 4).stateChangesOnly()"#;
+const SUM: &str = "|window().period(20s).every(20s).align()|sum('v')";
+
+fn at(second: i64) -> Time {
+    START.plus(Duration::from_secs(second))
+}
+
+fn line(point: &str) -> String {
+    let (host, rest) = point.split_once('=').expect(point);
+    let (value, time) = rest.split_once('@').expect(point);
+    let tags = host.replace('/', ",part=");
+    format!("m,host={tags} v={value} {}", at(time.parse().expect(point)).0)
+}
+
+/// A write every 10 s of these points, from a clock that is so far ahead.
+fn steady(points: &str, seconds: Range<i64>, ahead: i64) -> String {
+    let write = |second| {
+        let timed = points.split(' ').map(|point| format!(" {point}@{}", second + ahead));
+        format!("{second}:{};", timed.collect::<String>())
+    };
+    seconds.step_by(10).map(write).collect()
+}
+
+/// Returns the results, followed by the counts of dropped points.
+fn play_with(settings: &Settings, script: &str, writes: &str) -> (String, Bench) {
+    let mut bench = Bench::start(&format!("{script}|httpPost('x/o')"), settings).expect(script);
+    let writes = writes.split(';').filter_map(|write| write.trim().split_once(':'));
+    let writes: Vec<(i64, &str)> =
+        writes.map(|(second, points)| (second.parse().expect(second), points)).collect();
+    let end = writes.iter().map(|(second, _)| second + 70).max().expect("a write");
+    let mut words = Vec::new();
+    bench.clock = START;
+    for second in 0..end {
+        for (_, points) in writes.iter().filter(|(arrival, _)| *arrival == second) {
+            bench.write_at(at(second), &points.split_whitespace().map(line).collect::<Vec<_>>());
+        }
+        bench.pass_until(at(second));
+        words.extend(bench.posts.drain(..).map(|(_, body)| describe(&body, second)));
+    }
+    let dropped = bench.task.dropped().counts().filter(|(_, count)| *count > 0);
+    words.extend(dropped.map(|(reason, count)| format!("({count} {})", reason.name())));
+    (words.join(" "), bench)
+}
+
+fn describe(body: &str, now: i64) -> String {
+    let json: Json = serde_json::from_str(body).expect(body);
+    let row = &json["series"][0]["values"][0];
+    let time: Time = row[0].as_str().expect(body).parse().expect(body);
+    let time = time.since(START).0 / 1_000_000_000;
+    let delay = if now > time { format!("+{}", now - time) } else { String::new() };
+    format!("{}@{time}{delay}", row[1])
+}
+
+fn play(script: &str, writes: &str) -> String {
+    play_with(&ordered_settings(), script, writes).0
+}
+
+#[test]
+fn a_point_waits_only_for_a_hole_in_a_regular_series() {
+    let script = format!("{BY_HOST}{THRESHOLD}");
+    let regular = steady("a=1", 0..30, 0);
+    for (before, then, expect) in [
+        (&*regular, "30: a=9@30", "9@30"),
+        (&regular, "40: a=9@40", "9@40+10"),
+        (&regular, "40: a=1@40; 43: a=9@30", "9@30+13 1@40+3"),
+        (&regular, "40: a=9@40; 41: b=9@41", "9@41 9@40+10"),
+        ("0: a=1@0; 7: a=1@7; 20: a=1@20;", "900: a=9@900", "9@900"),
+        ("0: a=1@0; 600: a=1@600; 1200: a=1@1200;", "1800: a=9@1800", "9@1800"),
+    ] {
+        assert_eq!(play(&script, &format!("{before}{then}")), expect, "{then}");
+    }
+}
+
+#[test]
+fn only_repeats_and_stale_points_are_dropped() {
+    let script = format!("{BY_HOST}|cumulativeSum('v')");
+    for (writes, expect) in [
+        ("0: a=1@0; 5: a=1@0 a=2@5", "1@0 3@5 (1 repeated)"),
+        ("0: a=1@0; 3600: a=1@0", "1@0 (1 repeated)"),
+        // Events of a log: with other fields, identical within a write, and in a retry.
+        ("0: a=1@0; 0: a=2@0", "1@0 3@0"),
+        ("0: a=1@0 a=1@0", "1@0 2@0"),
+        ("0: a=1@0 a=1@0; 0: a=1@0 a=1@0 a=1@0", "1@0 2@0 3@0 (2 repeated)"),
+        ("0: a/x=1@0; 0: a/y=1@0", "1@0 2@0"),
+        ("31: a=1@31; 31: a=1@1 a=1@0", "1@31 2@1+30 (1 stale)"),
+        // A point from the far future makes no other one stale.
+        ("0: a=1@601; 1: a=1@1", "1@601 2@1"),
+    ] {
+        assert_eq!(play(&script, writes), expect, "{writes}");
+    }
+}
+
+#[test]
+fn points_that_a_node_has_made_alike_are_no_repeats() {
+    for (nodes, writes) in [
+        (".truncate(1m)", "0: a=1@0; 0: a=1@1"),
+        ("|eval(lambda: 1.0).as('v')", "0: a=1@0; 0: a=2@0"),
+        ("|delete().tag('host')", "0: a=1@0; 0: b=1@0"),
+    ] {
+        assert_eq!(play(&format!("{ALL}{nodes}|cumulativeSum('v')"), writes), "1@0 2@0", "{nodes}");
+    }
+}
+
+#[test]
+fn a_late_point_can_raise_a_level_but_moves_neither_for_nor_rate() {
+    let held = format!("{THRESHOLD}.for(20s)");
+    let rate = r#"|eval(lambda: rate("v")).as('r')"#;
+    for (nodes, writes, expect) in [
+        (THRESHOLD, "10: a=1@10; 11: a=9@5; 20: a=1@20", "9@5+6 1@20"),
+        (THRESHOLD, "10: a=9@10; 11: a=1@5", "9@10"),
+        (&held, "20: a=1@20; 21: a=9@5; 30: a=9@30", ""),
+        (&held, "10: a=9@10; 11: a=1@5; 30: a=9@30", "9@30"),
+        (rate, "10: a=10@10; 11: a=0@5; 20: a=30@20", "2@20 (1 late)"),
+    ] {
+        assert_eq!(play(&format!("{BY_HOST}{nodes}"), writes), expect, "{nodes}: {writes}");
+    }
+}
+
+#[test]
+fn a_result_waits_only_if_its_group_has_concurrent_series() {
+    let turns = "0: a/x=1@0; 10: a/y=1@10; 20: a/y=1@20";
+    for (source, writes, expect, delay) in [
+        (BY_HOST, &*steady("a=1", 0..30, 0), "2@20", 0),
+        (BY_HOST, turns, "2@20", 0),
+        (BY_HOST, &steady("a/x=1 a/y=1", 0..30, 0), "4@20+30", 30),
+        (ALL, &steady("a=1 b=1", 0..30, 0), "4@20+30", 30),
+        (ALL, "20: a=1@10 a=1@20; 20: b=1@10", "2@20+1", 0),
+        ("stream.lateness(1m)|from()", &steady("a=1 b=1", 0..30, 0), "4@20+60", 60),
+        ("stream.lateness(0s)|from()", &steady("a=1 b=1", 0..30, 0), "4@20", 0),
+    ] {
+        let (said, bench) = play_with(&ordered_settings(), &format!("{source}{SUM}"), writes);
+        assert_eq!((&*said, bench.task.delay()), (expect, Duration::from_secs(delay)), "{writes}");
+    }
+}
+
+#[test]
+fn a_point_that_comes_after_its_result_counts_only_in_open_windows() {
+    let writes = steady("a=1 b=1", 0..70, 0) + "61: c=100@15";
+    let sliding = "|window().period(40s).every(20s).align()";
+    for (nodes, expect) in [
+        (SUM, "4@20+30 4@40+30 4@60+30 (1 late)"),
+        (&format!("{sliding}|sum('v')"), "4@20+30 108@40+30 8@60+30"),
+        (&format!("{sliding}|max('v')"), "1@20+30 100@40+30 1@60+30"),
+        (&format!("{sliding}|log()|sum('v')"), "4@20+30 108@40+30 8@60+30"),
+        (".truncate(20s)|sum('v')", "4@0+50 4@20+50 4@40+50 (1 late)"),
+    ] {
+        assert_eq!(play(&format!("{ALL}{nodes}"), &writes), expect, "{nodes}");
+    }
+}
+
+#[test]
+fn a_fast_clock_makes_no_other_host_late() {
+    let writes = steady("a=1 b=1", 0..70, 0) + &steady("c=1", 0..10, 300);
+    assert_eq!(play(&format!("{ALL}{SUM}"), &writes), "4@20+30 4@40+30 4@60+30");
+    let writes = "0: a=9@0 c=9@300; 10: a=1@10";
+    assert_eq!(play(&format!("{ALL}{THRESHOLD}"), writes), "9@0 1@10");
+}
+
+#[test]
+fn a_host_whose_clock_is_set_back_goes_on_where_it_was() {
+    let held = format!("{THRESHOLD}.for(2m)");
+    let minutes = "|window().period(1m).every(1m).align()|sum('v')";
+    for (nodes, before, after, expect) in [
+        (THRESHOLD, "a=9", "a=9", "9@300 (6 stale)"),
+        (THRESHOLD, "a=9", "a=1", "9@300 1@60+60 (6 stale)"),
+        (&held, "a=9", "a=9", "9@120 (6 stale)"),
+        (minutes, "a=1", "a=1", "6@60+60 6@120 6@180 (6 stale)"),
+        (&held, "a/x=9 a/y=9", "a/x=9 a/y=9", "9@120 (12 stale)"),
+    ] {
+        let writes = steady(before, 0..60, 300) + &steady(after, 60..190, 0);
+        assert_eq!(play(&format!("{BY_HOST}{nodes}"), &writes), expect, "{nodes}: {after}");
+    }
+    let writes = steady("a/x=1 a/y=1", 0..60, 0) + &steady("a/x=1 a/y=1", 60..190, -3_600);
+    let expect = "12@-3540+3690 12@-3480+3630 12@-3420+3630 (12 stale)";
+    assert_eq!(play(&format!("{BY_HOST}{minutes}"), &writes), expect);
+}
+
+#[test]
+fn an_import_is_not_taken_for_a_clock_that_was_set_back() {
+    let import: String = (1..200).map(|n| format!("{n}: a=1@{};", 10 * n - 86_400)).collect();
+    let script = format!("{BY_HOST}{THRESHOLD}");
+    let (said, bench) = play_with(&ordered_settings(), &script, &format!("0: a=9@0; {import}"));
+    assert_eq!(said, "9@0 (199 stale)");
+    assert_eq!(bench.task.dropped().lasting(bench.clock).count(), 0);
+    assert_eq!(bench.log.matches("dropped data of m,host=a").count(), 1, "{}", bench.log);
+}
+
+#[test]
+fn a_series_that_keeps_being_left_out_is_named() {
+    for (lagging, expect) in [(60..120, vec![]), (60..240, vec!["m,host=c"])] {
+        let writes = steady("a=1 b=1", 0..240, 0) + &steady("c=1", lagging, -90);
+        let (_, bench) = play_with(&ordered_settings(), &format!("{ALL}{SUM}"), &writes);
+        let named = bench.task.dropped().lasting(bench.clock).map(ToString::to_string);
+        assert_eq!(named.collect::<Vec<_>>(), expect);
+    }
+}
+
+#[test]
+fn a_branch_that_only_writes_keeps_a_backfill() {
+    let writes = "0: a=1@0; 0: a=2@-600 a=2@-590 a=3@-540 a=4@-480";
+    let sums = format!("var sums = {BY_HOST}.truncate(1m)|sum('v')\n");
+    let writer = "sums|influxDBOut().database('d')\n";
+    assert_eq!(play(&format!("{sums}{writer}sums"), writes), "1@0 4@-600+600 3@-540+540");
+    assert_eq!(play(&format!("{sums}{writer}sums|alert()\nsums"), writes), "(4 stale)");
+}
+
+#[test]
+fn a_deadman_counts_stale_points() {
+    let script = format!("var m = {BY_HOST}\nm{THRESHOLD}\nm|deadman(0.0, 20s).stateChangesOnly()");
+    let writes = steady("a=1", 0..40, 0) + &steady("a=1", 40..80, -3_600);
+    assert_eq!(play(&script, &writes), "0@100 (4 stale)");
+}
+
+#[test]
+fn barriers_let_time_pass_and_queue_behind_held_points() {
+    let door = format!("{BY_HOST}|barrier().idle(10s){THRESHOLD}.for(25s)");
+    let pod = format!("{BY_HOST}|barrier().idle(30s).delete(TRUE){THRESHOLD}.for(25s)");
+    let nonzero = r#"|where(lambda: "sum" > 0)"#;
+    let idle = format!("{ALL}|barrier().idle(15s){SUM}{nonzero}");
+    let period = format!("{BY_HOST}|barrier().period(20s){SUM}{nonzero}");
+    let aligned = Settings { align_windows: true, ..ordered_settings() };
+    for (script, writes, expect) in [
+        (&door, "0: a=9@0; 600: a=1@600", "9@25+5 1@600"),
+        (&door, "0: a=9@0; 24: a=1@24", ""),
+        // The point was under way while a barrier passed its time.
+        (&door, "0: a=9@0; 62: a=1@58", "9@25+5 1@58+4"),
+        (&pod, "0: a=9@0", ""),
+        (&idle, "0: a=1@0 b=1@0; 10: a=1@10; 35: b=1@10", "4@20+35"),
+        // Members see the first point at different moments.
+        (&period, "1: a=1@0; 27: a=1@10", "2@20+30"),
+        (&period, "8: a=1@0; 12: a=1@10", "2@20+30"),
+    ] {
+        assert_eq!(play_with(&aligned, script, writes).0, expect, "{script}: {writes}");
+    }
+}
+
+#[test]
+fn if_memory_is_short_the_oldest_points_go_on_early() {
+    let settings = Settings { max_result_bytes: 1_200, ..ordered_settings() };
+    let (said, _) = play_with(&settings, &format!("{ALL}{SUM}"), &steady("a=1 b=1", 0..60, 0));
+    assert_eq!(said, "4@20+10 4@40+10");
+}
