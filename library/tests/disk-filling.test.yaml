@@ -21,3 +21,9 @@ tests:
   - disk,host=a,mode=rw,path=/new used_percent=30 at 10m every 1m for 3h
   - disk,host=a,mode=rw,path=/slow used_percent=80..83 every 1m for 3h
   - disk,host=a,mode=ro,path=/image used_percent=100 every 1m for 3h
+
+- name: a new host that is being installed does not alert
+  points:
+  - disk,host=old,mode=rw,path=/ used_percent=10 every 1m for 5h
+  - disk,host=new,mode=rw,path=/ used_percent=10..50 at 2h every 1m for 30m
+  - disk,host=new,mode=rw,path=/ used_percent=50 at 2h30m every 1m for 2h

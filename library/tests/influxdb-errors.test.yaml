@@ -6,7 +6,7 @@ tests:
   - influxdb_httpd,host=a,url=http://localhost:8086/debug/vars req=0..6000,serverError=0..600 every 10s for 10m
   - influxdb_httpd,host=a,url=http://localhost:8086/debug/vars req=6000..9000,serverError=590 at 10m every 10s for 5m
   alerts:
-  - alert: CRITICAL influxdb-errors/http://localhost:8086/debug/vars from a at 5m10s
+  - alert: CRITICAL influxdb-errors/http://localhost:8086/debug/vars from a at 6m30s
     message: InfluxDB on a fails more than 5 % of its requests (http://localhost:8086/debug/vars)
   - OK influxdb-errors/http://localhost:8086/debug/vars from a at 11m
 
@@ -14,7 +14,7 @@ tests:
   points:
   - influxdb_httpd,host=a,url=u req=0i..30i,serverError=0i..30i every 10s for 10m
   alerts:
-  - CRITICAL influxdb-errors/u from a at 5m10s
+  - CRITICAL influxdb-errors/u from a at 6m30s
 
 - name: a few errors, a restart and an idle server do not alert
   points:

@@ -237,6 +237,11 @@ pub(crate) trait NodeDefinition: Any + Send + Sync {
         None
     }
 
+    /// The time that each of its batches covers, if the node sets that. Zero if it counts points.
+    fn period(&self) -> Option<Duration> {
+        None
+    }
+
     /// The time between two of its results for a group, if the node sets that.
     fn interval(&self) -> Option<Duration> {
         None

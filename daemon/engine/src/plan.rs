@@ -263,6 +263,18 @@ impl Plan {
         self.nodes.iter().filter_map(PlannedNode::get)
     }
 
+    /// The nodes before this one in its chain, the nearest first.
+    pub(crate) fn chain_before(&self, node: &PlannedNode) -> impl Iterator<Item = &PlannedNode> {
+        let parent = |node: &PlannedNode| Some(&self.nodes[*node.parents().first()?]);
+        std::iter::successors(parent(node), move |node| parent(node))
+    }
+
+    /// The period of the batches that the node with this name gets.
+    pub(crate) fn batch_period(&self, name: &str) -> Option<Duration> {
+        let node = self.nodes.iter().find(|node| *node.name == *name)?;
+        self.chain_before(node).find_map(|node| node.definition.period())
+    }
+
     /// The `from` nodes on the root.
     fn sources(&self) -> impl Iterator<Item = (&PlannedNode, &FromDefinition)> {
         self.nodes

@@ -29,6 +29,7 @@ use std::sync::Arc;
 
 use model::Time;
 
+pub use rate::covers_most;
 pub use scope::{Found, PointScope, Scope};
 pub use stateful::FunctionState;
 pub use value::{LKind, LValue};
@@ -93,7 +94,7 @@ pub enum EvalError {
     /// The node drops the point and logs the error.
     #[error("{0}")]
     Failed(Box<str>),
-    /// The node skips the point silently.
+    /// The series is too young for `rate`. The node skips the point silently.
     #[error("rate needs an earlier point")]
     FirstReading,
 }

@@ -74,7 +74,7 @@ pub(super) static KINDS: &[NodeKind] = &[
             STREAM,
             |args| {
                 ensure(args.duration(1).0 >= 0, "the duration of forecast must not be negative")?;
-                define(Aggregate::Forecast(args.duration(1)), args)
+                define(Aggregate::Forecast { ahead: args.duration(1), period: Duration(0) }, args)
             },
         )
     },
@@ -196,7 +196,10 @@ impl NodeDefinition for InfluxQl {
         let call =
             Call { function: self.function, label: start.label, field: self.field.clone(), name };
         Ok(match self.function {
-            Function::Aggregate(function) => {
+            Function::Aggregate(mut function) => {
+                if let Aggregate::Forecast { period, .. } = &mut function {
+                    *period = start.plan.batch_period(start.name).unwrap_or_default();
+                }
                 Box::new(AggregateNode::new(function, call, self.point_times))
             }
             Function::Running(function) => RunningFunctionNode { function, call }.into_node(),

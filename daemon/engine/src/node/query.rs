@@ -108,6 +108,10 @@ impl NodeDefinition for QueryDefinition {
         Duration(i64::MAX)
     }
 
+    fn period(&self) -> Option<Duration> {
+        Some(self.period)
+    }
+
     fn interval(&self) -> Option<Duration> {
         Some(self.every)
     }

@@ -94,6 +94,10 @@ impl NodeDefinition for Window {
         }
     }
 
+    fn period(&self) -> Option<Duration> {
+        Some(self.period)
+    }
+
     fn interval(&self) -> Option<Duration> {
         Some(self.every)
     }

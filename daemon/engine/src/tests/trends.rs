@@ -89,5 +89,37 @@ fn a_rate_over_a_period_spans_quiet_intervals_and_resets() {
     bench.restart(model::Duration(0));
     bench.write(&lines[5..]);
     let said: Vec<&str> = bench.topics.raised.iter().map(|(_, body)| &*body.message).collect();
-    assert_eq!(said, ["90/30", "45/0", "30/0", "30/30", "40/10", "40/0", "10/0", "0/0"]);
+    assert_eq!(said, ["30/0", "30/30", "40/10", "40/0", "10/0", "0/0"]);
+}
+
+#[test]
+fn a_rate_over_a_period_waits_until_its_series_covers_most_of_it() {
+    for (points, expected) in [
+        (&["k=a v=0 10", "k=a v=60 20", "k=a v=60 39"][..], ""),
+        (&["k=a v=0 10", "k=a v=60 20", "k=a v=60 40"], "2"),
+        (&["k=a v=0 10", "k=b v=0 40", "k=a v=40 50", "k=b v=90 50"], "1"),
+        (&["k=a v=0 10", "k=a v=300 310"], "1"),
+    ] {
+        let nodes = r#"|eval(lambda: rate("v", 40s)).as('x')"#;
+        assert_eq!(results(nodes, points), expected, "{points:?}");
+    }
+}
+
+#[test]
+fn forecast_waits_until_a_group_covers_most_of_the_period() {
+    for (seconds, expected) in [
+        (&[100, 110, 120][..], ""),
+        (&[80, 90, 100, 110, 120], ""),
+        (&[70, 80, 90, 100, 110, 120], "5"),
+        (&[85, 115, 145], "5"),
+    ] {
+        let young: Vec<_> = seconds.iter().map(|second| format!("k=young v=5 {second}")).collect();
+        let mut points = vec!["k=old v=1 1"];
+        points.extend(young.iter().map(String::as_str));
+        for between in ["", "|where(lambda: TRUE)"] {
+            let window = ".groupBy('k')|window().period(1m).every(1m).align()";
+            let nodes = format!("{window}{between}|forecast('v', 1h).as('x')");
+            assert_eq!(results(&nodes, &points), expected, "{seconds:?} {between}");
+        }
+    }
 }

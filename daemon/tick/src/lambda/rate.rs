@@ -28,6 +28,12 @@ pub(super) const ALL: &[Function] = &[function(
 /// A period moves on in this many steps, which bounds its memory.
 const STEPS: i64 = 10;
 
+/// True if data that spans `covered` is enough to judge a period: three quarters of it. Less would
+/// turn a single event into a high rate, or into a steep trend.
+pub fn covers_most(covered: Duration, period: Duration) -> bool {
+    covered.0 >= period.0 - period.0 / 4
+}
+
 /// The arguments of a call.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Counter {
@@ -46,7 +52,7 @@ pub(super) type Readings = BTreeMap<u64, Reading>;
 pub(super) struct Reading {
     time: Time,
     value: f64,
-    /// `None` if there was no earlier reading.
+    /// `None` until there is an earlier reading, and the readings cover most of the period.
     rate: Option<f64>,
     /// For a period: the times of some earlier readings, oldest first, each with the increase since then.
     earlier: Vec<(Time, f64)>,
@@ -69,7 +75,8 @@ impl Reading {
                     Duration(0) => (self.time, increase),
                     _ => self.add_to_period(time, increase, period),
                 };
-                self.rate = Some(increase / time.since(since).as_secs_f64());
+                let covered = time.since(since);
+                self.rate = covers_most(covered, period).then(|| increase / covered.as_secs_f64());
                 self.time = time;
                 self.value = value;
             }

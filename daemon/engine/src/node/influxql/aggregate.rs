@@ -54,7 +54,7 @@ impl AggregateNode {
         let aggregator = &self.aggregator;
         let outcome = compute(aggregator, out);
         // A line through the first few points would turn any noise into a steep trend. Its errors are still reported.
-        if matches!(aggregator.function, Aggregate::Forecast(_)) && out.is_partial() {
+        if matches!(aggregator.function, Aggregate::Forecast { .. }) && out.is_partial() {
             return;
         }
         // Results keep the measurement of the group's first batch.

@@ -1,8 +1,19 @@
 //! `forecast`: continues the least-squares line through the points of a window.
 
 use model::Duration;
+use tick::lambda::covers_most;
 
 use super::reduce::Sample;
+
+/// True if the samples cover most of the period. Each one stands for the average time between two,
+/// so that a slow series can do that, too.
+pub(super) fn has_enough(samples: &[Sample], period: Duration) -> bool {
+    let times = || samples.iter().map(|sample| sample.time);
+    let Some((first, last)) = times().min().zip(times().max()) else { return false };
+    let span = last.since(first).0;
+    let step = span / (samples.len() as i64 - 1).max(1);
+    covers_most(Duration(span.saturating_add(step)), period)
+}
 
 /// The value of the line `ahead` after the latest sample. `None` unless there are two different times.
 pub(super) fn linear(samples: &[Sample], ahead: Duration) -> Option<f64> {

@@ -37,8 +37,12 @@ pub(super) enum Aggregate {
     /// Like `Top`, with the smallest values.
     Bottom(usize),
     HoltWinters(HoltWinters),
-    /// The value of the least-squares line, this long after the last point.
-    Forecast(Duration),
+    /// The value of the least-squares line, `ahead` after the last point. The points must cover
+    /// most of `period`, which is that of the batches.
+    Forecast {
+        ahead: Duration,
+        period: Duration,
+    },
 }
 
 impl Aggregate {
@@ -212,7 +216,7 @@ impl<P> Accumulator<P> {
             Aggregate::Median
             | Aggregate::Mode
             | Aggregate::HoltWinters(_)
-            | Aggregate::Forecast(_) => {
+            | Aggregate::Forecast { .. } => {
                 self.samples.push(sample());
             }
             Aggregate::Distinct => {
@@ -261,7 +265,10 @@ impl<P> Accumulator<P> {
                 keep_best(function, count, &mut samples);
                 Outcome::Many(samples)
             }
-            Aggregate::Forecast(ahead) => float(forecast::linear(&samples, ahead)?),
+            Aggregate::Forecast { period, .. } if !forecast::has_enough(&samples, period) => {
+                return None;
+            }
+            Aggregate::Forecast { ahead, .. } => float(forecast::linear(&samples, ahead)?),
             Aggregate::HoltWinters(model) => {
                 Outcome::Many(model.forecast(&samples).unwrap_or_default())
             }
