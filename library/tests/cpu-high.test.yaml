@@ -33,3 +33,10 @@ tests:
   - cpu,cpu=cpu-total,host=a usage_idle=1 every 10s for 20m
   alerts:
   - CRITICAL cpu-high/a:cpu-total at 10m
+
+- name: a busy shutdown and a busy boot do not alert
+  points:
+  - cpu,cpu=cpu-total,host=a usage_idle=90 every 10s for 20m
+  - cpu,cpu=cpu-total,host=a usage_idle=5 at 20m
+  - cpu,cpu=cpu-total,host=a usage_idle=5 at 8h
+  - cpu,cpu=cpu-total,host=a usage_idle=90 at 8h10s

@@ -43,6 +43,30 @@ fn a_level_is_entered_when_it_has_lasted_and_left_at_once() {
 }
 
 #[test]
+fn a_pause_resets_the_timer_unless_the_series_is_slow_or_irregular() {
+    // One character is a minute.
+    for (values, expected) in [
+        ("0009     90", "..........."),
+        ("0009     9999", "............C"),
+        ("0009  9", "......C"),
+        ("9999     90", "...C......O"),
+        ("9     9", "......C"),
+        ("0     9     9", "............C"),
+        ("00     99     99", "..............C."),
+        ("0009     9     9", "...............C"),
+    ] {
+        let mut bench = started("", &format!("{WARN_AND_CRIT}.for(3m)"));
+        let mut sent = String::new();
+        for (minute, value) in (100..).zip(values.chars()) {
+            bench.clock = Time(minute as i64 * 60_000_000_000);
+            bench.restore(&bench.snapshot(), SnapshotOrigin::Peer);
+            sent += &play(&mut bench, minute * 60, &value.to_string());
+        }
+        assert_eq!(sent, expected, "{values}");
+    }
+}
+
+#[test]
 fn it_combines_with_other_properties() {
     let crit = r#".crit(lambda: "v" > 5)"#;
     for (before, properties, values, expected) in [

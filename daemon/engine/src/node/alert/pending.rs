@@ -42,6 +42,23 @@ impl Pending {
     }
 }
 
+/// A pause is a time without data that is longer than `for` by more than this many seconds.
+const PAUSE_MARGIN_SECONDS: u32 = 60;
+
+/// The time in which an alert has had data without a pause. It is in seconds since 1970, because
+/// every alert has one, also while it is OK.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Presence {
+    first: u32,
+    last: u32,
+}
+
+codec!(Presence { first, last });
+
+fn seconds(nanoseconds: i64) -> u32 {
+    u32::try_from(nanoseconds.max(0) / 1_000_000_000).unwrap_or(u32::MAX)
+}
+
 /// The `.for()` of a node.
 pub(super) struct Delay {
     pub(super) duration: Duration,
@@ -50,6 +67,21 @@ pub(super) struct Delay {
 }
 
 impl Delay {
+    /// Records data of this time. Returns true if it ends a pause that resets the timers.
+    ///
+    /// A pause does so only if the data before it lasted for the whole delay. Otherwise a slow or
+    /// irregular series could never alert.
+    pub(super) fn is_interrupted(&self, presence: &mut Presence, time: Time) -> bool {
+        let delay = seconds(self.duration.0);
+        let Presence { first, last } = *presence;
+        presence.last = seconds(time.0).max(last);
+        if presence.last - last <= delay.saturating_add(PAUSE_MARGIN_SECONDS) {
+            return false;
+        }
+        presence.first = presence.last;
+        last.saturating_sub(first) >= delay.max(1)
+    }
+
     /// Returns the level of an alert that was at `current`, after data of this time. `id` renders its id.
     pub(super) fn apply(
         &self,

@@ -49,7 +49,7 @@ pub(super) struct Evaluator {
     conditions: Conditions,
     /// An empty state, for the conditions of groups that have none.
     blank: Box<ConditionState>,
-    delay: Option<Delay>,
+    pub(super) delay: Option<Delay>,
     rules: Rules,
     pub(super) templates: Templates,
     task: Str,

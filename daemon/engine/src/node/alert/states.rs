@@ -7,7 +7,7 @@ use super::inhibition::Inhibition;
 use super::judged::ValueLog;
 use super::level_history::LevelHistory;
 use super::levels::ConditionState;
-use super::pending::Pending;
+use super::pending::{Pending, Presence};
 use super::run::Evaluator;
 use super::text::GroupTexts;
 use crate::graph::Out;
@@ -40,6 +40,7 @@ pub(super) type StateSlot = Option<Box<AlertState>>;
 pub(super) struct Tracked {
     pub(super) slot: StateSlot,
     pub(super) unchecked: Option<Check>,
+    presence: Presence,
 }
 
 /// [`Check::Sent`] is not saved, because it concerns only this member.
@@ -47,11 +48,12 @@ impl Codec for Tracked {
     fn encode(&self, to: &mut Encoder) {
         self.slot.encode(to);
         (self.unchecked != Some(Check::Level)).encode(to);
+        self.presence.encode(to);
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
         let (slot, has_level): (_, bool) = from.read()?;
-        Ok(Self { slot, unchecked: (!has_level).then_some(Check::Level) })
+        Ok(Self { slot, unchecked: (!has_level).then_some(Check::Level), presence: from.read()? })
     }
 
     fn heap_bytes(&self) -> usize {
@@ -61,7 +63,7 @@ impl Codec for Tracked {
 
 impl Default for Tracked {
     fn default() -> Self {
-        Self { slot: None, unchecked: Some(Check::Level) }
+        Self { slot: None, unchecked: Some(Check::Level), presence: Presence::default() }
     }
 }
 
@@ -88,7 +90,7 @@ type StatesById = FxHashMap<Str, Tracked>;
 codec!(States { name, groups, ids });
 
 impl States {
-    /// Returns the state for the alert id of this data.
+    /// Returns the state for the alert id of this data. A pause before it resets `.for()`.
     pub(super) fn of(
         &mut self,
         point: PointView<'_>,
@@ -110,6 +112,12 @@ impl States {
             None => {}
             Some(Check::Level) => node.read_topics(&mut tracked.slot, point, out),
             Some(Check::Sent) => tracked.unchecked = node.read_sent(&mut tracked.slot, point, out),
+        }
+        if let Some(delay) = &node.delay
+            && delay.is_interrupted(&mut tracked.presence, out.plausible(point.time))
+            && let Some(state) = &mut tracked.slot
+        {
+            state.pending = None;
         }
         &mut tracked.slot
     }
