@@ -5,6 +5,7 @@ pub(crate) mod fields;
 pub(crate) mod fingerprint;
 mod lookback;
 mod mistakes;
+mod rare_points;
 mod stages;
 
 use std::any::Any;

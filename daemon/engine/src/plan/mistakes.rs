@@ -16,7 +16,11 @@ impl Plan {
         }
         for node in &*self.nodes {
             let unknown = node.get().and_then(Alert::unknown_template_field);
-            let texts = self.renamed_field(node).into_iter().chain(unknown);
+            let texts = self
+                .renamed_field(node)
+                .into_iter()
+                .chain(unknown)
+                .chain(self.missing_barrier(node));
             found.extend(texts.map(|text| (node.pos.line, text)));
         }
         found.sort();
