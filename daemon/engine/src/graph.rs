@@ -23,6 +23,7 @@ use crate::node::RunningNode;
 use crate::order::Stage;
 use crate::plan::{Link, PlannedNode};
 use crate::size::{self, Allowance};
+use crate::split::SplitPoints;
 use crate::task::{Dropped, FailedMessages, Outage, TaskInput, World};
 
 /// Errors that one node may log per call of the task. Further errors are only counted.
@@ -106,6 +107,7 @@ impl Emitting {
 pub(crate) struct Context {
     pub(crate) effects: VecDeque<Effect>,
     pub(crate) dropped: Option<Box<Dropped>>,
+    pub(crate) split: SplitPoints,
     /// Measure the execution time of nodes. Costs two clock reads per message and node.
     pub(crate) timed: bool,
     pub(crate) sending: Sending,
@@ -480,6 +482,11 @@ impl Out<'_> {
             let text = failed.error.clone();
             self.log(LogLevel::Error, Str::default(), LogEntry::Text(text));
         }
+    }
+
+    /// True if it is no error that the point lacks some of these names: see [`crate::split`].
+    pub(crate) fn is_other_part(&self, point: PointView<'_>, names: &[Str]) -> bool {
+        self.context.split.is_other_part(point, names, self.info.id, self.now())
     }
 
     /// Returns the value, or reports the error as [`Out::error`] does.

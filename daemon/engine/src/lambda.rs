@@ -58,10 +58,15 @@ impl Expression {
         }
         let env = Env { now: out.now(), zone: &self.zone, seed: self.seed, work: &Work::default() };
         let result = self.code.test(state, &scope(point), &env);
-        result.map_err(|error| self.report(&error, point, context, out)).ok()
+        if let Err(error) = &result
+            && !out.is_other_part(point, self.references())
+        {
+            self.report(error, point, context, out);
+        }
+        result.ok()
     }
 
-    /// Reports why there is no result for a point, unless it is only the first one for `rate`.
+    /// Reports why there is no result for a point, unless its series is only too young for `rate`.
     #[cold]
     pub(crate) fn report(
         &self,

@@ -29,6 +29,7 @@ mod selector;
 mod series;
 mod size;
 mod snapshot;
+mod split;
 mod tag_filter;
 mod task;
 mod task_index;

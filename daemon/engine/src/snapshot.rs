@@ -4,7 +4,7 @@
 //! copies on write. Any thread can then encode it while the task goes on.
 //!
 //! ```text
-//! snapshot = FORMAT, times, the series seen, (node name, its fields)…, checksum of all this
+//! snapshot = FORMAT, times, the series seen, the parts of points, (node name, its fields)…, checksum of all this
 //! ```
 
 pub(crate) mod codec;
@@ -15,6 +15,7 @@ use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
 use self::codec::{Codec, Decoder, Encoder};
 use crate::seen::Seen;
+use crate::split::Parts;
 
 /// The first byte of a snapshot. Increase it whenever a node saves other fields.
 const FORMAT: u8 = 9;
@@ -56,6 +57,7 @@ pub(crate) type SavedFields = Vec<Box<dyn Codec>>;
 pub struct Snapshot {
     pub(crate) times: SnapshotTimes,
     pub(crate) seen: Seen,
+    pub(crate) parts: Parts,
     pub(crate) nodes: Vec<(Str, SavedFields)>,
 }
 
@@ -77,6 +79,7 @@ impl Snapshot {
         to.plain(&FORMAT);
         to.plain(&(self.times.gap, self.times.taken, self.nodes.len()));
         self.seen.encode(&mut to);
+        self.parts.encode(&mut to);
         for (name, fields) in self.nodes {
             name.encode(&mut to);
             for field in fields {

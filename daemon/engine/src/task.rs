@@ -258,6 +258,7 @@ impl Task {
             return points.len();
         }
         self.graph.begin_call(now);
+        self.preview(now, points);
         let until = world.clock() + TIME_SLICE;
         let mut done = 0;
         for point in points {
@@ -272,6 +273,12 @@ impl Task {
         }
         self.throughput.count(now, done as u64);
         done
+    }
+
+    /// Shows the task points that it will have got by `now`, so that it knows which of them are
+    /// parts of one point. Only a caller that passes them one by one needs this.
+    pub fn preview(&mut self, now: Time, points: &[Arc<Point>]) {
+        self.graph.context.split.learn(points, &self.plan, now);
     }
 
     /// The number of `query` nodes.

@@ -26,6 +26,7 @@ mod query;
 mod recorded;
 mod silence;
 mod snapshots;
+mod split;
 mod trends;
 mod udf;
 mod window_tags;

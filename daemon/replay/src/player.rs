@@ -69,6 +69,12 @@ impl Player {
         }
     }
 
+    /// See [`Task::preview`].
+    pub fn preview(&mut self, points: &[Arc<Point>]) {
+        let end = points.iter().map(|point| point.time).fold(self.now, Time::max);
+        self.task.preview(end, points);
+    }
+
     /// True if the task reads the point's database, retention policy and measurement.
     pub fn wants(&self, point: &Point) -> bool {
         let matches = self.index.matches(&point.database, &point.retention_policy);

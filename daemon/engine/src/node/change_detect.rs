@@ -45,7 +45,9 @@ impl Transform for ChangeDetect {
         for name in &self.fields {
             let value = point.fields.get(name);
             if value.is_none() {
-                out.error(format_args!("expected field {name} not found"));
+                if !out.is_other_part(point, std::slice::from_ref(name)) {
+                    out.error(format_args!("expected field {name} not found"));
+                }
             } else if value != last.as_ref().and_then(|last| last.get(name)) {
                 *last = Some(point.fields.clone());
                 return Step::Keep;

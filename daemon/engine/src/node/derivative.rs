@@ -112,6 +112,9 @@ impl Transform for Derivative {
 
     fn apply(&mut self, previous: &mut Previous, point: PointView<'_>, out: &mut Out<'_>) -> Step {
         let step = self.step(previous, point);
+        if step.is_err() && out.is_other_part(point, std::slice::from_ref(&self.field)) {
+            return Step::Drop;
+        }
         out.ok(step.map_err(|e| format!("cannot perform derivative: {e}"))).unwrap_or(Step::Drop)
     }
 }

@@ -71,7 +71,12 @@ impl NodeDefinition for Eval {
             let (name, is_tag) = (name.clone(), self.tags.contains(name));
             steps.push(NamedExpression { expression, name, is_tag, read_later: false });
         }
-        Ok(EvalNode { steps, keep: self.keep.clone(), results: Vec::new() }.into_node())
+        let kept = self.keep.iter().flatten();
+        let read = steps.iter().flat_map(|step| step.expression.references());
+        let inputs = read.chain(kept.filter(|name| !self.names.contains(name)));
+        let is_result = |name: &Str| steps.iter().any(|step| step.read_later && step.name == *name);
+        let inputs = inputs.filter(|name| !is_result(name)).cloned().collect();
+        Ok(EvalNode { steps, inputs, keep: self.keep.clone(), results: Vec::new() }.into_node())
     }
 }
 
@@ -85,6 +90,8 @@ struct NamedExpression {
 
 struct EvalNode {
     steps: Vec<NamedExpression>,
+    /// The fields and tags that it reads or keeps.
+    inputs: Box<[Str]>,
     keep: Option<Vec<Str>>,
     /// The results for the current point; the buffer is reused.
     results: Vec<(Str, LValue)>,
@@ -121,6 +128,7 @@ impl Transform for EvalNode {
             Ok(new) => return Step::Replace(new),
             // A quiet `eval` does not even count errors.
             Err(_) if out.is_quiet() => {}
+            Err(_) if out.is_other_part(point, &self.inputs) => {}
             Err(Failure::Lambda(step, error)) => {
                 self.steps[step].expression.report(&error, point, CONTEXT, out);
             }

@@ -225,8 +225,12 @@ impl Call {
     ) -> Option<&'a Value> {
         let field = &self.field;
         let Some(value) = point.fields.get(field) else {
-            let advice = advice::for_missing(field, point);
-            out.error(format_args!("field {field} missing from point cannot aggregate{advice}"));
+            if !out.is_other_part(point, std::slice::from_ref(field)) {
+                let advice = advice::for_missing(field, point);
+                out.error(format_args!(
+                    "field {field} missing from point cannot aggregate{advice}"
+                ));
+            }
             return None;
         };
         self.accepts(value.kind(), expected, out).then_some(value)

@@ -211,10 +211,19 @@ impl K8sAutoscaleNode {
             (!current_field.is_empty()).then(|| (current_field.clone(), LValue::Int(current)));
         let view = point.view();
         let work = Work::default();
+        let inputs = || -> Vec<Str> {
+            self.replicas
+                .references()
+                .iter()
+                .filter(|name| *name != current_field)
+                .cloned()
+                .collect()
+        };
         let wanted = match self.replicas.evaluate(view, extra.as_slice(), out.now(), &work, state) {
             Ok(LValue::Int(wanted)) => Ok(wanted),
             Ok(other) => Err(format!("expected an int, got {}", other.kind())),
             Err(EvalError::FirstReading) => return,
+            Err(_) if out.is_other_part(view, &inputs()) => return,
             Err(error) => {
                 Err(advice::for_lambda(&error, self.replicas.references(), view).to_string())
             }

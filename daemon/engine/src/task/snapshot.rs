@@ -4,13 +4,15 @@ use model::{Str, Time};
 
 use super::{ClockStep, Task};
 use crate::snapshot::{self, Resumption, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
+use crate::split::SplitPoints;
 
 impl Task {
     /// Copies the state of all nodes. Statistics, and messages that are queued behind an open request,
     /// are left out.
     pub fn snapshot(&self, times: SnapshotTimes) -> Snapshot {
         let nodes = self.graph.slots.iter().map(|slot| (slot.info.name.clone(), slot.save()));
-        Snapshot { times, seen: self.seen.clone(), nodes: nodes.collect() }
+        let parts = self.graph.context.split.parts();
+        Snapshot { times, seen: self.seen.clone(), parts, nodes: nodes.collect() }
     }
 
     /// Continues a task that has just started from an encoded snapshot of the same script.
@@ -25,6 +27,7 @@ impl Task {
             return Err(SnapshotError::OtherNodes);
         }
         self.seen = from.read()?;
+        self.graph.context.split = SplitPoints::new(from.read()?, &self.plan);
         for slot in &mut self.graph.slots {
             if from.read::<Str>()? != slot.info.name {
                 return Err(SnapshotError::OtherNodes);

@@ -7,6 +7,7 @@ use crate::graph::{Sending, Slot};
 use crate::node::alert::Alert;
 use crate::plan::Lookback;
 use crate::snapshot::{Resumption, Snapshot, SnapshotOrigin, SnapshotTimes};
+use crate::split::SplitPoints;
 use crate::{World, snapshot};
 
 impl Task {
@@ -21,13 +22,15 @@ impl Task {
         // Nodes can exchange their state only in its encoded form.
         let nodes = pairs().map(|(_, id)| ("".into(), old.graph.slots[id].save())).collect();
         let times = SnapshotTimes { gap: (now, now), taken: now };
-        let bytes = Snapshot { times, seen: old.seen.clone(), nodes }.encode();
+        let parts = old.graph.context.split.parts();
+        let bytes = Snapshot { times, seen: old.seen.clone(), parts, nodes }.encode();
         let needs = self.plan.lookbacks();
         let needed = old.plan.lookbacks();
         let mut read = || -> Result<_, snapshot::SnapshotError> {
             let (_, mut from) = snapshot::open(&bytes)?;
             from.read::<usize>()?;
             self.seen = from.read()?;
+            self.graph.context.split = SplitPoints::new(from.read()?, &self.plan);
             for (id, old_id) in pairs() {
                 from.read::<model::Str>()?;
                 let slot = &mut self.graph.slots[id];

@@ -63,7 +63,8 @@ pub(super) fn check(
         length = length.max(end);
     }
     points.sort_by_key(|arrival| arrival.at);
-    given.points(&points.iter().map(|arrival| arrival.point.clone()).collect::<Vec<_>>());
+    let input: Vec<_> = points.iter().map(|arrival| arrival.point.clone()).collect();
+    given.points(&input);
     let mut answers = Answers::default();
     for (part, sources) in &test.answers.0 {
         let (lines, end) = data::read(sources, folder, start, &script.dbrps()[0])?;
@@ -81,6 +82,7 @@ pub(super) fn check(
 
     let sideloads = Arc::new(suite.sideload.with(&test.sideload));
     let mut simulation = Simulation::start(script, handlers, sideloads, start, Some(answers))?;
+    simulation.preview(&input);
     for (number, planned) in (1..).zip(&test.silences) {
         simulation.add_silence(planned.to_silence(number, start)?);
     }

@@ -109,6 +109,11 @@ impl Simulation {
         self.loop_back()
     }
 
+    /// See [`engine::Task::preview`].
+    pub(super) fn preview(&mut self, points: &[Arc<Point>]) {
+        self.player.preview(points);
+    }
+
     /// Advances to a time, and acknowledges an alert.
     pub(super) fn acknowledge(&mut self, at: Time, id: &str) -> Result<(), String> {
         self.pass(at)?;

@@ -1,5 +1,7 @@
 //! Runs the command as users do: on the examples, on the page in the docs, and on failing tests.
 
+mod split;
+
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
