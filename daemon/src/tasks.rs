@@ -11,6 +11,7 @@ mod define;
 pub(crate) mod definition;
 pub(crate) mod ending;
 pub(crate) mod findings;
+mod history;
 pub(crate) mod host;
 pub(crate) mod inspect;
 pub(crate) mod link;

@@ -102,6 +102,8 @@ pub(crate) struct PlannedNode {
     is_nondeterministic: bool,
     /// One of its lambdas remembers earlier points.
     has_stateful_lambda: bool,
+    /// The longest period of `rate` in its lambdas; `None` if they do not call it.
+    pub(crate) rate_period: Option<Duration>,
 }
 
 impl PlannedNode {

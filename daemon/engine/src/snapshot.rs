@@ -4,11 +4,14 @@
 //! copies on write. Any thread can then encode it while the task goes on.
 //!
 //! ```text
-//! snapshot = FORMAT, times, the series seen, the parts of points, (node name, its fields)…, checksum of all this
+//! snapshot = FORMAT, times, the series seen, the parts of points, the nodes without history,
+//!            (node name, its fields)…, checksum of all this
 //! ```
 
 pub(crate) mod codec;
 mod values;
+
+use std::collections::BTreeMap;
 
 use model::{Duration, Group, Str, Time};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
@@ -58,6 +61,7 @@ pub struct Snapshot {
     pub(crate) times: SnapshotTimes,
     pub(crate) seen: Seen,
     pub(crate) parts: Parts,
+    pub(crate) input_since: BTreeMap<usize, Time>,
     pub(crate) nodes: Vec<(Str, SavedFields)>,
 }
 
@@ -80,6 +84,7 @@ impl Snapshot {
         to.plain(&(self.times.gap, self.times.taken, self.nodes.len()));
         self.seen.encode(&mut to);
         self.parts.encode(&mut to);
+        self.input_since.encode(&mut to);
         for (name, fields) in self.nodes {
             name.encode(&mut to);
             for field in fields {

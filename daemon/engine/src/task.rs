@@ -10,12 +10,13 @@ mod dot;
 mod dropped;
 mod failure;
 mod forget;
+mod history;
 mod outline;
 mod snapshot;
 mod stats;
 mod succession;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration as Elapsed;
@@ -198,6 +199,10 @@ pub struct Task {
     ungrouped: Group,
     throughput: Throughput,
     points: u64,
+    /// The wall-clock time at which it got its first point.
+    first_input: Option<Time>,
+    /// The ids of the nodes that lack their history, each with the time at which its input began.
+    input_since: BTreeMap<usize, Time>,
     /// After [`Task::stop`]: the id of the next node to finish.
     finishing: Option<usize>,
     /// The task stops because of [`Task::suspend`].
@@ -233,6 +238,8 @@ impl Task {
             ungrouped: Group::none(),
             throughput: Throughput::default(),
             points: 0,
+            first_input: None,
+            input_since: BTreeMap::new(),
             finishing: None,
             is_suspending: false,
         })
@@ -258,6 +265,7 @@ impl Task {
             return points.len();
         }
         self.graph.begin_call(now);
+        self.first_input.get_or_insert(now);
         self.preview(now, points);
         let until = world.clock() + TIME_SLICE;
         let mut done = 0;

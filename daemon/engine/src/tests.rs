@@ -11,6 +11,7 @@ mod columns;
 mod edits;
 mod fleet;
 mod flow;
+mod history;
 mod index;
 mod influxdb_out;
 mod inputs;

@@ -25,6 +25,8 @@ pub struct Read {
 /// The next part of a [`Read`].
 #[derive(Clone, Debug)]
 pub enum Slice {
+    /// A history has too many points, so it begins only at this time. It is the first slice.
+    Begins(Time),
     Points(Arc<[Arc<Point>]>),
     End,
     Failed(String),
@@ -45,6 +47,9 @@ enum Stage {
         /// The points that those nodes have had.
         had: Seen,
         has_points: bool,
+        /// True unless the task is new and reads all that it needs. Then nobody expects it to
+        /// alert before its series are old enough.
+        reports_wait: bool,
     },
     Gap(Missed),
 }
@@ -84,8 +89,7 @@ impl CatchUp {
         gaps: &mut Vec<Gap>,
     ) -> Option<Self> {
         let present = state.missed.map_or(state.began, |missed| missed.clock);
-        let lookback =
-            state.task.lookback().min(Duration(spec.catch_up.0.saturating_add(MAX_LATENESS.0)));
+        let lookback = state.task.limited_lookback(spec.usual_history());
         if spec.catch_up.0 > 0
             && lookback.0 > 0
             && let Ok(past) = spec.start()
@@ -95,6 +99,7 @@ impl CatchUp {
                 past: Box::new(past),
                 had: state.task.seen.clone(),
                 has_points: false,
+                reports_wait: spec.settings.has_run || lookback < state.task.lookback(),
             };
             return Some(Self::new(stage, read, read.from, spec));
         }
@@ -111,6 +116,14 @@ impl CatchUp {
         }
         let from = missed.from.max(earliest.minus(MAX_LATENESS));
         Some(Self::new(Stage::Gap(missed), Read { from, until: now }, missed.clock, spec))
+    }
+
+    /// Skips the beginning of a history, so that no `deadman` takes that time for silence.
+    fn begin_later(&mut self, time: Time) {
+        if let Stage::History { reports_wait, .. } = &mut self.stage {
+            *reports_wait = true;
+            self.clock = time;
+        }
     }
 
     fn new(stage: Stage, read: Read, clock: Time, spec: &TaskSpec) -> Self {
@@ -151,6 +164,7 @@ impl CatchUp {
         self.is_reading = false;
         let points = match slice {
             Slice::Points(points) => points,
+            Slice::Begins(time) => return self.begin_later(time),
             Slice::End => return self.has_all = true,
             Slice::Failed(why) => return self.failure = Some(why),
         };
@@ -265,9 +279,17 @@ impl CatchUp {
     pub(crate) fn end(self, state: &mut State, now: Time, world: &dyn World) -> Option<Gap> {
         let Self { stage, read, failure, .. } = self;
         let from = match stage {
-            Stage::History { past, has_points, .. } => {
+            Stage::History { past, has_points, reports_wait, .. } => {
                 // Without points, InfluxDB may not be the source of the task, and a `deadman` must not count that time.
                 let past = (has_points && failure.is_none()).then_some(*past);
+                let is_unread = failure.is_some() || state.task.seen.is_fed_directly;
+                let since = match &past {
+                    Some(past) => reports_wait.then(|| past.first_input().unwrap_or(read.from)),
+                    None => is_unread.then_some(read.until),
+                };
+                if let Some(since) = since {
+                    state.task.lack_history_before(since, now);
+                }
                 state.task.take_history(past);
                 read.from
             }

@@ -47,6 +47,11 @@ impl TaskSpec {
         Task::start(&self.plan, &self.settings)
     }
 
+    /// The length of history that the task may read regardless of the number of its points.
+    pub fn usual_history(&self) -> model::Duration {
+        model::Duration(self.catch_up.0.saturating_add(MAX_LATENESS.0))
+    }
+
     pub(crate) fn is_batch(&self) -> bool {
         self.plan.task_type() == tick::TaskType::Batch
     }

@@ -3,6 +3,7 @@
 //! Requests that come close together are served in one [`round`], which reads each measurement once. [`probe`] finds
 //! the gaps of running tasks.
 
+mod budget;
 pub(crate) mod probe;
 mod round;
 
@@ -11,6 +12,7 @@ use std::time::Duration;
 
 use engine::Filter;
 use influx::Client;
+use model::Time;
 use parking_lot::Mutex;
 use replica::{Dbrp, Read, Slice, TaskSpec};
 use tokio::sync::{Notify, mpsc};
@@ -19,6 +21,7 @@ use tokio::time::{Instant, sleep};
 use self::round::Round;
 use super::subscriptions::Subscriptions;
 use crate::influxdb::InfluxDbs;
+use crate::system::clock;
 
 /// A round begins when no request has come for the first of these times, or else after the second.
 const GATHERING: (Duration, Duration) = (Duration::from_millis(300), Duration::from_secs(10));
@@ -47,6 +50,8 @@ struct Lane {
 
 struct Request {
     read: Read,
+    /// The points from this time on are read regardless of their number.
+    usual_from: Time,
     dbrps: Arc<[Dbrp]>,
     wanted: Vec<Filter>,
     slices: mpsc::Sender<Slice>,
@@ -89,12 +94,13 @@ impl Reader {
             let dbrps = spec.settings.dbrps.clone();
             let wanted = spec.plan.wanted();
             let lane = if read.until.since(read.from) <= SHORT { &self.short } else { &self.long };
-            lane.waiting.lock().push(Request { read, dbrps, wanted, slices: sender });
+            let usual_from = read.until.min(clock::now()).minus(spec.usual_history());
+            lane.waiting.lock().push(Request { read, usual_from, dbrps, wanted, slices: sender });
             lane.requested.notify_one();
             Reading { read, slices }
         });
         let slice = reading.slices.recv().await;
-        if matches!(slice, Some(Slice::Points(_))) {
+        if matches!(slice, Some(Slice::Begins(_) | Slice::Points(_))) {
             *open = Some(reading);
         }
         slice.unwrap_or_else(|| Slice::Failed("the task took too long to handle them".to_owned()))
@@ -114,7 +120,8 @@ impl Reader {
                 count = lane.waiting.lock().len();
                 sleep(GATHERING.0).await;
             }
-            let requests = std::mem::take(&mut *lane.waiting.lock());
+            let mut requests = std::mem::take(&mut *lane.waiting.lock());
+            self.shorten(&mut requests).await;
             Round::new(self, requests).run().await;
         }
     }

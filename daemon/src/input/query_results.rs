@@ -42,12 +42,12 @@ impl Measurements {
         )
     }
 
-    fn select(&self, times: &Range<Time>, clauses: &str) -> String {
+    fn select(&self, fields: &str, times: &Range<Time>, clauses: &str) -> String {
         let database = ident(&self.dbrp.0);
         let Range { start, end } = times;
         let from = self.in_database();
         format!(
-            "SELECT * FROM {database}.{from} WHERE time >= {} AND time < {} {clauses}",
+            "SELECT {fields} FROM {database}.{from} WHERE time >= {} AND time < {} {clauses}",
             start.0, end.0
         )
     }
@@ -81,10 +81,18 @@ impl Measurements {
         client: &Client,
         times: &Range<Time>,
     ) -> Result<Option<Time>, String> {
-        let statement = self.select(times, "ORDER BY time DESC LIMIT 1");
+        let statement = self.select("*", times, "ORDER BY time DESC LIMIT 1");
         let found = within(QUICK_LIMIT, client.select::<Vec<Series>>(&statement)).await?;
         let rows = found.into_iter().flat_map(|(all, _)| all).flat_map(|series| series.values);
         Ok(rows.filter_map(|row| row.first()?.as_i64()).max().map(Time))
+    }
+
+    /// The number of points in a range, as far as the most frequent field tells.
+    pub(crate) async fn count(&self, client: &Client, times: &Range<Time>) -> Result<u64, String> {
+        let statement = self.select("count(*)", times, "");
+        let found = within(QUICK_LIMIT, client.select::<Vec<Series>>(&statement)).await?;
+        let rows = found.into_iter().flat_map(|(all, _)| all).flat_map(|series| series.values);
+        Ok(rows.filter_map(|row| row.iter().skip(1).filter_map(Json::as_u64).max()).sum())
     }
 
     /// Appends the points of a range, series by series. Stops early once there are more than `limit`.
@@ -95,7 +103,7 @@ impl Measurements {
         limit: usize,
         points: &mut Vec<Arc<Point>>,
     ) -> Result<(), String> {
-        let statement = self.select(times, "GROUP BY *");
+        let statement = self.select("*", times, "GROUP BY *");
         let Some(mut parts) = within(CHUNK_LIMIT, client.select_in_parts(&statement)).await? else {
             return Ok(());
         };

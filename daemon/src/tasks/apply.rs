@@ -50,6 +50,9 @@ pub(crate) async fn apply(
         task_plan.commit().await.map_err(interrupted)?;
         handler_plan.delete(&tasks.runner).await.map_err(interrupted)?;
         tasks.wait_until_all_ready(&changed).await;
+        let ids: Vec<&str> = changed.iter().map(|task| &*task.id).collect();
+        let notes = tasks.note_lacking_history(&ids).await;
+        applied.notes.extend(notes.iter().map(|(id, note)| format!("task {id}: {note}")));
     }
     applied.notes.extend(tasks.notes_about(&changed).await);
     Ok(applied)

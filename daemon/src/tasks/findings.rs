@@ -79,6 +79,7 @@ impl Tasks {
         }
         notes.extend(self.note_shared_id(&task));
         notes.extend(self.likely_mistakes(&task));
+        notes.extend(self.note_lacking_history(&[id]).await.into_iter().map(|(_, note)| note));
         notes
     }
 

@@ -29,7 +29,7 @@ use std::sync::Arc;
 
 use model::Time;
 
-pub use rate::covers_most;
+pub use rate::{covers_most, rate_period};
 pub use scope::{Found, PointScope, Scope};
 pub use stateful::FunctionState;
 pub use value::{LKind, LValue};

@@ -9,7 +9,7 @@ use e2e::cluster::holds_nothing;
 use e2e::{Influxd, Member, Receiver, until};
 use serde_json::json;
 
-use crate::problems::{follow, problems};
+use crate::problems::{HISTORY, follow, problems, put, reported};
 
 const SOON: Duration = Duration::from_secs(30);
 
@@ -66,6 +66,30 @@ fn new_tasks_share_their_reads() {
     site.sends(&ids.map(|id| (format!("{id} on"), "CRITICAL")).collect::<Vec<_>>());
     let reads = site.influxd.reads();
     assert!((1..=15).contains(&reads), "50 tasks have caused {reads} reads");
+}
+
+#[test]
+fn a_long_history_is_read_unless_it_has_too_many_points() {
+    let Some(mut site) = Site::start(&[]) else { return };
+    site.member.stop(SOON);
+    for (name, step) in [("sparse", 60), ("dense", 1)] {
+        let line = |ago| format!("{name},host=a v=1 {}000000000\n", site.end - ago);
+        let lines: String = (0..31 * 3600).step_by(step).map(line).collect();
+        site.influxd.write("telegraf", &lines);
+    }
+    // With so little memory, a history may have 75 000 points.
+    site.member.set("[task]", "memory-limit", "40").run();
+    gets_points(&site.member, &site.influxd);
+    let rule = r#".groupBy('host')|alert().crit(lambda: "v" > 0).for(30h)"#;
+    for (id, is_cut) in [("sparse", false), ("dense", true)] {
+        let file = put(&site.member, "rule.tick", &format!("stream|from('{id}'){rule}{EVENT}"));
+        let file = file.to_str().expect("UTF-8");
+        site.member.cli(&["define", id, "-tick", file, "-dbrp", "telegraf.autogen"]);
+        let said = format!("{:?}", site.member.cli(&["enable", id]));
+        assert_eq!(said.contains("cannot alert until"), is_cut, "{said}");
+    }
+    reported(std::slice::from_ref(&site.member), &HISTORY, || ());
+    site.sends(&[("sparse a", "CRITICAL")]);
 }
 
 #[test]

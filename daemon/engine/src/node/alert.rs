@@ -209,7 +209,7 @@ impl Alert {
     }
 
     /// Equal for nodes whose conditions have the same stateful functions.
-    fn function_calls(&self) -> Vec<Option<u64>> {
+    pub(crate) fn function_calls(&self) -> Vec<Option<u64>> {
         let lambdas = self.conditions.iter().chain(&self.resets);
         lambdas.map(|lambda| lambda.as_ref().map(fingerprint::of_calls)).collect()
     }

@@ -110,6 +110,7 @@ impl<'a> PlanBuilder<'a> {
             quiet: false,
             is_nondeterministic: false,
             has_stateful_lambda: false,
+            rate_period: None,
         });
         if let Some(watched) = watched {
             push(&mut self.nodes[watched].watchers, id);
@@ -248,6 +249,10 @@ fn has_stateful_lambda(args: &[Value]) -> bool {
     args.iter().any(|arg| matches!(arg, Value::Lambda(lambda) if lambda.calls(&STATEFUL)))
 }
 
+fn rate_period(args: &[Value]) -> Option<Duration> {
+    Args(args).lambdas().iter().filter_map(|lambda| tick::lambda::rate_period(&lambda.expr)).max()
+}
+
 impl tick::Builder for PlanBuilder<'_> {
     fn root(&mut self, task_type: TaskType) -> NodeRef {
         let id = match task_type {
@@ -291,6 +296,7 @@ impl tick::Builder for PlanBuilder<'_> {
         self.nodes[id].calls.add(name, &args);
         self.nodes[id].is_nondeterministic = is_nondeterministic(&args);
         self.nodes[id].has_stateful_lambda = has_stateful_lambda(&args);
+        self.nodes[id].rate_period = rate_period(&args);
         Ok(node)
     }
 
@@ -306,6 +312,7 @@ impl tick::Builder for PlanBuilder<'_> {
         node.arguments += args.len() as u32;
         node.is_nondeterministic |= is_nondeterministic(&args);
         node.has_stateful_lambda |= has_stateful_lambda(&args);
+        node.rate_period = node.rate_period.max(rate_period(&args));
         if name == QUIET.name {
             node.quiet = true;
             return Ok(self.refer(id, part));

@@ -12,7 +12,8 @@ impl Task {
     pub fn snapshot(&self, times: SnapshotTimes) -> Snapshot {
         let nodes = self.graph.slots.iter().map(|slot| (slot.info.name.clone(), slot.save()));
         let parts = self.graph.context.split.parts();
-        Snapshot { times, seen: self.seen.clone(), parts, nodes: nodes.collect() }
+        let input_since = self.input_since.clone();
+        Snapshot { times, seen: self.seen.clone(), parts, input_since, nodes: nodes.collect() }
     }
 
     /// Continues a task that has just started from an encoded snapshot of the same script.
@@ -28,6 +29,7 @@ impl Task {
         }
         self.seen = from.read()?;
         self.graph.context.split = SplitPoints::new(from.read()?, &self.plan);
+        self.input_since = from.read()?;
         for slot in &mut self.graph.slots {
             if from.read::<Str>()? != slot.info.name {
                 return Err(SnapshotError::OtherNodes);

@@ -1,6 +1,8 @@
 //! Carries the state of a task over to its next version, and gives the other nodes their history.
 
-use model::{Duration, Time};
+use std::collections::BTreeMap;
+
+use model::Time;
 
 use super::Task;
 use crate::graph::{Sending, Slot};
@@ -23,7 +25,9 @@ impl Task {
         let nodes = pairs().map(|(_, id)| ("".into(), old.graph.slots[id].save())).collect();
         let times = SnapshotTimes { gap: (now, now), taken: now };
         let parts = old.graph.context.split.parts();
-        let bytes = Snapshot { times, seen: old.seen.clone(), parts, nodes }.encode();
+        let bytes =
+            Snapshot { times, seen: old.seen.clone(), parts, input_since: BTreeMap::new(), nodes }
+                .encode();
         let needs = self.plan.lookbacks();
         let needed = old.plan.lookbacks();
         let mut read = || -> Result<_, snapshot::SnapshotError> {
@@ -31,7 +35,9 @@ impl Task {
             from.read::<usize>()?;
             self.seen = from.read()?;
             self.graph.context.split = SplitPoints::new(from.read()?, &self.plan);
+            self.input_since = from.read()?;
             for (id, old_id) in pairs() {
+                self.input_since.extend(old.input_since.get(&old_id).map(|since| (id, *since)));
                 from.read::<model::Str>()?;
                 let slot = &mut self.graph.slots[id];
                 slot.restore(&mut from)?;
@@ -42,6 +48,10 @@ impl Task {
                     || (is_streak && needs[id] > needed[old_id]);
                 if let Some(alert) = old.plan.nodes[old_id].get::<Alert>() {
                     slot.node.succeed(alert);
+                    // A condition whose calls have changed has lost the readings of its `rate`.
+                    let new = &self.plan.nodes[id];
+                    slot.info.is_empty |= new.rate_period > Some(model::Duration(0))
+                        && new.get().map(Alert::function_calls) != Some(alert.function_calls());
                 }
             }
             Ok(from.groups)
@@ -50,16 +60,6 @@ impl Task {
         let resumption =
             Resumption { origin: SnapshotOrigin::Peer, taken: now, now, groups: &groups };
         self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));
-    }
-
-    /// The history that the nodes without state need. It is huge if the script does not tell.
-    pub fn lookback(&self) -> Duration {
-        // The results of an agent come at any time, so they could not be told from those of live points.
-        if !self.plan.agents().is_empty() {
-            return Duration(0);
-        }
-        let nodes = self.plan.lookbacks().into_iter().zip(&self.graph.slots);
-        nodes.filter(|(_, slot)| slot.info.is_empty).map(|(time, _)| time).max().unwrap_or_default()
     }
 
     /// Takes the nodes that have no state from `past`: a task of the same plan that has had the history.

@@ -40,6 +40,9 @@ impl Replica {
             }));
             self.report_progress();
         } else {
+            if self.spec.settings.has_run {
+                self.state.task.lack_history_before(self.state.began, self.state.began);
+            }
             self.state.task.take_history(None);
             self.run_from(now);
         }

@@ -279,6 +279,22 @@ fn a_new_task_sends_the_alerts_that_are_on_and_then_goes_on_like_an_old_one() {
 }
 
 #[test]
+fn a_task_that_gets_too_little_history_knows_when_it_can_alert() {
+    for (has_run, fault, hours) in
+        [(false, None, None), (true, None, Some(2)), (false, Some(Fault::Cut), Some(2))]
+    {
+        let mut lab = Lab::new(RULES[0]);
+        lab.spec = spec("|alert().crit(lambda: TRUE).for(150m)", has_run);
+        lab.run_until(10);
+        lab.fault = fault;
+        lab.start(None);
+        let now = lab.now().wall;
+        let until = lab.replica.expect("it runs").task().cannot_alert_until(now);
+        assert_eq!(until.map(|until| until.since(now).to_std().as_secs() / 3600), hours);
+    }
+}
+
+#[test]
 fn an_edit_keeps_the_old_nodes_and_gives_the_new_ones_their_history() {
     let rule = |period: u32| {
         format!(

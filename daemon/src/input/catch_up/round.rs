@@ -17,7 +17,9 @@ use crate::input::query_results::{IntegerFields, Measurements, QUICK_LIMIT};
 /// The length of the first slice, and the bounds of the others.
 const FIRST_LENGTH: Duration = Duration::from_secs(60);
 const MIN_LENGTH: Duration = Duration::from_secs(1);
-const MAX_LENGTH: Duration = Duration::from_secs(900);
+const MAX_LENGTH: Duration = Duration::from_secs(6 * 3600);
+/// A request joins a slice that begins at most this long before it.
+const MAX_EARLY: Duration = Duration::from_secs(900);
 /// A slice with this many times the points that it should have is read again in a shorter form.
 const MAX_EXCESS: usize = 3;
 /// The end of a read is one slice of at least this length, unless that has too many points. If late points were
@@ -58,6 +60,8 @@ impl<'a> Round<'a> {
                 let Some((_, next)) = self.later.last() else { return };
                 start = start.max(next.read.from);
             }
+            let waits = self.later.iter().map(|(_, request)| request.read.from.since(start));
+            length = waits.filter(|wait| *wait > MAX_EARLY).fold(length, Duration::min);
             let last = end.filter(|end| end.minus(LAST_LENGTH) < start.plus(length));
             let times = start..last.unwrap_or(start.plus(length));
             while let Some((key, request)) = self.later.pop_if(|(_, it)| it.read.from < times.end) {

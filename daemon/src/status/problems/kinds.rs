@@ -57,7 +57,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 31] = [
+pub(super) const KINDS: [ProblemKind; 32] = [
     kind(RECEIVER, RETRY, receivers),
     kind("crash", Duration::ZERO, crashes),
     kind("member-crashed", Duration::ZERO, crashed_member),
@@ -75,6 +75,7 @@ pub(super) const KINDS: [ProblemKind; 31] = [
     kind("invalid-lines", Duration::ZERO, invalid_lines),
     kind("no-handler", RETRY, unrouted_alerts),
     kind("shared-id", Duration::ZERO, shared_ids),
+    kind("no-history", Duration::ZERO, lacking_history),
     kind("gap", Duration::ZERO, gaps),
     kind("behind", Duration::ZERO, lagging_tasks),
     kind("point-time", Duration::ZERO, point_times),
@@ -270,6 +271,15 @@ fn invalid_lines(seen: &Observation<'_>) -> Vec<Symptom> {
         Symptom { count: it.total, ..symptom("invalid lines", text, remedy) }
     });
     found.into_iter().collect()
+}
+
+fn lacking_history(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "wait, or shorten its period; if InfluxDB has the points, raise [task] catch-up and reload the task";
+    let found = seen.lacking_history.iter().map(|(id, until)| {
+        let text = format!("task {id} cannot alert until {until}, because it lacks history");
+        symptom(format!("task {id}"), text, remedy)
+    });
+    found.collect()
 }
 
 fn gaps(seen: &Observation<'_>) -> Vec<Symptom> {

@@ -52,6 +52,8 @@ pub(super) struct Observation<'a> {
     pub(super) lagging_tasks: BTreeMap<replica::Cause, Vec<Str>>,
     /// The recent times whose points tasks could not read from InfluxDB.
     pub(super) gaps: Vec<(Str, replica::Gap)>,
+    /// Tasks that lack history, and the time until which they cannot alert.
+    pub(super) lacking_history: Vec<(Str, Time)>,
     /// Recent losses: the things lost, their number, and the reason.
     pub(super) losses: Vec<(String, u64, String)>,
     /// Tasks that have recently dropped data because of its times.
@@ -87,6 +89,7 @@ struct TaskFacts {
     failing: Vec<(Str, engine::Failure)>,
     lagging: BTreeMap<replica::Cause, Vec<Str>>,
     gaps: Vec<(Str, replica::Gap)>,
+    lacking_history: Vec<(Str, Time)>,
     /// The number of points that each task has dropped because it could not keep up.
     dropped: Vec<(Str, u64)>,
     mistimed: Vec<(Str, Vec<engine::DroppedSeries>)>,
@@ -246,8 +249,14 @@ impl Observer {
         let facts = move |member: &Member| MemberFacts::of(member, &failing, &audit, reconnected);
         let mut member = self.app.member.look(facts).await?;
         let now = clock::now();
-        let TaskFacts { failing: failing_tasks, lagging: lagging_tasks, gaps, dropped, mistimed } =
-            self.tasks(now).await;
+        let TaskFacts {
+            failing: failing_tasks,
+            lagging: lagging_tasks,
+            gaps,
+            lacking_history,
+            dropped,
+            mistimed,
+        } = self.tasks(now).await;
         let losses = self.losses(member.overflowed, dropped, now);
         let up = member.members.iter().filter(|member| member.status.is_active());
         let up = up.map(|member| (member.id, member.addresses.api.clone())).collect();
@@ -271,6 +280,7 @@ impl Observer {
             failing_tasks,
             lagging_tasks,
             gaps,
+            lacking_history,
             losses,
             mistimed,
             skews,
@@ -300,12 +310,14 @@ impl Observer {
             let dropped = running.feed.dropped();
             let off: Vec<_> = running.task().dropped().lasting(now).cloned().collect();
             let gap = running.gap.as_deref().cloned();
+            let ready = running.task().cannot_alert_until(now);
             let is_well = failure.is_none()
                 && cause.is_none()
                 && dropped == 0
                 && off.is_empty()
-                && gap.is_none();
-            (!is_well).then(|| Box::new((failure, cause, dropped, off, gap)))
+                && gap.is_none()
+                && ready.is_none();
+            (!is_well).then(|| Box::new((failure, cause, dropped, off, gap, ready)))
         };
         let seen = tasks.look_at(&tasks.running(), look).await;
         let is_tasks_fault = |failure: &engine::Failure| {
@@ -317,7 +329,8 @@ impl Observer {
         let mut facts = TaskFacts::default();
         for (id, symptoms) in seen {
             let Some(symptoms) = symptoms else { continue };
-            let (failure, cause, dropped, off, gap) = *symptoms;
+            let (failure, cause, dropped, off, gap, ready) = *symptoms;
+            facts.lacking_history.extend(ready.map(|until| (id.clone(), until)));
             let gap = gap.filter(|gap| now.since(gap.until).to_std() < GAP_SHOWN);
             facts.gaps.extend(gap.map(|gap| (id.clone(), gap)));
             if let Some(cause) = cause {

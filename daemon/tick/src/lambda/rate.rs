@@ -117,6 +117,11 @@ pub(super) fn counters(expr: &Expr) -> impl Iterator<Item = Counter> {
     })
 }
 
+/// The longest period of the calls of `rate`, or `None` if there are no such calls.
+pub fn rate_period(expr: &Expr) -> Option<Duration> {
+    counters(expr).map(|counter| counter.period).max()
+}
+
 fn counter_of(call: &Call) -> Option<Counter> {
     let (Expr { kind: ExprKind::Reference(field), .. }, rest) = call.args.split_first()? else {
         return None;
