@@ -73,8 +73,8 @@ pub(crate) struct Policy {
     pub(crate) lateness: Duration,
     /// Points that are further ahead of the clock pass without moving any time.
     pub(crate) max_ahead: Duration,
-    /// Beyond this, the points that are due next go on early.
-    pub(crate) max_held_bytes: usize,
+    /// Bounds the held points, the stale points of a minute, and the series of each group.
+    pub(crate) max_bytes: usize,
 }
 
 /// What a stage has for its node.
@@ -105,6 +105,9 @@ pub(crate) struct Stage {
     outputs: VecDeque<Output>,
     /// It has delayed points in order to combine series.
     has_waited: bool,
+    /// The current minute of the wall clock, and the bytes of its stale points.
+    stale_minute: Time,
+    stale_bytes: usize,
 }
 
 /// A point or batch that reaches a stage.
@@ -131,6 +134,8 @@ impl Stage {
             occurrences: Occurrences::default(),
             outputs: VecDeque::new(),
             has_waited: false,
+            stale_minute: Time(0),
+            stale_bytes: 0,
         }
     }
 
@@ -236,7 +241,7 @@ impl Stage {
 
     fn hold(&mut self, now: Time, (group, lane): (&Group, Lane), held: Held, due: Time) {
         self.state.holding.push(group, lane, held, due);
-        while self.state.holding.bytes() > self.policy.max_held_bytes {
+        while self.state.holding.bytes() > self.policy.max_bytes {
             self.handle_timeout(now);
         }
     }
@@ -275,9 +280,7 @@ impl Stage {
             Verdict::Pass(timing) => Output::Message(held.message, Marks { timing, ..held.marks }),
             Verdict::Repeat => Output::Dropped(held.message, DropReason::Repeated),
             Verdict::Stale => {
-                if let Some(timeline) = self.state.timelines.get_mut(group) {
-                    timeline.keep_stale(held.clone());
-                }
+                self.keep_stale(now, group, &held);
                 Output::Dropped(held.message, DropReason::Stale)
             }
             Verdict::Restart { rewind, mut kept } => {
@@ -287,6 +290,20 @@ impl Stage {
             }
         };
         self.outputs.push_back(output);
+    }
+
+    /// Keeps a point in case its series begins anew with it, unless a large import is under way.
+    fn keep_stale(&mut self, now: Time, group: &Group, held: &Held) {
+        let minute = now.truncate(Duration::from_secs(60));
+        if std::mem::replace(&mut self.stale_minute, minute) != minute {
+            self.stale_bytes = 0;
+        }
+        self.stale_bytes += held.bytes();
+        if self.stale_bytes <= self.policy.max_bytes
+            && let Some(timeline) = self.state.timelines.get_mut(group)
+        {
+            timeline.keep_stale(held.clone());
+        }
     }
 
     /// Queues the points with which a series begins anew. Other series of its host follow soon.

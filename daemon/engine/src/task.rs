@@ -437,10 +437,10 @@ fn start_stages(
     let lateness = plan.lateness(settings);
     let roles = plan.stages();
     let count = roles.iter().flatten().flatten().count();
-    let max_held_bytes = settings.max_result_bytes / 2 / count.max(1);
+    let max_bytes = settings.max_result_bytes / 2 / count.max(1);
     let start = |role: Option<_>| {
         let role = role.filter(|_| lateness.0 > 0)?;
-        Some(Stage::new(Policy { role, lateness, max_ahead, max_held_bytes }))
+        Some(Stage::new(Policy { role, lateness, max_ahead, max_bytes }))
     };
     roles.into_iter().map(|inputs| inputs.into_iter().map(start).collect()).collect()
 }

@@ -58,7 +58,7 @@ impl Held {
     }
 
     /// A rough estimate of its memory. Unlike a measurement, it does not change while it is held.
-    fn bytes(&self) -> usize {
+    pub(super) fn bytes(&self) -> usize {
         let text = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
         let of_fields = |fields: &Fields| -> usize {
             fields.iter().map(|(_, value)| FIELD_BYTES + text(value)).sum()
@@ -70,7 +70,8 @@ impl Held {
             }
             Message::Barrier(..) | Message::DeleteGroup(_) => 0,
         };
-        MESSAGE_BYTES + fields
+        let tags = self.series().into_iter().flat_map(|(tags, _)| tags);
+        MESSAGE_BYTES + fields + tags.map(|(_, value)| value.len()).sum::<usize>()
     }
 }
 

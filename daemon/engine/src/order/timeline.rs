@@ -20,8 +20,11 @@ const HOLE_WAIT: Duration = Duration::from_secs(10);
 /// How long the very first points wait for other series, if all series are combined.
 const FIRST_WAIT: Duration = Duration::from_secs(1);
 
-/// A group with more series than this forgets the idle ones whenever their number has doubled.
-const REMEMBERED_SERIES: usize = 1_024;
+/// A group looks for idle series after as many new ones as it has, and at least this many.
+const MIN_NEW_SERIES: usize = 1_024;
+
+/// The memory of a series, with the spare room of its table and a copy for a snapshot.
+const SERIES_BYTES: usize = 320;
 
 /// A series is idle once its group has gone on without it for this long, beyond the lateness.
 const IDLE: Duration = Duration::from_secs(300);
@@ -48,8 +51,8 @@ pub(super) enum Timeline {
 #[derive(Clone)]
 pub(super) struct Several {
     series: FxHashMap<SeriesKey, Series>,
-    /// The size of `series` at which the idle ones are forgotten.
-    limit: usize,
+    /// The number of new series after which the idle ones are forgotten.
+    until_sweep: usize,
     /// That of all series together.
     cadence: Cadence,
     /// The series that first had the newest time.
@@ -63,7 +66,7 @@ pub(super) struct Several {
     lag: Option<Lag>,
 }
 
-codec!(Several { series, limit, cadence, leader, present, is_concurrent, had_stale, lag });
+codec!(Several { series, until_sweep, cadence, leader, present, is_concurrent, had_stale, lag });
 
 impl Timeline {
     pub(super) fn new(key: SeriesKey) -> Self {
@@ -179,7 +182,7 @@ impl Several {
         let had_stale = first.has_disorder();
         Box::new(Self {
             series: [(key, first)].into_iter().collect(),
-            limit: REMEMBERED_SERIES,
+            until_sweep: MIN_NEW_SERIES,
             cadence,
             leader: key,
             present: cadence.newest.min(now),
@@ -215,10 +218,11 @@ impl Several {
         if is_stale && let Some(lag) = Lag::extend(&mut self.lag, now, stamp.time) {
             return self.restart(&lag);
         }
-        if self.series.len() >= self.limit {
-            self.forget_idle(policy.lateness);
-        }
-        let timing = match self.series.entry(stamp.series).or_default().admit(now, stamp, policy) {
+        let verdict = match self.series.get_mut(&stamp.series) {
+            Some(series) => series.admit(now, stamp, policy),
+            None => self.admit_new(now, stamp, policy),
+        };
+        let timing = match verdict {
             Verdict::Pass(timing) => timing,
             Verdict::Restart { kept, .. } => return Verdict::Restart { rewind: None, kept },
             dropped => return dropped,
@@ -251,11 +255,21 @@ impl Several {
         Verdict::Restart { rewind: Some(lag.step_back(&before)), kept }
     }
 
+    /// A series for which there is no room passes without being remembered.
     #[cold]
-    fn forget_idle(&mut self, lateness: Duration) {
-        let oldest = self.cadence.newest.minus(lateness).minus(IDLE);
-        self.series.retain(|_, series| series.cadence.newest >= oldest);
-        self.limit = REMEMBERED_SERIES.max(2 * self.series.len());
+    fn admit_new(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> Verdict {
+        if self.until_sweep == 0 {
+            let oldest = self.present.minus(policy.lateness).minus(IDLE);
+            self.series.retain(|_, series| series.cadence.newest >= oldest);
+            self.until_sweep = MIN_NEW_SERIES.max(self.series.len());
+        }
+        self.until_sweep -= 1;
+        let mut series = Series::default();
+        let verdict = series.admit(now, stamp, policy);
+        if self.series.len() < policy.max_bytes / SERIES_BYTES {
+            self.series.insert(stamp.series, series);
+        }
+        verdict
     }
 }
 
