@@ -7,16 +7,16 @@ tests:
   - x509_cert,host=a,source=https://shop:443,common_name=issuer,serial_number=7 expiry=86400000i every 1m for 1h
   - x509_cert,host=a,source=https://shop:443,common_name=shop,serial_number=2 expiry=7776000i at 1h every 1m for 5m
   alerts:
-  - alert: CRITICAL certificate-expiry/https://shop:443 from a at 1m
+  - alert: CRITICAL certificate-expiry/https://shop:443 from a at 1m30s
     message: The certificate shop at https://shop:443 expires in 10d 0h 0m 0s
-  - OK certificate-expiry/https://shop:443 from a at 1h1m
+  - OK certificate-expiry/https://shop:443 from a at 1h1m30s
 
 - name: an old and a new certificate with the same name alert once
   points:
   - x509_cert,host=a,source=ca.pem,common_name=CA,serial_number=1 expiry=500000i every 10s for 10m
   - x509_cert,host=a,source=ca.pem,common_name=CA,serial_number=2 expiry=90000000i every 10s for 10m
   alerts:
-  - CRITICAL certificate-expiry/ca.pem from a at 1m
+  - CRITICAL certificate-expiry/ca.pem from a at 1m30s
 
 - name: an expired certificate without a name alerts
   points:

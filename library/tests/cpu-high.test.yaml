@@ -33,3 +33,13 @@ tests:
   - cpu,cpu=cpu-total,host=a usage_idle=1 every 10s for 20m
   alerts:
   - CRITICAL cpu-high/a:cpu-total at 10m
+
+- name: points that arrive late or twice change nothing
+  points:
+  - cpu,cpu=cpu-total,host=a usage_idle=1 every 10s for 5m
+  # The next point overtakes this one.
+  - cpu,cpu=cpu-total,host=a usage_idle=80 at 5m delayed 15s
+  - cpu,cpu=cpu-total,host=a usage_idle=1 at 5m10s every 10s for 20m
+  - cpu,cpu=cpu-total,host=a usage_idle=80 at 5m delayed 15m
+  alerts:
+  - CRITICAL cpu-high/a:cpu-total at 15m10s

@@ -7,6 +7,7 @@ mod chronograf;
 mod cluster;
 mod daemon;
 mod ending;
+mod event_time;
 mod forward;
 mod front;
 mod history;

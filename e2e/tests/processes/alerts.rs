@@ -12,7 +12,7 @@ const SOON: Duration = Duration::from_secs(30);
 const WINDOWS: (&[(i64, i64)], &[&str]) =
     (&[(0, 20), (10, 1), (20, 20), (30, 20)], &["CRITICAL", "OK", "CRITICAL"]);
 const ONE_IS_LATE: (&[(i64, i64)], &[&str]) =
-    (&[(10, 20), (5, 1), (20, 20)], &["CRITICAL", "OK", "CRITICAL"]);
+    (&[(1, 20), (10, 1), (5, 20), (20, 1)], &["CRITICAL", "OK", "CRITICAL", "OK"]);
 
 /// Writes the points, optionally while the receiver is briefly down.
 fn check(chain: &str, (points, wanted): (&[(i64, i64)], &[&str]), away: bool) {

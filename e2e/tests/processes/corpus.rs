@@ -6,12 +6,14 @@ use std::process::Command;
 use e2e::Member;
 use e2e::program::{need, root};
 
+/// The engine's tests run these cases with the default lateness, too, where waiting takes no time.
 #[test]
 fn the_stream_corpus_passes_except_for_the_listed_cases() {
     let Some(python) = need("python3") else { return };
     let Some(mut member) = Member::prepare() else { return };
     member.set("[logging]", "level", "\"WARN\"");
     member.set("[http]", "log-enabled", "false");
+    member.set("[task]", "lateness", "\"0s\"");
     member.run();
     let here = root().join("e2e/conformance");
     let output = Command::new(python)
@@ -48,7 +50,15 @@ fn logins_are_required_as_recorded_when_the_users_exist() {
 #[test]
 fn the_api_corpus_passes_except_for_the_listed_cases() {
     let Some(program) = need("kapacitord") else { return };
-    replay(&program.display().to_string(), "", need("kapacitor"), &["wanted.txt", "missing.txt"]);
+    let lists = ["wanted.txt", "missing.txt", "arrival-order.txt"];
+    replay(&program.display().to_string(), "", need("kapacitor"), &lists);
+}
+
+#[test]
+fn without_lateness_barriers_work_as_recorded() {
+    let Some(program) = need("kapacitord") else { return };
+    let member = format!("env KAPACITOR_TASK_LATENESS=0s {}", program.display());
+    replay(&member, "^barrier__", need("kapacitor"), &["wanted.txt"]);
 }
 
 #[test]

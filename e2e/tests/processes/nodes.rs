@@ -11,6 +11,9 @@ use serde_json::json;
 
 const SOON: Duration = Duration::from_secs(30);
 
+/// The default of `[task] lateness`. Windows wait this long, because they combine two cores.
+const LATENESS: Duration = Duration::from_secs(30);
+
 /// The start of every script; most nodes follow it directly.
 const CPU: &str = "stream|from().measurement('cpu').groupBy('host')";
 /// The input of nodes that count by the clock. A write may reach members on both sides of a tick, which repeats an
@@ -177,7 +180,7 @@ fn the_alert_of_each_node_is_sent_once_by_three_members() {
         let path = "/kapacitor/v1/write?db=raw&rp=autogen";
         member.ask("POST", path, points.as_bytes()).expect("a response");
     }
-    until(SOON, "the receiver gets each node's alert", || {
+    until(LATENESS + SOON, "the receiver gets each node's alert", || {
         let ids: Vec<String> = receiver.alerts().into_iter().map(|alert| alert.id).collect();
         let is_silent = |name: &&String| !ids.iter().any(|id| id.starts_with(&format!("{name} ")));
         let silent: Vec<&String> = tasks.keys().filter(is_silent).collect();

@@ -168,7 +168,7 @@ fn mistakes_and_an_outage_of_influxdb_are_reported_by_every_member() {
     reported(&members, &MISTAKES, || influxd.write("telegraf", points));
     let doctor = members[0].ctl(&["doctor"]);
     assert_eq!(doctor.code, Some(1), "{doctor:?}");
-    for named in ["task ahead drops points", "memory,host=ahead (", "has Asia/Tokyo"] {
+    for named in ["task ahead keeps dropping points", "memory,host=ahead (", "has Asia/Tokyo"] {
         assert!(doctor.out.contains(named), "{named}: {doctor:?}");
     }
 

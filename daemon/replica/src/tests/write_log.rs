@@ -102,17 +102,3 @@ fn all_releases_give_a_write_the_same_fingerprint() {
     let write = fingerprint(&("d".into(), "r".into()), 7, b"cpu value=1 1");
     model::wire::Recording::new("write: b75838a3e80b065c").check_hash("write", write);
 }
-
-#[test]
-fn a_write_that_counts_again_during_a_partition_counts_only_once_more() {
-    let mut cluster = Cluster::start(2);
-    cluster.cut = vec![(0, 1)];
-    cluster.write(70, &[0, 1]);
-    cluster.deliver(1, 3, WriteKind::Cluster);
-    cluster.write(5, &[1]);
-    cluster.cut.clear();
-    cluster.write(3, &[0, 1]);
-    cluster.deliver(0, 3, WriteKind::Cluster);
-    cluster.write(3, &[0, 1]);
-    assert_eq!(cluster.sums(), [cluster.written + 1; 2]);
-}
