@@ -49,7 +49,7 @@ pub use node::deadman::DeadmanTexts;
 pub use node::query::{PastQueries, UserQuery};
 pub use order::DEFAULT_LATENESS;
 pub use plan::{Definition, Plan, PlanError};
-pub use seen::{MAX_LATENESS, Seen, SeriesKey};
+pub use seen::{READ_OVERLAP, Seen, SeriesKey};
 pub use series::{Series, SeriesList};
 pub use size::Measurement;
 pub use snapshot::{Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};

@@ -1,4 +1,4 @@
-//! The last point that a task has had of each series.
+//! The last point that a task has had of each series, and how far its clock is off.
 //!
 //! InfluxDB does not know when a point arrived. So points that are read from it overlap with those that came live,
 //! and this tells them apart.
@@ -14,10 +14,16 @@ use crate::snapshot::codec::{codec, plain_codec};
 use crate::task::MAX_AHEAD;
 
 /// How late a point may reach InfluxDB and still be found there.
-pub const MAX_LATENESS: Duration = Duration::from_secs(300);
+pub const READ_OVERLAP: Duration = Duration::from_secs(300);
 
 /// InfluxDB gives up on sending a write after half this time.
 const IN_TRANSIT: Duration = Duration::from_secs(60);
+
+/// A point that arrives older than this has a slow clock or a slow way.
+const USUAL_AGE: Duration = Duration::from_secs(30);
+
+/// A skew is steady once it has varied by less than half of this time, for this time.
+const STEADY: Duration = Duration::from_secs(40);
 
 /// Identifies the database, measurement and tags of a point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -56,9 +62,24 @@ pub struct Seen {
     /// The size of `last` after old series were last dropped.
     kept: usize,
     read: Option<Box<ReadPoints>>,
+    /// The series whose last point arrived before its time, or long after it.
+    skews: FxHashMap<SeriesKey, Skew>,
 }
 
-codec!(Seen { is_fed_directly, last, kept, read });
+codec!(Seen { is_fed_directly, last, kept, read, skews });
+
+#[derive(Clone, Copy)]
+struct Skew {
+    /// The time of the last point minus that of its arrival.
+    by: Duration,
+    /// The same for the first point with about this skew, and when that arrived.
+    first: Duration,
+    since: Time,
+    /// False for a buffer that is being flushed.
+    is_steady: bool,
+}
+
+codec!(Skew { by, first, since, is_steady });
 
 /// The points that were read from InfluxDB, and may still arrive live.
 #[derive(Clone, Default)]
@@ -77,23 +98,57 @@ impl Seen {
         self.last.get(&series).copied()
     }
 
+    /// How far the times of a series are ahead of their arrival. Zero for an ordinary series.
+    pub fn skew(&self, series: SeriesKey) -> Duration {
+        let skew = self.skews.get(&series).filter(|skew| skew.by.0 > 0 || skew.is_steady);
+        skew.map_or(Duration(0), |skew| skew.by)
+    }
+
+    /// The skew of the series that is furthest ahead, or zero.
+    pub fn max_skew(&self) -> Duration {
+        self.skews.values().map(|skew| skew.by).fold(Duration(0), Duration::max)
+    }
+
     /// Records a point of a subscription.
     pub fn add(&mut self, series: SeriesKey, time: Time, now: Time) {
-        if time > now.plus(MAX_AHEAD) {
+        if !self.advance(series, time, now) {
             return;
+        }
+        if (now.minus(USUAL_AGE)..=now).contains(&time) {
+            self.skews.remove(&series);
+            return;
+        }
+        let by = time.since(now);
+        let fresh = Skew { by, first: by, since: now, is_steady: false };
+        let skew = self.skews.entry(series).or_insert(fresh);
+        if by.0.abs_diff(skew.first.0) < STEADY.0.unsigned_abs() / 2 {
+            skew.by = by;
+            skew.is_steady = now.since(skew.since) >= STEADY;
+        } else {
+            *skew = fresh;
+        }
+    }
+
+    /// Returns true if this is the newest point of its series.
+    fn advance(&mut self, series: SeriesKey, time: Time, now: Time) -> bool {
+        if time > now.plus(MAX_AHEAD) {
+            return false;
         }
         let last = self.last.entry(series).or_insert(time);
         *last = time.max(*last);
+        let is_newest = *last == time;
         if self.last.len() > 2 * self.kept {
-            let oldest = now.minus(MAX_LATENESS).minus(MAX_LATENESS);
+            let oldest = now.minus(READ_OVERLAP).minus(READ_OVERLAP);
             self.last.retain(|_, last| *last >= oldest);
+            self.skews.retain(|series, _| self.last.contains_key(series));
             self.kept = self.last.len();
         }
+        is_newest
     }
 
     /// Records a point that was read from InfluxDB.
     pub fn add_read(&mut self, series: SeriesKey, time: Time, now: Time) {
-        self.add(series, time, now);
+        self.advance(series, time, now);
         let read = self.read.get_or_insert_default();
         let (_, last) = read.times.entry(series).or_insert((time, time));
         *last = time.max(*last);

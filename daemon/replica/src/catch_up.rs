@@ -3,9 +3,10 @@
 //! Both run in virtual time, so that timers fire between the same points as they would have. A batch task reads no
 //! points, but makes the queries that fall due.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
-use engine::{Answer, MAX_LATENESS, Seen, Sending, SeriesKey, SnapshotOrigin, Task, Token, World};
+use engine::{Answer, READ_OVERLAP, Seen, Sending, SeriesKey, SnapshotOrigin, Task, Token, World};
 use model::{Duration, Point, Time};
 use rustc_hash::FxHashMap;
 
@@ -13,6 +14,12 @@ use crate::state::{Missed, State, TaskSpec};
 
 /// Points whose times are this close to each other are handled at the same virtual time.
 const SAME_MOMENT: Duration = Duration(100_000_000);
+
+/// The points of a fast clock may be this much further ahead than its last one was.
+const SKEW_MARGIN: Duration = Duration::from_secs(30);
+
+/// The most points that wait for later slices, which have those of fast clocks.
+const MAX_WAITING: usize = 50_000;
 
 /// A request for the points of the task between two times, in order of time. Each is answered by a [`Slice`], and the
 /// same request asks for the next one.
@@ -59,16 +66,29 @@ pub(crate) enum Progress {
     Done,
 }
 
+/// A point from InfluxDB that the task lacks.
+struct Lacking {
+    point: Arc<Point>,
+    series: SeriesKey,
+    /// The virtual time at which the task gets it: its own time, corrected for its host's clock.
+    arrival: Time,
+    /// It has also arrived live.
+    is_live: bool,
+}
+
 /// One stage of catching up.
 pub(crate) struct CatchUp {
     stage: Stage,
     read: Read,
+    /// The virtual time ends here. The read goes further if a host's clock is ahead.
+    present: Time,
+    /// All points that arrive until this virtual time have been read.
+    known_until: Time,
     /// The virtual time.
     clock: Time,
     sending: Sending,
-    /// The points of the current slice that the task lacks, the next one last. The flag marks those that have also
-    /// arrived live.
-    points: Vec<(Arc<Point>, SeriesKey, bool)>,
+    /// The next one is last.
+    points: Vec<Lacking>,
     is_reading: bool,
     has_all: bool,
     /// It has ended early, for this reason.
@@ -85,7 +105,7 @@ impl CatchUp {
     ) -> Option<Self> {
         let present = state.missed.map_or(state.began, |missed| missed.clock);
         let lookback =
-            state.task.lookback().min(Duration(spec.catch_up.0.saturating_add(MAX_LATENESS.0)));
+            state.task.lookback().min(Duration(spec.catch_up.0.saturating_add(READ_OVERLAP.0)));
         if spec.catch_up.0 > 0
             && lookback.0 > 0
             && let Ok(past) = spec.start()
@@ -109,15 +129,28 @@ impl CatchUp {
             state.task.skip(missed.origin, missed.clock, earliest);
             (missed.since, missed.clock) = (earliest, missed.clock.max(earliest));
         }
-        let from = missed.from.max(earliest.minus(MAX_LATENESS));
-        Some(Self::new(Stage::Gap(missed), Read { from, until: now }, missed.clock, spec))
+        let from = missed.from.max(earliest.minus(READ_OVERLAP));
+        let until = match state.task.seen.max_skew() {
+            Duration(0) => now,
+            ahead => now.plus(ahead).plus(SKEW_MARGIN),
+        };
+        let stage = Self::new(Stage::Gap(missed), Read { from, until }, missed.clock, spec);
+        Some(Self { present: now, ..stage })
     }
 
     fn new(stage: Stage, read: Read, clock: Time, spec: &TaskSpec) -> Self {
-        let sending = Sending::All;
-        let has_all = spec.is_batch();
-        let (points, is_reading, failure) = Default::default();
-        Self { stage, read, clock, sending, points, is_reading, has_all, failure }
+        Self {
+            stage,
+            read,
+            present: read.until,
+            known_until: read.from,
+            clock,
+            sending: Sending::All,
+            points: Vec::new(),
+            is_reading: false,
+            has_all: spec.is_batch(),
+            failure: None,
+        }
     }
 
     /// The task that gets the points.
@@ -158,9 +191,12 @@ impl CatchUp {
         let queued = queued.filter(|point| point.time >= first);
         let live: FxHashMap<_, _> =
             queued.map(|point| ((SeriesKey::of(point), point.time), point)).collect();
-        let times = self.read.from..=self.read.until;
-        for point in points.iter().rev().filter(|point| times.contains(&point.time)) {
+        let mut earlier = std::mem::take(&mut self.points);
+        for point in points.iter().rev() {
             let series = SeriesKey::of(point);
+            let Some(arrival) = self.arrival(point.time, state.task.seen.skew(series)) else {
+                continue;
+            };
             // A query may see only some fields of a point that is being written.
             let live = live.get(&(series, point.time)).copied();
             let point = live.unwrap_or(point);
@@ -173,9 +209,21 @@ impl CatchUp {
                 Stage::Gap(_) => state.task.seen.last(series).is_none_or(|last| last < point.time),
             };
             if is_wanted {
-                self.points.push((point.clone(), series, is_live));
+                self.points.push(Lacking { point: point.clone(), series, arrival, is_live });
             }
         }
+        self.points.append(&mut earlier);
+        self.points.sort_by_key(|lacking| Reverse(lacking.arrival));
+        if let Some(last) = points.last() {
+            self.known_until = last.time.minus(self.read.until.since(self.present));
+        }
+    }
+
+    /// See [`Lacking::arrival`]. Returns `None` for a point that is not part of the read.
+    fn arrival(&self, time: Time, skew: Duration) -> Option<Time> {
+        let skew = if matches!(self.stage, Stage::Gap(_)) { skew } else { Duration(0) };
+        let until = if skew.0 > 0 { self.read.until } else { self.present };
+        (self.read.from..=until).contains(&time).then(|| time.minus(skew).min(self.present))
     }
 
     pub(crate) fn handle_answer(
@@ -206,27 +254,28 @@ impl CatchUp {
         if self.failure.is_some() {
             return Progress::Done;
         }
-        let next = self.points.last().map(|(point, _, is_live)| (point.time, *is_live));
-        if next.is_none() && !self.has_all {
+        let next = self.points.last().map(|next| (next.arrival, next.is_live));
+        let may_have_earlier = next.is_none_or(|(arrival, _)| arrival > self.known_until);
+        if may_have_earlier && !self.has_all && self.points.len() < MAX_WAITING {
             let has_asked = std::mem::replace(&mut self.is_reading, true);
             return if has_asked { Progress::Waiting } else { Progress::Needs(self.read) };
         }
         if limit == 0 || self.task(state).is_waiting() {
             return Progress::Waiting;
         }
-        let reached = next.map_or(self.read.until, |(time, _)| time);
+        let reached = next.map_or(self.present, |(time, _)| time);
         if let Some(due) = self.task(state).poll_timeout().filter(|due| *due <= reached) {
             let clock = self.advance(due, false, state, world);
             self.task(state).handle_timeout(clock, world);
         } else if let Some((time, is_live)) = next {
             let clock = self.advance(reached, is_live, state, world);
-            let is_next = |(point, _, live): &&(Arc<Point>, _, bool)| {
-                *live == is_live && point.time < time.plus(SAME_MOMENT)
-            };
+            let is_next =
+                |next: &&Lacking| next.is_live == is_live && next.arrival < time.plus(SAME_MOMENT);
             let run = self.points.iter().rev().take(limit).take_while(is_next);
-            let run: Vec<_> = run.map(|(point, ..)| point.clone()).collect();
+            let run: Vec<_> = run.map(|next| next.point.clone()).collect();
             let done = self.task(state).handle_points(clock, &run, world);
-            for (point, series, _) in self.points.drain(self.points.len() - done..).rev() {
+            for Lacking { point, series, .. } in self.points.drain(self.points.len() - done..).rev()
+            {
                 state.task.seen.add_read(series, point.time, clock);
             }
             if let Stage::History { has_points, .. } = &mut self.stage {
@@ -263,7 +312,7 @@ impl CatchUp {
 
     /// Ends the stage. Returns the time that the task still lacks.
     pub(crate) fn end(self, state: &mut State, now: Time, world: &dyn World) -> Option<Gap> {
-        let Self { stage, read, failure, .. } = self;
+        let Self { stage, read, present, failure, .. } = self;
         let from = match stage {
             Stage::History { past, has_points, .. } => {
                 // Without points, InfluxDB may not be the source of the task, and a `deadman` must not count that time.
@@ -281,6 +330,6 @@ impl CatchUp {
         };
         state.task.seen.end_read(now);
         state.task.set_sending(Sending::All, now, world);
-        failure.map(|why| Gap { from, until: read.until, why })
+        failure.map(|why| Gap { from, until: present, why })
     }
 }

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use engine::{
-    MAX_LATENESS, Plan, Settings, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes, Task,
+    Plan, READ_OVERLAP, Settings, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes, Task,
 };
 use model::{MemberId, Time};
 use rpc::{LogPosition, TaskState};
@@ -147,7 +147,7 @@ impl State {
         let is_stored = spec.catch_up.0 > 0 && !self.task.seen.is_fed_directly;
         if is_stored {
             let enabled = spec.enabled;
-            let from = since.minus(MAX_LATENESS).max(since.min(enabled).minus(USUAL_LATENESS));
+            let from = since.minus(READ_OVERLAP).max(since.min(enabled).minus(USUAL_LATENESS));
             self.missed.get_or_insert(Missed { since, from, clock, origin, enabled });
         }
         is_stored

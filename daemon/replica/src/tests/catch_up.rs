@@ -46,6 +46,8 @@ impl engine::World for Topic {
 struct Lab {
     spec: Arc<TaskSpec>,
     second: u64,
+    /// How far the clock of host `a` is ahead.
+    skew: model::Duration,
     log: WriteLog,
     /// `None` while the member is down.
     replica: Option<Replica>,
@@ -79,7 +81,21 @@ impl Lab {
             Default::default();
         let spec = spec(rule, false);
         let log = WriteLog::new(0);
-        Self { spec, second, log, replica, fault, stored, known, is_reading, topic, sent, gaps }
+        let skew = model::Duration(0);
+        Self {
+            spec,
+            second,
+            skew,
+            log,
+            replica,
+            fault,
+            stored,
+            known,
+            is_reading,
+            topic,
+            sent,
+            gaps,
+        }
     }
 
     fn now(&self) -> member::Now {
@@ -95,7 +111,8 @@ impl Lab {
     /// Host `a` writes each second. The points of `late` come in batches of 50 s.
     fn write(&self) -> String {
         let line = |host: &str, second: u64| {
-            let time = at(Duration::from_secs(second)).wall.0;
+            let skew = if host == "a" { self.skew.0 } else { 0 };
+            let time = at(Duration::from_secs(second)).wall.0 + skew;
             format!("m,host={host} v={}i,n={second}i {time}\n", second / 23 % 2)
         };
         let is_due = self.second.is_multiple_of(50);
@@ -240,6 +257,21 @@ fn a_gap_changes_no_alert() {
             lab.start(None);
             lab.suffer(fault);
             assert_eq!(lab.finish(), undisturbed(rule), "{fault:?} {rule}");
+        }
+    }
+}
+
+#[test]
+fn nor_does_it_for_a_host_whose_clock_is_wrong() {
+    for rule in RULES {
+        for skew in [120, -120].map(model::Duration::from_secs) {
+            let [mut disturbed, undisturbed] = [(); 2].map(|()| {
+                let mut lab = Lab { skew, ..Lab::new(rule) };
+                lab.start(None);
+                lab
+            });
+            disturbed.suffer(Fault::Stop);
+            assert_eq!(disturbed.finish(), undisturbed.finish(), "{skew} {rule}");
         }
     }
 }

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::{Reader, Request};
 use crate::input::query_results::{IntegerFields, Measurements, QUICK_LIMIT};
+use crate::system::clock;
 
 /// The length of the first slice, and the bounds of the others.
 const FIRST_LENGTH: Duration = Duration::from_secs(60);
@@ -52,13 +53,14 @@ impl<'a> Round<'a> {
         let mut start = Time(i64::MIN);
         let mut length = FIRST_LENGTH;
         let mut end = self.later.iter().map(|(_, it)| it.read.until.plus(Duration(1))).max();
+        let now = clock::now();
         let target = self.reader.slice_points;
         loop {
             if self.active.is_empty() {
                 let Some((_, next)) = self.later.last() else { return };
                 start = start.max(next.read.from);
             }
-            let last = end.filter(|end| end.minus(LAST_LENGTH) < start.plus(length));
+            let last = end.filter(|end| now.min(*end).minus(LAST_LENGTH) < start.plus(length));
             let times = start..last.unwrap_or(start.plus(length));
             while let Some((key, request)) = self.later.pop_if(|(_, it)| it.read.from < times.end) {
                 self.index.insert(key, &request.dbrps, &request.wanted);
