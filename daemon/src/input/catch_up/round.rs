@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::{Reader, Request};
 use crate::input::query_results::{IntegerFields, Measurements, QUICK_LIMIT};
+use crate::system::clock;
 
 /// The length of the first slice, and the bounds of the others.
 const FIRST_LENGTH: Duration = Duration::from_secs(60);
@@ -54,6 +55,7 @@ impl<'a> Round<'a> {
         let mut start = Time(i64::MIN);
         let mut length = FIRST_LENGTH;
         let mut end = self.later.iter().map(|(_, it)| it.read.until.plus(Duration(1))).max();
+        let now = clock::now();
         let target = self.reader.slice_points;
         loop {
             if self.active.is_empty() {
@@ -62,7 +64,7 @@ impl<'a> Round<'a> {
             }
             let waits = self.later.iter().map(|(_, request)| request.read.from.since(start));
             length = waits.filter(|wait| *wait > MAX_EARLY).fold(length, Duration::min);
-            let last = end.filter(|end| end.minus(LAST_LENGTH) < start.plus(length));
+            let last = end.filter(|end| now.min(*end).minus(LAST_LENGTH) < start.plus(length));
             let times = start..last.unwrap_or(start.plus(length));
             while let Some((key, request)) = self.later.pop_if(|(_, it)| it.read.from < times.end) {
                 self.index.insert(key, &request.dbrps, &request.wanted);
