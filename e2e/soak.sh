@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests the shipped programs before a release: ordinary operation for a third of MINUTES, the other slow tests with processes,
-# and all faults of the comparison with an undisturbed member. Then it simulates new seeds until MINUTES have passed.
+# and all faults of e2e/comparison. Then it simulates new seeds until MINUTES have passed.
 # Every part runs at least once, however long that takes. Prints each failure and the command that repeats it.
 #   soak.sh MINUTES
 set -uo pipefail

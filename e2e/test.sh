@@ -56,6 +56,18 @@ simulated() {
     tier "$1 simulated clusters of 4 in 2 zones" "$programs/simulate" chaos --members 4 --task-members 2 --zones 2 --seeds "0..$1" --minutes 10
 }
 
+# comparisons: the short form of e2e/comparison. Its runs mostly wait, so the single member runs beside the clusters.
+comparisons() {
+    local compare=(e2e/comparison/main.py --programs "$programs" --lateness 15) single
+    "${compare[@]}" --members 1 --rest 10 --faults backfill,writers-cut-off-20s,restart-all,all-writes-refused,kill-all >"$log/single" 2>&1 &
+    single=$!
+    tier "a cluster under faults, judged by the data" "${compare[@]}" --rest 10 --faults pause-3s,refused-writes,no-network-4s,join
+    tier "repeated writes to /cluster, judged by the data" \
+        "${compare[@]}" --members 2 --rest 3 --setup several-urls --faults abandoned-requests,retries
+    wait "$single"
+    tier "a single member with old points and gaps, judged by the data" bash -c "cat '$log/single'; exit $?"
+}
+
 python_tiers() {
     tier "format of Python" e2e/ruff.sh format --check
     tier "lints of Python" e2e/ruff.sh check
@@ -104,14 +116,8 @@ if tier "build" cargo build --workspace --all-targets; then
     nice -n 15 cargo clippy --quiet --workspace --all-targets -- -D warnings >"$log/lints" 2>&1 &
     lints=$!
     if is_root || e2e/rootless.sh true 2>/dev/null; then
-        # Both comparisons mostly wait, and take about as long, so run them at the same time.
-        e2e/comparison/main.py --programs "$programs" --members 1 --faults restart-all,all-writes-refused,kill-all --rest 10 >"$log/gaps" 2>&1 &
-        gaps=$!
-        tier "a cluster under faults, compared with an undisturbed member" \
-            e2e/comparison/main.py --programs "$programs" --faults pause-3s,refused-writes,no-network-4s,join --rest 10
-        wait "$gaps"
-        tier "a single member with gaps, compared with an undisturbed member" bash -c "cat '$log/gaps'; exit $?"
-    else skip "comparisons with an undisturbed member" "they need root or user namespaces"; fi
+        comparisons
+    else skip "comparisons with the alerts that follow from the data" "they need root or user namespaces"; fi
     tier "demo" e2e/demo/demo.py --programs "$programs" --exit
     tier "demo with InfluxDB" e2e/demo/demo.py --programs "$programs" --influx --exit
     tier "the status page in a browser" e2e/browser/run.sh "$programs"

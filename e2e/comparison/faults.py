@@ -2,6 +2,7 @@
 
 Its sleeps are the length of the trouble.
 In a fault, one member of each task still gets every point. In a gap, no member does, but InfluxDB has the points.
+In a fault of the writers, the cluster is healthy, but points come late, twice or from long ago.
 A scenario is a case in which keeping quiet could go too far.
 """
 
@@ -15,12 +16,16 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import tasks
+from fleet import HOSTS, Sample
 from harness.checks import check, until
-from lab import DELAY, HTTP, INFLUXD, PATIENCE, UNDISTURBED
+from lab import DELAY, HTTP, INFLUXD, PATIENCE
+from load import Mishap
+from truth import Redefinition
 
 COPIES = 'kapacitor_task_copies_total'
 BUSY_LOOPS_PER_CORE = 8
 EDITS_AT_A_TIME = 8
+MONTH = 30 * 24 * 3600  # seconds
 MAX_COPIES_WHEN_SATURATED = 3  # for each task on each member, in a minute
 
 
@@ -32,6 +37,7 @@ class Stage:
         self.load = load
         self.dice = random.Random(seed)
         self.state_count_limit = 5
+        self.redefinitions = []
         self.checks = []  # a scenario's own: (what must be true, whether it is, what was seen)
 
     def victim(self):
@@ -96,7 +102,7 @@ def dropped_subscription(stage):
 
 def join(stage):
     lab = stage.lab
-    lab.join(lab.start_member(max(host for host in lab.network.hosts if host < UNDISTURBED) + 1))
+    lab.join(lab.start_member(max(host for host in lab.network.hosts if host < INFLUXD) + 1))
 
 
 def rolling_restart(stage):
@@ -124,31 +130,29 @@ def partition(stage):
 
 
 def redefine(stage):
-    """Changes and reloads a task. Both sides do it between the same two writes."""
+    """Changes and reloads a task between two samples, so that it is known which rule judges each one."""
     lab = stage.lab
     victim = stage.victim()
     stage.state_count_limit = 6 if stage.state_count_limit == 5 else 5
     task = tasks.state_count(stage.state_count_limit)
-    with stage.load.writing:
-        tasks.wait_until_processed(lab, ['state_count'])
-        for side, member in ('undisturbed', lab.undisturbed), ('cluster', victim):
-            for change in (
-                {'script': tasks.script(lab, side, 'state_count', task)},
-                {'status': 'disabled'},
-                {'status': 'enabled'},
-            ):
-                member.api('PATCH', '/tasks/state_count', change)
+    fleet = stage.load.fleet
+    fleet.hold()
+    tasks.wait_until_processed(lab, 'state_count', fleet.end)
+    for change in {'script': tasks.script(lab, 'state_count', task)}, {'status': 'disabled'}, {'status': 'enabled'}:
+        victim.api('PATCH', '/tasks/state_count', change)
+    stage.redefinitions.append(Redefinition('state_count', fleet.end, task.rule))
+    fleet.release()
 
 
 def edit(stage):
-    """Makes harmless edits to all tasks, only in the cluster. Points keep coming, also while a task is disabled."""
+    """Makes harmless edits to all tasks. Points keep coming, also while a task is disabled."""
     lab = stage.lab
     victim = stage.victim()
-    current = {**tasks.ALERTING, **tasks.STORING, 'state_count': tasks.state_count(stage.state_count_limit)}
+    current = {**tasks.TASKS, 'state_count': tasks.state_count(stage.state_count_limit)}
 
     def send(steps, name, task):
         for step in steps:
-            body = {'script': tasks.script(lab, 'cluster', name, task)} if step == 'script' else {'status': step}
+            body = {'script': tasks.script(lab, name, task)} if step == 'script' else {'status': step}
             victim.api('PATCH', '/tasks/' + name, body)
             if step == 'disabled':
                 stage.load.wait_for_a_write()
@@ -216,6 +220,41 @@ FAULTS = {
     'remove-offline': remove_offline,
     'remove': remove,
     'none': none,
+}
+
+
+def mishaps(stage, mishap, most_in_a_row):
+    """Each writer in turn has this mishap with its next requests."""
+    writers = stage.load.punctual
+    for writer in stage.dice.sample(writers, len(writers)):
+        writer.mishaps += [mishap] * stage.dice.randint(1, most_in_a_row)
+        time.sleep(5 / len(writers))
+
+
+def backfill(stage):
+    """Healthy points of last month are imported. Their values are 0, because tasks that only store add them up."""
+    for _ in range(5):
+        then = int(time.time()) - MONTH
+        stage.load.write_at_once([Sample(host, then) for host in HOSTS])
+        time.sleep(1)
+
+
+def writers_cut_off(stage, seconds, one_in=1):
+    writers = stage.load.feeding[::one_in]
+    for writer in writers:
+        writer.is_cut_off = True
+    time.sleep(seconds)
+    for writer in writers:
+        writer.is_cut_off = False
+
+
+WRITER_FAULTS = {
+    'retries': functools.partial(mishaps, mishap=Mishap.RESPONSE_LOST, most_in_a_row=3),
+    'abandoned-requests': functools.partial(mishaps, mishap=Mishap.ABANDONED, most_in_a_row=1),
+    'backfill': backfill,
+    'writers-cut-off-20s': functools.partial(writers_cut_off, seconds=20),
+    'writers-cut-off-120s': functools.partial(writers_cut_off, seconds=120),
+    'some-writers-cut-off': functools.partial(writers_cut_off, seconds=60, one_in=5),
 }
 
 
@@ -312,11 +351,8 @@ def direct_write(stage):
     copies = stage.copies()
     line = 'direct,host=h00 value=1 %d' % time.time()
     stage.dice.choice(lab.runners()['direct']).write(line, 'lab', precision='s')
-    with stage.load.writing:
-        lab.undisturbed.write(line, 'lab', precision='s')
-        stage.load.written += 1
     time.sleep(DELAY * len(lab.members))  # by then each member has had its turn to send
-    arrivals = sum(alert.id.startswith('direct/') for alert in lab.alerts('cluster'))
+    arrivals = sum(alert.id.startswith('direct/') for alert in lab.alerts())
     copies = stage.copies() - copies
     stage.checks += [
         ('the alert of the point arrives once', arrivals == 1, '%d times' % arrivals),
@@ -347,7 +383,7 @@ def saturated(stage):
     ]
 
 
-# `complete`: some member gets all points in order, so the cluster must also send exactly the right alerts.
+# `complete`: some member gets all points, so the cluster must also send exactly the right alerts.
 Scenario = collections.namedtuple('Scenario', 'play complete')
 SCENARIOS = {
     'all-stall': Scenario(all_stall, complete=False),

@@ -1,4 +1,4 @@
-"""The processes of a comparison: one influxd, a cluster, an undisturbed member, and a receiver for each side."""
+"""The processes of a comparison: one influxd, a cluster, and a receiver."""
 
 import collections
 import datetime
@@ -15,11 +15,12 @@ from harness.member import DEFAULT_PORTS, SHARED_KEY, Member, kapacitord
 from harness.network import HERE, Network, address, within
 from harness.receiver import Receiver
 
-UNDISTURBED, INFLUXD = 90, 99  # hosts; those of the cluster are 1, 2, …
+INFLUXD = 99  # a host; those of the cluster are 1, 2, …
 HTTP = DEFAULT_PORTS.http
 DELAY = 10  # seconds: delay-per-member, the default
 PATIENCE = 90  # seconds for a step that only a busy machine makes slow
-SIDES = ['undisturbed', 'cluster']  # each has a receiver, and a database for influxDBOut
+LATENESS = 30  # seconds: the default of `[task] lateness`
+RESULTS = 'results'  # the database for influxDBOut
 
 Alert = collections.namedtuple('Alert', 'id time level message arrived')
 
@@ -28,24 +29,33 @@ def seconds(timestamp):
     return int(datetime.datetime.fromisoformat(timestamp[:19] + '+00:00').timestamp())
 
 
-class LabMember(Member):
-    """A member on a host of its own, which subscribes to the lab's InfluxDB."""
+def group_of(series, by):
+    """The group of a series in a response, as in the id of an alert. `by` is a tag, or None."""
+    return '%s=%s' % (by, series['tags'][by]) if by else 'nil'
 
-    def __init__(self, programs, dir, number, influxd, task_members):
+
+class LabMember(Member):
+    """A member on a host of its own, which uses the lab's InfluxDB."""
+
+    def __init__(self, lab, number):
         self.number = number
-        subscriber = {
+        influxdb = {
             'enabled': True,
-            'urls': [influxd.url],
+            'urls': [lab.influxd.url],
+            'disable-subscriptions': not lab.subscribes,
             'subscriptions-sync-interval': '15s',
             'subscriptions': {'lab': ['autogen']},
         }
         options = {
-            'cluster': {'task-members': task_members},
+            'cluster': {'task-members': lab.task_members},
             'alert': {'delay-per-member': '%ds' % DELAY},
             'logging': {'level': 'INFO'},
-            'influxdb': [subscriber],
+            'influxdb': [influxdb],
         }
-        command = [*within(number), *kapacitord(programs)]
+        if lab.lateness != LATENESS:
+            options['task'] = {'lateness': '%ds' % lab.lateness}
+        dir = os.path.join(lab.dir, 'member-%d' % number)
+        command = [*within(number), *kapacitord(lab.programs)]
         super().__init__(command, dir, SHARED_KEY, options, host=address(number), ports=DEFAULT_PORTS)
 
     def __str__(self):
@@ -66,21 +76,20 @@ class LabMember(Member):
             task['id'] for task in self.get('/cluster')['tasks'] if any(run['member'] == id for run in task['runs'])
         }
 
-    def state(self, task):
+    def state(self, task, by='host'):
         """What the task's httpOut serves: the newest values of each group."""
         series = self.get('/tasks/%s/state' % task)['series'] or []
-        return {
-            ','.join(s['tags'].values()): [dict(zip(s['columns'], row, strict=True)) for row in s['values']]
-            for s in series
-        }
+        return {group_of(s, by): dict(zip(s['columns'], s['values'][-1], strict=True)) for s in series}
 
 
 class Lab:
     """All processes. `close` always stops them."""
 
-    def __init__(self, programs, task_members):
+    def __init__(self, programs, task_members, lateness, subscribes):
         self.programs = programs
         self.task_members = task_members
+        self.lateness = lateness
+        self.subscribes = subscribes
         self.dir = tempfile.mkdtemp(prefix='kapacitor-comparison-')
         self.began = time.time()
         self.network = Network()
@@ -96,24 +105,18 @@ class Lab:
         self.influxd = Influxd(os.path.join(self.dir, 'influxd'), NO_QUERY_LOG, timeout=10, **where)
         self.processes.append(self.influxd)
         self.influxd.run(PATIENCE)
-        self.receivers = {
-            side: Receiver(address(HERE), file=os.path.join(self.dir, 'alerts-' + side)) for side in SIDES
-        }
-        for database in ['lab', *SIDES]:
+        self.receiver = Receiver(address(HERE), file=os.path.join(self.dir, 'alerts'))
+        for database in 'lab', RESULTS:
             self.influxd.query('CREATE DATABASE "%s"' % database)
-        self.undisturbed = self.start_member(UNDISTURBED)
         for new in [self.start_member(n + 1) for n in range(members)]:
             self.join(new)
-        self.undisturbed.wait_until_ready()
-        for m in [self.undisturbed, *self.members]:
-            until('%s has one subscription' % m, lambda: len(self.subscriptions(m)) == 1, PATIENCE)
+        if self.subscribes:
+            for m in self.members:
+                until('%s has one subscription' % m, lambda: len(self.subscriptions(m)) == 1, PATIENCE)
 
     def start_member(self, number):
         self.network.add(number)
-        task_members = 0 if number == UNDISTURBED else self.task_members
-        member = LabMember(
-            self.programs, os.path.join(self.dir, 'member-%d' % number), number, self.influxd, task_members
-        )
+        member = LabMember(self, number)
         self.processes.append(member)
         member.start()
         return member
@@ -141,12 +144,12 @@ class Lab:
         for name in self.subscriptions(member):
             self.influxd.query('DROP SUBSCRIPTION "%s" ON "lab"."autogen"' % name)
 
-    def receiver_url(self, side):
-        return self.receivers[side].url + '/alerts'
+    def receiver_url(self):
+        return self.receiver.url + '/alerts'
 
-    def alerts(self, side):
+    def alerts(self):
         """In order of arrival. Times are in seconds."""
-        alerts = self.receivers[side].alerts()
+        alerts = self.receiver.alerts()
         return [Alert(a['id'], seconds(a['time']), a['level'], a['message'], a['arrived']) for a in alerts]
 
     def runners(self):

@@ -1,125 +1,138 @@
-"""The points: each second, one write to InfluxDB for all hosts. The seed decides which host is in trouble when."""
+"""The writers, which behave like Telegraf at about ten times its pace.
+
+Each one flushes at its own moments, oldest samples first. What is not confirmed stays in its buffer, and goes out again
+with the newer samples of the next flush. No writer loses a sample.
+"""
 
 import collections
+import enum
 import random
 import threading
 import time
 
+import setups
+from fleet import HOSTS, LATE_HOSTS, Fleet, line_protocol
 from harness.checks import until
 from lab import PATIENCE
 
-HOSTS = ['h%02d' % n for n in range(50)]
-HISTORY = 45  # seconds of healthy points that fill all windows before the run begins
-# These hosts collect their points, as Telegraf does, and send them together. Host -> seconds between two flushes.
-LATE_HOSTS = {'l%02d' % seconds: seconds for seconds in (4, 13, 30, 41, 55)}
+TELEGRAFS = 20  # they share HOSTS; each late host has one more
+FLUSH_INTERVAL = 1  # seconds
+FLUSH_JITTER = 0.5  # seconds
+BATCH = 8  # a request holds the samples of at most this many flush intervals
+ABANDONED_FOR = 2, 8  # seconds after which an abandoned request arrives, at least and at most
+
+Request = collections.namedtuple('Request', 'began ended is_accepted samples')
 
 
-class Points:
-    def __init__(self, seed):
-        self.seed = seed
-        self.counters = collections.Counter()
-        self.frozen_at = None  # from this second on, each host stays as it is
-        self.unsent = collections.defaultdict(list)  # lines of each late host
+class Mishap(enum.Enum):
+    """What happens to one request. In both cases the writer takes it for failed."""
 
-    def in_episode(self, kind, host, second, cycle, shortest, longest):
-        """Each host has one episode of each kind in each cycle. All times are in seconds."""
-        dice = random.Random('%d/%s/%s/%d' % (self.seed, kind, host, second // cycle))
-        length = dice.randint(shortest, longest)
-        start = dice.randrange(cycle - length)
-        return second >= 0 and start <= second % cycle < start + length
-
-    def lines(self, second, timestamp):
-        """`second` counts from the beginning of the run; it is negative in the history."""
-        frozen = self.frozen_at is not None
-        moment = self.frozen_at if frozen else second
-        for n, host in enumerate(HOSTS):
-            dice = random.Random('%d/%s/%d' % (self.seed, host, second))
-            bad = self.in_episode('bad', host, moment, 150, 2, 25)
-            flaps = self.in_episode('flap', host, moment, 400, 10, 20) and moment % 2 == 1
-            if frozen:
-                value = 99 if bad else 20
-            elif bad:
-                value = dice.randint(85, 99)
-            else:
-                value = dice.randint(20, 40)
-            self.counters[host] += value
-            direction = 1 if (second + HISTORY) % 40 < 20 else -1
-            yield 'cpu,host=%s,dc=d%d value=%d,counter=%d,direction=%d,flag=%d,status="%s" %d' % (
-                host,
-                n % 5,
-                value,
-                self.counters[host],
-                direction,
-                bad or flaps,
-                'bad' if bad else 'good',
-                timestamp,
-            )
-            yield 'mem,host=%s value=%d %d' % (host, dice.randint(45, 55), timestamp)
-            if not self.in_episode('dead', host, moment, 300, 16, 25):
-                yield 'beat,host=%s value=1 %d' % (host, timestamp)
-        if second >= 0:
-            yield from self.late_lines(second, timestamp)
-
-    def late_lines(self, second, timestamp):
-        """Once the points are frozen, nothing is held back, so none is unsent when the run ends."""
-        frozen = self.frozen_at is not None
-        for host, flush_interval in LATE_HOSTS.items():
-            value = 0 if frozen else random.Random('%d/%s/%d' % (self.seed, host, second)).randint(1, 9)
-            self.unsent[host].append('late,host=%s value=%di %d' % (host, value, timestamp))
-            if frozen or len(self.unsent[host]) == flush_interval:
-                yield from self.unsent.pop(host)
+    RESPONSE_LOST = enum.auto()
+    ABANDONED = enum.auto()  # it arrives after its retry
 
 
-class Load(threading.Thread):
-    """Writes the points in real time."""
+class Writer(threading.Thread):
+    """One output of one Telegraf. Outputs with the same seed flush together.
 
-    def __init__(self, lab, seed):
+    Once the fleet is frozen, late hosts flush as often as the others, so that the run can end.
+    """
+
+    def __init__(self, fleet, hosts, output, flush_interval, seed):
         super().__init__(daemon=True)
-        self.lab = lab
-        self.points = Points(seed)
-        self.began = int(time.time()) + 1
-        self.second = 0
-        self.written = 0  # points
-        self.writing = threading.Lock()  # held during a write; hold it to act between two writes
-        self.stopping = threading.Event()
-        self.error = None
+        self.fleet = fleet
+        self.hosts = hosts
+        self.output = output
+        self.flush_interval = flush_interval
+        self.seed = seed
+        self.dice = random.Random(seed)
+        self.confirmed = fleet.began  # the samples from this time on are its buffer
+        self.requests = []
+        self.mishaps = []  # of its next requests
+        self.is_cut_off = False
 
     def run(self):
-        try:
-            self.write(range(-HISTORY, 0))
-            # InfluxDB forwards writes in parallel. The shortest wait keeps them in order when this thread is late.
-            while not self.stopping.wait(max(0.2, self.began + self.second + 0.4 - time.time())):
-                self.write([self.second])
-                self.second += 1
-        except Exception as error:
-            self.error = error
+        ticks = random.Random(self.seed)
+        tick = flushed = self.fleet.began + ticks.uniform(0, FLUSH_INTERVAL)
+        while True:
+            tick += FLUSH_INTERVAL + ticks.uniform(0, FLUSH_JITTER)
+            wait = tick - time.time()
+            if wait < 0:
+                continue  # the last flush took too long
+            time.sleep(wait)
+            if not self.is_cut_off and (tick >= flushed + self.flush_interval or self.fleet.frozen_at):
+                flushed = tick
+                self.flush()
 
-    def write(self, seconds):
-        with self.writing:
-            lines = [line for second in seconds for line in self.points.lines(second, self.began + second)]
-            self.lab.influxd.write('\n'.join(lines), 'lab', precision='s')
-            self.written += len(lines)
-            until('the undisturbed member gets every point', self.has_arrived, PATIENCE)
+    def flush(self):
+        buffer = self.fleet.collect(self.hosts, self.confirmed)
+        size = BATCH * self.flush_interval * len(self.hosts)
+        for start in range(0, len(buffer), size):
+            batch = buffer[start : start + size]
+            if not self.write(batch):
+                return
+            self.confirmed = batch[-1].time + 1
 
-    def has_arrived(self):
-        return self.lab.undisturbed.metrics()['kapacitor_points_received_total'] >= self.written
+    def write(self, samples):
+        """Returns whether the write was confirmed."""
+        if not self.mishaps:
+            return self.send(samples)
+        match self.mishaps.pop():
+            case Mishap.RESPONSE_LOST:
+                self.send(samples)
+            case Mishap.ABANDONED:
+                threading.Timer(self.dice.uniform(*ABANDONED_FOR), self.send, [samples]).start()
+        return False
+
+    def send(self, samples):
+        lines = line_protocol(samples)
+        began = time.time()
+        is_accepted = any(url.accepts(lines) for url in self.output())
+        self.requests.append(Request(began, time.time(), is_accepted, samples))
+        return is_accepted
+
+
+class Load:
+    """All writers. Those in `feeding` lead to the members, and those in `storing` to InfluxDB."""
+
+    def __init__(self, lab, setup, seed):
+        self.fleet = Fleet(seed)
+        telegrafs = [(HOSTS[n::TELEGRAFS], FLUSH_INTERVAL) for n in range(TELEGRAFS)]
+        telegrafs += [([host], flush_interval) for host, flush_interval in LATE_HOSTS.items()]
+        self.feeding = [
+            Writer(self.fleet, hosts, output, flush_interval, '%d/%s' % (seed, hosts[0]))
+            for output in setup(lab)
+            for hosts, flush_interval in telegrafs
+        ]
+        self.storing = self.feeding
+        if not lab.subscribes:
+            # Only queries read these points, so one writer is enough.
+            [output] = setups.influxdb(lab)
+            self.storing = [Writer(self.fleet, HOSTS, output, FLUSH_INTERVAL, seed)]
+        self.writers = {*self.feeding, *self.storing}
+        self.punctual = [writer for writer in self.feeding if writer.flush_interval == FLUSH_INTERVAL]
+
+    def write_history(self):
+        samples = self.fleet.collect([*HOSTS, *LATE_HOSTS])
+        self.write_at_once([sample for sample in samples if sample.time < self.fleet.began])
+
+    def write_at_once(self, samples):
+        """Writes samples of any hosts, in one request for each output."""
+        for writer in {writer.output: writer for writer in self.writers}.values():
+            until('the points are accepted', lambda: writer.send(samples), PATIENCE)
+
+    def start(self):
+        for writer in self.writers:
+            writer.start()
 
     def wait_for_a_write(self):
-        """Waits for a whole write that has not begun yet."""
-        with self.writing:
-            before = self.written
-        until('points are written', lambda: self.written > before, PATIENCE)
-
-    def is_late(self):
-        return time.time() > self.began + self.second + 1
-
-    def freeze(self):
-        """Hosts that are in trouble stay so, and the others stay healthy: each alert then has one right level."""
-        with self.writing:
-            self.points.frozen_at = self.second
+        """Waits until a sample is written that does not exist yet."""
+        end = self.fleet.end
+        until('points are written', lambda: any(writer.confirmed > end for writer in self.feeding), PATIENCE)
 
     def stop(self):
-        self.stopping.set()
-        self.join()
-        if self.error:
-            raise self.error
+        self.fleet.hold()
+        until(
+            'all buffers are empty',
+            lambda: all(writer.confirmed == self.fleet.end for writer in self.writers),
+            PATIENCE,
+        )

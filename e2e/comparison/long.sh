@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The long form of the comparison with an undisturbed member: all faults in clusters of several shapes, the gaps, then the scenarios.
-# Takes about twenty minutes. Prints the command that repeats each run, and keeps the logs of those that fail.
+# The long form of the comparison: all faults in clusters of several shapes, the gaps, the writers' faults and set-ups, then the scenarios.
+# Takes about 35 minutes. Prints the command that repeats each run, and keeps the logs of those that fail.
 #   long.sh PROGRAMS [SEED]
 set -uo pipefail
 main=("$(dirname "$0")/main.py" --programs "${1:?directory of kapacitord}" --seed "${2:-1}")
@@ -30,12 +30,15 @@ together() {
 }
 
 gaps=restart-all,kill-all,down-60s,all-subscriptions-dropped,all-writes-refused,all-writes-blocked
+writers=none,retries,abandoned-requests,backfill,writers-cut-off-20s,writers-cut-off-120s,some-writers-cut-off
 # In a partition, a member starts the tasks of the others with only their history, and its alerts differ (docs/faults.md).
 spread=pause-3s,pause-20s,refused-writes,no-network-4s,no-network-12s,no-network-40s,slow-return,dropped-subscription,join,rolling-restart,kill,redefine,edit,wipe,remove-offline,remove
 # At most two clusters are edited at a time. More saturate two cores, so that a task stays disabled for longer than the
 # five seconds in which it misses nothing (docs/changes-and-gaps.md).
 together "--members 2" "--members 5" "--members 3 --faults $gaps"
 together "--members 3" "--members 5 --task-members 2 --faults $spread" "--members 1 --faults $gaps,edit"
+together "--faults $writers "{"--members 1","--members 3","--setup several-urls"}
+together "--faults rolling-restart --setup "{several-urls,balancer}
 together "--scenario "{all-stall,all-miss-writes,complete-member-dies,direct-write}
 together "--scenario saturated"
 printf '\nall runs: %d passed, %d failed\n' "$passed" "$failed"

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Compares a cluster under faults with one undisturbed member.
+"""Compares what a cluster does under faults with what follows from the data.
 
-Both get the same points from one real influxd, through subscriptions, and run the same 22 tasks. The cluster must send
-the same alerts, store the same points, and end with the same state. In a scenario it must also never fall silent; if no
-member had all points there, only its final levels count, and that its members agree. After a gap it must have read
-the missing points from InfluxDB, and may leave out only the alerts of that time that repeat a level.
+25 writers that behave like Telegraf feed 25 tasks, through a real influxd or directly. The cluster must send the
+alerts, store the points, and end with the state that truth.py computes. In a scenario it must also never fall silent;
+if no member had all points there, only its final levels count, and that its members agree. After a gap it must have
+read the missing points from InfluxDB, and may leave out only the alerts of that time that repeat a level.
 
 Prints a table in Markdown (verdict.py explains the columns), then the checks. Exits with 1 if one fails.
 Each run has its own network, so several can go in parallel.
@@ -17,18 +17,20 @@ import sys
 import time
 
 import tasks
-from faults import FAULTS, GAPS, SCENARIOS, Stage
+from faults import FAULTS, GAPS, SCENARIOS, WRITER_FAULTS, Stage
 from harness import network
-from harness.checks import CheckFailed, until
-from lab import DELAY, PATIENCE, Lab
+from harness.checks import CheckFailed
+from lab import DELAY, LATENESS, Lab
 from load import Load
+from setups import SETUPS
+from truth import Truth
 from verdict import Comparison, Phase
 
-START = 5  # writes before the first fault
+START = 5  # seconds of points before the first fault
 END = 10  # seconds of unchanging points after the last rest
 END_IF_INCOMPLETE = 45  # the same if all members have missed points, which must leave the longest window
-LAST_TURN = 2 * DELAY  # seconds that the cluster may take after the last point
-CHOICES = {**FAULTS, **GAPS}  # for --faults
+LAST_TURN = 2 * DELAY  # seconds that the cluster may take after the last result is due
+CHOICES = {**FAULTS, **WRITER_FAULTS, **GAPS}  # for --faults
 
 
 def parse_options():
@@ -36,14 +38,16 @@ def parse_options():
     p.add_argument('--programs', required=True, help='directory of kapacitord')
     p.add_argument('--members', type=int, default=3)
     p.add_argument('--task-members', type=int, default=0, help='members that run each task; default: all')
+    p.add_argument('--setup', choices=SETUPS, default='influxdb', help='where the writers write; default: influxdb')
+    p.add_argument('--lateness', type=int, default=LATENESS, help='of all tasks, in seconds; default: %(default)s')
     what = p.add_mutually_exclusive_group()
     what.add_argument(
         '--faults',
         type=lambda text: text.split(','),
         default=[name for name in FAULTS if name != 'none'],
         metavar='A,B,…',
-        help='each happens once, in order; default: all of %s. Gaps happen only if named: %s'
-        % (', '.join(FAULTS), ', '.join(GAPS)),
+        help='each happens once, in order; default: all of %s. These happen only if named: %s'
+        % (', '.join(FAULTS), ', '.join([*WRITER_FAULTS, *GAPS])),
     )
     what.add_argument('--scenario', choices=SCENARIOS, metavar='NAME', help='one of ' + ', '.join(SCENARIOS))
     p.add_argument('--rest', type=int, default=15, help='seconds after each fault; default: 15')
@@ -63,10 +67,13 @@ def play(stage, steps, complete, options):
     """Causes the faults under load, and returns their phases."""
     lab = stage.lab
     load = stage.load
+    began = load.fleet.began
+    load.write_history()
+    # The first points of a series are taken as they come, so no write may overtake the history.
+    tasks.wait_until_processed(lab, 'total', began)
     load.start()
-    troubles = [('start', load.began, load.began)]
-    until('the first points are written', lambda: load.second >= START and not load.is_late(), PATIENCE)
-    tasks.wait_until_processed(lab, tasks.STORING)
+    troubles = [('start', began, began)]
+    tasks.wait_until_processed(lab, 'total', int(time.time()) + START)
     for name, fault in steps:
         # A fault that begins while a member still recovers from the last one would be a double fault.
         lab.wait_until_caught_up()
@@ -78,21 +85,22 @@ def play(stage, steps, complete, options):
             for problem in lab.members[0].get('/problems')['problems']:
                 lab.say('  problem %s: %s' % (problem['kind'], problem['text']))
         time.sleep(options.rest)
-    load.freeze()
+    load.fleet.freeze()
     time.sleep(END if complete else END_IF_INCOMPLETE)
     load.stop()
-    ends = [first for _, first, _ in troubles[1:]] + [load.began + load.second]
+    ends = [first for _, first, _ in troubles[1:]] + [load.fleet.end]
     return [
         Phase(name, first, recovered, end - 1) for (name, first, recovered), end in zip(troubles, ends, strict=True)
     ]
 
 
-def compare_when_done(lab, names, phases, complete):
+def compare_when_done(lab, truth, phases, complete):
     """Waits until no member has anything left to send and all checks hold, or else until the time is up."""
+    time.sleep(lab.lateness)  # the last results across hosts are not due before
     end = time.time() + LAST_TURN
     while True:
-        pending = any(member.metric('kapacitor_alert_pending') for member in [lab.undisturbed, *lab.members])
-        comparison = Comparison(lab, names, phases, complete)
+        pending = any(member.metric('kapacitor_alert_pending') for member in lab.members)
+        comparison = Comparison(lab, truth, phases, complete)
         if time.time() > end or not pending and all(true for _, true, _ in comparison.checks()):
             return comparison
         time.sleep(1)
@@ -100,7 +108,7 @@ def compare_when_done(lab, names, phases, complete):
 
 def run(lab, options):
     """Returns the checks."""
-    defined = {**tasks.ALERTING, **tasks.STORING}
+    defined = dict(tasks.TASKS)
     if options.scenario:
         scenario = SCENARIOS[options.scenario]
         steps = [(options.scenario, scenario.play)]
@@ -115,9 +123,10 @@ def run(lab, options):
         '%d members run %d tasks, each on %d; seed %d'
         % (options.members, len(defined), lab.members_per_task(), options.seed)
     )
-    stage = Stage(lab, Load(lab, options.seed), options.seed)
+    stage = Stage(lab, Load(lab, SETUPS[options.setup], options.seed), options.seed)
     phases = play(stage, steps, complete, options)
-    comparison = compare_when_done(lab, defined, phases, complete)
+    truth = Truth(defined, stage.load, stage.redefinitions, lab.lateness)
+    comparison = compare_when_done(lab, truth, phases, complete)
     if options.verbose:
         for f in comparison.differences():
             print('%5.0f s  %-14s %s %s' % (f.time - lab.began, f.column, f.id, f.detail))
@@ -132,7 +141,7 @@ def main():
         if name.lower().endswith('_proxy'):
             del os.environ[name]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    lab = Lab(options.programs, options.task_members)
+    lab = Lab(options.programs, options.task_members, options.lateness, subscribes=options.setup == 'influxdb')
     try:
         checks = run(lab, options)
     except (CheckFailed, OSError) as error:

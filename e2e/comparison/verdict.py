@@ -1,34 +1,44 @@
-"""Compares what the two sides have sent, stored and computed, and judges the differences.
+"""Compares what the cluster has sent, stored and computed with the truth, and judges the differences.
 
-lost           the undisturbed member sent the alert, and the cluster did not
-false          the cluster sent it, and the undisturbed member did not
+lost           the alert follows from the data, and the cluster did not send it
+false          the cluster sent it, and it does not follow from the data
 duplicates     it arrived again
-stuck          when the rest after a fault ends, the two receivers have different levels for an id
-late           it arrived more than 5 s after the undisturbed member's
+stuck          when the rest after a fault ends, the receiver has a wrong level for an id
+late           it arrived more than 5 s after it was due
 out of order   it arrived after a newer one with the same id
 other text     it has another computed value in its message
-points missing, points wrong      the same for the points of influxDBOut
+points         of influxDBOut, for single hosts; those that are missing or wrong have their own columns
+sums           results across hosts: sums, means, ratios and percentiles. A missing one counts as wrong
 
-One kind of difference is by design. It has its own column, and fails no check:
+Three kinds of difference are by design. They have their own columns, and fail no check:
 repeats        an alert from the time of a gap was not sent, and has the same level as the one before it
+twins          a write was under way as an interval of `deadman` ended, and members sent its alert for both intervals
+undecided      the data allows more than one result (see truth.py)
 """
 
 import collections
 import itertools
+import math
 
 import tasks
-from faults import GAPS
-from lab import DELAY, SIDES
-from load import LATE_HOSTS
+from faults import GAPS, WRITER_FAULTS
+from fleet import LATE_HOSTS
+from lab import DELAY, RESULTS, group_of, seconds
+from load import FLUSH_INTERVAL
+from tasks import ACROSS_PERIOD, DEADMAN_INTERVAL
+from truth import UNDER_WAY
 
 ALERTS_PER_FALSE_ONE = 1000
 LATE = 5  # seconds
-DEADMAN_INTERVAL = 5  # seconds
 MAX_SILENCE = 2 * DELAY  # seconds
-UNDER_WAY = 2  # seconds before a fault whose points may not have been handled yet
 CATCHING_UP = 5  # seconds after a gap whose points may still be read from InfluxDB
-NEVER_FALSE = {*GAPS, 'edit'}  # phases in which a single false alert is too many
-BEFORE_ANY_POINT = 'deadman/nil'  # raised if an interval ends between the task's definition and the first write
+NEVER_TWICE = {*WRITER_FAULTS, 'rolling-restart', 'none'}  # phases in which a single duplicate is too many
+NEVER_FALSE = {*NEVER_TWICE, *GAPS, 'edit'}  # the same for a false alert
+NOT_FROM_THE_FLEET = {
+    'deadman/nil',  # raised if an interval ends between the task's definition and the first write
+    'direct/host=h00',  # its scenario checks it
+}
+TOTALS = {'alerts', 'points', 'sums'}  # the columns that count what is expected, and no differences
 COLUMNS = [
     'alerts',
     'lost',
@@ -41,11 +51,15 @@ COLUMNS = [
     'points',
     'points missing',
     'points wrong',
+    'sums',
+    'sums wrong',
     'repeats',
+    'twins',
+    'undecided',
 ]
 
 # A fault, which ends at `recovered`, and the rest after it.
-# Alerts and points belong to a phase by their own time, not by their arrival.
+# Alerts and points belong to a phase by their own time, and duplicates by their arrival.
 Phase = collections.namedtuple('Phase', 'name first recovered last')
 # One count in a column.
 Finding = collections.namedtuple('Finding', 'column id time detail')
@@ -59,8 +73,15 @@ def task_of(id):
     return id.partition('/')[0]
 
 
+def is_same(seen, right):
+    """`seen` may be a number as text. None stands for a missing value."""
+    if seen is None or not isinstance(right, int | float):
+        return seen == right
+    return math.isclose(float(seen), right, abs_tol=1e-9)
+
+
 def align_deadman(sent, right):
-    """`deadman` counts by the clock, so two members may see an event one interval apart. This gives it one time."""
+    """`deadman` counts by the clock, so a member may see an event one interval off. This gives it the true time."""
     right_keys, sent_keys = {key(a) for a in right}, {key(a) for a in sent}
     unmatched = sorted(k for k in right_keys - sent_keys if task_of(k[0]) == 'deadman')
     times = {}
@@ -80,7 +101,7 @@ def by_key(alerts):
     return arrivals
 
 
-def compare_alerts(sent, right):
+def compare_alerts(sent, right, last):
     sent, right = by_key(sent), by_key(right)
     newest = {}
     for id, time, level in right:
@@ -89,8 +110,10 @@ def compare_alerts(sent, right):
             yield Finding('lost', id, time, level)
     for (id, time, level), arrivals in sent.items():
         expected = right.get((id, time, level), [])
-        for _ in arrivals[max(1, len(expected)) :]:
-            yield Finding('duplicates', id, time, level)
+        if time <= last:
+            for again in arrivals[1:]:
+                detail = '%s of %.0f s before' % (level, again.arrived - time)
+                yield Finding('duplicates', id, min(int(again.arrived), last), detail)
         if time < newest.get(id, time):
             yield Finding('out of order', id, time, level)
         newest[id] = max(time, newest.get(id, time))
@@ -100,7 +123,7 @@ def compare_alerts(sent, right):
         delay = arrivals[0].arrived - expected[0].arrived
         if delay > LATE:
             yield Finding('late', id, time, '%s, by %.0f s' % (level, delay))
-        if arrivals[0].message != expected[0].message:
+        if not is_same(arrivals[0].message, expected[0].message):
             yield Finding('other text', id, time, '%s instead of %s' % (arrivals[0].message, expected[0].message))
 
 
@@ -124,61 +147,101 @@ def compare_levels(sent, right, time):
             yield Finding('stuck', id, time, '%s instead of %s' % levels)
 
 
-def stored_points(lab, side):
-    series = lab.influxd.query('SELECT "stored" FROM %s GROUP BY "host"' % ', '.join(tasks.STORING), db=side, epoch='s')
-    return {('%s/%s' % (s['name'], s['tags']['host']), time): value for s in series for time, value in s['values']}
+def query_points(lab, name, by, statement, db):
+    """(id, time) -> value."""
+    series = lab.influxd.query(statement, db=db, epoch='s')
+    return {('%s/%s' % (name, group_of(s, by)), time): value for s in series for time, value in s['values']}
 
 
-def compare_points(lab):
-    right, stored = (stored_points(lab, side) for side in SIDES)
-    for point in sorted({*right, *stored}):
-        if point in right:
-            yield Finding('points', *point, '')
-        if point not in stored:
-            yield Finding('points missing', *point, '')
-        elif stored[point] != right.get(point):
-            yield Finding('points wrong', *point, '%s instead of %s' % (stored[point], right.get(point)))
+def compare_points(lab, truth):
+    stored = {}
+    for name, task in truth.tasks.items():
+        if task.stores_every:
+            grouping = ' GROUP BY "%s"' % task.by if task.by else ''
+            stored |= query_points(
+                lab, name, task.by, 'SELECT "%s" FROM "%s"%s' % (task.field, name, grouping), RESULTS
+            )
+    for id, time in sorted({*truth.points, *stored}):
+        seen, right = stored.get((id, time)), truth.points.get((id, time))
+        kind = 'sums' if truth.tasks[task_of(id)].is_across_hosts else 'points'
+        if right is not None:
+            yield Finding(kind, id, time, '')
+        if seen is None and kind == 'points':
+            yield Finding('points missing', id, time, '')
+        elif not is_same(seen, right):
+            yield Finding(kind + ' wrong', id, time, '%s instead of %s' % (seen, right))
 
 
-def is_between(finding, first, last):
-    """Whether it is about a point that reached InfluxDB, or may have, between these times."""
-    lateness = max(LATE_HOSTS.values()) if task_of(finding.id) in tasks.WITH_LATE_POINTS else 0
-    return first - UNDER_WAY - lateness <= finding.time <= last
+def differences_from_influxdb(lab, truth):
+    """Counts the true results across hosts for which InfluxDB has another answer."""
+    count = 0
+    for name, task in truth.tasks.items():
+        if task.select:
+            # InfluxDB gives a result the time at which its window begins.
+            right = {
+                (id, end - ACROSS_PERIOD): value for (id, end), value in truth.points.items() if task_of(id) == name
+            }
+            first = min(time for _, time in right)
+            grouping = 'time(%ds)' % ACROSS_PERIOD + (', "%s"' % task.by if task.by else '')
+            statement = 'SELECT %s FROM "cpu" WHERE time >= %ds GROUP BY %s' % (task.select, first, grouping)
+            answers = query_points(lab, name, task.by, statement, 'lab')
+            count += sum(not is_same(answers.get(point), value) for point, value in right.items())
+    return count
 
 
-def repeats_in(alerts):
+def is_between(finding, truth, first, last):
+    """Whether it is about a point that was handled, or may have been, between these times."""
+    task = truth.tasks[task_of(finding.id)]
+    wait = truth.lateness if task.is_across_hosts else max(LATE_HOSTS.get(host, FLUSH_INTERVAL) for host in task.hosts)
+    return first - UNDER_WAY - wait <= finding.time <= last
+
+
+def repeats_in(truth):
     """The keys of the alerts that have the same level as the previous one with their id."""
     levels = {}
-    for alert in sorted(alerts, key=lambda a: a.time):
-        if task_of(alert.id) in tasks.REPEATING and levels.get(alert.id) == alert.level:
+    for alert in truth.alerts:
+        if truth.tasks[task_of(alert.id)].rule.repeats and levels.get(alert.id) == alert.level:
             yield key(alert)
         levels[alert.id] = alert.level
 
 
-def excuse(finding, phases, repeats):
+def excuse(finding, truth, phases, repeats):
     """Moves a difference that is by design to its own column."""
     column, id, time, detail = finding
-    is_in_gap = any(
-        is_between(finding, phase.first, phase.recovered + CATCHING_UP) for phase in phases if phase.name in GAPS
-    )
-    if column == 'lost' and (id, time, detail) in repeats and is_in_gap:
-        return finding._replace(column='repeats')
+    if column not in (*TOTALS, 'duplicates') and truth.is_undecided(id, time):
+        return finding._replace(column='undecided', detail='%s: %s' % (column, detail))
+    if column == 'false' and (id, time, detail) in truth.twins:
+        return finding._replace(column='twins')
+    if column == 'lost' and (id, time, detail) in repeats:
+        gaps = [phase for phase in phases if phase.name in GAPS]
+        if any(is_between(finding, truth, gap.first, gap.recovered + CATCHING_UP) for gap in gaps):
+            return finding._replace(column='repeats')
     return finding
 
 
-def compare_states(lab, names, complete):
-    """Describes each task whose members differ from the undisturbed one or, if none was complete, from each other."""
+def is_true_state(state, truth, name):
+    field = truth.tasks[name].field
+    return state.keys() == truth.states[name].keys() and all(
+        seconds(state[group]['time']) == time and is_same(state[group][field], value)
+        for group, (time, value) in truth.states[name].items()
+    )
+
+
+def compare_states(lab, truth, complete):
+    """Describes each task whose members differ from each other or, if one was complete, from the truth."""
     runners = lab.runners()
-    for name in names:
+    for name, task in truth.tasks.items():
         if len(runners[name]) != lab.members_per_task():
             yield '%s runs on %d members' % (name, len(runners[name]))
         elif name not in tasks.WITHOUT_SHARED_STATE:
-            right = (lab.undisturbed if complete else runners[name][0]).state(name)
-            differing = [str(member) for member in runners[name] if member.state(name) != right]
-            if not right:
+            states = {str(member): member.state(name, task.by) for member in runners[name]}
+            wrong = [member for member, state in states.items() if not is_true_state(state, truth, name)]
+            if not all(states.values()):
                 yield '%s has no state' % name
-            elif differing:
-                yield '%s on %s' % (name, ', '.join(differing))
+            elif complete and wrong:
+                yield '%s on %s' % (name, ', '.join(wrong))
+            elif any(one != other for one, other in itertools.pairwise(states.values())):
+                yield '%s differs between members' % name
 
 
 def longest_silence(sent, first, last):
@@ -194,33 +257,32 @@ def longest_silence(sent, first, last):
 class Comparison:
     """The differences at this moment. `complete`: some member of each task has had all points."""
 
-    def __init__(self, lab, names, phases, complete):
+    def __init__(self, lab, truth, phases, complete):
+        self.truth = truth
         self.phases = phases
         self.complete = complete
         first, last = phases[0].first, phases[-1].last
-        right, sent = (lab.alerts(side) for side in SIDES)
-        repeats = set(repeats_in(right))
+        repeats = set(repeats_in(truth))
         right, sent = (
-            [a for a in alerts if a.time >= first and a.id != BEFORE_ANY_POINT]
-            for alerts in (right, align_deadman(sent, right))
+            [a for a in alerts if a.time >= first and a.id not in NOT_FROM_THE_FLEET]
+            for alerts in (truth.alerts, align_deadman(lab.alerts(), truth.alerts))
         )
-        findings = [*compare_alerts(sent, right), *compare_points(lab)]
+        findings = [*compare_alerts(sent, right, last), *compare_points(lab, truth)]
         for phase in phases if complete else phases[-1:]:
             stuck = compare_levels(sent, right, phase.last)
             findings += [f for f in stuck if complete or task_of(f.id) not in tasks.NEVER_FORGET]
-        self.findings = [excuse(f, phases, repeats) for f in findings if first <= f.time <= last]
+        self.findings = [excuse(f, truth, phases, repeats) for f in findings if first <= f.time <= last]
         self.total = collections.Counter(f.column for f in self.findings)
-        self.states = list(compare_states(lab, names, complete))
-        self.silence = longest_silence(sent, first, last) if tasks.PULSES.keys() <= set(names) else None
+        self.states = list(compare_states(lab, truth, complete))
+        self.other_answers = differences_from_influxdb(lab, truth)
+        self.silence = longest_silence(sent, first, last) if tasks.PULSES.keys() <= truth.tasks.keys() else None
 
     def checks(self):
         """(what must be true, whether it is, what was seen)."""
         n = self.total
-        yield (
-            'the undisturbed member has sent alerts and points',
-            n['alerts'] and n['points'],
-            '%d, %d' % (n['alerts'], n['points']),
-        )
+        totals = n['alerts'], n['points'], n['sums']
+        yield 'alerts, points and sums follow from the data', all(totals), '%d, %d, %d' % totals
+        yield "the true sums are InfluxDB's answers", not self.other_answers, '%d differ' % self.other_answers
         if self.silence is not None:
             yield (
                 'the cluster is never silent for more than %d s' % MAX_SILENCE,
@@ -234,19 +296,26 @@ class Comparison:
                 n['false'] * ALERTS_PER_FALSE_ONE <= n['alerts'],
                 '%d in %d' % (n['false'], n['alerts']),
             )
-            strict = [phase for phase in self.phases if phase.name in NEVER_FALSE]
-            if strict:
-                false = sum(
-                    f.column == 'false' and any(is_between(f, p.first, p.last) for p in strict) for f in self.findings
-                )
-                yield 'no gap or edit causes a false alert', not false, '%d false' % false
+            yield from self.strict_checks()
+            yield 'no sum is wrong', not n['sums wrong'], '%d wrong' % n['sums wrong']
             yield (
                 'no point of influxDBOut is missing or wrong',
                 not n['points missing'] and not n['points wrong'],
                 '%d missing, %d wrong' % (n['points missing'], n['points wrong']),
             )
         yield 'no alert is stuck at a wrong level', not n['stuck'], '%d stuck' % n['stuck']
-        yield 'all members of a task have the same state', not self.states, '; '.join(self.states) or 'no difference'
+        yield 'all members of a task have the right state', not self.states, '; '.join(self.states) or 'no difference'
+
+    def strict_checks(self):
+        false = [f for f in self.findings if f.column == 'false']
+        duplicates = [f for f in self.findings if f.column == 'duplicates']
+        for name, first, _, last in self.phases:
+            if name in NEVER_FALSE:
+                count = sum(is_between(f, self.truth, first, last) for f in false)
+                yield '%s causes no false alert' % name, not count, '%d false' % count
+            if name in NEVER_TWICE:
+                count = sum(first <= f.time <= last for f in duplicates)
+                yield '%s causes no duplicate' % name, not count, '%d duplicates' % count
 
     def table(self):
         """In Markdown, one row for each phase."""
@@ -261,7 +330,7 @@ class Comparison:
         return '\n'.join('| %s |' % ' | '.join(map(str.ljust, row, widths)) for row in rows)
 
     def differences(self):
-        return sorted((f for f in self.findings if f.column not in ('alerts', 'points')), key=lambda f: f.time)
+        return sorted((f for f in self.findings if f.column not in TOTALS), key=lambda f: f.time)
 
     def by_task(self):
         """One line for each task that has differences."""

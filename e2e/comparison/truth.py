@@ -1,0 +1,138 @@
+"""The alerts and results that follow from the data: each sample counts once, in the order of its time.
+
+In three cases the right result also depends on when the samples were written. It is then *undecided*:
+- A host was silent for so short a time that a `deadman` may or may not have had an interval without it.
+- The batch task made a query before InfluxDB had all of its points.
+- A window across hosts has a sample that lagged behind the others by more than `lateness`.
+Only the writers' own records decide this, and nothing that a member reports.
+"""
+
+import collections
+import itertools
+import math
+
+import nodes
+from lab import Alert
+from tasks import ACROSS_PERIOD, DEADMAN_INTERVAL, QUERY_EVERY, QUERY_OFFSET, QUERY_PERIOD
+
+UNDER_WAY = 2  # seconds that a point may take from its writer to a task
+
+# The rule of a task changes for the samples from this time on.
+Redefinition = collections.namedtuple('Redefinition', 'name time rule')
+
+
+def requests_of(writers):
+    return sorted((request for writer in writers for request in writer.requests), key=lambda request: request.ended)
+
+
+def first_accepted(writers):
+    """(host, time) -> the first accepted request with that sample."""
+    requests = [request for request in reversed(requests_of(writers)) if request.is_accepted]
+    return {(sample.host, sample.time): request for request in requests for sample in request.samples}
+
+
+def next_deadman_check(time):
+    return math.ceil(time / DEADMAN_INTERVAL) * DEADMAN_INTERVAL
+
+
+class Truth:
+    """Ids are TASK/GROUP. The `arrived` of an alert is the time at which it was due."""
+
+    def __init__(self, tasks, load, redefinitions, lateness):
+        self.tasks = tasks
+        self.redefinitions = redefinitions
+        self.lateness = lateness
+        self.fed = first_accepted(load.feeding)
+        self.stored = first_accepted(load.storing)
+        self.alerts = []
+        self.points = {}  # of influxDBOut: (id, time) -> value
+        self.states = collections.defaultdict(dict)  # task -> group -> its last (time, value)
+        self.undecided = collections.defaultdict(list)  # id -> (first, last) times
+        self.twins = set()  # (id, time, level) of a member that got the deciding write just after an interval's end
+        for name, task in tasks.items():
+            if name == 'deadman':
+                self.add_deadman(requests_of(load.feeding))
+                continue
+            groups = collections.defaultdict(list)
+            for sample in load.fleet.collect(task.hosts):
+                groups['%s=%s' % (task.by, getattr(sample, task.by)) if task.by else 'nil'].append(sample)
+            for group, samples in groups.items():
+                if name == 'batch':
+                    self.add_batch(group, samples)
+                else:
+                    self.add_stream(name, group, samples)
+
+    def is_undecided(self, id, time):
+        return any(first <= time <= last for first, last in self.undecided[id])
+
+    def events(self, name, results):
+        """Yields the (time, level, value) that an `alert` node sends for the results of one group."""
+        rule = self.tasks[name].rule
+        later_rules = {change.time: change.rule for change in self.redefinitions if change.name == name}
+        flapping = rule.flapping and nodes.Flapping(*rule.flapping)
+        level = sent = 'OK'
+        for time, value in results:
+            rule = later_rules.get(time, rule)
+            previous = level
+            level = rule.level(value, previous)
+            if flapping and flapping.suppresses(level):
+                continue
+            if level != sent or level != previous or rule.repeats and level != 'OK':
+                yield time, level, value
+            sent = level
+
+    def add_stream(self, name, group, samples):
+        task = self.tasks[name]
+        id = '%s/%s' % (name, group)
+        hosts = {sample.host for sample in samples}
+        results = list(task.compute(samples))
+
+        def due(time):
+            wait = self.lateness if task.is_across_hosts else 0
+            return min(self.fed[host, time].began for host in hosts) + wait
+
+        self.states[name][group] = results[-1]
+        if task.stores_every:
+            self.points.update({(id, time): value for time, value in results if time % task.stores_every == 0})
+        if task.rule:
+            self.alerts += [
+                Alert(id, time, level, value, due(time)) for time, level, value in self.events(name, results)
+            ]
+        if task.is_across_hosts:
+            for end, _ in results:
+                if max(self.fed[host, end - 1].ended for host in hosts) + UNDER_WAY > due(end):
+                    # Whether the next window changes the level depends on this one.
+                    self.undecided[id].append((end, end + ACROSS_PERIOD))
+
+    def add_batch(self, group, samples):
+        id = 'batch/' + group
+        results = list(self.tasks['batch'].compute(samples))
+        for end, level, value in self.events('batch', results):
+            # An alert has the time of its point, which InfluxDB puts at the beginning of the period.
+            self.alerts.append(
+                Alert(id, end if level == 'OK' else end - QUERY_PERIOD, level, value, end + QUERY_OFFSET)
+            )
+        for end, _ in results:
+            if self.stored[samples[0].host, end - 1].ended > end + QUERY_OFFSET:
+                self.undecided[id].append((end - QUERY_PERIOD, end + QUERY_EVERY))
+
+    def add_deadman(self, requests):
+        """A request that the cluster refuses counts, too: its hosts are alive, and must not be reported."""
+        beats = collections.defaultdict(list)
+        for request in requests:
+            for host in {sample.host for sample in request.samples if sample.has_beat}:
+                beats['deadman/host=' + host].append(request)
+        for id, heard in beats.items():
+            for earlier, later in itertools.pairwise([*heard, None]):
+                if not later or later.began - earlier.ended > 2 * DEADMAN_INTERVAL + UNDER_WAY:
+                    self.add_deadman_alert(id, 'CRITICAL', earlier, DEADMAN_INTERVAL)
+                    if later:
+                        self.add_deadman_alert(id, 'OK', later, 0)
+                elif later.ended - earlier.began > DEADMAN_INTERVAL - UNDER_WAY:
+                    self.undecided[id].append((earlier.began, next_deadman_check(later.ended + UNDER_WAY)))
+
+    def add_deadman_alert(self, id, level, request, wait):
+        time = next_deadman_check(request.began + wait)
+        if request.ended + wait + UNDER_WAY > time:
+            self.twins.add((id, time + DEADMAN_INTERVAL, level))
+        self.alerts.append(Alert(id, time, level, '-', time))
