@@ -191,7 +191,8 @@ def differences_from_influxdb(lab, truth):
 
 def is_between(finding, truth, first, last):
     """Whether it is about a point that was handled, or may have been, between these times."""
-    task = truth.tasks[task_of(finding.id)]
+    # Only a `deadman` raises alerts with other ids, when it cannot reach InfluxDB.
+    task = truth.tasks.get(task_of(finding.id), truth.tasks['deadman'])
     wait = truth.lateness if task.is_across_hosts else max(LATE_HOSTS.get(host, FLUSH_INTERVAL) for host in task.hosts)
     return first - UNDER_WAY - wait <= finding.time <= last
 
