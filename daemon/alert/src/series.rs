@@ -181,6 +181,7 @@ mod tests {
             tags: tags(&[("bay", "a"), ("x", "<")]),
             fields: fields(&[("t", 35.0.into()), ("b", true.into())]),
             time: Time(1_500_000_000),
+            hashes: model::Hashes::default(),
         };
         let text = r#"{"name":"kiln","tags":{"bay":"a","x":"\u003c"},"columns":["time","b","t"],"values":[["1970-01-01T00:00:01.5Z",true,35]]}"#;
         let mut out = String::new();

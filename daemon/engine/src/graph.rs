@@ -11,7 +11,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration as Elapsed;
 
-use model::{Batch, BatchPoint, Duration, Group, Point, Str, Tags, Time};
+use model::{Batch, BatchPoint, Duration, Group, Hashes, Point, Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::stages::Marks;
@@ -20,7 +20,7 @@ use crate::effect::{Answer, Effect, LogEntry, LogLevel, NodeRequest, Token};
 use crate::inbox::Inbox;
 use crate::message::{GroupedPoint, Message, MessageRef, PointView};
 use crate::node::RunningNode;
-use crate::order::Stage;
+use crate::order::{Stage, Stamp};
 use crate::plan::{Link, PlannedNode};
 use crate::size::{self, Allowance};
 use crate::split::SplitPoints;
@@ -36,6 +36,7 @@ const SMOOTHING: f64 = 0.1;
 pub(crate) struct Graph {
     pub(crate) slots: Vec<Slot>,
     pub(crate) context: Context,
+    has_stages: bool,
 }
 
 /// What a task sends for its input.
@@ -113,8 +114,8 @@ pub(crate) struct Context {
     pub(crate) sending: Sending,
     /// Those of the current message.
     pub(crate) marks: Marks,
-    /// The point that is running through the task, as it was written.
-    written: Option<Arc<Point>>,
+    /// That of the point that is running through the task, if the task has stages.
+    written: Option<Stamp>,
     /// Time spent in the children of the node that is being measured.
     time_in_children: Elapsed,
     now: Time,
@@ -128,12 +129,6 @@ pub(crate) struct Context {
     /// The database of computed points. Not global, so that threads do not share its reference count.
     empty: Str,
     max_result_bytes: usize,
-}
-
-impl Context {
-    pub(crate) fn new(max_result_bytes: usize) -> Self {
-        Self { max_result_bytes, ..Self::default() }
-    }
 }
 
 /// A node with its bookkeeping.
@@ -229,6 +224,11 @@ impl Slot {
 }
 
 impl Graph {
+    pub(crate) fn new(slots: Vec<Slot>, max_result_bytes: usize) -> Self {
+        let has_stages = slots.iter().any(|slot| slot.info.is_ordered);
+        Self { slots, context: Context { max_result_bytes, ..Context::default() }, has_stages }
+    }
+
     /// Begins a call of the task: sets the time and lets each node log errors again.
     pub(crate) fn begin_call(&mut self, now: Time) {
         self.context.now = now;
@@ -238,9 +238,10 @@ impl Graph {
 
     /// Delivers a point to the root.
     pub(crate) fn point(&mut self, point: &GroupedPoint, world: &dyn World) {
-        self.context.written = Some(point.point.clone());
+        if self.has_stages {
+            self.context.written = Some(Stamp::of_written(&point.point));
+        }
         enter(&mut self.slots, MessageRef::Point(point), &mut self.context, world);
-        self.context.written = None;
     }
 
     /// Returns a node and its output, for calls outside the flow of messages.
@@ -287,9 +288,12 @@ fn first<'a>(
 /// Delivers a message to the current input of the first node of `slots`.
 #[inline]
 fn deliver(slots: &mut [Slot], message: MessageRef<'_>, context: &mut Context, world: &dyn World) {
-    match slots[0].stages.get(context.input) {
-        Some(Some(_)) => stages::deliver(slots, message, context, world),
-        _ => enter(slots, message, context, world),
+    if slots[0].stages.get(context.input).is_none_or(Option::is_none) {
+        enter(slots, message, context, world);
+    } else if stages::offer(slots, &message, context, world) {
+        let timing = std::mem::take(&mut context.marks.timing);
+        enter(slots, message, context, world);
+        context.marks.timing = timing;
     }
 }
 
@@ -449,7 +453,15 @@ impl Out<'_> {
         let BatchPoint { fields, tags, time } = data;
         let database = self.context.empty.clone();
         let retention_policy = self.context.empty.clone();
-        let point = Point { database, retention_policy, name: name.clone(), tags, fields, time };
+        let point = Point {
+            database,
+            retention_policy,
+            name: name.clone(),
+            tags,
+            fields,
+            time,
+            hashes: Hashes::default(),
+        };
         GroupedPoint { point: point.into(), group: group.clone() }
     }
 

@@ -208,6 +208,7 @@ fn slot<S>(pieces: &[Piece<S>], at: usize) -> Option<&(Group, S)> {
 
 impl<S: Clone> Groups<S> {
     /// Returns the state of `group`, created with `make` if the group is new.
+    #[inline]
     pub(crate) fn entry(&mut self, group: &Group, make: impl FnOnce() -> S) -> &mut S {
         let at = match self.position(group) {
             Some(at) => at,
@@ -217,11 +218,13 @@ impl<S: Clone> Groups<S> {
         &mut self.slot_mut(at).as_mut().expect("the index names only filled slots").1
     }
 
+    #[inline]
     fn slot_mut(&mut self, at: usize) -> &mut Slot<S> {
         &mut Arc::make_mut(&mut self.pieces[at / PIECE])[at % PIECE]
     }
 
     /// Appends a new group and returns its position.
+    #[inline(never)]
     fn add(&mut self, group: Group, state: S) -> usize {
         let at = self.places;
         if at.is_multiple_of(PIECE) {
@@ -244,14 +247,16 @@ impl<S: Clone> Groups<S> {
         self.slot_mut(at).as_mut().map(|(_, state)| state)
     }
 
+    #[inline]
     fn position(&self, group: &Group) -> Option<usize> {
-        // Data usually arrives in runs of one group, or in the same order as before.
-        let guesses = [self.last, self.last + 1];
+        // Data usually arrives in the same order as before, or in runs of one group.
+        let guesses = [self.last + 1, self.last];
         let is_same =
             |at: &usize| slot(&self.pieces, *at).is_some_and(|(known, _)| known.is_same(group));
         guesses.into_iter().find(is_same).or_else(|| self.find(group))
     }
 
+    #[inline(never)]
     fn find(&self, group: &Group) -> Option<usize> {
         let is =
             |at: &u32| slot(&self.pieces, *at as usize).is_some_and(|(known, _)| known == group);

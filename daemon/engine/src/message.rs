@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use alert::json::Document;
-use model::{Batch, BatchPoint, Fields, Group, Point, Str, Tags, Time};
+use model::{Batch, BatchPoint, Fields, Group, Hashes, Point, Str, Tags, Time};
 
 use crate::size::{self, Allowance, TooLarge};
 
@@ -28,8 +28,15 @@ impl GroupedPoint {
         }
         let database = old.database.clone();
         let retention_policy = old.retention_policy.clone();
-        let point =
-            Point { database, retention_policy, name: old.name.clone(), tags, fields, time };
+        let point = Point {
+            database,
+            retention_policy,
+            name: old.name.clone(),
+            tags,
+            fields,
+            time,
+            hashes: Hashes::default(),
+        };
         Self { point: point.into(), group: self.group.clone() }
     }
 }

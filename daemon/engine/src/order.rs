@@ -89,10 +89,12 @@ pub(crate) enum Output {
 #[derive(Clone, Default)]
 pub(crate) struct StageState {
     timelines: Groups<Timeline>,
+    /// Points that are too far ahead of the clock are compared only with each other.
+    ahead: Groups<Timeline>,
     holding: Holding,
 }
 
-codec!(StageState { timelines, holding });
+codec!(StageState { timelines, ahead, holding });
 
 /// Orders the messages of one edge.
 ///
@@ -144,14 +146,32 @@ impl Stage {
         self.occurrences.clear();
     }
 
-    /// Returns true if the data is in order, and goes on at once. There is no output then.
+    /// A shortcut for nearly all points: admits one that is simply the next of its group. If it
+    /// returns false, call [`Stage::handle_data`].
     #[inline]
+    pub(crate) fn admit_next(&mut self, now: Time, group: &Group, stamp: Stamp) -> bool {
+        let Self { policy, state: StageState { timelines, holding, .. }, .. } = self;
+        let is_admitted = stamp.time <= now.plus(policy.max_ahead)
+            && !holding.has(group)
+            && timelines
+                .entry(group, || Timeline::new(stamp.series))
+                .admit_next(now, stamp, policy);
+        if is_admitted && policy.role.is_first {
+            self.occurrences.add_first(stamp);
+        }
+        is_admitted
+    }
+
+    /// Returns true if the data is in order, and goes on at once. There is no output then.
     pub(crate) fn handle_data(&mut self, now: Time, mut arrival: Arrival<'_>) -> bool {
-        let Self { policy, state: StageState { timelines, holding }, .. } = self;
+        let Self { policy, state: StageState { timelines, holding, .. }, .. } = self;
         let Arrival { group, stamp: Stamp { series, time, .. }, .. } = arrival;
+        if policy.role.is_first {
+            self.occurrences.number(&mut arrival.stamp);
+        }
         let horizon = now.plus(policy.max_ahead);
         if time > horizon {
-            return true;
+            return self.admit_ahead(now, arrival);
         }
         let timeline = timelines.entry(group, || Timeline::new(series));
         if timeline.newest() > horizon {
@@ -162,10 +182,6 @@ impl Stage {
         timeline.note_arrival(arrival.stamp, policy);
         let lane = timeline.lane(series, policy);
         let is_queued = holding.oldest(group, lane).is_some();
-        if policy.role.is_first {
-            let is_newest = !is_queued && time > timeline.newest();
-            self.occurrences.number(&mut arrival.stamp, is_newest);
-        }
         // Points that fill a hole wait for the end of their write, which may have more of them.
         let due = timeline.deadline(now, &arrival, policy).or(is_queued.then_some(now));
         if let Some(due) = due {
@@ -232,11 +248,26 @@ impl Stage {
     /// Lets a group begin anew, because an earlier stage has rewound it.
     pub(crate) fn forget(&mut self, group: &Group) {
         self.state.timelines.remove(group);
+        self.state.ahead.remove(group);
     }
 
     /// The time by which it delays results that combine series.
     pub(crate) fn delay(&self) -> Duration {
         if self.has_waited { self.policy.lateness } else { Duration(0) }
+    }
+
+    /// Like [`Stage::handle_data`]. Such points never wait, and never make another one stale.
+    fn admit_ahead(&mut self, now: Time, arrival: Arrival<'_>) -> bool {
+        let Arrival { group, stamp, .. } = arrival;
+        let timeline = self.state.ahead.entry(group, || Timeline::new(stamp.series));
+        timeline.include(stamp.series, now);
+        match timeline.admit(now, stamp, &self.policy) {
+            verdict @ (Verdict::Repeat | Verdict::Pass(Timing::LateInSeries)) => {
+                self.carry_out(now, group, arrival.to_held(), verdict);
+                false
+            }
+            Verdict::Pass(_) | Verdict::Stale | Verdict::Restart { .. } => true,
+        }
     }
 
     fn hold(&mut self, now: Time, (group, lane): (&Group, Lane), held: Held, due: Time) {

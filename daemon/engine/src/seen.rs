@@ -3,11 +3,10 @@
 //! InfluxDB does not know when a point arrived. So points that are read from it overlap with those that came live,
 //! and this tells them apart.
 
-use std::hash::Hasher as _;
 use std::num::NonZeroU64;
 
 use model::{Duration, Point, Time};
-use rustc_hash::{FxHashMap, FxHasher};
+use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
 use crate::snapshot::codec::{codec, plain_codec};
@@ -32,24 +31,13 @@ pub struct SeriesKey(NonZeroU64);
 plain_codec!(SeriesKey);
 
 impl SeriesKey {
+    #[inline]
     pub fn of(point: &Point) -> Self {
-        let mut hasher = FxHasher::default();
-        for name in [&point.database, &point.retention_policy, &point.name] {
-            hasher.write(name.as_bytes());
-        }
-        for (key, value) in &point.tags {
-            hasher.write(key.as_bytes());
-            hasher.write(value.as_bytes());
-        }
-        Self::from_bits(hasher.finish())
+        Self::from_bits(point.series_hash())
     }
 
     pub(crate) fn from_bits(bits: u64) -> Self {
         Self(NonZeroU64::new(bits).unwrap_or(NonZeroU64::MIN))
-    }
-
-    pub(crate) fn bits(self) -> u64 {
-        self.0.get()
     }
 }
 

@@ -32,7 +32,7 @@ pub use self::outline::{NodeActivity, NodeOutline};
 use self::stats::Throughput;
 pub use self::stats::{EdgeStats, NodeStats, TaskStats};
 use crate::effect::{Answer, Effect, Token};
-use crate::graph::{Context, Graph, Slot};
+use crate::graph::{Graph, Slot};
 use crate::message::GroupedPoint;
 use crate::node::deadman::DeadmanTexts;
 use crate::node::ensure;
@@ -234,7 +234,7 @@ impl Task {
             plan: plan.clone(),
             dbrps: settings.dbrps.clone(),
             seen: Seen::default(),
-            graph: Graph { slots, context: Context::new(settings.max_result_bytes) },
+            graph: Graph::new(slots, settings.max_result_bytes),
             ungrouped: Group::none(),
             throughput: Throughput::default(),
             points: 0,

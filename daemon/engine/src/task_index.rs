@@ -32,7 +32,8 @@ impl Filter {
 
     /// Ignores `tags`, which is only a hint for the index.
     pub(crate) fn matches(&self, point: &Point) -> bool {
-        let accepts = |filter: &Str, name: &Str| filter.is_empty() || filter == name;
+        let accepts =
+            |filter: &Str, name: &Str| filter.is_empty() || model::same_text(filter, name);
         accepts(&self.measurement, &point.name)
             && accepts(&self.database, &point.database)
             && accepts(&self.retention_policy, &point.retention_policy)

@@ -36,7 +36,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use model::{Fields, Point, Str, Tags, Time, Value};
+use model::{Fields, Hashes, Point, Str, Tags, Time, Value};
 use tick::{TaskType, Var};
 
 use crate::{
@@ -143,6 +143,7 @@ fn point(line: &str) -> Arc<Point> {
         tags,
         fields,
         time: Time(parts[2].parse().unwrap()),
+        hashes: Hashes::default(),
     })
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Str, Value};
+use crate::{Str, Value, same_text};
 
 pub type Fields = SortedMap<Value>;
 
@@ -49,9 +49,10 @@ impl<V: Clone> SortedMap<V> {
         Arc::strong_count(&self.0)
     }
 
+    #[inline]
     pub fn get(&self, name: &str) -> Option<&V> {
         if self.0.len() <= 16 {
-            return self.0.iter().find(|(n, _)| &**n == name).map(|(_, v)| v);
+            return self.0.iter().find(|(n, _)| same_text(n, name)).map(|(_, v)| v);
         }
         self.0.binary_search_by(|(n, _)| (**n).cmp(name)).ok().map(|i| &self.0[i].1)
     }
@@ -90,8 +91,11 @@ impl<V: Clone> SortedMap<V> {
 
 impl Tags {
     /// Like `==`, but fast if they share their entries.
+    #[inline]
     pub fn is_equal(&self, other: &Self) -> bool {
-        self.is_same(other) || self == other
+        let same =
+            |(a, b): (&(Str, Str), &(Str, Str))| same_text(&a.1, &b.1) && same_text(&a.0, &b.0);
+        self.is_same(other) || (self.len() == other.len() && self.iter().zip(other).all(same))
     }
 }
 

@@ -135,6 +135,8 @@ struct Context<'a> {
     precision: Precision,
     database: &'a Str,
     retention_policy: &'a Str,
+    /// Of the database and the retention policy.
+    dbrp_hash: u64,
     wanted: &'a dyn Wanted,
     version: u64,
 }
@@ -207,6 +209,7 @@ pub fn select(
         precision,
         database,
         retention_policy,
+        dbrp_hash: crate::hashes::of_dbrp(database, retention_policy),
         wanted,
         version,
     };

@@ -1,6 +1,6 @@
 //! A point: one measurement at one time.
 
-use crate::{Fields, Str, Tags, Time};
+use crate::{Fields, Hashes, Str, Tags, Time};
 
 /// A point, with the database and retention policy it was written to. Nodes share points, and create
 /// new ones instead of changing them.
@@ -17,4 +17,6 @@ pub struct Point {
     pub fields: Fields,
     /// Event time.
     pub time: Time,
+    /// Leave it at its default. To change anything but the time, clone the point first.
+    pub hashes: Hashes,
 }

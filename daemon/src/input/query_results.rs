@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use influx::{Client, Error, Series, ident};
-use model::{Fields, Point, Str, Tags, Time, Value};
+use model::{Fields, Hashes, Point, Str, Tags, Time, Value};
 use replica::Dbrp;
 use serde_json::Value as Json;
 use tokio::time::{sleep, timeout};
@@ -155,6 +155,7 @@ impl Measurements {
                 tags: tags.clone(),
                 fields: Fields::drain_from(&mut fields),
                 time: Time(time),
+                hashes: Hashes::default(),
             }));
         }
     }

@@ -4,7 +4,7 @@ pub(crate) mod sets;
 
 use std::sync::Arc;
 
-use model::{Fields, Point, Str, Time, Value};
+use model::{Fields, Hashes, Point, Str, Time, Value};
 use serde_json::{Value as Json, json};
 
 use crate::app::App;
@@ -67,5 +67,6 @@ fn point(set: &Json, database: &Str, policy: &Str, time: Time) -> Option<Point> 
         tags,
         fields,
         time,
+        hashes: Hashes::default(),
     })
 }

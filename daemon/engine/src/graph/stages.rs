@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Context, Doubt, Graph, Out, Sending, Slot, enter, first};
 use crate::effect::{LogEntry, LogLevel};
-use crate::message::{Message, MessageRef, PointView};
+use crate::message::{GroupedPoint, Message, MessageRef, PointView};
 use crate::order::{Arrival, Output, Stage, StageState, Stamp, Timing};
 use crate::snapshot::codec::{Decoded, Decoder, plain_codec};
 use crate::snapshot::{Resumption, SavedFields};
@@ -82,44 +82,62 @@ impl Graph {
     }
 }
 
-/// Delivers a message to the stage on the current input of the first node of `slots`.
-pub(super) fn deliver(
+/// Offers a message to the stage on the current input of the first node of `slots`. Returns true if
+/// it is in order, and goes on at once.
+#[inline(never)]
+pub(super) fn offer(
+    slots: &mut [Slot],
+    message: &MessageRef<'_>,
+    context: &mut Context,
+    world: &dyn World,
+) -> bool {
+    if let MessageRef::Point(point) = message {
+        let slot = &mut slots[0];
+        let shift = slot.info.shift;
+        let stage = slot.stage(context.input);
+        let stamp = stamp_of(point, stage, shift, context);
+        if stage.admit_next(context.now, &point.group, stamp) {
+            return true;
+        }
+    }
+    offer_any(slots, *message, context, world)
+}
+
+#[inline]
+fn stamp_of(point: &GroupedPoint, stage: &Stage, shift: Duration, context: &Context) -> Stamp {
+    if stage.policy.role.is_first {
+        context.written.expect("no node holds points before the first stage")
+    } else {
+        Stamp::of_computed(&point.point, shift)
+    }
+}
+
+#[inline(never)]
+fn offer_any(
     slots: &mut [Slot],
     message: MessageRef<'_>,
     context: &mut Context,
     world: &dyn World,
-) {
-    let input = context.input;
-    if offer(&mut slots[0], message, context) {
-        let timing = std::mem::take(&mut context.marks.timing);
-        enter(slots, message, context, world);
-        context.marks.timing = timing;
-    } else {
-        drain(slots, input, context, world);
-    }
-}
-
-/// Returns true if the message goes on at once.
-#[inline]
-fn offer(slot: &mut Slot, message: MessageRef<'_>, context: &Context) -> bool {
+) -> bool {
     let Context { now, input, marks, .. } = *context;
-    let shift = slot.info.shift;
-    let stage = slot.stage(input);
-    let everything = stage.policy.role.merges_groups.then(Group::none);
+    let shift = slots[0].info.shift;
+    let stage = slots[0].stage(input);
     let (group, stamp) = match message {
-        MessageRef::Point(point) if stage.policy.role.is_first => {
-            let written = context.written.as_ref().expect("no node holds points before a stage");
-            (&point.group, Stamp::of_written(written))
-        }
-        MessageRef::Point(point) => (&point.group, Stamp::of_computed(&point.point, shift)),
-        MessageRef::Batch(batch) => (&batch.group, Stamp::of_batch(batch, shift)),
-        MessageRef::Barrier(group, _) | MessageRef::DeleteGroup(group) => {
-            stage.handle_signal(now, everything.as_ref().unwrap_or(group), message.owned());
-            return false;
-        }
+        MessageRef::Point(point) => (&point.group, Some(stamp_of(point, stage, shift, context))),
+        MessageRef::Batch(batch) => (&batch.group, Some(Stamp::of_batch(batch, shift))),
+        MessageRef::Barrier(group, _) | MessageRef::DeleteGroup(group) => (group, None),
     };
+    let everything = stage.policy.role.merges_groups.then(Group::none);
     let group = everything.as_ref().unwrap_or(group);
-    stage.handle_data(now, Arrival { message, group, stamp, marks })
+    match stamp {
+        Some(stamp) if stage.handle_data(now, Arrival { message, group, stamp, marks }) => {
+            return true;
+        }
+        Some(_) => {}
+        None => stage.handle_signal(now, group, message.owned()),
+    }
+    drain(slots, input, context, world);
+    false
 }
 
 /// Carries out the outputs of a stage before the first node of `slots`.

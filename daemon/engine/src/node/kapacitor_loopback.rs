@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use model::{Batch, Point, Str};
+use model::{Batch, Hashes, Point, Str};
 use tick::Signature;
 
 use super::{NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure};
@@ -65,6 +65,7 @@ impl LoopbackNode {
             tags: with_tags(point.tags, tags),
             fields: point.fields.clone(),
             time: point.time,
+            hashes: Hashes::default(),
         };
         let points: Vec<_> = points.map(convert).map(Arc::new).collect();
         if !points.is_empty() {

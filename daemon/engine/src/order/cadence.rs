@@ -32,12 +32,20 @@ impl Default for Cadence {
 
 impl Cadence {
     /// Records a time after `newest`.
+    #[inline]
     pub(super) fn advance(&mut self, time: Time) {
         if self.newest != NEVER {
             self.previous_step = self.step;
             self.step = time.since(self.newest).0 as f32;
         }
         self.newest = time;
+    }
+
+    /// True if this time is after `newest` by about the last step.
+    #[inline]
+    pub(super) fn is_in_step(&self, time: Time) -> bool {
+        let step = time.since(self.newest).0 as f32;
+        (step - self.step).abs() < TOLERANCE * step
     }
 
     /// True if points are expected between `newest` and this time.

@@ -125,12 +125,13 @@ impl Holding {
         }
     }
 
-    /// The time of the oldest message in a lane.
     #[inline]
+    pub(super) fn has(&self, group: &Group) -> bool {
+        self.bytes > 0 && self.queues.get(group).is_some()
+    }
+
+    /// The time of the oldest message in a lane.
     pub(super) fn oldest(&self, group: &Group, lane: Lane) -> Option<Time> {
-        if self.bytes == 0 {
-            return None;
-        }
         let queue = self.queues.get(group)?.get(&lane)?;
         let in_order = queue.in_order.front()?.stamp.time;
         Some(queue.others.keys().next().map_or(in_order, |other| in_order.min(*other)))

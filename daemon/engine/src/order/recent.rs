@@ -39,12 +39,13 @@ impl InOrder {
         self.0.push(shorten(stamp));
     }
 
+    #[inline(never)]
     fn make_room(&mut self, newest: Time, lateness: Duration) {
         let expired = self.count_before(newest.minus(lateness), newest);
         self.0.drain(..expired.max(self.0.len().saturating_sub(MAX_POINTS)));
         if self.0.spilled() {
             // Without spare room, each point would move the whole list.
-            self.0.grow(self.0.len() + self.0.len() / 2 + 1);
+            self.0.grow(2 * self.0.len());
         }
     }
 

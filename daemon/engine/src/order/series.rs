@@ -74,15 +74,29 @@ impl Series {
         }
     }
 
+    /// Admits a point that is newer than all others, unless there is disorder to tidy up.
     #[inline]
-    pub(super) fn admit(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> Verdict {
-        if stamp.time <= self.cadence.newest {
-            return self.admit_older(now, stamp, policy);
+    pub(super) fn admit_newer(&mut self, stamp: Stamp, policy: &Policy) -> bool {
+        let is_orderly = self.disorder.is_none();
+        if is_orderly {
+            self.advance(stamp, policy);
         }
+        is_orderly
+    }
+
+    #[inline]
+    fn advance(&mut self, stamp: Stamp, policy: &Policy) {
         if policy.role.is_first {
             self.recent.push(stamp, self.cadence.newest, policy.lateness);
         }
         self.cadence.advance(stamp.time);
+    }
+
+    pub(super) fn admit(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> Verdict {
+        if stamp.time <= self.cadence.newest {
+            return self.admit_older(now, stamp, policy);
+        }
+        self.advance(stamp, policy);
         if let Some(disorder) = &mut self.disorder {
             disorder.recent.forget_before(stamp.time.minus(policy.lateness));
             self.disorder.take_if(|disorder| disorder.recent.is_empty() && disorder.lag.is_none());

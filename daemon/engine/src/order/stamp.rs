@@ -1,9 +1,7 @@
 //! What a stage knows about a point: its series, its time, and a fingerprint of its fields.
 
-use std::hash::Hasher as _;
-
-use model::{Batch, Duration, Point, Time, Value};
-use rustc_hash::{FxHashMap, FxHasher};
+use model::{Batch, Duration, Point, Time};
+use rustc_hash::FxHashMap;
 
 use crate::seen::SeriesKey;
 use crate::snapshot::codec::codec;
@@ -25,22 +23,7 @@ impl Stamp {
     /// For a point as it was written. Nodes may since have made it look like another one.
     #[inline]
     pub(crate) fn of_written(point: &Point) -> Self {
-        let series = SeriesKey::of(point);
-        let mut hasher = FxHasher::with_seed(series.bits() as usize);
-        hasher.write_u64(mix(point.time.0.cast_unsigned()));
-        for (name, value) in &point.fields {
-            hasher.write(name.as_bytes());
-            match value {
-                Value::Float(number) => hasher.write_u64(mix(number.to_bits())),
-                Value::Int(number) | Value::Duration(Duration(number)) => {
-                    hasher.write_u64(mix(number.cast_unsigned()));
-                }
-                Value::Str(text) => hasher.write(text.as_bytes()),
-                Value::Bool(flag) => hasher.write_u8(u8::from(*flag)),
-                Value::Nil => {}
-            }
-        }
-        Self { series, time: point.time, fingerprint: hasher.finish() }
+        Self { series: SeriesKey::of(point), time: point.time, fingerprint: point.fingerprint() }
     }
 
     /// For a result of earlier nodes, which have moved its time forward by up to `lead`.
@@ -59,12 +42,6 @@ impl Stamp {
     }
 }
 
-/// Spreads a difference over all bits. Round floats differ only in the highest ones.
-fn mix(bits: u64) -> u64 {
-    let product = u128::from(bits) * 0x9e37_79b9_7f4a_7c15;
-    (product >> 64) as u64 ^ product as u64
-}
-
 /// Numbers the identical points of one write. They are separate events, such as lines of a log.
 #[derive(Default)]
 pub(super) struct Occurrences {
@@ -81,17 +58,17 @@ impl Occurrences {
         self.uncounted.shrink_to(KEPT_CAPACITY);
     }
 
-    /// Adds the number of identical points so far to the fingerprint. A point that `is_newest` in
-    /// its group has had none.
+    /// Notes a point that is newer than all others of its series, and so the first of its kind.
     #[inline]
-    pub(super) fn number(&mut self, stamp: &mut Stamp, is_newest: bool) {
-        if is_newest {
-            self.uncounted.push(stamp.fingerprint);
-            return;
-        }
+    pub(super) fn add_first(&mut self, stamp: Stamp) {
+        self.uncounted.push(stamp.fingerprint);
+    }
+
+    /// Adds the number of identical points so far to the fingerprint.
+    pub(super) fn number(&mut self, stamp: &mut Stamp) {
         self.counts.extend(self.uncounted.drain(..).map(|fingerprint| (fingerprint, 1)));
         let count = self.counts.entry(stamp.fingerprint).or_default();
-        stamp.fingerprint = stamp.fingerprint.wrapping_add(mix(*count));
+        stamp.fingerprint = stamp.fingerprint.wrapping_add(*count);
         *count += 1;
     }
 }

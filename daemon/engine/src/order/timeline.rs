@@ -73,8 +73,20 @@ impl Timeline {
         Self::One(key, Series::default())
     }
 
-    /// Notes that the group has this series. Call it before the other methods.
+    /// Admits a point if it is one step after the last, and no other rule applies to it.
     #[inline]
+    pub(super) fn admit_next(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> bool {
+        match self {
+            Self::One(key, series) => {
+                *key == stamp.series
+                    && series.cadence.is_in_step(stamp.time)
+                    && series.admit_newer(stamp, policy)
+            }
+            Self::Several(several) => several.admit_next(now, stamp, policy),
+        }
+    }
+
+    /// Notes that the group has this series. Call it before the following methods.
     pub(super) fn include(&mut self, key: SeriesKey, now: Time) {
         if let Self::One(first, series) = self
             && *first != key
@@ -84,7 +96,6 @@ impl Timeline {
     }
 
     /// See [`Series::note_arrival`].
-    #[inline]
     pub(super) fn note_arrival(&mut self, stamp: Stamp, policy: &Policy) {
         match self {
             Self::One(_, series) => series.note_arrival(stamp.time),
@@ -119,7 +130,6 @@ impl Timeline {
     }
 
     /// True if no older point is expected before one with this time.
-    #[inline]
     pub(super) fn is_next(&self, lane: Lane, time: Time, policy: &Policy) -> bool {
         match (self, lane) {
             (Self::Several(several), _) if policy.role.combines => several.is_next(time),
@@ -133,7 +143,6 @@ impl Timeline {
     }
 
     /// The wall-clock time until which a point waits at most, or `None` if it need not wait.
-    #[inline]
     pub(super) fn deadline(&self, now: Time, data: &Arrival<'_>, policy: &Policy) -> Option<Time> {
         let Stamp { series, time, .. } = data.stamp;
         if self.is_next(self.lane(series, policy), time, policy) {
@@ -147,7 +156,6 @@ impl Timeline {
         }
     }
 
-    #[inline]
     pub(super) fn admit(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> Verdict {
         match self {
             Self::One(_, series) => series.admit(now, stamp, policy),
@@ -192,6 +200,24 @@ impl Several {
         })
     }
 
+    #[inline]
+    fn admit_next(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> bool {
+        let is_admitted = !self.is_concurrent
+            && self.lag.is_none()
+            && stamp.time <= now
+            && self.cadence.is_in_step(stamp.time)
+            && self
+                .series
+                .get_mut(&stamp.series)
+                .is_some_and(|series| series.admit_newer(stamp, policy));
+        if is_admitted {
+            self.cadence.advance(stamp.time);
+            self.leader = stamp.series;
+            self.present = stamp.time;
+        }
+        is_admitted
+    }
+
     fn is_stale(&self, time: Time, policy: &Policy) -> bool {
         self.cadence.newest.since(time) > policy.lateness
     }
@@ -211,7 +237,6 @@ impl Several {
         time <= self.cadence.newest || (takes_turns && !self.cadence.has_hole_before(time))
     }
 
-    #[inline]
     fn admit(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> Verdict {
         let is_stale = self.is_stale(stamp.time, policy);
         self.had_stale |= is_stale;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use model::{
-    Batch, BatchPoint, Dimensions, Duration, Fields, Group, Point, SortedMap, Str, Tags, Time,
-    Value, ValueKind,
+    Batch, BatchPoint, Dimensions, Duration, Fields, Group, Hashes, Point, SortedMap, Str, Tags,
+    Time, Value, ValueKind,
 };
 use rustc_hash::FxHashMap;
 
@@ -22,7 +22,7 @@ plain_codec!(FunctionState => FunctionState::heap_bytes);
 codec!(Dimensions { by_name, tags });
 codec!(BatchPoint { fields, tags, time });
 codec!(Batch { name, group, tmax, points });
-codec!(Point { database, retention_policy, name, tags, fields, time });
+codec!(Point { database, retention_policy, name, tags, fields, time, hashes });
 codec!(GroupedPoint { point, group });
 
 fn known<T: Clone>(all: &[T], number: usize) -> Decoded<T> {
@@ -70,6 +70,19 @@ fn read_shared<'a, T: Clone>(
     match from.plain()? {
         NEW => content(from).inspect(|value| all(from).push(value.clone())),
         number => known(all(from), number),
+    }
+}
+
+/// A cache is not saved.
+impl Codec for Hashes {
+    fn encode(&self, _: &mut Encoder<'_>) {}
+
+    fn decode(_: &mut Decoder<'_>) -> Decoded<Self> {
+        Ok(Self::default())
+    }
+
+    fn heap_bytes(&self) -> usize {
+        0
     }
 }
 

@@ -101,6 +101,7 @@ fn only_repeats_and_stale_points_are_dropped() {
         ("31: a=1@31; 31: a=1@1 a=1@0", "1@31 2@1+30 (1 stale)"),
         // A point from the far future makes no other one stale.
         ("0: a=1@601; 1: a=1@1", "1@601 2@1"),
+        ("0: a=1@7200; 1: a=1@7200 a=1@7201", "1@7200 2@7201 (1 repeated)"),
     ] {
         assert_eq!(play(&script, writes), expect, "{writes}");
     }

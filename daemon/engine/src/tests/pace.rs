@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use model::{Fields, Point, Tags, Time};
+use model::{Fields, Hashes, Point, Tags, Time};
 
 use super::{Bench, Nowhere, settings};
 
@@ -32,6 +32,7 @@ fn points(number: i64) -> Vec<Arc<Point>> {
             tags: series[(i % 100) as usize].clone(),
             fields: fields.into_iter().collect::<Fields>(),
             time: Time(i * 10_000_000),
+            hashes: Hashes::default(),
         })
     };
     (0..number).map(point).collect()

@@ -4,9 +4,10 @@
 
 use std::sync::Arc;
 
-use super::intern::{Generations, Interner, Layout, MAX_KEY_BYTES, Series, after_name, same};
+use super::intern::{Generations, Interner, Layout, MAX_KEY_BYTES, Series, after_name};
 use super::{Context, Precision, Selection, number};
-use crate::{Point, Str, Time, Value};
+use crate::text::same;
+use crate::{Hashes, Point, Str, Time, Value};
 
 /// The last time that was read, and its text.
 pub(super) type Recent<'a> = Option<(&'a [u8], Time)>;
@@ -26,7 +27,7 @@ pub(super) fn read<'a>(
         return None;
     }
     let Interner { names, series, values, layout: last } = interner;
-    let Series { name, tags, layout, wanted, .. } = series.find(&text[..space])?;
+    let Series { name, tags, hash, layout, wanted, .. } = series.find(&text[..space])?;
     let measurement = selection.index_of(name, context.wanted);
     let measurement = &mut selection.measurements[measurement];
     values.clear();
@@ -48,6 +49,7 @@ pub(super) fn read<'a>(
                 tags: tags.clone(),
                 fields,
                 time,
+                hashes: Hashes::of_known_series(context.dbrp_hash, *hash),
             }));
         }
     }

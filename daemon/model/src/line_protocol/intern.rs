@@ -11,7 +11,8 @@ use hashbrown::HashTable;
 use rustc_hash::FxHasher;
 
 use super::selection::Decision;
-use crate::{Fields, SortedMap, Str, Tags, Value};
+use crate::text::same;
+use crate::{Fields, SortedMap, Str, Tags, Value, hashes};
 
 /// Maximum bytes of keys and values per generation, for names and series separately.
 const MAX_BYTES: usize = 16 << 20;
@@ -60,7 +61,8 @@ impl Interner {
             let tags = tags.clone();
             let layout = self.layout.clone();
             let wanted = Decision::default();
-            self.series.insert(Series { key: key.into(), name, tags, layout, wanted });
+            let hash = hashes::of_series_key(&name, &tags);
+            self.series.insert(Series { key: key.into(), name, tags, hash, layout, wanted });
         }
     }
 }
@@ -84,6 +86,8 @@ pub(super) struct Series {
     key: Box<[u8]>,
     pub(super) name: Str,
     pub(super) tags: Tags,
+    /// Of the name and the tags.
+    pub(super) hash: u64,
     pub(super) layout: Arc<Layout>,
     pub(super) wanted: Decision,
 }
@@ -247,20 +251,6 @@ fn hash(key: &[u8]) -> u64 {
     let mut hasher = FxHasher::default();
     hasher.write(key);
     hasher.finish()
-}
-
-/// Compares short strings word by word; musl's `memcmp` compares byte by byte.
-pub(super) fn same(a: &[u8], b: &[u8]) -> bool {
-    if a.len() != b.len() {
-        return false;
-    }
-    if let (Some(end), Some(other)) = (a.last_chunk::<8>(), b.last_chunk()) {
-        return end == other && a.as_chunks::<8>().0.iter().eq(b.as_chunks().0);
-    }
-    if let (Some(end), Some(other)) = (a.last_chunk::<4>(), b.last_chunk()) {
-        return end == other && a.first_chunk::<4>() == b.first_chunk();
-    }
-    a.iter().eq(b)
 }
 
 /// If `text` starts with `name=`, returns the rest.

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 
 use super::intern::Interner;
 use super::{Context, MAX_KEY_BYTES, TIME_RANGE, number};
-use crate::{Fields, Point, Str, Tags, Value, parse_int};
+use crate::{Fields, Hashes, Point, Str, Tags, Value, parse_int};
 
 /// Finds the end of the line that starts at `at`: a line feed outside a quoted field value.
 pub(super) fn line_end(body: &[u8], at: usize) -> usize {
@@ -73,6 +73,7 @@ pub(super) fn read(
         tags,
         fields: Fields::drain_from(&mut entries),
         time,
+        hashes: Hashes::default(),
     })
 }
 

@@ -156,6 +156,7 @@ mod tests {
                 tags: [("host".into(), host.into())].into_iter().collect(),
                 fields: fields.iter().map(|(name, n)| (Str::from(*name), Value::Int(*n))).collect(),
                 time: time.map_or(DEFAULT, Time),
+                hashes: crate::Hashes::default(),
             };
             (format!("{name},host={host} {}{text}\n", texts.join(",")), point)
         })

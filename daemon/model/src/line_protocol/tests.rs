@@ -39,6 +39,7 @@ fn check(body: &str, expect: &[Expected<'_>]) {
                 tags,
                 fields,
                 time: Time(*time),
+                hashes: crate::Hashes::default(),
             };
             assert_eq!(**point, expected, "{body:?} round {round}");
         }

@@ -76,6 +76,7 @@ fn point(name: &str, v: f64, seconds: i64) -> Arc<Point> {
         tags: model::Tags::empty(),
         fields: [("v".into(), v.into())].into_iter().collect(),
         time: at(seconds),
+        hashes: model::Hashes::default(),
     })
 }
 

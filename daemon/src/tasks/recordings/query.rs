@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use engine::{PastQueries, Query, Series, UserQuery};
-use model::{BatchPoint, Dimensions, Point, Time};
+use model::{BatchPoint, Dimensions, Hashes, Point, Time};
 
 use super::Recordings;
 use super::batches::BatchWriter;
@@ -88,6 +88,7 @@ impl Recordings {
                     tags,
                     fields,
                     time,
+                    hashes: Hashes::default(),
                 };
                 sorter.add(point).map_err(|error| error.to_string())?;
             }

@@ -94,6 +94,7 @@ mod tests {
                             tags: Tags::empty(),
                             fields,
                             time: Time(time),
+                            hashes: model::Hashes::default(),
                         })
                         .expect("added");
                 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use engine::{Data, Edge, Function, OptionType};
-use model::{Batch, BatchPoint, Dimensions, Fields, Group, Str, Tags, Time, Value};
+use model::{Batch, BatchPoint, Dimensions, Fields, Group, Hashes, Str, Tags, Time, Value};
 
 use super::message::{
     Answer, Ask, Begin, EdgeType, End, Info, OptionValue, Point, SetOption, Value as Set, ValueType,
@@ -149,7 +149,15 @@ impl BatchAssembler {
                 let database = point.database.into();
                 let retention_policy = point.retention_policy.into();
                 let time = Time(point.time);
-                let point = model::Point { database, retention_policy, name, tags, fields, time };
+                let point = model::Point {
+                    database,
+                    retention_policy,
+                    name,
+                    tags,
+                    fields,
+                    time,
+                    hashes: Hashes::default(),
+                };
                 Ok(Some(Data::Point(Arc::new(point), group)))
             }
             (Answer::End(end), batch @ Some(_)) => {

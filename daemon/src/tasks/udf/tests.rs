@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use engine::{AgentSpec, Data, FromAgent, OptionValue, ToAgent};
-use model::{Batch, BatchPoint, Fields, Group, Point, Tags, Time, Value};
+use model::{Batch, BatchPoint, Fields, Group, Hashes, Point, Tags, Time, Value};
 use prost::Message as _;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{UnixListener, UnixStream};
@@ -86,6 +86,7 @@ fn point(field: &str) -> ToAgent {
         tags: [("host".into(), "a".into())].into_iter().collect::<Tags>(),
         fields: fields.into_iter().collect::<Fields>(),
         time: Time(7),
+        hashes: Hashes::default(),
     };
     ToAgent::Data(Data::Point(Arc::new(point), Group::none()))
 }

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use engine::Settings;
-use model::{Fields, Point, Tags, Time, Value};
+use model::{Fields, Hashes, Point, Tags, Time, Value};
 use replica::{Logged, Replica, TaskSpec};
 
 use super::*;
@@ -86,6 +86,7 @@ fn points(n: i64, bytes: usize, feed: &Feed) -> Points {
         tags: Tags::empty(),
         fields: Fields::from_unsorted(vec![("v".into(), Value::Int(at))]),
         time: Time(at),
+        hashes: Hashes::default(),
     };
     Points {
         write: Logged::default(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use engine::{Answer, Query, SeriesList};
 use influx::{Client, Parts, ident};
-use model::{Fields, Point, Str, Tags, Time, Value};
+use model::{Fields, Hashes, Point, Str, Tags, Time, Value};
 use serde_json::Value as Json;
 
 use super::script::Script;
@@ -130,6 +130,7 @@ impl Source {
             tags: Tags::from_unsorted(tags),
             fields: Fields::from_unsorted(fields),
             time: time?,
+            hashes: Hashes::default(),
         }))
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use model::line_protocol::{Interner, Precision, render};
-use model::{Duration, Point, Str, Tags, Time, Value};
+use model::{Duration, Hashes, Point, Str, Tags, Time, Value};
 use serde_json::Value as Json;
 
 use super::line::Line;
@@ -222,6 +222,7 @@ fn rows_of(served: &str) -> Vec<Arc<Point>> {
                 tags: tags.clone(),
                 fields: fields.collect(),
                 time: Time(0),
+                hashes: Hashes::default(),
             }));
         }
     }

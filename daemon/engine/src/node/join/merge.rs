@@ -1,6 +1,6 @@
 //! Merges a set of a join into one point or one batch.
 
-use model::{Batch, BatchPoint, Duration, Fields, Group, Point, Str, Time, Value};
+use model::{Batch, BatchPoint, Duration, Fields, Group, Hashes, Point, Str, Time, Value};
 use rustc_hash::FxHashMap;
 
 use super::{Join, Set};
@@ -84,6 +84,7 @@ impl Merger {
             tags: group.tags().clone(),
             fields: self.fields(fields, &first.fields)?,
             time,
+            hashes: Hashes::default(),
         };
         Some(Message::Point(GroupedPoint { point: point.into(), group: group.clone() }))
     }
