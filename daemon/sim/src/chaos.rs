@@ -16,6 +16,7 @@ pub(crate) use fault::FaultKind;
 use crate::agenda::Agenda;
 use crate::check::{judge, judge_alerts};
 use crate::counts::Counts;
+use crate::host::HOSTS;
 use crate::network::random_below;
 use crate::node::running;
 use crate::rules::{DELETED_TOPIC, MEMORY, TOPICS};
@@ -49,6 +50,10 @@ pub(crate) struct ChaosPlan {
     #[arg(long, default_value_t = 1)]
     #[arg(value_parser = RangedU64ValueParser::<usize>::from(1..=1000))]
     pub(crate) zones: usize,
+    /// How many of the 20 writers write to `/cluster`, and not to InfluxDB. Default: none, half or
+    /// all, depending on the seed.
+    #[arg(long)]
+    pub(crate) cluster_writers: Option<usize>,
     /// `[alert] delay-per-member`, in seconds.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) delay: u64,
@@ -69,6 +74,10 @@ pub(crate) struct ChaosPlan {
 impl ChaosPlan {
     pub(crate) fn redundancy(&self, seed: u64) -> usize {
         self.redundancy.unwrap_or([0, 1, 0, 2][(seed / 2 % 4) as usize])
+    }
+
+    pub(crate) fn cluster_writers(&self, seed: u64) -> usize {
+        self.cluster_writers.unwrap_or([0, HOSTS / 2, HOSTS][(seed % 3) as usize])
     }
 }
 
@@ -116,6 +125,7 @@ impl<'a> ChaosRun<'a> {
             delay: Duration::from_secs(plan.delay),
             task_members: plan.task_members,
             zones: plan.zones,
+            cluster_writers: plan.cluster_writers(seed),
             narrate: plan.story,
         };
         let mut world = World::formed(seed, plan.members, settings);

@@ -5,9 +5,10 @@
 //! |---|---|
 //! | `lost` | an event that a member of the cluster stored durably is delivered, unless a newer event with its id was |
 //! | `once`, `order` | without faults each event arrives once, and events with the same id arrive in order |
+//! | `exact` | without faults only events arrive that follow from the data |
 //! | `late` | without faults an event arrives promptly |
-//! | `missed` | while some member gets all points of a task in order, every level of the undisturbed run is sent |
-//! | `level` | after the calm period the last level that each handler got is that of the undisturbed run |
+//! | `missed` | while some member gets all points of a task, every level that follows from the data is sent |
+//! | `level` | after the calm period the last level that each handler got is the one that follows from the data |
 //! | `reported` | after the calm period the receiver of each handler with `notify` has exactly the alerts that are on |
 //! | `silent` | no task is quiet on all of its members for 35 s, even if none of them has all points |
 //! | `state` | after the calm period each task has the same state on all of its members |

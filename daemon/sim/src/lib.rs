@@ -1,6 +1,7 @@
 //! Simulated clusters: the production state machines of `member`, `replica` and `engine` run on a virtual network
 //! with virtual clocks and disks, under faults, and are checked against the invariants in `check.rs`. Members compute
-//! their events from the writes of `source.rs`, by the TICKscript in `rules.rs`.
+//! their events from the writes of `fleet.rs`, by the TICKscript in `rules.rs`. They are judged by
+//! the events that follow from the data, which `truth.rs` computes.
 //!
 //! This is a library for tests and for the program `simulate`. Start with [`World`]. `chaos.rs`
 //! runs random faults from a seed, and `scenario.rs` plays the transcripts in `scenarios/`.
@@ -12,7 +13,9 @@ mod chaos;
 mod check;
 mod counts;
 mod disk;
+mod fleet;
 pub mod forged;
+mod host;
 mod measure;
 mod network;
 mod node;
@@ -22,9 +25,9 @@ mod rules;
 mod runner;
 mod scenario;
 pub mod simulate;
-mod source;
-mod undisturbed;
+mod truth;
 mod world;
+mod write;
 
 pub use observed::EventName;
 pub use world::{Settings, World};

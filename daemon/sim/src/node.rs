@@ -8,7 +8,7 @@ use model::{MemberId, Time};
 
 use crate::disk::Disk;
 use crate::runner::Runner;
-use crate::source::Inflow;
+use crate::write::Inflow;
 
 /// Wall time at the start of the simulation, in nanoseconds.
 pub(crate) const EPOCH: i64 = 1_600_000_000_000_000_000;
@@ -39,8 +39,8 @@ pub(crate) struct Node {
     pub(crate) fsync: Duration,
     pub(crate) runner: Runner,
     pub(crate) inflow: Inflow,
-    /// The time at which the latest write arrives.
-    pub(crate) last_write: Duration,
+    /// The fingerprints of the writes that should arrive shortly, and when they were sent.
+    pub(crate) awaited: Vec<(u64, Duration)>,
     /// A clean shutdown came before this process.
     pub(crate) was_stopped: bool,
     /// The tasks of this process start without state, because the format of snapshots has changed.
@@ -84,7 +84,7 @@ impl Node {
             fsync: FSYNC,
             runner: Runner::new(0),
             inflow: Inflow::Well,
-            last_write: Duration::ZERO,
+            awaited: Vec::new(),
             was_stopped: false,
             is_upgraded: false,
             hands_over_until: None,
@@ -113,6 +113,11 @@ pub(crate) fn true_time(now: Duration) -> Time {
 /// The time of the simulation at a wall time in nanoseconds.
 pub(crate) fn since_start(wall: i64) -> Duration {
     Duration::from_nanos(u64::try_from(wall - EPOCH).unwrap_or_default())
+}
+
+/// The time from `now` until the next multiple of an interval.
+pub(crate) fn until_multiple(now: Duration, interval: Duration) -> Duration {
+    Duration::from_nanos((interval.as_nanos() - now.as_nanos() % interval.as_nanos()) as u64)
 }
 
 /// Updates [`Node::last_overlap`]. Call this before you read it, and before a host goes down.

@@ -1,5 +1,5 @@
 //! The outside view of a run, which the checks read: raised events, arrivals at the receiver, faults,
-//! and the events of the undisturbed run.
+//! and the events that follow from the data.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,7 +10,9 @@ use model::Str;
 use crate::chaos::FaultKind;
 use crate::node::EPOCH;
 use crate::rules::MEMORY;
-use crate::source::WRITE_INTERVAL;
+
+/// [`Observed::complete`] is recorded at the multiples of this interval.
+pub(crate) const AUDIT_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Identifies an event as users see it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -61,6 +63,14 @@ impl std::fmt::Display for EventName {
     }
 }
 
+/// An event that follows from the data.
+#[derive(Clone, Debug)]
+pub(crate) struct Expected {
+    pub(crate) task: Str,
+    /// When a member that gets each write at once can raise it.
+    pub(crate) due: Duration,
+}
+
 /// The history of one event. Each pair is a time and a host.
 #[derive(Clone, Debug, Default)]
 pub struct EventHistory {
@@ -68,11 +78,8 @@ pub struct EventHistory {
     pub raised: Option<(Duration, usize)>,
     /// The task that raised it.
     pub(crate) task: Str,
-    /// Its position at the first raise, and the highest one with which it was sent.
-    pub(crate) position: Position,
+    /// The highest position with which it was sent.
     pub(crate) sent_at: Option<Position>,
-    /// It was sent with different positions, because members got the writes in different orders.
-    pub(crate) has_moved: bool,
     /// The member that raised it first could not compare its writes with one that had all points, then or when it sent it.
     pub(crate) is_apart: bool,
     /// The first durable write at a member of the cluster. From then on the event must not be lost.
@@ -133,9 +140,9 @@ pub struct Observed {
     pub(crate) lost_disks: Vec<(Duration, usize)>,
     /// The last time at which each task went on from a disk or from nothing, after the first write.
     pub(crate) loaded: BTreeMap<Str, Duration>,
-    /// The events of the undisturbed run, with their tasks.
-    pub(crate) expected: BTreeMap<EventName, Str>,
-    /// For each task, the times of the writes at which it was complete on some member; see
+    /// The events that follow from the data.
+    pub(crate) expected: BTreeMap<EventName, Expected>,
+    /// For each task, the times at which it was complete on some member; see
     /// [`crate::runner::Provenance::complete_from`].
     pub(crate) complete: BTreeMap<Str, BTreeSet<Duration>>,
 }
@@ -145,19 +152,19 @@ impl Observed {
         self.events.entry(name.clone()).or_default()
     }
 
-    /// True if the undisturbed run had another level at the time of an event.
+    /// True if the data gives another level at the time of an event.
     pub(crate) fn is_false(&self, name: &EventName) -> bool {
         let end = EventName { occurrence: u32::MAX, ..name.clone() };
         let last = self.expected.range(..end).next_back().filter(|it| it.0.has_id_of(name));
         !self.complete.is_empty() && name.level != last.map_or(Level::Ok, |(last, _)| last.level)
     }
 
-    /// True if some member had all points of a task at each write of a period.
+    /// True if some member had all points of a task throughout a period.
     pub(crate) fn is_complete(&self, task: &Str, from: Duration, to: Duration) -> bool {
-        let interval = WRITE_INTERVAL.as_nanos();
-        let mut writes = (from.as_nanos() / interval..=to.as_nanos() / interval)
-            .map(|number| WRITE_INTERVAL * number as u32);
-        self.complete.get(task).is_some_and(|times| writes.all(|at| times.contains(&at)))
+        let interval = AUDIT_INTERVAL.as_nanos();
+        let mut audits = (from.as_nanos() / interval..=to.as_nanos() / interval)
+            .map(|number| AUDIT_INTERVAL * number as u32);
+        self.complete.get(task).is_some_and(|times| audits.all(|at| times.contains(&at)))
     }
 
     /// True if a fault of this kind may have affected the levels in a period.

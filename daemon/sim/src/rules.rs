@@ -7,19 +7,21 @@ use std::time::Duration;
 use engine::{Definition, Functions, Plan, Settings, Task};
 use model::Str;
 use replica::Dbrp;
+use serde_json::Value;
 use tick::TaskType;
 
 /// The topics that have handlers.
-pub(crate) const TOPICS: [&str; 5] = ["cpu", "disk", "web", "errors", DEADMAN_TOPIC];
+pub(crate) const TOPICS: [&str; 6] = ["cpu", "disk", "web", "errors", "power", DEADMAN_TOPIC];
 pub(crate) const DEADMAN_TOPIC: &str = "beat";
-pub(crate) const DEADMAN_INTERVAL: Duration = Duration::from_secs(5);
+pub(crate) const DEADMAN_INTERVAL: Duration = Duration::from_secs(10);
 /// A topic without handlers that is deleted repeatedly.
 pub(crate) const DELETED_TOPIC: &str = "gone";
-/// No level depends on points that are older than this.
+/// No event depends on points that are more than this older than itself.
 pub(crate) const MEMORY: Duration = Duration::from_secs(20);
 
-/// A write that is missed, repeated or out of order gives wrong levels in all rules but `errors`. A window that is not
-/// full gives a false alert. The total never forgets, so it shows if a state includes each write exactly once.
+/// A point that a node misses, or gets twice or out of order, gives wrong levels. A window that is
+/// not full gives a false alert. The totals never forget, so they show if a state includes each
+/// point exactly once. `truth.rs` computes the same rules.
 const SCRIPT: &str = r#"
 var id = '{{ .TaskName }}-{{ index .Tags "host" }}'
 var load = stream|from().measurement('load').groupBy('host')
@@ -29,15 +31,20 @@ load|stateCount(lambda: "cpu" > 90)
 load|difference('written').as('step')
     |alert().id(id).details('').crit(lambda: "step" > 15).stateChangesOnly().topic('disk')
 load|window().period(15s).every(5s)|sum('requests')
-    |alert().id(id).details('').crit(lambda: "sum" < 295).stateChangesOnly().topic('web')
+    |alert().id(id).details('').crit(lambda: "sum" < 30).stateChangesOnly().topic('web')
 load|cumulativeSum('written')|httpOut('total')
+
+stream|from().measurement('load').groupBy('rack')
+    |window().period(15s).every(5s)|sum('watts')
+    |alert().id('{{ .TaskName }}-{{ index .Tags "rack" }}').details('')
+        .crit(lambda: "sum" != 1500).stateChangesOnly().topic('power')
 
 stream|from().measurement('errors').groupBy('host')
     |alert().id(id).details('').message('#{{ index .Fields "occurrence" }}').crit(lambda: "count" > 0).topic('errors')
     |alert().id(id).details('').crit(lambda: "count" > 0).topic('gone')
 
 stream|from().measurement('beat').groupBy('host')
-    |deadman(0.0, 5s).id(id).details('').stateChangesOnly().topic('beat')
+    |deadman(0.0, 10s).id(id).details('').stateChangesOnly().topic('beat')
 "#;
 
 pub(crate) static DBRP: LazyLock<Dbrp> = LazyLock::new(|| ("db".into(), "autogen".into()));
@@ -60,7 +67,13 @@ pub(crate) fn start(plan: &Plan, task: &Str) -> Task {
     Task::start(plan, &settings(task)).expect("the script needs no configuration")
 }
 
-/// The sum of all points that a task has handled.
-pub(crate) fn total(task: &Task) -> Option<String> {
-    task.http_out("total")
+/// The sum of all points that a task has handled, by host.
+pub(crate) fn totals(task: &Task) -> BTreeMap<String, u64> {
+    let served = task.http_out("total").expect("the script has this endpoint");
+    let served: Value = serde_json::from_str(&served).expect("the endpoint serves JSON");
+    let total = |series: &Value| {
+        Some((series["tags"]["host"].as_str()?.to_owned(), series["values"][0][1].as_u64()?))
+    };
+    let all = served["series"].as_array().into_iter().flatten();
+    all.map(|series| total(series).expect("each series has a host and a sum")).collect()
 }

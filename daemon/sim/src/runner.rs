@@ -10,7 +10,8 @@ use notify::Attempt;
 use replica::{Replica, Response, WriteLog};
 use rpc::{LogPage, StateReply};
 
-use crate::source::Write;
+use crate::fleet::Batch;
+use crate::write::Write;
 
 pub(crate) struct Runner {
     pub(crate) log: WriteLog,
@@ -42,7 +43,9 @@ impl Runner {
 /// Something for a process to do.
 #[derive(Debug)]
 pub(crate) enum Job {
-    Write(Arc<Write>),
+    Write(Write),
+    /// A request to `/cluster`.
+    Forward(Arc<Batch>),
     /// Begin to compare writes. It repeats.
     Compare,
     /// A comparison has ended.
@@ -112,8 +115,6 @@ pub(crate) struct SimulatedTask {
     pub(crate) wake: Option<Duration>,
     /// The ids of its inline handlers.
     pub(crate) handlers: Vec<Str>,
-    /// The number of the newest write that came here.
-    pub(crate) last_write: Option<u64>,
     /// When the oldest write was sent that has come late since the last copy.
     pub(crate) late_write: Option<Duration>,
     pub(crate) provenance: Provenance,
@@ -126,7 +127,7 @@ pub(crate) struct SimulatedTask {
 /// What the simulator knows about a state, and the members do not.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Provenance {
-    /// From this time on, the task is *complete*: all writes that its levels depend on came promptly and in order.
+    /// From this time on, the task is *complete*: all writes that its levels depend on came promptly.
     pub(crate) complete_from: Duration,
     /// Numbers the times that a task has started without the state of other members, because it could not reach them
     /// or read their state, or had a better one on its disk; see also [`SimulatedTask::check_late_write`]. It passes to

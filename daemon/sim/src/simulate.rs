@@ -22,11 +22,10 @@ use crate::scenario;
 
 /// With this many seeds and all faults, every fault must happen and every invariant be checked.
 const CAMPAIGN_SEEDS: u64 = 100;
-/// Irregularities in data, packets and the receiver that must also happen in a campaign.
-const SIDE_EFFECTS: [&str; 12] = [
+/// Irregularities in data, packets, requests and the receiver that must also happen in a campaign.
+const SIDE_EFFECTS: [&str; 15] = [
     "data-late",
     "data-missing",
-    "data-reordered",
     "data-twice",
     "packet-cut",
     "packet-lost",
@@ -36,6 +35,10 @@ const SIDE_EFFECTS: [&str; 12] = [
     "receiver-hanging",
     "receiver-refusing",
     "receiver-slow",
+    "request-abandoned",
+    "request-buffered",
+    "request-forwarded",
+    "request-lost",
 ];
 /// Most events per 1000 that may arrive twice under constant faults, never because a newer
 /// event with their id did, or with a false level.
@@ -186,8 +189,9 @@ impl ChaosOptions {
         Some(format!(
             "{reason}\n  simulate chaos --members {members} --seeds {seed} --minutes {minutes} \
              --every {every} --redundancy {} --delay {delay} --task-members {task_members} \
-             --zones {zones}{faults}{host} {flag}",
-            self.plan.redundancy(seed)
+             --zones {zones} --cluster-writers {}{faults}{host} {flag}",
+            self.plan.redundancy(seed),
+            self.plan.cluster_writers(seed)
         ))
     }
 }
@@ -281,10 +285,8 @@ impl Summary {
                 .map(|name| self.irregular.get(name) as f64 * 1000.0 / self.events.max(1) as f64);
         let with_suffixes = |name: &str| {
             let count = |suffix| self.irregular.get(&format!("{name}{suffix}"));
-            let [own, gap, reordered, clock] = ["", "-gap", "-reordered", "-clock"].map(count);
-            format!(
-                "{name} {own} (plus {gap} in gaps, {reordered} from reordered writes, {clock} from clocks)"
-            )
+            let [own, gap, clock] = ["", "-gap", "-clock"].map(count);
+            format!("{name} {own} (plus {gap} in gaps, {clock} from clocks)")
         };
         let [false_alerts, missed, superseded] =
             ["false", "missed", "overtaken"].map(with_suffixes);
@@ -299,7 +301,7 @@ impl Summary {
             "{members} members, seeds {seeds:?}, {minutes} minutes: {failed} failed\n\
              events {events}, arrivals {arrivals}; per 1000 events: twice {twice:.2} \
              (plus {apart:.2} while members were apart), overtaken {overtaken:.2}, old {old:.2}, unwatched {unwatched:.2}\n\
-             against the undisturbed run: {false_alerts}, false while apart {false_apart},\n  \
+             against the data: {false_alerts}, false while apart {false_apart},\n  \
              {missed},\n  {superseded}, restated {restated}\n\
              lateness p50 {p50:.3}s p99 {p99:.3}s max {max:.3}s; {} bytes per member\n\
              faults: {faults}\ndecisions: {decisions}\nchecked: {checked}",

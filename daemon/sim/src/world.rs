@@ -2,8 +2,10 @@
 //!
 //! Invariant: nothing here reads a clock or entropy; the same seed and commands give the same trace.
 
+mod audit;
 mod decisions;
 mod execute;
+mod flush;
 mod operate;
 mod send;
 mod takeover;
@@ -29,12 +31,13 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use crate::agenda::Agenda;
 use crate::check::Checks;
 use crate::counts::Counts;
+use crate::fleet::Batch;
 use crate::network::Network;
 use crate::node::Node;
 use crate::observed::{EventName, Observed};
 use crate::receiver::Receiver;
 use crate::runner::{Job, Runner};
-use crate::source::Write;
+use crate::write::Write;
 pub(crate) use operate::{COMES_AND_GOES, handler};
 use takeover::DaemonCall;
 use tasks::Data;
@@ -55,6 +58,8 @@ pub struct Settings {
     pub task_members: usize,
     /// The number of zones, which the hosts are in by turns.
     pub zones: usize,
+    /// The number of writers that write to `/cluster`. The others write to InfluxDB.
+    pub cluster_writers: usize,
     /// Keep a readable log of the run.
     pub narrate: bool,
 }
@@ -66,6 +71,7 @@ impl Default for Settings {
             delay: Duration::from_secs(10),
             task_members: 0,
             zones: 1,
+            cluster_writers: 0,
             narrate: false,
         }
     }
@@ -86,10 +92,14 @@ pub(crate) enum Happening {
     Job(usize, u64, Job),
     /// A call that a process answers without its member arrives.
     Call(DaemonCall),
-    /// The source makes its next write.
-    Produce,
+    /// The writer with this number flushes.
+    Flush(usize),
+    /// A request arrives that its writer has given up.
+    Abandoned(Arc<Batch>),
+    /// The simulator records which members have all points.
+    Audit,
     /// A write arrives at a host.
-    Write(usize, Arc<Write>),
+    Write(usize, Write),
     /// The shutdown timeout has expired.
     Overdue(usize, u64),
     /// The deadline of a call has passed.
@@ -358,7 +368,9 @@ impl World {
                 }
             }
             Happening::Call(call) => self.serve_daemon(call),
-            Happening::Produce => self.produce(),
+            Happening::Flush(host) => self.flush(host),
+            Happening::Abandoned(batch) => _ = self.post(&batch),
+            Happening::Audit => self.audit(),
             Happening::Write(n, write) => {
                 if !self.network.offline.contains(&n) {
                     self.work(n, Job::Write(write));

@@ -12,8 +12,8 @@ use super::{Action, ChaosRun};
 use crate::network::{LinkQuality, random_below};
 use crate::node::FSYNC;
 use crate::receiver::Receiver;
-use crate::source::Inflow;
 use crate::world::{World, addresses};
+use crate::write::Inflow;
 
 /// With this MTU a probe still passes, but not one that carries many updates.
 const SMALL_MTU: usize = 200;
@@ -66,8 +66,6 @@ pub(crate) enum FaultKind {
     LostData,
     /// A member gets writes twice.
     RepeatedData,
-    /// A member gets its writes in another order.
-    ReorderedData,
     /// The tasks of a member drop points from their queues.
     DroppedData,
     /// The receiver is slow, failing, hanging or refusing.
@@ -79,8 +77,8 @@ pub(crate) enum FaultKind {
 impl FaultKind {
     /// True if it changes only the [`Inflow`] of a member.
     pub(crate) fn is_of_data(self) -> bool {
-        use FaultKind::{DroppedData, LateData, LostData, ReorderedData, RepeatedData};
-        matches!(self, LateData | LostData | RepeatedData | ReorderedData | DroppedData)
+        use FaultKind::{DroppedData, LateData, LostData, RepeatedData};
+        matches!(self, LateData | LostData | RepeatedData | DroppedData)
     }
 }
 
@@ -208,7 +206,6 @@ impl ChaosRun<'_> {
                 world.nodes[n].inflow = Inflow::Lost(if rng.random() { 100 } else { 10 });
             }
             FaultKind::RepeatedData => world.nodes[n].inflow = Inflow::Repeated,
-            FaultKind::ReorderedData => world.nodes[n].inflow = Inflow::Reordered,
             FaultKind::DroppedData => world.nodes[n].inflow = Inflow::Dropped,
             FaultKind::Receiver => {
                 let unwell = &Receiver::value_variants()[1..];

@@ -1,4 +1,5 @@
-//! Compares what the receiver got with the undisturbed run, and the states of the members with each other.
+//! Compares what the receiver got with the events that follow from the data, and
+//! the states of the members with each other.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,11 +9,12 @@ use model::Str;
 
 use super::Checks;
 use super::deliver::is_apart;
-use crate::chaos::FaultKind::{Clock, Pause, ReorderedData, Upgrade};
-use crate::node::since_start;
-use crate::observed::{EventName, Observed};
+use crate::chaos::FaultKind::{Clock, Pause, Upgrade};
+use crate::node::{since_start, until_multiple};
+use crate::observed::{EventName, Expected, Observed};
 use crate::rules::{self, DEADMAN_INTERVAL, DEADMAN_TOPIC, DELETED_TOPIC, MEMORY};
 use crate::world::{COMES_AND_GOES, World};
+use crate::write::SPREAD;
 
 /// A member has stored an event within this time after it got the points, even on a slow disk.
 const STORED: Duration = Duration::from_secs(2);
@@ -23,17 +25,22 @@ const MAX_WAIT: Duration = Duration::from_secs(10);
 /// In the calm period, all members have caught up within this time.
 const CATCH_UP: Duration = Duration::from_mins(1);
 
-/// Counts these in [`Checks::irregular`], and checks `missed` and `level`:
+/// Counts these in [`Checks::irregular`], and checks `exact`, `missed` and `level`:
 ///
-/// - `false`: the receiver got a level that the undisturbed run did not have at that time.
-/// - `restated`: it got the right level at a time at which the undisturbed run sent nothing.
-/// - `missed`: it never got a level of the undisturbed run, and no member had stored that event.
+/// - `false`: the receiver got a level that the data does not give at that time.
+/// - `restated`: it got the right level at a time at which the data gives no event.
+/// - `missed`: it never got a level that the data gives, and no member had stored that event.
 ///
 /// Where the cluster cannot be right, the name has a suffix; see [`excuse`]. `false-apart` counts the false alerts of
 /// a member that could reach the receiver, but no member with all points.
 pub(crate) fn judge_alerts(observed: &Observed, now: Duration, checks: &mut Checks) {
     for (name, event) in observed.events.iter().filter(|(_, event)| !event.arrivals.is_empty()) {
         let Some((raised, _)) = event.raised else { continue };
+        if observed.faults.is_empty() {
+            checks.require("exact", now, observed.expected.contains_key(name), || {
+                format!("{name} does not follow from the data")
+            });
+        }
         if observed.is_false(name) {
             let from = since_start(name.at).min(raised);
             let apart = event.is_apart.then_some("-apart");
@@ -44,16 +51,19 @@ pub(crate) fn judge_alerts(observed: &Observed, now: Duration, checks: &mut Chec
             checks.irregular.add("restated", 1);
         }
     }
-    for (name, task) in observed.expected.iter().filter(|(name, _)| &*name.topic != DELETED_TOPIC) {
+    let handled = observed.expected.iter().filter(|(name, _)| &*name.topic != DELETED_TOPIC);
+    for (name, Expected { task, due }) in handled {
         let at = since_start(name.at);
-        let is_missed = is_missed(observed, name, task);
+        let is_missed = is_missed(observed, name, task, *due);
         // A `deadman` that has lost its state needs two counts of a host.
         let delay = if &*name.topic == DEADMAN_TOPIC { DEADMAN_INTERVAL } else { Duration::ZERO };
-        let suffix = excuse(observed, task, at, at + delay);
+        let suffix = excuse(observed, task, at, *due + delay);
         checks.irregular.add(&format!("missed{}", suffix.unwrap_or_default()), is_missed.into());
         if suffix.is_none() {
             checks.require("missed", now, !is_missed, || {
-                format!("{name} was due at {at:?}, when a member had all points, and never arrived")
+                format!(
+                    "{name} was due at {due:.3?}, when a member had all points, and never arrived"
+                )
             });
         }
     }
@@ -63,7 +73,6 @@ pub(crate) fn judge_alerts(observed: &Observed, now: Duration, checks: &mut Chec
 /// Returns the reason why the alerts of a task may be wrong in a period:
 ///
 /// - `-gap`: no member had all points.
-/// - `-reordered`: a member got writes in another order, which it cannot notice.
 /// - `-clock`: a member's clock jumped, which moves the intervals of a `deadman`.
 pub(super) fn excuse(
     observed: &Observed,
@@ -72,20 +81,18 @@ pub(super) fn excuse(
     to: Duration,
 ) -> Option<&'static str> {
     let reasons = [
-        (!observed.is_complete(task, from, to + STORED), "-gap"),
-        (observed.had(ReorderedData, from, to), "-reordered"),
+        (!observed.is_complete(task, from, to + SPREAD + STORED), "-gap"),
         (observed.had(Clock, from, to), "-clock"),
     ];
     reasons.into_iter().find_map(|(holds, suffix)| holds.then_some(suffix))
 }
 
 /// An event that a member has stored is left to the invariant `lost`. A `deadman` that had to wait has a later time.
-fn is_missed(observed: &Observed, name: &EventName, task: &Str) -> bool {
+fn is_missed(observed: &Observed, name: &EventName, task: &Str, due: Duration) -> bool {
     let level_of = |last: Option<&EventName>| {
         last.filter(|last| last.has_id_of(name)).map_or(Level::Ok, |last| last.level)
     };
     let due_before = observed.expected.range(..name).next_back().map(|(last, _)| last);
-    let due = since_start(name.at);
     let sent_before = observed.events.range(..name).rfind(|(_, it)| {
         // A clock that was set back gives an early time to a later event.
         let is_later = it.raised.is_some_and(|(at, _)| at > due + CATCH_UP);
@@ -129,7 +136,7 @@ fn may_skip_a_count(
     has_waited || observed.had(Upgrade, since, due) || !observed.is_complete(task, since, due)
 }
 
-/// Checks that the last level that each handler got is that of the undisturbed run.
+/// Checks that the last level that each handler got is the one that follows from the data.
 fn check_levels(observed: &Observed, now: Duration, checks: &mut Checks) {
     let mut last = BTreeMap::new();
     for (name, event) in &observed.events {
@@ -143,7 +150,9 @@ fn check_levels(observed: &Observed, now: Duration, checks: &mut Checks) {
     let newest: BTreeMap<_, _> =
         observed.expected.iter().map(|it| ((&it.0.topic, &it.0.id), it)).collect();
     let mut expected: BTreeMap<_, _> = newest.iter().map(|(id, it)| (*id, it.0.level)).collect();
-    for (id, (_, task)) in newest.iter().filter(|(_, it)| is_unknown_host(observed, it.0, it.1)) {
+    let unknown =
+        newest.iter().filter(|(_, (name, last))| is_unknown_host(observed, name, &last.task));
+    for (id, (_, Expected { task, .. })) in unknown {
         // Without any known host, the alert has no host in its id.
         last.retain(|other, _| other != id && (other.0 != id.0 || **other.1 != format!("{task}-")));
         expected.remove(id);
@@ -180,14 +189,13 @@ fn is_dropped(observed: &Observed, after: &EventName, level: Level) -> bool {
     later.any(|it| it.level == level && !is_raised(it))
 }
 
-/// True if the position of an event contradicts its time, by which a task tells if it has to correct the event. Either
-/// its write was held up, or its sender did not know that a clock which was set back had begun a new round of its id.
+/// True if the sender of an event did not know that a clock which was set back had begun a new
+/// round of its id. Its position then contradicts its time, by which a task tells what to correct.
 fn is_misplaced(observed: &Observed, name: &EventName) -> bool {
     let Some(own) = observed.events[name].sent_at else { return false };
     let earlier = observed.events.range(..name).rev().take_while(|it| it.0.has_id_of(name));
     let mut positions = earlier.filter_map(|(_, event)| event.sent_at);
-    since_start(own.time.0) > since_start(name.at) + MAX_WAIT
-        || positions.any(|position| position.round > own.round)
+    positions.any(|position| position.round > own.round)
 }
 
 /// True if a `deadman` may not know of a silent host, because it has lost its state since it last heard from it.
@@ -213,18 +221,18 @@ impl World {
     /// Runs until each task has the same state on all of these members that run it.
     pub(crate) fn check_states(&mut self, members: &[usize]) {
         self.finish_writes();
-        self.poll(Duration::from_secs(1), CATCH_UP, |world| {
-            world.different_states(members).is_none()
-        });
+        self.poll(DEADMAN_INTERVAL, CATCH_UP, |world| world.different_states(members).is_none());
         let difference = self.different_states(members);
         self.checks.require("state", self.now, difference.is_none(), || {
             format!("after {CATCH_UP:?} of calm: {}", difference.unwrap_or_default())
         });
     }
 
-    /// Runs until just before a full second, when no write is under way.
+    /// Runs until just before the end of an interval of the `deadman`, when no write is under way.
     fn finish_writes(&mut self) {
-        self.run(Duration::from_nanos(u64::from(999_999_999 - self.now.subsec_nanos())));
+        self.run(
+            until_multiple(self.now, DEADMAN_INTERVAL).saturating_sub(Duration::from_nanos(1)),
+        );
     }
 
     fn different_states(&self, members: &[usize]) -> Option<String> {
@@ -234,12 +242,15 @@ impl World {
                 if task.replica.is_quiet() {
                     return Some(format!("task {id} is quiet on m{n}"));
                 }
-                let total = rules::total(task.replica.task());
+                let totals = rules::totals(task.replica.task());
                 let key = (id, task.provenance.generation);
-                let (other, expected) = first.entry(key).or_insert((n, total.clone()));
-                if total != *expected {
+                let (other, expected) = first.entry(key).or_insert((n, totals.clone()));
+                let mut hosts = totals.keys().chain(expected.keys());
+                if let Some(host) = hosts.find(|host| totals.get(*host) != expected.get(*host)) {
                     return Some(format!(
-                        "task {id} has {expected:?} on m{other}, {total:?} on m{n}"
+                        "the total of {host} in task {id} is {:?} on m{other}, {:?} on m{n}",
+                        expected.get(host),
+                        totals.get(host)
                     ));
                 }
             }
@@ -247,12 +258,12 @@ impl World {
         None
     }
 
-    /// True if every state includes each write exactly once.
+    /// True if every state includes each point exactly once.
     #[cfg(test)]
-    pub(crate) fn has_undisturbed_states(&mut self) -> bool {
+    pub(crate) fn has_true_states(&mut self) -> bool {
         self.finish_writes();
-        let undisturbed = &self.data.as_ref().expect("tasks are defined").undisturbed;
+        let truths = &self.data.as_ref().expect("tasks are defined").truths;
         let mut tasks = self.nodes.iter().flat_map(|node| &node.runner.tasks);
-        tasks.all(|(id, task)| rules::total(task.replica.task()) == undisturbed.total(id))
+        tasks.all(|(id, task)| rules::totals(task.replica.task()) == truths[id].totals())
     }
 }

@@ -1,10 +1,7 @@
 //! Checks the delivery of each event, once all events have had time to arrive.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::time::Duration;
-
-use model::Str;
 
 use super::Checks;
 use super::alerts::excuse;
@@ -30,7 +27,7 @@ pub(crate) fn judge(observed: &Observed, now: Duration, checks: &mut Checks) {
     let mut previous = BTreeMap::new();
     // The events are sorted by topic, id and time.
     for (name, event) in &observed.events {
-        if is_repeated(observed, name, event) {
+        if event.arrivals.values().any(|arrivals| arrivals.len() > 1) {
             let repeats: usize = event.arrivals.values().map(|arrivals| arrivals.len() - 1).sum();
             let apart = event.lone_repeats == repeats
                 || event.revived
@@ -59,21 +56,6 @@ pub(crate) fn judge(observed: &Observed, now: Duration, checks: &mut Checks) {
     }
 }
 
-/// True if a handler got the event again. A member with reordered writes can raise an event of the same name after
-/// one with another level. That is a change of level, which the receiver needs.
-fn is_repeated(observed: &Observed, name: &EventName, event: &EventHistory) -> bool {
-    let has_changed = |handler: &Str, between: Range<Duration>| {
-        let events = observed.events.iter();
-        let others = events.filter(|(other, _)| other.has_id_of(name) && other.level != name.level);
-        let mut arrivals = others.filter_map(|(_, it)| it.arrivals.get(handler)).flatten();
-        arrivals.any(|(at, _)| between.contains(at))
-    };
-    event.arrivals.iter().any(|(handler, arrivals)| {
-        let mut gaps = arrivals.windows(2).map(|pair| pair[0].0..pair[1].0);
-        gaps.any(|gap| !(event.has_moved && has_changed(handler, gap)))
-    })
-}
-
 /// True if members were cut off from each other, or a disk was replaced, around this time.
 pub(super) fn is_apart(observed: &Observed, raised: Duration) -> bool {
     observed.faults.iter().any(|fault| {
@@ -93,14 +75,9 @@ fn check_lost(
     let Some((accepted, holder)) = event.accepted.filter(|_| must_arrive) else { return };
     let mut is_overtaken = false;
     for handler in &event.handlers {
-        // Writes in another order give an event a position after its time.
-        let is_newer = |other: &EventName, sent_at: Option<_>| {
-            other >= name || sent_at >= Some(event.position)
-        };
-        let arrived = event.is_settled(handler)
-            || observed.events.iter().any(|(other, it)| {
-                other.has_id_of(name) && is_newer(other, it.sent_at) && it.is_settled(handler)
-            });
+        let from_here = observed.events.range(name..);
+        let mut of_id = from_here.take_while(|(other, _)| other.has_id_of(name));
+        let arrived = of_id.any(|(_, other)| other.is_settled(handler));
         is_overtaken |= arrived && !event.is_settled(handler);
         checks.require("lost", now, arrived, || {
             let faults: Vec<_> = (observed.faults.iter())

@@ -8,11 +8,11 @@ use alert::Level;
 use super::*;
 use crate::chaos::{ChaosPlan, ChaosRun, FaultKind};
 use crate::node::true_time;
-use crate::observed::{EventName, Observed};
+use crate::observed::{AUDIT_INTERVAL, EventName, Expected, Observed};
 use crate::rules::DEADMAN_TOPIC;
 use crate::simulate::Summary;
-use crate::source::{Inflow, WRITE_INTERVAL};
 use crate::world::{Settings, World};
+use crate::write::Inflow;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -101,22 +101,6 @@ fn a_duplicate_from_a_member_that_had_no_one_to_ask_is_counted_separately() {
 }
 
 #[test]
-fn a_level_that_returns_at_a_later_position_is_no_duplicate() {
-    for (has_moved, level, wanted) in
-        [(true, Level::Ok, ""), (false, Level::Ok, "twice 1"), (true, Level::Critical, "twice 1")]
-    {
-        let reordered = |observed: &mut Observed| {
-            arrive(observed, "a", 2, &[2, 4]);
-            observed.event(&name("a", 2)).has_moved = has_moved;
-            let between = observed.event(&EventName { level, ..name("a", 3) });
-            between.arrivals.insert("h".into(), vec![(3 * SECOND, 0)]);
-            observed.begin(FaultKind::ReorderedData, SECOND);
-        };
-        assert_eq!(judged(reordered), (vec![], wanted.into()), "{has_moved} {level}");
-    }
-}
-
-#[test]
 fn members_that_differ_after_the_calm_period_are_reported() {
     let mut world = World::formed(1, 2, Settings::default());
     world.calm(&[0, 1], 60 * SECOND);
@@ -167,6 +151,7 @@ pub(crate) fn plan(members: usize, kinds: Vec<FaultKind>) -> ChaosPlan {
         redundancy,
         task_members,
         zones: 1,
+        cluster_writers: None,
         delay: 10,
         every: 500,
         host: None,
@@ -202,7 +187,7 @@ fn one_member_with_all_points_is_enough() {
             let wrong = ["false-gap", "false-apart", "missed-gap"];
             assert_eq!(wrong.map(|name| world.checks.irregular.get(name)), [0; 3], "{case}");
             assert!(world.checks.checked.get("missed") > 50, "{case}");
-            assert!(world.has_undisturbed_states(), "{case}");
+            assert!(world.has_true_states(), "{case}");
             events += world.observed.expected.len();
             false_alerts += world.checks.false_alerts.len();
         }
@@ -262,7 +247,7 @@ fn a_task_that_is_quiet_everywhere_is_reported() {
 }
 
 #[test]
-fn alerts_are_judged_by_the_undisturbed_run() {
+fn alerts_are_judged_by_the_data() {
     use Level::{Critical, Ok};
     type Case = (&'static [(u32, Level)], bool, &'static [&'static str], &'static str);
     let cases: [Case; 8] = [
@@ -279,9 +264,13 @@ fn alerts_are_judged_by_the_undisturbed_run() {
     for (arrivals, is_complete, violations, irregular) in cases {
         let mut observed = Observed::default();
         let mut checks = Checks::default();
-        observed.expected.extend([event(10, Critical), event(20, Ok)].map(|it| (it, "t".into())));
-        let writes = (0..100).filter(|_| is_complete).map(|number| number * WRITE_INTERVAL);
-        observed.complete.insert("t".into(), writes.collect());
+        for (at, level) in [(10, Critical), (20, Ok)] {
+            let expected = Expected { task: "t".into(), due: at * SECOND };
+            observed.expected.insert(event(at, level), expected);
+        }
+        observed.begin(FaultKind::Kill, SECOND);
+        let audits = (0..100).filter(|_| is_complete).map(|number| number * AUDIT_INTERVAL);
+        observed.complete.insert("t".into(), audits.collect());
         for (order, &(at, level)) in (30..).zip(arrivals) {
             let seen = observed.event(&event(at, level));
             seen.task = "t".into();
@@ -294,6 +283,13 @@ fn alerts_are_judged_by_the_undisturbed_run() {
         let counted: String = counted.map(|(name, _)| name).collect();
         assert_eq!((&*found, &*counted), (violations, irregular), "{arrivals:?}");
     }
+}
+
+#[test]
+fn without_faults_an_event_that_the_data_does_not_give_is_reported() {
+    let mut checks = Checks::default();
+    judge_alerts(&observed(), 100 * SECOND, &mut checks);
+    assert_eq!(checks.violations[0].invariant, "exact");
 }
 
 #[test]

@@ -181,7 +181,6 @@ impl World {
             self.say(|| format!("m{n} raises {name}"));
         }
         self.note_filling(n, &task, &name);
-        let position = event.body.position;
         let is_apart = self.is_apart(n, &task);
         let taken = |world: &Self| Some(world.nodes[n].member.as_ref()?.counters().events.raised);
         let before = taken(self);
@@ -194,7 +193,6 @@ impl World {
         let seen = self.observed.event(&name);
         if seen.raised.is_none() {
             seen.raised = Some((self.now, n));
-            seen.position = position;
             seen.task = task.clone();
             seen.is_apart = is_apart;
         }
@@ -248,6 +246,11 @@ impl World {
     /// True if the host's member has joined a cluster or has added another member.
     pub(crate) fn is_in_cluster(&self, n: usize) -> bool {
         self.nodes[n].member.as_ref().is_some_and(|m| m.state() == ClusterState::Initialized)
+    }
+
+    /// True if the host's member is in a cluster, or is the only one of the run.
+    pub(super) fn has_cluster(&self, n: usize) -> bool {
+        self.nodes.len() == 1 || self.is_in_cluster(n)
     }
 
     /// True if the host's member is in a cluster and accepts commands.

@@ -94,7 +94,6 @@ impl World {
         } else if let Some(after) = arrives {
             let position = attempt.event.body.position;
             let event = self.observed.event(&name);
-            event.has_moved |= event.sent_at.is_some_and(|before| before != position);
             event.sent_at = event.sent_at.max(Some(position));
             let arrives = match outcome {
                 Outcome::Failed { .. } | Outcome::Busy { .. } => {

@@ -14,7 +14,7 @@ use super::tasks::Topics;
 use super::{Happening, World, node_of};
 use crate::rules::MEMORY;
 use crate::runner::{Job, Provenance, Supply, Unanswered};
-use crate::source::{Inflow, SPREAD};
+use crate::write::Inflow;
 
 /// The deadline for a member that is not known to run the task.
 const POSSIBLE_DEADLINE: Duration = Duration::from_secs(1);
@@ -95,7 +95,7 @@ impl World {
         let offer = task.replica.serve(now, (from, request), log.last(), log);
         // The state lacks the writes that are held up on their way here, or lost.
         let mut provenance = task.provenance;
-        if node.last_write > self.now + SPREAD || matches!(node.inflow, Inflow::Lost(_)) {
+        if matches!(node.inflow, Inflow::Late(_) | Inflow::Lost(_)) {
             provenance.complete_from = self.now + MEMORY;
         }
         let encode = |offer: StateOffer| {
@@ -196,6 +196,7 @@ impl World {
         let taken = stored.and_then(|(bytes, _)| SnapshotTimes::of(bytes).ok()).map(|it| it.taken);
         let state = State::adopt(task.replica.spec().start().ok()?, copy, taken, now.wall);
         let state = state.expect("a member wrote this snapshot")?;
+        let has_missed = task.provenance.complete_from > task.provenance.logged_from + MEMORY;
         task.provenance.generation = provenance.generation;
         task.provenance.logged_from = task.provenance.logged_from.max(provenance.logged_from);
         task.check_late_write(&mut self.number);
@@ -203,7 +204,7 @@ impl World {
         // Members that compete to go on count a missed write only while their logs have it.
         let forgotten = task.provenance.complete_from + replica::RETENTION;
         // A task that moves is as complete as the one that it continues.
-        if is_starting && task.last_write.is_none() {
+        if is_starting && !has_missed {
             task.provenance.complete_from = provenance.complete_from;
         } else if self.now < provenance.complete_from.min(forgotten) {
             // Both members have missed writes, so the copy may lack some that were waiting here.
@@ -232,7 +233,7 @@ impl World {
 
     /// Returns the state of a task on a host's disk, and its [`Provenance::generation`].
     pub(super) fn stored_state(&mut self, n: usize, id: &Str) -> (Option<State>, u64) {
-        if self.data.as_ref().is_some_and(|data| data.source.writes > 0) {
+        if self.data.as_ref().is_some_and(|data| data.fleet.start <= self.now) {
             self.observed.loaded.insert(id.clone(), self.now);
         }
         let is_out_of_reach =

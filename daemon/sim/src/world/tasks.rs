@@ -15,11 +15,13 @@ use replica::{COMPARE_INTERVAL, Output, Replica, Stop, TaskSpec};
 use rpc::SpecKey;
 
 use super::{Happening, World};
+use crate::fleet::{FLUSH_INTERVAL, Fleet};
+use crate::host::{COLLECT_INTERVAL, HOSTS};
 use crate::network::random_below;
+use crate::node::until_multiple;
 use crate::rules::{self, MEMORY};
 use crate::runner::{Job, Provenance, SimulatedTask, Supply};
-use crate::source::Source;
-use crate::undisturbed::Undisturbed;
+use crate::truth::Truth;
 
 /// The daemon's pause before it follows a change of the placement.
 pub(super) const PAUSE: Duration = Duration::from_millis(100);
@@ -29,8 +31,8 @@ const PLACEMENT_INTERVAL: Duration = Duration::from_secs(2);
 pub(super) const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// `[task] snapshot-interval`.
 const SNAPSHOT_INTERVAL: Duration = Duration::from_mins(1);
-/// The first write comes this long after the tasks were defined: when they run, and before a `deadman` fires.
-const FIRST_WRITE: Duration = Duration::from_secs(3);
+/// All tasks run within this time after they were defined. The writers begin after that.
+const START_TIME: Duration = Duration::from_secs(2);
 /// The version and the state key of all tasks, whose script never changes.
 pub(super) const VERSION: u64 = 1;
 
@@ -38,8 +40,9 @@ pub(super) const VERSION: u64 = 1;
 pub(crate) struct Data {
     pub(super) plan: Plan,
     pub(crate) tasks: Vec<Str>,
-    pub(crate) source: Source,
-    pub(crate) undisturbed: Undisturbed,
+    pub(crate) fleet: Fleet,
+    /// By task.
+    pub(crate) truths: BTreeMap<Str, Truth>,
 }
 
 /// What a task can read from its member.
@@ -52,26 +55,36 @@ impl engine::World for Topics<'_> {
 }
 
 impl World {
-    /// Defines this many tasks for the cluster, and runs until the first write.
+    /// Defines this many tasks for the cluster, and runs until the writers begin.
     pub(crate) fn define_tasks(&mut self, count: usize) {
         let tasks: Vec<Str> = (0..count).map(|n| format!("t{n}").into()).collect();
         let specs = tasks.iter().map(|id| (SpecKey::task(id), Some("{}".into()))).collect();
         let plan = rules::plan(self.settings.task_members > 0);
-        let source = Source::new(self.rng.next_u64(), &tasks);
-        let undisturbed = Undisturbed::new(&plan, &tasks);
-        self.data = Some(Data { plan, tasks, source, undisturbed });
-        let first = Duration::from_secs(self.now.as_secs()) + FIRST_WRITE;
-        self.agenda.add(first, Happening::Produce);
+        let first = self.now + START_TIME + until_multiple(self.now + START_TIME, COLLECT_INTERVAL);
+        let fleet = Fleet::new(self.rng.next_u64(), &tasks, first);
+        let truth = |id: &Str| {
+            let inline = rules::start(&plan, id).handlers().into_iter().next();
+            (id.clone(), Truth::new(id.clone(), inline.map(|(topic, _)| topic)))
+        };
+        let truths = tasks.iter().map(truth).collect();
+        self.data = Some(Data { plan, tasks, fleet, truths });
+        self.agenda.add(first, Happening::Audit);
+        for host in 0..HOSTS {
+            let phase = random_below(&mut self.rng, FLUSH_INTERVAL.start);
+            self.agenda.add(first + phase, Happening::Flush(host));
+        }
         self.command_now(0, Command::Share(specs));
         (0..self.nodes.len()).for_each(|n| self.start_runner(n));
         self.run(first.saturating_sub(self.now));
     }
 
-    /// Sets the mean time between two events. With `None`, all levels stay as they are.
+    /// Sets [`Fleet::every`].
     pub(crate) fn set_pace(&mut self, every: Option<Duration>) {
-        if let Some(data) = &mut self.data {
-            data.source.every = every;
-        }
+        self.data_mut().fleet.every = every;
+    }
+
+    pub(super) fn data_mut(&mut self) -> &mut Data {
+        self.data.as_mut().expect("tasks are defined")
     }
 
     /// Starts the periodic jobs of a process.
@@ -97,6 +110,7 @@ impl World {
         match job {
             _ if node.member.is_none() => {}
             Job::Write(write) => self.ingest(n, &write),
+            Job::Forward(batch) => self.forward(n, batch),
             Job::Compare => self.compare(n),
             Job::Page(from, page) => self.handle_page(n, from, page),
             Job::Removal(from) => self.handle_removal(n, from),
@@ -165,7 +179,7 @@ impl World {
         let spec = TaskSpec::new(data.plan.clone(), rules::settings(&id), member.id());
         let spec = Arc::new(TaskSpec { key: VERSION, patience: self.settings.delay, ..spec });
         let inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
-        let complete_from = if data.source.writes == 0 { self.now } else { self.now + MEMORY };
+        let complete_from = if self.now < data.fleet.start { self.now } else { self.now + MEMORY };
         let now = self.moment(n);
         let (replica, generation) = if is_alone {
             let (stored, generation) = self.stored_state(n, &id);
@@ -181,7 +195,6 @@ impl World {
             start: self.number,
             wake: None,
             handlers: inline.values().flatten().map(|spec| spec.id.as_str().into()).collect(),
-            last_write: None,
             late_write: None,
             provenance: Provenance { complete_from, generation, logged_from: self.now },
             warm_since: None,

@@ -1,0 +1,184 @@
+//! The writers, one for each host, with the habits of Telegraf.
+//!
+//! Each flushes at its own moments, in batches. A request that fails is tried again at the next
+//! flush, with the points that were collected meanwhile, although it may still arrive. Now and then
+//! a rack loses its uplink, and its writers send their buffers minutes later.
+//!
+//! Invariant: none of this makes a rule inexact. The hosts of a rack lag behind each other by less
+//! than `[task] lateness`, and the first three points of each series arrive in order.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::line_protocol::{self, Interner, Precision};
+use model::{Point, Str};
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+
+use crate::host::{CHANGES, COLLECT_INTERVAL, HOSTS, Host, RACKS, Sample, rack_of};
+use crate::network::random_below;
+use crate::node::true_time;
+use crate::rules::DBRP;
+
+/// Telegraf's `flush_interval`, and the same with all of its `flush_jitter`.
+pub(crate) const FLUSH_INTERVAL: Range<Duration> = Duration::from_secs(5)..Duration::from_secs(7);
+/// Telegraf's `metric_batch_size`, in collections.
+const BATCH_SIZE: usize = 2;
+/// The share of requests that fail.
+const FAILURE_CHANCE: f64 = 0.06;
+/// No more flushes than these fail in a row.
+const MAX_FAILURES: u32 = 2;
+/// An abandoned request arrives within one of these times: before its retry, or when its points may
+/// be stale.
+const ABANDONED_TIMES: [Duration; 2] = [FLUSH_INTERVAL.start, Duration::from_secs(45)];
+/// Nothing fails for this long after the first collection.
+const SMOOTH_START: Duration = Duration::from_secs(20);
+/// The time between two outages of a rack, and the length of one.
+const UPTIME: Range<Duration> = Duration::from_secs(30)..Duration::from_mins(20);
+const DOWNTIME: Range<Duration> = Duration::from_mins(1)..Duration::from_mins(3);
+
+/// What a writer has collected at one time. Each task reads data of its own.
+#[derive(Debug)]
+pub(crate) struct Collection {
+    pub(crate) time: Duration,
+    pub(crate) samples: BTreeMap<Str, Sample>,
+    points: BTreeMap<Str, Vec<Arc<Point>>>,
+}
+
+/// The body of a request: the oldest collections in the buffer of a writer.
+#[derive(Debug)]
+pub(crate) struct Batch {
+    pub(crate) host: usize,
+    pub(crate) collections: Vec<Arc<Collection>>,
+    pub(crate) fingerprint: u64,
+}
+
+impl Batch {
+    pub(crate) fn points(&self, task: &str) -> Arc<[Arc<Point>]> {
+        self.collections.iter().flat_map(|collection| &collection.points[task]).cloned().collect()
+    }
+
+    /// True if it has waited in the buffer for as long as an outage lasts.
+    pub(crate) fn was_buffered(&self, now: Duration) -> bool {
+        self.collections[0].time + DOWNTIME.start <= now
+    }
+}
+
+/// What becomes of a request on its way.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Fate {
+    Arrives,
+    Lost,
+    /// The writer gives up, but the request arrives after this time.
+    Abandoned(Duration),
+}
+
+struct Writer {
+    /// By task.
+    hosts: BTreeMap<Str, Host>,
+    next_collection: Duration,
+    buffer: VecDeque<Arc<Collection>>,
+    /// The flushes that have failed since the last one that ran to its end.
+    failures: u32,
+}
+
+pub(crate) struct Fleet {
+    /// The mean time between two changes of any host. With `None`, all levels stay as they are, and
+    /// no request or uplink fails.
+    pub(crate) every: Option<Duration>,
+    /// The time of the first collection.
+    pub(crate) start: Duration,
+    writers: Vec<Writer>,
+    /// The present or next outage of each rack. What is collected during it is sent after its end.
+    outages: [Range<Duration>; RACKS],
+    interner: Interner,
+    rng: StdRng,
+}
+
+impl Fleet {
+    pub(crate) fn new(seed: u64, tasks: &[Str], start: Duration) -> Self {
+        let mut rng = StdRng::seed_from_u64(seed);
+        let writer = |_| Writer {
+            hosts: tasks.iter().map(|task| (task.clone(), Host::default())).collect(),
+            next_collection: start,
+            buffer: VecDeque::new(),
+            failures: 0,
+        };
+        let writers = (0..HOSTS).map(writer).collect();
+        let outages = std::array::from_fn(|_| plan_outage(start, &mut rng));
+        Self { every: None, start, writers, outages, interner: Interner::new(), rng }
+    }
+
+    /// Fills the buffer of a writer up to the present. Returns the time until its next flush.
+    pub(crate) fn begin_flush(&mut self, host: usize, now: Duration) -> Duration {
+        while self.writers[host].next_collection <= now {
+            self.collect(host);
+        }
+        let outage = &mut self.outages[rack_of(host)];
+        if outage.end <= now || self.every.is_none() {
+            *outage = plan_outage(now, &mut self.rng);
+        }
+        self.rng.random_range(FLUSH_INTERVAL)
+    }
+
+    fn collect(&mut self, host: usize) {
+        let writer = &mut self.writers[host];
+        let time = writer.next_collection;
+        writer.next_collection += COLLECT_INTERVAL;
+        let changes = self.every.map_or(0.0, |every| COLLECT_INTERVAL.div_duration_f64(every));
+        let chance = (changes / (CHANGES * HOSTS * writer.hosts.len()) as f64).min(1.0);
+        let mut collection = Collection { time, samples: BTreeMap::new(), points: BTreeMap::new() };
+        for (task, monitored) in &mut writer.hosts {
+            let sample = monitored.sample(chance, &mut self.rng);
+            let points = line_protocol::parse(
+                sample.lines(host).as_bytes(),
+                true_time(time),
+                Precision::default(),
+                &mut self.interner,
+                &DBRP.0,
+                &DBRP.1,
+            );
+            collection.samples.insert(task.clone(), sample);
+            collection.points.insert(task.clone(), points.expect("the lines are valid"));
+        }
+        writer.buffer.push_back(Arc::new(collection));
+    }
+
+    /// Returns the next request of a flush. Its points stay until [`Fleet::handle_accepted`].
+    pub(crate) fn next_request(&mut self, host: usize, now: Duration) -> Option<(Batch, Fate)> {
+        let writer = &mut self.writers[host];
+        let outage = &self.outages[rack_of(host)];
+        let ready = writer.buffer.iter().take_while(|collection| collection.time < outage.start);
+        let collections: Vec<_> = ready.take(BATCH_SIZE).cloned().collect();
+        let Some(first) = collections.first() else {
+            writer.failures = 0;
+            return None;
+        };
+        let body = [host as u8, collections.len() as u8];
+        let fingerprint = replica::fingerprint(&DBRP, first.time.as_nanos() as u64, &body);
+        let batch = Batch { host, collections, fingerprint };
+        let may_fail = self.every.is_some()
+            && self.start + SMOOTH_START <= now
+            && writer.failures < MAX_FAILURES;
+        if !may_fail || !self.rng.random_bool(FAILURE_CHANCE) {
+            return Some((batch, Fate::Arrives));
+        }
+        writer.failures += 1;
+        let fate = match ABANDONED_TIMES.get(self.rng.random_range(0..=ABANDONED_TIMES.len())) {
+            Some(limit) => Fate::Abandoned(random_below(&mut self.rng, *limit)),
+            None => Fate::Lost,
+        };
+        Some((batch, fate))
+    }
+
+    pub(crate) fn handle_accepted(&mut self, batch: &Batch) {
+        self.writers[batch.host].buffer.drain(..batch.collections.len());
+    }
+}
+
+fn plan_outage(now: Duration, rng: &mut StdRng) -> Range<Duration> {
+    let start = now + rng.random_range(UPTIME);
+    start..start + rng.random_range(DOWNTIME)
+}

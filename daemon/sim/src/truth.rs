@@ -1,0 +1,155 @@
+//! The events that follow from the data. This computes the rules of `rules.rs` without the engine,
+//! from each sample once, in the order of its time.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use alert::Level;
+use model::Str;
+
+use crate::fleet::Batch;
+use crate::host::{HOSTS, Sample, rack_of};
+use crate::node::true_time;
+use crate::observed::{EventName, Expected};
+use crate::rules::{DEADMAN_TOPIC, DELETED_TOPIC};
+
+/// The number of samples of a host in a full window.
+const WINDOW: usize = 3;
+
+/// The truth about one task.
+pub(crate) struct Truth {
+    task: Str,
+    /// The topics of the rule for processors, which may have a handler of its own.
+    cpu_topics: Vec<Str>,
+    hosts: [History; HOSTS],
+    /// By topic and id.
+    levels: BTreeMap<(Str, Str), Level>,
+    /// The events that the caller has yet to take.
+    pub(crate) events: Vec<(EventName, Expected)>,
+}
+
+#[derive(Default)]
+struct History {
+    /// The same index stands for the same time on all hosts.
+    samples: Vec<Sample>,
+    /// When each of them was first accepted.
+    accepted: Vec<Duration>,
+    /// The time of the last sample.
+    newest: Duration,
+    beats: usize,
+    /// The beats at the end of the last interval of the `deadman`.
+    counted: usize,
+}
+
+impl History {
+    /// The samples in the window that ends at the one with this index.
+    fn window(&self, end: usize) -> &[Sample] {
+        &self.samples[end.saturating_sub(WINDOW)..end]
+    }
+}
+
+/// The alert id and the time that a rule judges, and when a member can do so.
+struct Subject {
+    id: Str,
+    time: Duration,
+    due: Duration,
+}
+
+impl Truth {
+    pub(crate) fn new(task: Str, inline_topic: Option<Str>) -> Self {
+        let cpu_topics = inline_topic.into_iter().chain(["cpu".into()]).collect();
+        let hosts = std::array::from_fn(|_| History::default());
+        Self { task, cpu_topics, hosts, levels: BTreeMap::new(), events: Vec::new() }
+    }
+
+    /// InfluxDB or a member has accepted a batch. It begins at or before the host's next sample.
+    pub(crate) fn handle_batch(&mut self, now: Duration, batch: &Batch) {
+        for collection in &batch.collections {
+            let sample = collection.samples[&self.task];
+            let history = &mut self.hosts[batch.host];
+            // A `deadman` counts points when they arrive.
+            history.beats += usize::from(sample.has_beat);
+            if history.newest < collection.time {
+                history.newest = collection.time;
+                history.samples.push(sample);
+                history.accepted.push(now);
+                self.judge_host(now, batch.host);
+                self.judge_rack(now, batch.host);
+            }
+        }
+    }
+
+    /// Ends an interval of the `deadman`.
+    pub(crate) fn count_beats(&mut self, now: Duration) {
+        for host in 0..HOSTS {
+            let history = &mut self.hosts[host];
+            let is_silent = history.counted > 0 && history.counted == history.beats;
+            history.counted = history.beats;
+            let id = format!("{}-h{host}", self.task).into();
+            self.set_level(DEADMAN_TOPIC, &Subject { id, time: now, due: now }, is_silent);
+        }
+    }
+
+    /// Applies the rules for one host to its last sample.
+    fn judge_host(&mut self, now: Duration, host: usize) {
+        let history = &self.hosts[host];
+        let index = history.samples.len() - 1;
+        let last = history.samples[index];
+        let before = history.window(index);
+        let busy = history.samples.iter().rev().take(3).filter(|sample| sample.cpu > 90).count();
+        let step = before.last().map_or(0, |previous| last.written - previous.written);
+        let requests: u64 = before.iter().map(|sample| sample.requests).sum();
+        let id = format!("{}-h{host}", self.task).into();
+        let subject = Subject { id, time: history.newest, due: now };
+        for topic in self.cpu_topics.clone() {
+            self.set_level(&topic, &subject, busy == 3);
+        }
+        self.set_level("disk", &subject, step > 15);
+        self.set_level("web", &subject, index > 0 && requests < 30);
+        self.set_level("errors", &subject, last.errors > 0);
+        self.set_level(DELETED_TOPIC, &subject, last.errors > 0);
+        // These two rules also repeat a level.
+        for occurrence in 0..last.errors {
+            self.raise("errors", &subject, Level::Critical, occurrence);
+            self.raise(DELETED_TOPIC, &subject, Level::Critical, 0);
+        }
+    }
+
+    /// Judges the window of a rack that ends at the last sample of a host, once all have got there.
+    fn judge_rack(&mut self, now: Duration, host: usize) {
+        let rack = rack_of(host);
+        let end = self.hosts[host].samples.len() - 1;
+        let hosts = (0..HOSTS).filter(|other| rack_of(*other) == rack);
+        let histories = hosts.map(|other| &self.hosts[other]);
+        let accepted = histories.clone().map(|history| history.accepted.get(end));
+        // `None` is the minimum while a host lacks that sample.
+        let Some(&first) = accepted.min().flatten() else { return };
+        let samples = histories.flat_map(|history| history.window(end));
+        let watts: u64 = samples.map(|sample| sample.watts).sum();
+        let id = format!("{}-r{rack}", self.task).into();
+        let due = now.max(first + engine::DEFAULT_LATENESS.to_std());
+        let subject = Subject { id, time: self.hosts[host].newest, due };
+        self.set_level("power", &subject, end > 0 && watts != 1500);
+    }
+
+    fn set_level(&mut self, topic: &str, subject: &Subject, is_critical: bool) {
+        let level = if is_critical { Level::Critical } else { Level::Ok };
+        let before = self.levels.insert((topic.into(), subject.id.clone()), level);
+        if before.unwrap_or(Level::Ok) != level {
+            self.raise(topic, subject, level, 0);
+        }
+    }
+
+    fn raise(&mut self, topic: &str, subject: &Subject, level: Level, occurrence: u32) {
+        let at = true_time(subject.time).0;
+        let name = EventName { topic: topic.into(), id: subject.id.clone(), at, occurrence, level };
+        self.events.push((name, Expected { task: self.task.clone(), due: subject.due }));
+    }
+
+    /// See [`crate::rules::totals`].
+    #[cfg(test)]
+    pub(crate) fn totals(&self) -> BTreeMap<String, u64> {
+        let total = |history: &History| history.samples.iter().map(|sample| sample.written).sum();
+        (0..HOSTS).map(|host| (format!("h{host}"), total(&self.hosts[host]))).collect()
+    }
+}

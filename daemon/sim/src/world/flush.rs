@@ -1,0 +1,112 @@
+//! The requests of writers, and their way to all members: through the subscriptions of InfluxDB, or
+//! through `/cluster` on one member.
+//!
+//! This does what `api/write.rs` and `cluster/forward.rs` do in the daemon.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rand::RngExt as _;
+use rand::seq::SliceRandom as _;
+use rpc::WriteKind;
+
+use super::{Happening, World};
+use crate::fleet::{Batch, Fate};
+use crate::network::random_below;
+use crate::node::until_multiple;
+use crate::rules::DEADMAN_INTERVAL;
+use crate::runner::Job;
+use crate::write::{Inflow, SPREAD, Write};
+
+/// A write is repeated within this time.
+const REPEAT_TIME: Duration = Duration::from_secs(10);
+
+impl World {
+    /// Sends the buffer of a writer until a request fails.
+    pub(super) fn flush(&mut self, host: usize) {
+        let now = self.now;
+        let next = self.data_mut().fleet.begin_flush(host, now);
+        self.schedule(next, Happening::Flush(host));
+        while let Some((batch, fate)) = self.data_mut().fleet.next_request(host, now) {
+            let batch = Arc::new(batch);
+            match fate {
+                Fate::Arrives if self.post(&batch) => self.data_mut().fleet.handle_accepted(&batch),
+                Fate::Arrives | Fate::Lost => return self.network.counts.add("request-lost", 1),
+                Fate::Abandoned(delay) => {
+                    self.network.counts.add("request-abandoned", 1);
+                    return self.schedule(delay, Happening::Abandoned(batch));
+                }
+            }
+            self.network.counts.add("request-buffered", batch.was_buffered(now).into());
+        }
+    }
+
+    /// Returns true if InfluxDB or a member has accepted a request.
+    pub(super) fn post(&mut self, batch: &Arc<Batch>) -> bool {
+        if batch.host >= self.settings.cluster_writers {
+            let write = self.accept(batch.clone(), WriteKind::Subscription);
+            (0..self.nodes.len()).for_each(|n| self.send_write(n, &write));
+            return true;
+        }
+        let mut members = self.hosts(|world, n| {
+            world.has_cluster(n) && !world.nodes[n].stopping && !world.network.offline.contains(&n)
+        });
+        members.shuffle(&mut self.rng);
+        // The writer abandons its request to a paused member, and tries the next one.
+        for n in members {
+            let answers = self.nodes[n].is_up();
+            self.work(n, Job::Forward(batch.clone()));
+            if answers {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Handles a request to `/cluster`.
+    pub(super) fn forward(&mut self, n: usize, batch: Arc<Batch>) {
+        let Some(member) = &self.nodes[n].member else { return };
+        let others = member.others();
+        self.network.counts.add("request-forwarded", 1);
+        let write = self.accept(batch, WriteKind::Cluster);
+        for callee in others.iter().filter(|callee| callee.is_up) {
+            if let Some(other) = self.host_of(callee.member)
+                && self.network.connects(n, other)
+                && self.lists(other, n) == Some(true)
+            {
+                self.send_write(other, &write);
+            }
+        }
+        self.ingest(n, &write);
+    }
+
+    fn accept(&mut self, batch: Arc<Batch>, kind: WriteKind) -> Write {
+        let write = Write { sent: self.now, kind, batch };
+        self.note_accepted(&write);
+        write
+    }
+
+    fn send_write(&mut self, n: usize, write: &Write) {
+        // A `deadman` counts by arrival, so its truth needs each write to fall into one interval.
+        let spread = SPREAD.min(until_multiple(self.now, DEADMAN_INTERVAL));
+        let mut delay = random_below(&mut self.rng, spread);
+        let mut count = |name| self.network.counts.add(name, 1);
+        match self.nodes[n].inflow {
+            Inflow::Lost(percent) if self.rng.random_ratio(percent, 100) => {
+                return count("data-missing");
+            }
+            Inflow::Repeated if self.rng.random() => {
+                count("data-twice");
+                let again = SPREAD + random_below(&mut self.rng, REPEAT_TIME);
+                let repeat = Write { sent: self.now + again, ..write.clone() };
+                self.schedule(again, Happening::Write(n, repeat));
+            }
+            Inflow::Late(lag) => {
+                count("data-late");
+                delay += lag;
+            }
+            _ => {}
+        }
+        self.schedule(delay, Happening::Write(n, write.clone()));
+    }
+}

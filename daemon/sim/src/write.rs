@@ -1,0 +1,35 @@
+//! A write on its way to the members.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rpc::WriteKind;
+
+use crate::fleet::Batch;
+
+/// A write normally reaches each member at some moment within this time, so all members get their
+/// writes in different orders. They take a write that is a second late for a missed one.
+pub(crate) const SPREAD: Duration = Duration::from_millis(900);
+
+/// A batch that InfluxDB or a member has accepted.
+#[derive(Clone, Debug)]
+pub(crate) struct Write {
+    pub(crate) sent: Duration,
+    pub(crate) kind: WriteKind,
+    pub(crate) batch: Arc<Batch>,
+}
+
+/// The way in which writes reach one member from InfluxDB and from other members.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Inflow {
+    #[default]
+    Well,
+    /// This share of them is lost, in percent.
+    Lost(u32),
+    /// Half of them arrive again some seconds later.
+    Repeated,
+    /// They are late by this time.
+    Late(Duration),
+    /// They arrive, but the queues of the tasks are full.
+    Dropped,
+}
