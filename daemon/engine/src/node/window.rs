@@ -30,6 +30,9 @@ use crate::plan::{Lookback, Ordering};
 use crate::snapshot::codec::codec;
 use crate::snapshot::{Resumption, SnapshotOrigin, saves};
 
+/// Older points are an import, whose times say nothing about the clock.
+const MAX_LIVE_AGE: Duration = Duration::from_secs(300);
+
 /// The maximum `periodCount`.
 const MAX_PERIOD_COUNT: i64 = 10_000_000;
 
@@ -172,7 +175,7 @@ struct TimeWindow<H> {
     groups: Groups<Buffer<H>>,
     /// Points that came out of order. They move to their buffer before its next emission.
     late: Groups<Vec<BatchPoint>>,
-    /// Event time of the first point that did not come from a filling window.
+    /// The event time from which it has all points. Those of a filling window do not count.
     origin: Option<Time>,
     /// A full batch has been emitted.
     is_full: bool,
@@ -203,7 +206,9 @@ impl<H: Held> TimeWindow<H> {
         out: &mut Out<'_>,
     ) {
         if self.origin.is_none() && !out.is_partial() && point.is_some() {
-            self.origin = Some(time);
+            // Other writers may have sent newer points than this one before the task began.
+            let is_live = out.is_ordered() && out.now().since(time) <= MAX_LIVE_AGE;
+            self.origin = Some(if self.has_run && is_live { time.max(out.now()) } else { time });
         }
         let (window, readings) = (&self.window, &self.readings);
         let empty = || Buffer {

@@ -266,3 +266,12 @@ fn ever_new_series_in_one_group_take_bounded_memory() {
     assert_eq!(said, "5000@20+30");
     assert!(bench.snapshot().len() < 20_000, "{}", bench.snapshot().len());
 }
+
+#[test]
+fn a_late_first_point_does_not_make_the_windows_of_other_hosts_count_as_full() {
+    let script = format!(r#"{BY_HOST}{SUM}|alert().crit(lambda: "sum" < 2)"#);
+    // Host b sent its first point before the task began.
+    let writes = format!("8: a=1@0; {}", steady("a=1 b=1", 10..50, 0));
+    let settings = Settings { has_run: true, ..ordered_settings() };
+    assert_eq!(play_with(&settings, &script, &writes).0, "");
+}
