@@ -60,9 +60,14 @@ impl Batch {
         self.collections.iter().flat_map(|collection| &collection.points[task]).cloned().collect()
     }
 
+    /// The time of its oldest points.
+    pub(crate) fn time(&self) -> Duration {
+        self.collections[0].time
+    }
+
     /// True if it has waited in the buffer for as long as an outage lasts.
     pub(crate) fn was_buffered(&self, now: Duration) -> bool {
-        self.collections[0].time + DOWNTIME.start <= now
+        self.time() + DOWNTIME.start <= now
     }
 }
 

@@ -8,7 +8,7 @@ use model::{MemberId, Time};
 
 use crate::disk::Disk;
 use crate::runner::Runner;
-use crate::write::Inflow;
+use crate::write::{Inflow, Write};
 
 /// Wall time at the start of the simulation, in nanoseconds.
 pub(crate) const EPOCH: i64 = 1_600_000_000_000_000_000;
@@ -39,8 +39,8 @@ pub(crate) struct Node {
     pub(crate) fsync: Duration,
     pub(crate) runner: Runner,
     pub(crate) inflow: Inflow,
-    /// The fingerprints of the writes that should arrive shortly, and when they were sent.
-    pub(crate) awaited: Vec<(u64, Duration)>,
+    /// The writes that should arrive shortly.
+    pub(crate) awaited: Vec<Write>,
     /// A clean shutdown came before this process.
     pub(crate) was_stopped: bool,
     /// The tasks of this process start without state, because the format of snapshots has changed.

@@ -76,12 +76,20 @@ pub(crate) struct Expected {
 pub struct EventHistory {
     /// The first raise.
     pub raised: Option<(Duration, usize)>,
+    /// When the task on each host first raised it.
+    pub(crate) raised_by: BTreeMap<usize, Duration>,
     /// The task that raised it.
     pub(crate) task: Str,
     /// The highest position with which it was sent.
     pub(crate) sent_at: Option<Position>,
-    /// The member that raised it first could not compare its writes with one that had all points, then or when it sent it.
+    /// The member that raised it first could not compare its writes with one that had all points:
+    /// then, when it sent it, or when its process ended.
     pub(crate) is_apart: bool,
+    /// It was first raised before [`crate::runner::Provenance::ordered_from`].
+    pub(crate) is_irregular: bool,
+    /// It arrived after a newer one from the other side of a partition, and its sender did not take
+    /// itself for cut off. Nothing sends the newer one again.
+    pub(crate) is_crossed: bool,
     /// The first durable write at a member of the cluster. From then on the event must not be lost.
     pub accepted: Option<(Duration, usize)>,
     /// Topic handlers that the accepting member had.
@@ -142,9 +150,9 @@ pub struct Observed {
     pub(crate) loaded: BTreeMap<Str, Duration>,
     /// The events that follow from the data.
     pub(crate) expected: BTreeMap<EventName, Expected>,
-    /// For each task, the times at which it was complete on some member; see
+    /// For each task, the times at which it was complete on some member, and since when; see
     /// [`crate::runner::Provenance::complete_from`].
-    pub(crate) complete: BTreeMap<Str, BTreeSet<Duration>>,
+    pub(crate) complete: BTreeMap<Str, BTreeMap<Duration, Duration>>,
 }
 
 impl Observed {
@@ -159,12 +167,13 @@ impl Observed {
         !self.complete.is_empty() && name.level != last.map_or(Level::Ok, |(last, _)| last.level)
     }
 
-    /// True if some member had all points of a task throughout a period.
+    /// True if one member had all points of a task throughout a period.
     pub(crate) fn is_complete(&self, task: &Str, from: Duration, to: Duration) -> bool {
         let interval = AUDIT_INTERVAL.as_nanos();
         let mut audits = (from.as_nanos() / interval..=to.as_nanos() / interval)
             .map(|number| AUDIT_INTERVAL * number as u32);
-        self.complete.get(task).is_some_and(|times| audits.all(|at| times.contains(&at)))
+        let Some(complete) = self.complete.get(task) else { return false };
+        audits.all(|at| complete.get(&at).is_some_and(|since| *since <= from))
     }
 
     /// True if a fault of this kind may have affected the levels in a period.

@@ -59,12 +59,12 @@ pub(crate) fn plan(has_inline: bool) -> Plan {
     Plan::build(&script, definition).expect("the script is valid")
 }
 
-pub(crate) fn settings(task: &Str) -> Settings {
-    Settings { align_windows: true, ..Settings::new(task.clone(), vec![DBRP.clone()]) }
+pub(crate) fn settings(task: &Str, has_run: bool) -> Settings {
+    Settings { align_windows: true, has_run, ..Settings::new(task.clone(), vec![DBRP.clone()]) }
 }
 
-pub(crate) fn start(plan: &Plan, task: &Str) -> Task {
-    Task::start(plan, &settings(task)).expect("the script needs no configuration")
+pub(crate) fn start(plan: &Plan, settings: &Settings) -> Task {
+    Task::start(plan, settings).expect("the script needs no configuration")
 }
 
 /// The sum of all points that a task has handled, by host.

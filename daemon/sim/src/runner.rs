@@ -11,6 +11,7 @@ use replica::{Replica, Response, WriteLog};
 use rpc::{LogPage, StateReply};
 
 use crate::fleet::Batch;
+use crate::rules::MEMORY;
 use crate::write::Write;
 
 pub(crate) struct Runner {
@@ -19,6 +20,8 @@ pub(crate) struct Runner {
     pub(crate) others: Vec<Callee>,
     pub(crate) was_cut_off: bool,
     pub(crate) was_in_doubt: bool,
+    /// A [`Job::Check`] is scheduled.
+    pub(crate) is_check_due: bool,
     /// It has an open connection to the receiver.
     pub(crate) is_connected: bool,
     pub(crate) tasks: BTreeMap<Str, SimulatedTask>,
@@ -33,6 +36,7 @@ impl Runner {
             others: Vec::new(),
             was_cut_off: false,
             was_in_doubt: false,
+            is_check_due: false,
             is_connected: false,
             tasks: BTreeMap::new(),
             waiting: Vec::new(),
@@ -52,6 +56,8 @@ pub(crate) enum Job {
     Page(MemberId, Option<LogPage>),
     /// A comparison was refused, because this member has been removed.
     Removal(MemberId),
+    /// Let the tasks act on what the comparisons have found.
+    Check,
     /// Check which tasks should run here. If true, it repeats.
     Place(bool),
     /// Stop the tasks of the cluster that this member has left.
@@ -127,22 +133,38 @@ pub(crate) struct SimulatedTask {
 /// What the simulator knows about a state, and the members do not.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Provenance {
-    /// From this time on, the task is *complete*: all writes that its levels depend on came promptly.
+    /// From this time on, the task is *complete*: all writes behind its levels came promptly.
     pub(crate) complete_from: Duration,
+    /// The series of the state are young or have holes until this event time, so that the engine
+    /// cannot tell which point comes next.
+    pub(crate) regular_from: Duration,
+    /// Points of such series came out of order, so events until this event time may be wrong.
+    pub(crate) ordered_from: Duration,
     /// Numbers the times that a task has started without the state of other members, because it could not reach them
-    /// or read their state, or had a better one on its disk; see also [`SimulatedTask::check_late_write`]. It passes to
-    /// copies.
+    /// or read their state, or had a better one on its disk. Input on which members
+    /// need not agree also begins one. It passes to copies.
     pub(crate) generation: u64,
     /// The latest start of a task that the state has passed through. Its log lacks the writes before that.
     pub(crate) logged_from: Duration,
+}
+
+impl Provenance {
+    pub(crate) fn note_missed(&mut self, now: Duration) {
+        self.complete_from = now + MEMORY;
+        self.regular_from = now + MEMORY;
+    }
+
+    pub(crate) fn begin_generation(&mut self, generations: &mut u64) {
+        *generations += 1;
+        self.generation = *generations;
+    }
 }
 
 impl SimulatedTask {
     /// Begins a generation if the task cannot tell whether its state includes a late write.
     pub(crate) fn check_late_write(&mut self, generations: &mut u64) {
         if self.late_write.take_if(|sent| *sent < self.provenance.logged_from).is_some() {
-            *generations += 1;
-            self.provenance.generation = *generations;
+            self.provenance.begin_generation(generations);
         }
     }
 }

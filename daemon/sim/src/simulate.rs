@@ -290,8 +290,9 @@ impl Summary {
         };
         let [false_alerts, missed, superseded] =
             ["false", "missed", "overtaken"].map(with_suffixes);
-        let [false_apart, restated] =
-            ["false-apart", "restated"].map(|name| self.irregular.get(name));
+        let [false_apart, false_irregular, restated, crossed] =
+            ["false-apart", "false-irregular", "restated", "crossed"]
+                .map(|name| self.irregular.get(name));
         let failed = self.failures.len();
         let bytes = self.bytes / self.seeds.max(1);
         let mut text: String =
@@ -301,8 +302,9 @@ impl Summary {
             "{members} members, seeds {seeds:?}, {minutes} minutes: {failed} failed\n\
              events {events}, arrivals {arrivals}; per 1000 events: twice {twice:.2} \
              (plus {apart:.2} while members were apart), overtaken {overtaken:.2}, old {old:.2}, unwatched {unwatched:.2}\n\
-             against the data: {false_alerts}, false while apart {false_apart},\n  \
-             {missed},\n  {superseded}, restated {restated}\n\
+             against the data: {false_alerts}, false while apart {false_apart}, \
+             from irregular series {false_irregular},\n  \
+             {missed},\n  {superseded}, restated {restated}, left wrong by a partition {crossed}\n\
              lateness p50 {p50:.3}s p99 {p99:.3}s max {max:.3}s; {} bytes per member\n\
              faults: {faults}\ndecisions: {decisions}\nchecked: {checked}",
             bytes / *members as u64

@@ -9,7 +9,7 @@ use model::Str;
 
 use super::Checks;
 use super::deliver::is_apart;
-use crate::chaos::FaultKind::{Clock, Pause, Upgrade};
+use crate::chaos::FaultKind::{Clock, Pause, RepeatedData, Upgrade};
 use crate::node::{since_start, until_multiple};
 use crate::observed::{EventName, Expected, Observed};
 use crate::rules::{self, DEADMAN_INTERVAL, DEADMAN_TOPIC, DELETED_TOPIC, MEMORY};
@@ -29,22 +29,32 @@ const CATCH_UP: Duration = Duration::from_mins(1);
 ///
 /// - `false`: the receiver got a level that the data does not give at that time.
 /// - `restated`: it got the right level at a time at which the data gives no event.
+/// - `crossed`: it was left with the wrong level by the two sides of a partition.
 /// - `missed`: it never got a level that the data gives, and no member had stored that event.
 ///
 /// Where the cluster cannot be right, the name has a suffix; see [`excuse`]. `false-apart` counts the false alerts of
-/// a member that could reach the receiver, but no member with all points.
+/// a member that could reach the receiver, but no member with all points. `false-irregular` counts
+/// those of a member that had lost points or its state, and so could not order the next ones.
 pub(crate) fn judge_alerts(observed: &Observed, now: Duration, checks: &mut Checks) {
     for (name, event) in observed.events.iter().filter(|(_, event)| !event.arrivals.is_empty()) {
         let Some((raised, _)) = event.raised else { continue };
         if observed.faults.is_empty() {
-            checks.require("exact", now, observed.expected.contains_key(name), || {
+            let due = observed.expected.get(name).map(|expected| expected.due);
+            checks.require("exact", now, due.is_some(), || {
                 format!("{name} does not follow from the data")
+            });
+            let delay = raised.saturating_sub(due.unwrap_or(raised));
+            // Its own write may be slow, and then wait for another one that is overdue.
+            checks.require("late", now, delay <= 2 * SPREAD, || {
+                format!("{name} was raised {delay:?} after it was due")
             });
         }
         if observed.is_false(name) {
             let from = since_start(name.at).min(raised);
             let apart = event.is_apart.then_some("-apart");
-            let suffix = excuse(observed, &event.task, from, raised).or(apart).unwrap_or_default();
+            let irregular = event.is_irregular.then_some("-irregular");
+            let suffix = excuse(observed, &event.task, from, raised).or(apart).or(irregular);
+            let suffix = suffix.unwrap_or_default();
             checks.irregular.add(&format!("false{suffix}"), 1);
             checks.false_alerts.extend(suffix.is_empty().then(|| name.clone()));
         } else if !observed.expected.contains_key(name) {
@@ -125,6 +135,7 @@ fn is_missed(observed: &Observed, name: &EventName, task: &Str, due: Duration) -
 
 /// True if a `deadman` may not evaluate the interval that ends at `due`. One that has had to wait for other members
 /// counts those intervals as one. One that has lost its state since the level `before` needs two counts of a host.
+/// One that gets a write twice counts it twice.
 fn may_skip_a_count(
     observed: &Observed,
     task: &Str,
@@ -133,7 +144,10 @@ fn may_skip_a_count(
 ) -> bool {
     let since = before.map_or(due, |before| since_start(before.at));
     let has_waited = is_apart(observed, due) || observed.had(Pause, due, due);
-    has_waited || observed.had(Upgrade, since, due) || !observed.is_complete(task, since, due)
+    has_waited
+        || observed.had(RepeatedData, due, due)
+        || observed.had(Upgrade, since, due)
+        || !observed.is_complete(task, since, due)
 }
 
 /// Checks that the last level that each handler got is the one that follows from the data.
@@ -158,7 +172,9 @@ fn check_levels(observed: &Observed, now: Duration, checks: &mut Checks) {
         expected.remove(id);
     }
     for (id, level) in expected.iter().filter(|((topic, _), _)| &***topic != DELETED_TOPIC) {
-        checks.require("level", now, *level == Level::Ok || last.contains_key(id), || {
+        let first = EventName::critical(id.0, id.1, i64::MIN);
+        let is_told = last.contains_key(id) || is_dropped(observed, &first, *level);
+        checks.require("level", now, *level == Level::Ok || is_told, || {
             format!("{}/{} is {level}, but no handler got it", id.0, id.1)
         });
     }
@@ -170,7 +186,10 @@ fn check_levels(observed: &Observed, now: Duration, checks: &mut Checks) {
                 || is_forgotten(observed, (at, by))
                 || is_dropped(observed, name, level)
                 || is_misplaced(observed, name);
-            checks.require("level", now, name.level == level || may_differ, || {
+            let is_wrong = name.level != level && !may_differ;
+            let is_crossed = observed.events[name].is_crossed;
+            checks.irregular.add("crossed", u64::from(is_wrong && is_crossed));
+            checks.require("level", now, !is_wrong || is_crossed, || {
                 format!("{handler} last got {name} at {at:.3?}, but the level is {level}")
             });
         }

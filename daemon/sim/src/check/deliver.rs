@@ -9,7 +9,7 @@ use crate::chaos::FaultKind::{LostDisk, Offline, OldDisk, Partition, Tcp, Udp};
 use crate::node::since_start;
 use crate::observed::{EventHistory, EventName, Observed};
 
-/// Without faults an event arrives within this time.
+/// Without faults an event arrives within this time after its sender has raised it.
 const PROMPT: Duration = Duration::from_millis(1_500);
 /// The effects of a fault end within this time after the fault.
 const AFTERMATH: Duration = Duration::from_secs(30);
@@ -35,7 +35,7 @@ pub(crate) fn judge(observed: &Observed, now: Duration, checks: &mut Checks) {
             checks.irregular.add(if apart { "twice-apart" } else { "twice" }, 1);
         }
         for (handler, arrivals) in &event.arrivals {
-            let first = arrivals[0].0;
+            let (first, sender) = arrivals[0];
             let older = previous.insert((&name.topic, &name.id, handler), (name, first));
             if let Some((older, at)) = older.filter(|(_, at)| *at > first) {
                 checks.irregular.add("old", 1);
@@ -46,7 +46,8 @@ pub(crate) fn judge(observed: &Observed, now: Duration, checks: &mut Checks) {
             checks.require("once", now, had_faults || arrivals.len() == 1, || {
                 format!("{name} for {handler} arrived more than once (time, host): {arrivals:.3?}")
             });
-            let Some((raised, by)) = event.raised else { continue };
+            let by_sender = event.raised_by.get(&sender).map(|at| (*at, sender));
+            let Some((raised, by)) = by_sender.max(event.raised) else { continue };
             let took = first.saturating_sub(raised);
             checks.require("late", now, had_faults || took <= PROMPT, || {
                 format!("{name}, raised by m{by}, took {took:?}")

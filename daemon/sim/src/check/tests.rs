@@ -179,13 +179,20 @@ fn one_member_with_all_points_is_enough() {
     let mut false_alerts = 0;
     for kind in [Pause, Offline, LostData, LateData, RepeatedData, DroppedData] {
         for (members, task_members) in [(2, 0), (3, 0), (5, 0), (5, 2)] {
-            let plan =
-                ChaosPlan { task_members, minutes: 1, host: Some(1), ..plan(members, vec![kind]) };
+            // A member whose network returns does not forward writes until it finds the others up.
+            let cluster_writers = (kind == Offline).then_some(0);
+            let plan = ChaosPlan {
+                task_members,
+                cluster_writers,
+                minutes: 1,
+                host: Some(1),
+                ..plan(members, vec![kind])
+            };
             let mut world = ChaosRun::run(members as u64, &plan).world;
             let case = format!("{kind}, {members} members, task-members = {task_members}");
             assert_eq!(world.checks.violations, [], "{case}");
-            let wrong = ["false-gap", "false-apart", "missed-gap"];
-            assert_eq!(wrong.map(|name| world.checks.irregular.get(name)), [0; 3], "{case}");
+            let wrong = ["false-gap", "false-apart", "false-irregular", "missed-gap"];
+            assert_eq!(wrong.map(|name| world.checks.irregular.get(name)), [0; 4], "{case}");
             assert!(world.checks.checked.get("missed") > 50, "{case}");
             assert!(world.has_true_states(), "{case}");
             events += world.observed.expected.len();
@@ -270,7 +277,7 @@ fn alerts_are_judged_by_the_data() {
         }
         observed.begin(FaultKind::Kill, SECOND);
         let audits = (0..100).filter(|_| is_complete).map(|number| number * AUDIT_INTERVAL);
-        observed.complete.insert("t".into(), audits.collect());
+        observed.complete.insert("t".into(), audits.map(|at| (at, Duration::ZERO)).collect());
         for (order, &(at, level)) in (30..).zip(arrivals) {
             let seen = observed.event(&event(at, level));
             seen.task = "t".into();

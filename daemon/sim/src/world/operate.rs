@@ -14,7 +14,7 @@ use rpc::{ClusterState, Frame, Header, Request};
 use super::tasks::{HAND_OVER_TIMEOUT, VERSION};
 use super::{Happening, World, addresses, member_id, new_cluster};
 use crate::chaos::FaultKind;
-use crate::node::{Backup, note_overlap};
+use crate::node::{Backup, note_overlap, since_start};
 use crate::observed::EventName;
 use crate::runner::Runner;
 
@@ -35,6 +35,7 @@ impl World {
             return;
         }
         self.say(|| format!("m{n} is killed"));
+        self.note_unconfirmed(n);
         self.nodes[n].disk.crash(&mut self.rng);
         if let Some(stop) = self.nodes[n].down.take() {
             self.observed.end(stop, self.now);
@@ -42,6 +43,16 @@ impl World {
         let fault = self.observed.begin(kind, self.now);
         self.nodes[n].down = Some(fault);
         self.end(n);
+    }
+
+    /// A process that ends while it is cut off never learns which of its events are false.
+    fn note_unconfirmed(&mut self, n: usize) {
+        if self.nodes[n].runner.log.is_cut_off() {
+            for event in self.observed.events.values_mut() {
+                let is_own = event.raised.is_some_and(|(_, by)| by == n);
+                event.is_apart |= is_own && event.arrivals.is_empty();
+            }
+        }
     }
 
     /// Cleans up after a process has exited.
@@ -87,6 +98,7 @@ impl World {
     pub(crate) fn stop(&mut self, n: usize) {
         if self.nodes[n].is_up() && !self.nodes[n].stopping {
             self.say(|| format!("m{n} is asked to stop"));
+            self.note_unconfirmed(n);
             self.nodes[n].stopping = true;
             let overdue = Happening::Overdue(n, self.nodes[n].life);
             self.schedule(SHUTDOWN_TIMEOUT, overdue);
@@ -181,6 +193,7 @@ impl World {
             self.say(|| format!("m{n} raises {name}"));
         }
         self.note_filling(n, &task, &name);
+        self.observed.event(&name).raised_by.entry(n).or_insert(self.now);
         let is_apart = self.is_apart(n, &task);
         let taken = |world: &Self| Some(world.nodes[n].member.as_ref()?.counters().events.raised);
         let before = taken(self);
@@ -192,6 +205,9 @@ impl World {
         }
         let seen = self.observed.event(&name);
         if seen.raised.is_none() {
+            let running = self.nodes[n].runner.tasks.get(&task);
+            seen.is_irregular = running
+                .is_some_and(|running| since_start(name.at) < running.provenance.ordered_from);
             seen.raised = Some((self.now, n));
             seen.task = task.clone();
             seen.is_apart = is_apart;

@@ -120,6 +120,7 @@ impl World {
             let task = event.task.clone();
             self.observed.event(&name).is_apart |= self.is_apart(n, &task);
         }
+        self.observed.event(&name).is_crossed |= self.is_crossed(n, &name);
         let arrivals = self.observed.event(&name).arrivals.entry(handler.clone()).or_default();
         arrivals.push((now, n));
         let copies = arrivals.len();
@@ -127,6 +128,15 @@ impl World {
         self.say(|| format!("receiver gets {name} for {handler} from m{n}, copy {copies}"));
         self.check_filling(n, &name);
         self.springs(n, Trap::Arrival);
+    }
+
+    /// See [`crate::observed::EventHistory::is_crossed`].
+    fn is_crossed(&self, n: usize, name: &EventName) -> bool {
+        let later = self.observed.events.range(name..).skip(1);
+        let newer = later.take_while(|(other, _)| other.has_id_of(name));
+        let mut arrivals = newer.flat_map(|(_, event)| event.arrivals.values().flatten());
+        !self.nodes[n].runner.log.is_cut_off()
+            && arrivals.any(|(_, sender)| !self.network.connects(n, *sender))
     }
 
     pub(crate) fn refuse(&mut self, n: usize, name: &EventName, handler: Str) {

@@ -12,7 +12,7 @@ use rpc::{Call, Header, Request, StateReply, StateRequest, TaskState};
 
 use super::tasks::Topics;
 use super::{Happening, World, node_of};
-use crate::rules::MEMORY;
+use crate::rules::{self, MEMORY};
 use crate::runner::{Job, Provenance, Supply, Unanswered};
 use crate::write::Inflow;
 
@@ -96,7 +96,7 @@ impl World {
         // The state lacks the writes that are held up on their way here, or lost.
         let mut provenance = task.provenance;
         if matches!(node.inflow, Inflow::Late(_) | Inflow::Lost(_)) {
-            provenance.complete_from = self.now + MEMORY;
+            provenance.note_missed(self.now);
         }
         let encode = |offer: StateOffer| {
             let waiting = member.waiting_offers(&request.task);
@@ -187,7 +187,7 @@ impl World {
         node.runner.log.merge(now.elapsed, from, &copy.page, |_| true);
         let task = node.runner.tasks.get_mut(id)?;
         let is_starting = !task.replica.has_state();
-        if node.is_upgraded && !task.replica.progress().is_warm {
+        if node.is_upgraded && (is_starting || self.now < task.provenance.logged_from + MEMORY) {
             self.number += 1;
             task.provenance.generation = self.number;
             return None;
@@ -198,6 +198,8 @@ impl World {
         let state = state.expect("a member wrote this snapshot")?;
         let has_missed = task.provenance.complete_from > task.provenance.logged_from + MEMORY;
         task.provenance.generation = provenance.generation;
+        task.provenance.regular_from = provenance.regular_from;
+        task.provenance.ordered_from = provenance.ordered_from;
         task.provenance.logged_from = task.provenance.logged_from.max(provenance.logged_from);
         task.check_late_write(&mut self.number);
         task.late_write = None;
@@ -206,12 +208,14 @@ impl World {
         // A task that moves is as complete as the one that it continues.
         if is_starting && !has_missed {
             task.provenance.complete_from = provenance.complete_from;
-        } else if self.now < provenance.complete_from.min(forgotten) {
-            // Both members have missed writes, so the copy may lack some that were waiting here.
+        } else if self.now < forgotten {
             task.provenance.complete_from =
                 task.provenance.complete_from.max(provenance.complete_from);
-            let complete = self.observed.complete.entry(id.clone()).or_default();
-            complete.retain(|at| *at + MEMORY < self.now);
+            if self.now < provenance.complete_from {
+                // Both members have missed writes, so the copy may lack some that waited here.
+                let complete = self.observed.complete.entry(id.clone()).or_default();
+                complete.retain(|at, _| *at + MEMORY < self.now);
+            }
         }
         let offers = copy.offers.iter().map(|it| wire::decode(it).expect("a member wrote this"));
         self.input(n, Input::Offers(from, offers.collect()));
@@ -250,8 +254,8 @@ impl World {
         let times = SnapshotTimes::of(bytes).expect("a member wrote this snapshot");
         let origin = if node.was_stopped { SnapshotOrigin::Stop } else { SnapshotOrigin::Crash };
         let stored = StoredSnapshot { bytes: bytes.clone().into(), times, origin };
-        let spec = TaskSpec::new(data.plan.clone(), crate::rules::settings(id), node.id);
-        let state = State::restore(crate::rules::start(&data.plan, id), &spec, &stored, now);
+        let spec = TaskSpec::new(data.plan.clone(), rules::settings(id, true), node.id);
+        let state = State::restore(rules::start(&data.plan, &spec.settings), &spec, &stored, now);
         (Some(state.expect("a member wrote this snapshot")), new_generation.unwrap_or(*generation))
     }
 }

@@ -63,7 +63,8 @@ impl World {
         let first = self.now + START_TIME + until_multiple(self.now + START_TIME, COLLECT_INTERVAL);
         let fleet = Fleet::new(self.rng.next_u64(), &tasks, first);
         let truth = |id: &Str| {
-            let inline = rules::start(&plan, id).handlers().into_iter().next();
+            let inline =
+                rules::start(&plan, &rules::settings(id, false)).handlers().into_iter().next();
             (id.clone(), Truth::new(id.clone(), inline.map(|(topic, _)| topic)))
         };
         let truths = tasks.iter().map(truth).collect();
@@ -111,6 +112,10 @@ impl World {
             _ if node.member.is_none() => {}
             Job::Write(write) => self.ingest(n, &write),
             Job::Forward(batch) => self.forward(n, batch),
+            Job::Check => {
+                node.runner.is_check_due = false;
+                self.run_tasks(n);
+            }
             Job::Compare => self.compare(n),
             Job::Page(from, page) => self.handle_page(n, from, page),
             Job::Removal(from) => self.handle_removal(n, from),
@@ -175,11 +180,13 @@ impl World {
         let (Some(member), Some(data)) = (&self.nodes[n].member, &self.data) else { return };
         let is_alone = matches!(member.next_source(&id, &[]), NextSource::Nobody)
             && !self.nodes[n].runner.log.has_contact();
-        let task = rules::start(&data.plan, &id);
-        let spec = TaskSpec::new(data.plan.clone(), rules::settings(&id), member.id());
+        let has_run = data.fleet.start <= self.now;
+        let settings = rules::settings(&id, has_run);
+        let task = rules::start(&data.plan, &settings);
+        let spec = TaskSpec::new(data.plan.clone(), settings, member.id());
         let spec = Arc::new(TaskSpec { key: VERSION, patience: self.settings.delay, ..spec });
         let inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
-        let complete_from = if self.now < data.fleet.start { self.now } else { self.now + MEMORY };
+        let complete_from = if has_run { self.now + MEMORY } else { self.now };
         let now = self.moment(n);
         let (replica, generation) = if is_alone {
             let (stored, generation) = self.stored_state(n, &id);
@@ -196,7 +203,13 @@ impl World {
             wake: None,
             handlers: inline.values().flatten().map(|spec| spec.id.as_str().into()).collect(),
             late_write: None,
-            provenance: Provenance { complete_from, generation, logged_from: self.now },
+            provenance: Provenance {
+                complete_from,
+                regular_from: complete_from,
+                ordered_from: Duration::ZERO,
+                generation,
+                logged_from: self.now,
+            },
             warm_since: None,
             waiting_since: None,
         };

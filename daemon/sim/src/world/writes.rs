@@ -2,36 +2,32 @@
 //!
 //! This does what `ingest.rs` and `input/compare.rs` do in the daemon.
 
+use std::time::Duration;
+
 use member::{Callee, Input};
 use replica::{COMPARE_INTERVAL, Peer, Points};
 use rpc::{LogPage, Request};
 
 use super::World;
-use crate::rules::{DBRP, MEMORY};
+use crate::rules::DBRP;
 use crate::runner::Job;
-use crate::write::{Inflow, SPREAD, Write};
+use crate::write::{Inflow, Write};
+
+/// Workers wake up within this time, once for all comparisons that have ended meanwhile.
+const WAKE_TIME: Duration = Duration::from_millis(2);
 
 impl World {
     /// Logs a write and passes it to the tasks.
     pub(super) fn ingest(&mut self, n: usize, write: &Write) {
         let now = self.moment(n).elapsed;
-        let fingerprint = write.batch.fingerprint;
+        self.note_arrived(n, write);
         let node = &mut self.nodes[n];
-        node.awaited.retain(|awaited| *awaited != (fingerprint, write.sent));
         if node.runner.tasks.is_empty() && !node.runner.log.is_shared(std::slice::from_ref(&DBRP)) {
             return;
         }
-        let logged = node.runner.log.add(now, &DBRP, write.kind, fingerprint);
+        let logged = node.runner.log.add(now, &DBRP, write.kind, write.batch.fingerprint);
         let is_dropped = node.inflow == Inflow::Dropped;
-        let is_late = self.now > write.sent + SPREAD;
         for (id, task) in &mut node.runner.tasks {
-            if is_late {
-                task.late_write = Some(task.late_write.unwrap_or(write.sent).min(write.sent));
-                task.check_late_write(&mut self.number);
-            }
-            if is_late || is_dropped {
-                task.provenance.complete_from = self.now + MEMORY;
-            }
             if is_dropped {
                 task.replica.handle_dropped(now, &node.runner.log);
             } else {
@@ -86,8 +82,10 @@ impl World {
             self.decided.add("cut-off", u64::from(is_cut_off));
             self.input(n, Input::CutOff(is_cut_off));
         }
-        if was_in_doubt || is_in_doubt {
-            self.run_tasks(n);
+        let runner = &mut self.nodes[n].runner;
+        if (was_in_doubt || is_in_doubt) && !runner.is_check_due && !runner.tasks.is_empty() {
+            runner.is_check_due = true;
+            self.later(n, WAKE_TIME, Job::Check);
         }
     }
 }
