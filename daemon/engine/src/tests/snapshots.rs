@@ -174,10 +174,12 @@ fn the_latest_query_that_a_planned_restart_missed_is_made_up() {
 fn after_a_copy_the_next_point_corrects_a_level_that_this_member_sent() {
     type Lines = &'static [&'static str];
     // Points of the copied task; points that only this member saw; points after the copy; the levels that these send.
-    let cases: [(Lines, Lines, Lines, &str); 6] = [
+    let cases: [(Lines, Lines, Lines, &str); 7] = [
         (&["m v=1 1"], &["m v=9 2"], &["m v=1 3", "m v=1 4"], "OK"),
         (&["m v=9 1"], &["m v=1 2"], &["m v=9 3", "m v=9 4"], "CRITICAL"),
         (&["m v=1 1"], &["m v=9 2", "m v=1 3"], &["m v=1 4"], ""),
+        // An earlier event had a time in the future.
+        (&["m v=9 50", "m v=1 1"], &["m v=9 2"], &["m v=1 3"], "OK"),
         // The alert does not take over the wrong level, so it does not wait for its reset.
         (&["m v=1 1"], &["m v=9 2"], &["m v=4 3"], "OK"),
         // The topic is ahead, because another member has already handled these points.

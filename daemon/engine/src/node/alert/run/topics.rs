@@ -99,8 +99,9 @@ impl Evaluator {
         };
         let sent = out.topic_state(topic, &id).filter(|it| is_own(&it.origin))?;
         let published = slot.as_ref().map_or(Level::Ok, |state| state.history.published());
-        if sent.level == published || self.last_position(&id).is_some_and(|it| sent.time < it.time)
-        {
+        // A position from a clock that was ahead does not tell which event came last.
+        let last = self.last_position(&id).filter(|last| last.time <= point.time.max(out.now()));
+        if sent.level == published || last.is_some_and(|last| sent.time < last.time) {
             return None;
         }
         if point.time <= sent.time {
