@@ -30,11 +30,14 @@ pub(super) struct LateDeliveries {
     until: Duration,
     /// A sync has succeeded since the member started.
     has_synced: bool,
+    /// None has succeeded since `until` was set.
+    lacks_sync: bool,
 }
 
 impl LateDeliveries {
     pub(super) fn keep_until_synced(&mut self, now: Duration) {
         self.until = now + SYNC_TIME;
+        self.lacks_sync = true;
     }
 }
 
@@ -54,6 +57,19 @@ impl Events {
         self.late.events.insert((key, handler.clone()), (Arc::clone(event), self.now.wall));
     }
 
+    /// An event that is raised here after a sync is sent after this member's earlier deliveries.
+    /// Its time cannot tell that, because its points may have waited.
+    pub(super) fn forget_late_before(&mut self, event: &Event) {
+        if self.late.events.is_empty() || self.late.lacks_sync || self.is_out_of_touch() {
+            return;
+        }
+        let key = row_key(&event.topic, &event.body.id);
+        let of_id = (key, Str::default())..(key + 1, Str::default());
+        let position = event.body.position;
+        let older = self.late.events.extract_if(of_id, |_, (old, _)| old.body.position < position);
+        older.for_each(drop);
+    }
+
     fn is_out_of_touch(&self) -> bool {
         let awaits_sync = !self.late.has_synced && self.alone_from.is_none();
         awaits_sync || self.order.unconfirmed.is_cut_off()
@@ -70,6 +86,7 @@ impl Events {
     /// A sync may have shown that the newest event of an id was sent by another member.
     pub(crate) fn sync_succeeded(&mut self) {
         self.late.has_synced = true;
+        self.late.lacks_sync = false;
         self.resend_overtaken_in(..);
     }
 

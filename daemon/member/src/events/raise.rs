@@ -31,6 +31,7 @@ impl Events {
         self.note_if_unconfirmed(&event);
         self.note_if_outdated(&event);
         self.note_if_shared(&event);
+        self.forget_late_before(&event);
         let event = self.collect(event);
         let handlers = if event.body.quiet { Vec::new() } else { self.match_handlers(&event) };
         self.enqueue(&event, handlers, None);
