@@ -1,5 +1,5 @@
 //! The outside view of a run, which the checks read: raised events, arrivals at the receiver, faults,
-//! and the events of the undisturbed run.
+//! and the events that follow from the data.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,7 +10,9 @@ use model::Str;
 use crate::chaos::FaultKind;
 use crate::node::EPOCH;
 use crate::rules::MEMORY;
-use crate::source::WRITE_INTERVAL;
+
+/// [`Observed::complete`] is recorded at the multiples of this interval.
+pub(crate) const AUDIT_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Identifies an event as users see it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -61,20 +63,33 @@ impl std::fmt::Display for EventName {
     }
 }
 
+/// An event that follows from the data.
+#[derive(Clone, Debug)]
+pub(crate) struct Expected {
+    pub(crate) task: Str,
+    /// When a member that gets each write at once can raise it.
+    pub(crate) due: Duration,
+}
+
 /// The history of one event. Each pair is a time and a host.
 #[derive(Clone, Debug, Default)]
 pub struct EventHistory {
     /// The first raise.
     pub raised: Option<(Duration, usize)>,
+    /// When the task on each host first raised it.
+    pub(crate) raised_by: BTreeMap<usize, Duration>,
     /// The task that raised it.
     pub(crate) task: Str,
-    /// Its position at the first raise, and the highest one with which it was sent.
-    pub(crate) position: Position,
+    /// The highest position with which it was sent.
     pub(crate) sent_at: Option<Position>,
-    /// It was sent with different positions, because members got the writes in different orders.
-    pub(crate) has_moved: bool,
-    /// The member that raised it first could not compare its writes with one that had all points, then or when it sent it.
+    /// The member that raised it first could not compare its writes with one that had all points:
+    /// then, when it sent it, or when its process ended.
     pub(crate) is_apart: bool,
+    /// It was first raised before [`crate::runner::Provenance::ordered_from`].
+    pub(crate) is_irregular: bool,
+    /// It arrived after a newer one from the other side of a partition, and its sender did not take
+    /// itself for cut off. Nothing sends the newer one again.
+    pub(crate) is_crossed: bool,
     /// The first durable write at a member of the cluster. From then on the event must not be lost.
     pub accepted: Option<(Duration, usize)>,
     /// Topic handlers that the accepting member had.
@@ -133,11 +148,11 @@ pub struct Observed {
     pub(crate) lost_disks: Vec<(Duration, usize)>,
     /// The last time at which each task went on from a disk or from nothing, after the first write.
     pub(crate) loaded: BTreeMap<Str, Duration>,
-    /// The events of the undisturbed run, with their tasks.
-    pub(crate) expected: BTreeMap<EventName, Str>,
-    /// For each task, the times of the writes at which it was complete on some member; see
+    /// The events that follow from the data.
+    pub(crate) expected: BTreeMap<EventName, Expected>,
+    /// For each task, the times at which it was complete on some member, and since when; see
     /// [`crate::runner::Provenance::complete_from`].
-    pub(crate) complete: BTreeMap<Str, BTreeSet<Duration>>,
+    pub(crate) complete: BTreeMap<Str, BTreeMap<Duration, Duration>>,
 }
 
 impl Observed {
@@ -145,19 +160,20 @@ impl Observed {
         self.events.entry(name.clone()).or_default()
     }
 
-    /// True if the undisturbed run had another level at the time of an event.
+    /// True if the data gives another level at the time of an event.
     pub(crate) fn is_false(&self, name: &EventName) -> bool {
         let end = EventName { occurrence: u32::MAX, ..name.clone() };
         let last = self.expected.range(..end).next_back().filter(|it| it.0.has_id_of(name));
         !self.complete.is_empty() && name.level != last.map_or(Level::Ok, |(last, _)| last.level)
     }
 
-    /// True if some member had all points of a task at each write of a period.
+    /// True if one member had all points of a task throughout a period.
     pub(crate) fn is_complete(&self, task: &Str, from: Duration, to: Duration) -> bool {
-        let interval = WRITE_INTERVAL.as_nanos();
-        let mut writes = (from.as_nanos() / interval..=to.as_nanos() / interval)
-            .map(|number| WRITE_INTERVAL * number as u32);
-        self.complete.get(task).is_some_and(|times| writes.all(|at| times.contains(&at)))
+        let interval = AUDIT_INTERVAL.as_nanos();
+        let mut audits = (from.as_nanos() / interval..=to.as_nanos() / interval)
+            .map(|number| AUDIT_INTERVAL * number as u32);
+        let Some(complete) = self.complete.get(task) else { return false };
+        audits.all(|at| complete.get(&at).is_some_and(|since| *since <= from))
     }
 
     /// True if a fault of this kind may have affected the levels in a period.
