@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::holding::Held;
 use self::holding::{Holding, Lane};
+pub(crate) use self::series::Lag;
 use self::stamp::Occurrences;
 pub(crate) use self::stamp::Stamp;
 use self::timeline::{Timeline, Verdict};

@@ -3,6 +3,8 @@
 //! It is a separate root that watches the node it is called on. Until that node emits something, it
 //! reports a single count of zero without tags. When data arrives, that count is reported once more with
 //! the total, so that an alert on it can recover.
+//!
+//! Points count when they arrive, except for those of an import, which would revive a dead host.
 
 use model::{Batch, BatchPoint, Duration, Group, Time, Value};
 use tick::{ArgType, Signature};
@@ -15,8 +17,14 @@ use crate::ClockStep;
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::GroupedPoint;
+use crate::order::Lag;
 use crate::plan::Lookback;
+use crate::snapshot::codec::codec;
 use crate::snapshot::{Resumption, saves};
+
+/// A point that is this much older than the newest of its group is part of an import. A buffer or a
+/// wrong time zone accounts for less.
+const IMPORT_AGE: Duration = Duration::from_secs(24 * 3_600);
 
 pub(super) static KIND: NodeKind = NodeKind {
     placement: Placement::Watching,
@@ -51,15 +59,22 @@ impl NodeDefinition for Stats {
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         ensure(self.interval.0 > 0, "stats node must have positive interval")?;
         let definition = Self { align: self.align || start.settings.align_windows, ..*self };
-        Ok(Box::new(StatsNode { definition, interval: self.interval, ..StatsNode::default() }))
+        Ok(Box::new(StatsNode {
+            definition,
+            interval: self.interval,
+            skips_imports: start.lateness().0 > 0,
+            ..StatsNode::default()
+        }))
     }
 }
 
 #[derive(Default)]
 struct StatsNode {
     definition: Stats,
-    /// The points of each group so far.
-    groups: Groups<i64>,
+    skips_imports: bool,
+    groups: Groups<Count>,
+    /// The groups whose last point was skipped. Their clocks may have been set back instead.
+    imports: Groups<Option<Lag>>,
     /// Time of the next report; `None` until the node has seen the clock.
     next: Option<Time>,
     /// The interval that `next` was set with.
@@ -68,6 +83,15 @@ struct StatsNode {
     reported_nothing: bool,
 }
 
+/// The points of a group so far.
+#[derive(Clone)]
+struct Count {
+    points: i64,
+    newest: Time,
+}
+
+codec!(Count { points, newest });
+
 fn report(group: &Group, emitted: i64, time: Time, out: &mut Out<'_>) {
     let fields = [("emitted".into(), Value::Int(emitted))].into_iter().collect();
     let count = BatchPoint { fields, tags: group.tags().clone(), time };
@@ -75,7 +99,7 @@ fn report(group: &Group, emitted: i64, time: Time, out: &mut Out<'_>) {
 }
 
 impl RunningNode for StatsNode {
-    saves!(groups, next, interval, reported_nothing);
+    saves!(groups, imports, next, interval, reported_nothing);
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
         let Stats { interval, align } = self.definition;
@@ -94,24 +118,37 @@ impl RunningNode for StatsNode {
         self.interval = interval;
     }
 
-    fn point(&mut self, point: &GroupedPoint, _: &mut Out<'_>) {
-        *self.groups.entry(&point.group, || 0) += 1;
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        let time = out.plausible(point.point.time);
+        let count = self.groups.entry(&point.group, || Count { points: 0, newest: time });
+        if self.skips_imports && out.plausible(count.newest).since(time) > IMPORT_AGE {
+            let run = self.imports.entry(&point.group, || None);
+            if Lag::extend(run, out.now(), time).is_none() {
+                return;
+            }
+            count.newest = time;
+        }
+        self.imports.remove(&point.group);
+        count.points += 1;
+        count.newest = out.plausible(count.newest).max(time);
     }
 
     fn batch(&mut self, batch: &Batch, _: &mut Out<'_>) {
-        *self.groups.entry(&batch.group, || 0) += batch.points.len() as i64;
+        let count = self.groups.entry(&batch.group, || Count { points: 0, newest: batch.tmax });
+        count.points += batch.points.len() as i64;
     }
 
     fn barrier(&mut self, _: &Group, _: Time, _: &mut Out<'_>) {}
 
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
+        self.imports.remove(group);
         self.groups.delete(group, out);
     }
 
     fn forget_group(&mut self, id: &str, out: &mut Out<'_>) {
         let group = self.groups.iter().map(|(group, _)| group).find(|group| group.id() == id);
         if let Some(group) = group.cloned() {
-            self.groups.delete(&group, out);
+            self.delete_group(&group, out);
         }
     }
 
@@ -131,10 +168,10 @@ impl RunningNode for StatsNode {
         if is_empty {
             report(&ungrouped, 0, time, out);
         } else if was_empty && self.groups.get_mut(&ungrouped).is_none() {
-            report(&ungrouped, self.groups.iter().map(|(_, count)| count).sum(), time, out);
+            report(&ungrouped, self.groups.iter().map(|(_, count)| count.points).sum(), time, out);
             out.delete_group(&ungrouped);
         }
-        self.groups.iter().for_each(|(group, count)| report(group, *count, time, out));
+        self.groups.iter().for_each(|(group, count)| report(group, count.points, time, out));
     }
 
     fn clock_stepped(&mut self, step: ClockStep) {

@@ -230,7 +230,7 @@ impl<H: Held> TimeWindow<H> {
         if time < *next {
             match point.filter(|_| out.is_ordered()) {
                 Some(point) if window.has_passed(time, *next, out.timing()) => {
-                    out.report_late(point)
+                    out.report_late(point);
                 }
                 Some(point) if out.timing() != Timing::InOrder => {
                     self.late.entry(group, Vec::new).push(point.to_batch_point());

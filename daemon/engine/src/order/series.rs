@@ -38,7 +38,7 @@ codec!(Disorder { recent, lag });
 
 /// A run of stale points that keep pace with the clock, without any other point in between.
 #[derive(Clone)]
-pub(super) struct Lag {
+pub(crate) struct Lag {
     /// The wall-clock time and the event time of its first point.
     arrived: Time,
     time: Time,
@@ -49,7 +49,7 @@ codec!(Lag { arrived, time, kept });
 
 impl Lag {
     /// Adds a stale point to the run, or begins another one. Takes the run once it has lasted.
-    pub(super) fn extend(run: &mut Option<Self>, now: Time, time: Time) -> Option<Self> {
+    pub(crate) fn extend(run: &mut Option<Self>, now: Time, time: Time) -> Option<Self> {
         run.take_if(|lag| {
             let expected = lag.time.plus(now.since(lag.arrived));
             time.since(expected).0.saturating_abs() > PACE_TOLERANCE.0

@@ -91,7 +91,7 @@ impl Timeline {
         if let Self::One(first, series) = self
             && *first != key
         {
-            *self = Self::Several(Several::new(*first, std::mem::take(series), now));
+            *self = Self::Several(Box::new(Several::new(*first, std::mem::take(series), now)));
         }
     }
 
@@ -185,10 +185,10 @@ fn is_one_of_all(data: &Arrival<'_>) -> bool {
 
 impl Several {
     #[cold]
-    fn new(key: SeriesKey, first: Series, now: Time) -> Box<Self> {
+    fn new(key: SeriesKey, first: Series, now: Time) -> Self {
         let cadence = first.cadence;
         let had_stale = first.has_disorder();
-        Box::new(Self {
+        Self {
             series: [(key, first)].into_iter().collect(),
             until_sweep: MIN_NEW_SERIES,
             cadence,
@@ -197,7 +197,7 @@ impl Several {
             is_concurrent: false,
             had_stale,
             lag: None,
-        })
+        }
     }
 
     #[inline]

@@ -229,6 +229,17 @@ fn a_deadman_counts_stale_points() {
 }
 
 #[test]
+fn an_import_revives_no_dead_host_but_a_clock_that_is_weeks_behind_does() {
+    const MONTH: i64 = 30 * 86_400;
+    let script = format!("{BY_HOST}|deadman(0.0, 20s).stateChangesOnly()");
+    let import: String = (70..200).map(|n| format!("{n}: a=1@{};", 10 * n - MONTH)).collect();
+    let set_back = steady("a=1", 80..200, -MONTH);
+    for (then, expect) in [(import, "0@60"), (set_back, "0@60 2@160 0@220")] {
+        assert_eq!(play(&script, &(steady("a=1", 0..40, 0) + &then)), expect);
+    }
+}
+
+#[test]
 fn barriers_let_time_pass_and_queue_behind_held_points() {
     let door = format!("{BY_HOST}|barrier().idle(10s){THRESHOLD}.for(25s)");
     let pod = format!("{BY_HOST}|barrier().idle(30s).delete(TRUE){THRESHOLD}.for(25s)");
