@@ -16,11 +16,11 @@ from harness.checks import until
 from standalone import BODY, POLL, standalone, stats
 
 GROUPS = 200_000
-# Maximum bytes per group, by node.
+# Maximum bytes per group, by node. Of these, 100 are for ordering its points.
 TARGETS = {
-    'window().period(10s).every(10s)': 400,
-    """alert().crit(lambda: "value" > 90.0).topic('t')""": 300,
-    'stateDuration(lambda: "value" > 90.0)': 250,
+    'window().period(10s).every(10s)': 500,
+    """alert().crit(lambda: "value" > 90.0).topic('t')""": 400,
+    'stateDuration(lambda: "value" > 90.0)': 350,
 }
 JOIN = "stream|from().measurement('a')|join(stream|from().measurement('b')).as('a', 'b')"
 JOINS = 10

@@ -16,6 +16,7 @@ use std::collections::VecDeque;
 use model::{Duration, Group, Time};
 use serde::{Deserialize, Serialize};
 
+use self::cadence::NEVER;
 pub(crate) use self::holding::Held;
 use self::holding::{Holding, Lane};
 pub(crate) use self::series::Lag;
@@ -165,7 +166,7 @@ impl Stage {
 
     /// Returns true if the data is in order, and goes on at once. There is no output then.
     pub(crate) fn handle_data(&mut self, now: Time, mut arrival: Arrival<'_>) -> bool {
-        let Self { policy, state: StageState { timelines, holding, .. }, .. } = self;
+        let Self { policy, state: StageState { timelines, ahead, holding }, .. } = self;
         let Arrival { group, stamp: Stamp { series, time, .. }, .. } = arrival;
         if policy.role.is_first {
             self.occurrences.number(&mut arrival.stamp);
@@ -178,6 +179,11 @@ impl Stage {
         if timeline.newest() > horizon {
             // This member's clock was ahead, and has been set back.
             *timeline = Timeline::new(series);
+        }
+        let has_only_future = timeline.newest() == NEVER && ahead.get(group).is_some();
+        if has_only_future && time < now.minus(policy.max_ahead) && !policy.role.keeps_stale {
+            self.carry_out(now, group, arrival.to_held(), Verdict::Pass(Timing::LateInSeries));
+            return false;
         }
         timeline.include(series, now);
         timeline.note_arrival(arrival.stamp, policy);

@@ -104,9 +104,11 @@ struct GroupState {
     barrier: Option<Time>,
     /// The idle time that barriers have added to `last`.
     silence: Duration,
+    /// The age of `last` on its arrival, if that was over the lateness. Otherwise zero.
+    lag: Duration,
 }
 
-codec!(GroupState { due, last, barrier, silence });
+codec!(GroupState { due, last, barrier, silence, lag });
 
 impl BarrierNode {
     /// Records a message at event time `time`. Returns false if it is too late to pass.
@@ -114,7 +116,13 @@ impl BarrierNode {
         let due = self.timer.next(out.now());
         let state = self.groups.entry(group, || {
             self.queue.entry(due).or_default().push(group.clone());
-            GroupState { due, last: out.plausible(time), barrier: None, silence: Duration(0) }
+            GroupState {
+                due,
+                last: out.plausible(time),
+                barrier: None,
+                silence: Duration(0),
+                lag: Duration(0),
+            }
         });
         if out.is_ahead(state.last) && !out.is_ahead(time) {
             // The clock was ahead, and has been set back.
@@ -123,10 +131,14 @@ impl BarrierNode {
         if Some(time) < state.barrier {
             return false;
         }
-        let is_older = self.timer.lateness.0 > 0 && time < state.last && state.last <= out.now();
+        // A much older time may be that of a clock that was set back, so barriers follow it.
+        let lateness = self.timer.lateness;
+        let is_older = (state.last.minus(lateness)..state.last).contains(&time);
         if !out.is_ahead(time) && !is_older {
             state.last = time;
             state.silence = Duration(0);
+            let age = out.now().since(time);
+            state.lag = if lateness.0 > 0 && age > lateness { age } else { Duration(0) };
         }
         if self.definition.period.0 == 0 {
             state.due = due;
@@ -190,7 +202,7 @@ impl RunningNode for BarrierNode {
                 state.silence = Duration(state.silence.0.saturating_add(idle.0));
                 let time = match period {
                     Duration(0) => state.last.plus(state.silence),
-                    _ => self.timer.align(state.due).minus(lateness),
+                    _ => self.timer.align(state.due.minus(state.lag)).minus(lateness),
                 };
                 state.barrier = (lateness.0 == 0).then_some(time);
                 // A timer that is late by a whole interval skips the barriers in between.

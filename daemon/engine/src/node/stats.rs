@@ -62,7 +62,7 @@ impl NodeDefinition for Stats {
         Ok(Box::new(StatsNode {
             definition,
             interval: self.interval,
-            skips_imports: start.lateness().0 > 0,
+            lateness: start.lateness(),
             ..StatsNode::default()
         }))
     }
@@ -71,7 +71,7 @@ impl NodeDefinition for Stats {
 #[derive(Default)]
 struct StatsNode {
     definition: Stats,
-    skips_imports: bool,
+    lateness: Duration,
     groups: Groups<Count>,
     /// The groups whose last point was skipped. Their clocks may have been set back instead.
     imports: Groups<Option<Lag>>,
@@ -121,9 +121,9 @@ impl RunningNode for StatsNode {
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let time = out.plausible(point.point.time);
         let count = self.groups.entry(&point.group, || Count { points: 0, newest: time });
-        if self.skips_imports && out.plausible(count.newest).since(time) > IMPORT_AGE {
+        if self.lateness.0 > 0 && out.plausible(count.newest).since(time) > IMPORT_AGE {
             let run = self.imports.entry(&point.group, || None);
-            if Lag::extend(run, out.now(), time).is_none() {
+            if Lag::extend(run, out.now(), time, self.lateness, Duration(0)).is_none() {
                 return;
             }
             count.newest = time;

@@ -59,9 +59,10 @@ impl Cadence {
         (self.previous_step > 0.0).then_some(difference <= TOLERANCE * self.step)
     }
 
-    /// The time at which the next point is expected, to the millisecond.
-    pub(super) fn expected(&self) -> Time {
-        let step = self.step.min(self.previous_step);
-        self.newest.plus(Duration::from_millis((step / 1e6).round() as i64))
+    /// The shorter of the last two steps, to the millisecond.
+    pub(super) fn usual_step(&self) -> Duration {
+        let has_two = self.previous_step > 0.0;
+        let step = if has_two { self.step.min(self.previous_step) } else { self.step };
+        Duration::from_millis((step / 1e6).round() as i64)
     }
 }

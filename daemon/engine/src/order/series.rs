@@ -6,14 +6,11 @@ use model::{Duration, Time};
 use super::cadence::Cadence;
 use super::recent::{InOrder, OutOfOrder};
 use super::timeline::Verdict;
-use super::{Held, Policy, Stamp, Timing};
+use super::{DEFAULT_LATENESS, Held, Policy, Stamp, Timing};
 use crate::snapshot::codec::codec;
 
-/// Old points that keep pace with the clock for this long come from a clock that was set back.
-const LASTING_LAG: Duration = Duration::from_secs(60);
-
-/// Points keep pace with the clock if their ages on arrival differ by at most this.
-const PACE_TOLERANCE: Duration = Duration::from_secs(25);
+/// A lag need not last longer than this for the sake of a slow series.
+const MAX_STEP: Duration = Duration::from_secs(600);
 
 /// The most stale points that a series keeps in case it begins anew with them.
 const MAX_KEPT: usize = 128;
@@ -48,19 +45,28 @@ pub(crate) struct Lag {
 codec!(Lag { arrived, time, kept });
 
 impl Lag {
-    /// Adds a stale point to the run, or begins another one. Takes the run once it has lasted.
-    pub(crate) fn extend(run: &mut Option<Self>, now: Time, time: Time) -> Option<Self> {
+    /// Adds a stale point to the run, or begins another one. Takes the run once it has lasted for
+    /// twice the lateness, and for the `step` after which a live point would have ended it.
+    pub(crate) fn extend(
+        run: &mut Option<Self>,
+        now: Time,
+        time: Time,
+        lateness: Duration,
+        step: Duration,
+    ) -> Option<Self> {
+        let lateness = lateness.max(DEFAULT_LATENESS);
+        let lasting = Duration(2 * lateness.0).max(step.min(MAX_STEP));
         run.take_if(|lag| {
             let expected = lag.time.plus(now.since(lag.arrived));
-            time.since(expected).0.saturating_abs() > PACE_TOLERANCE.0
+            time.since(expected).0.saturating_abs() >= lateness.0
         });
         run.get_or_insert(Self { arrived: now, time, kept: Vec::new() });
-        run.take_if(|lag| now.since(lag.arrived) >= LASTING_LAG)
+        run.take_if(|lag| now.since(lag.arrived) >= lasting)
     }
 
     /// How far the clock was set back that had this cadence before the run.
     pub(super) fn step_back(&self, before: &Cadence) -> Duration {
-        before.expected().since(self.time)
+        before.newest.plus(before.usual_step()).since(self.time)
     }
 }
 
@@ -122,7 +128,8 @@ impl Series {
     }
 
     fn admit_stale(&mut self, now: Time, time: Time, policy: &Policy) -> Verdict {
-        if let Some(lag) = Lag::extend(&mut self.disorder.get_or_insert_default().lag, now, time) {
+        let run = &mut self.disorder.get_or_insert_default().lag;
+        if let Some(lag) = Lag::extend(run, now, time, policy.lateness, self.cadence.usual_step()) {
             let before = std::mem::take(self).cadence;
             Verdict::Restart { rewind: Some(lag.step_back(&before)), kept: lag.kept }
         } else if policy.role.keeps_stale {

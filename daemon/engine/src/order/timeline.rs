@@ -240,7 +240,15 @@ impl Several {
     fn admit(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> Verdict {
         let is_stale = self.is_stale(stamp.time, policy);
         self.had_stale |= is_stale;
-        if is_stale && let Some(lag) = Lag::extend(&mut self.lag, now, stamp.time) {
+        if is_stale
+            && let Some(lag) = Lag::extend(
+                &mut self.lag,
+                now,
+                stamp.time,
+                policy.lateness,
+                self.cadence.usual_step(),
+            )
+        {
             return self.restart(&lag);
         }
         let verdict = match self.series.get_mut(&stamp.series) {
@@ -261,7 +269,8 @@ impl Several {
             // An import says little about the live points, but it is safer to wait.
             self.is_concurrent |= policy.role.combines || !is_stale;
         }
-        if stamp.time <= now {
+        let latest = if self.is_concurrent { now } else { now.plus(policy.lateness) };
+        if stamp.time <= latest {
             self.present = self.present.max(stamp.time);
         }
         Verdict::Pass(match timing {

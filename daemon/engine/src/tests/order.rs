@@ -124,7 +124,11 @@ fn a_late_point_can_raise_a_level_but_moves_neither_for_nor_rate() {
     let rate = r#"|eval(lambda: rate("v")).as('r')"#;
     for (nodes, writes, expect) in [
         (THRESHOLD, "10: a=1@10; 11: a=9@5; 20: a=1@20", "9@5+6 1@20"),
-        (THRESHOLD, "10: a=9@10; 11: a=1@5", "9@10"),
+        (THRESHOLD, "10: a=9@10; 11: a=1@5", "9@10 (1 late)"),
+        // Clocks that are ahead, and old points between two of a slow series.
+        (THRESHOLD, "5: a/x=1@0 a/y=1@5; 20: a/x=9@23; 20: a/y=1@15", "9@23"),
+        (THRESHOLD, "0: a=9@7200; 1: a=1@-86400", "9@7200 (1 late)"),
+        (THRESHOLD, "0: a=9@0; 300: a=9@300; 360: a=1@-300; 420: a=1@-240", "9@0 (2 stale)"),
         (&held, "20: a=1@20; 21: a=9@5; 30: a=9@30", ""),
         (&held, "10: a=9@10; 11: a=1@5; 30: a=9@30", "9@30"),
         (rate, "10: a=10@10; 11: a=0@5; 20: a=30@20", "2@20 (1 late)"),
@@ -193,6 +197,17 @@ fn a_host_whose_clock_is_set_back_goes_on_where_it_was() {
 }
 
 #[test]
+fn so_does_a_host_that_flushes_once_a_minute() {
+    let flush = |end: i64| {
+        let points = (end - 60..end).step_by(10).map(|second| format!(" a=9@{}", second - 600));
+        format!("{end}:{};", points.collect::<String>())
+    };
+    let writes: String = (60..=300).step_by(60).map(flush).collect();
+    let script = format!("stream.lateness(2m)|from(){THRESHOLD}");
+    assert_eq!(play(&script, &format!("0: a=1@0; {writes}")), "9@-600+900 (24 stale)");
+}
+
+#[test]
 fn an_import_is_not_taken_for_a_clock_that_was_set_back() {
     let import: String = (1..200).map(|n| format!("{n}: a=1@{};", 10 * n - 86_400)).collect();
     let script = format!("{BY_HOST}{THRESHOLD}");
@@ -246,12 +261,18 @@ fn barriers_let_time_pass_and_queue_behind_held_points() {
     let nonzero = r#"|where(lambda: "sum" > 0)"#;
     let idle = format!("{ALL}|barrier().idle(15s){SUM}{nonzero}");
     let period = format!("{BY_HOST}|barrier().period(20s){SUM}{nonzero}");
+    let periodic_door = door.replace("idle", "period");
+    let set_back = steady("a=1", 0..30, 0)
+        + &steady("a=1", 30..120, -3_600)
+        + "120: a=9@-3480; 135: a=1@-3465";
     let aligned = Settings { align_windows: true, ..ordered_settings() };
     for (script, writes, expect) in [
         (&door, "0: a=9@0; 600: a=1@600", "9@25+5 1@600"),
         (&door, "0: a=9@0; 24: a=1@24", ""),
         // The point was under way while a barrier passed its time.
         (&door, "0: a=9@0; 62: a=1@58", "9@25+5 1@58+4"),
+        (&door, &set_back, "(6 stale)"),
+        (&periodic_door, "0: a=9@-360; 20: a=1@-340", ""),
         (&pod, "0: a=9@0", ""),
         (&idle, "0: a=1@0 b=1@0; 10: a=1@10; 35: b=1@10", "4@20+35"),
         // Members see the first point at different moments.

@@ -26,6 +26,7 @@ use crate::effect::Effect;
 use crate::graph::{Doubt, Out, Sending};
 use crate::message::{GroupedPoint, PointView, views};
 use crate::node::{RunningNode, StartContext, ensure};
+use crate::order::Timing;
 use crate::size::{self, Measurement};
 use crate::snapshot::codec::{Codec as _, Decoded, Decoder, plain_codec};
 use crate::snapshot::{Resumption, SavedFields, SnapshotOrigin};
@@ -389,6 +390,9 @@ impl Evaluator {
         }
         let point = subject.point;
         if subject.is_late {
+            if level < current && out.timing() == Timing::LateInSeries {
+                out.report_late(point);
+            }
             if level < current || self.delay.as_ref().is_some_and(|delay| delay.duration.0 > 0) {
                 return None;
             }
