@@ -8,15 +8,29 @@ pub(crate) use super::os::resident_memory as resident;
 /// With less memory than this, a member needs more than half of it for its threads and buffers.
 const SMALL_BYTES: usize = 512 << 20;
 
-/// The default of `[task] memory-limit`, in bytes.
-pub(crate) fn for_tasks() -> usize {
-    let allowed = allowed();
-    allowed / if allowed < SMALL_BYTES { 4 } else { 2 }
+/// A part of the memory that the process may use. The rest is for its code, its threads, the
+/// alerts, and the slack of the allocator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Share {
+    /// The state of all tasks: the default of `[task] memory-limit`.
+    State,
+    /// The points in the queues of all tasks.
+    WaitingPoints,
+    /// The parser's caches of names and series.
+    Caches,
 }
 
-/// The bytes that the parser's caches of names and series may take.
-pub(crate) fn for_caches() -> usize {
-    allowed() / 6
+impl Share {
+    pub(crate) fn bytes(self) -> usize {
+        let allowed = allowed();
+        let divisor = match self {
+            Self::State if allowed < SMALL_BYTES => 4,
+            Self::State => 2,
+            Self::WaitingPoints => 8,
+            Self::Caches => 6,
+        };
+        allowed / divisor
+    }
 }
 
 /// True if the process has used two thirds of the memory that it may.

@@ -105,7 +105,7 @@ impl Base {
             rejections: Arc::new(Rejections::new("rpc")),
         };
         let ingest = Ingest::new(&config.default_retention_policy, write_log);
-        let ingest = Arc::new(ingest.with_cache_bytes(memory::for_caches()));
+        let ingest = Arc::new(ingest.with_cache_bytes(memory::Share::Caches.bytes()));
         let influxdbs = Arc::<InfluxDbs>::default();
         tokio::spawn(outage::watch(Arc::downgrade(&influxdbs)));
         let influxdb_writer = Writer::new(influxdbs.clone(), Runtime::current());
