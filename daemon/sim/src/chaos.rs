@@ -2,7 +2,7 @@
 
 mod fault;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use clap::builder::RangedU64ValueParser;
@@ -14,13 +14,13 @@ use rand::{Rng, RngExt, SeedableRng};
 pub(crate) use fault::FaultKind;
 
 use crate::agenda::Agenda;
-use crate::check::{judge, judge_alerts};
+use crate::check::{Campaign, RECOVERY};
 use crate::counts::Counts;
-use crate::host::HOSTS;
 use crate::network::random_below;
 use crate::node::running;
-use crate::rules::{DELETED_TOPIC, MEMORY, TOPICS};
+use crate::rules::{DELETED_TOPIC, TOPICS};
 use crate::world::{COMES_AND_GOES, Settings, World, handler};
+use crate::write::{Destination, SPREAD};
 use fault::Undo;
 
 /// The number of tasks if they are spread. Otherwise there is one.
@@ -29,10 +29,14 @@ const SPREAD_TASKS: usize = 3;
 const FULL_SYNC: Duration = Duration::from_secs(330);
 /// Members that were removed while they were away learn of it within this time.
 const REMOVAL_NOTICED: Duration = Duration::from_mins(5);
+/// By this time all series are old enough to be ordered, and all windows are full.
+const FIRST_FAULT: Duration = Duration::from_mins(1);
 const MAX_OPEN_FAULTS: usize = 2;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ChaosPlan {
+    #[arg(long, value_enum, default_value_t)]
+    pub(crate) campaign: Campaign,
     /// Number of members, which start as one cluster.
     #[arg(long, default_value_t = 3)]
     #[arg(value_parser = RangedU64ValueParser::<usize>::from(1..=1000))]
@@ -50,10 +54,9 @@ pub(crate) struct ChaosPlan {
     #[arg(long, default_value_t = 1)]
     #[arg(value_parser = RangedU64ValueParser::<usize>::from(1..=1000))]
     pub(crate) zones: usize,
-    /// How many of the 20 writers write to `/cluster`, and not to InfluxDB. Default: none, half or
-    /// all, depending on the seed.
+    /// Where the writers send their points. Default: `cluster` for every third seed.
     #[arg(long)]
-    pub(crate) cluster_writers: Option<usize>,
+    pub(crate) destination: Option<Destination>,
     /// `[alert] delay-per-member`, in seconds.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) delay: u64,
@@ -76,15 +79,16 @@ impl ChaosPlan {
         self.redundancy.unwrap_or([0, 1, 0, 2][(seed / 2 % 4) as usize])
     }
 
-    pub(crate) fn cluster_writers(&self, seed: u64) -> usize {
-        self.cluster_writers.unwrap_or([0, HOSTS / 2, HOSTS][(seed % 3) as usize])
+    pub(crate) fn destination(&self, seed: u64) -> Destination {
+        let by_seed = if seed % 3 == 2 { Destination::Cluster } else { Destination::Influxdb };
+        self.destination.unwrap_or(by_seed)
     }
 }
 
 enum Action {
     Edit,
-    Fault,
     Undo(Undo),
+    Throttle(usize),
     /// The administrator checks that an added member has joined.
     VerifyAdded(usize),
     /// Runs the periodic checks.
@@ -100,6 +104,8 @@ pub(crate) struct ChaosRun<'a> {
     agenda: Agenda<Action>,
     end: Duration,
     open_faults: usize,
+    /// The hosts with the fault [`FaultKind::Throttle`].
+    throttled: BTreeSet<usize>,
     /// Members that were removed or had their disk replaced. Their latest edits may be lost.
     forgiven: Vec<MemberId>,
     /// Hosts and members whose disk was lost and that still have to be removed.
@@ -125,10 +131,12 @@ impl<'a> ChaosRun<'a> {
             delay: Duration::from_secs(plan.delay),
             task_members: plan.task_members,
             zones: plan.zones,
-            cluster_writers: plan.cluster_writers(seed),
+            destination: plan.destination(seed),
             narrate: plan.story,
         };
         let mut world = World::formed(seed, plan.members, settings);
+        world.checks.campaign = plan.campaign;
+        SEED.set(seed); // DEBUG
         for (topic, id) in TOPICS.map(|topic| (topic, "h")).into_iter().chain([(TOPICS[0], "i")]) {
             let defined = world.define(0, topic, id, None);
             assert!(matches!(defined, Some(Ok(_))), "failed to define a handler: {defined:?}");
@@ -144,6 +152,7 @@ impl<'a> ChaosRun<'a> {
             rng: StdRng::seed_from_u64(seed ^ 0x0063_6861_6f73),
             agenda: Agenda::new(),
             open_faults: 0,
+            throttled: BTreeSet::new(),
             forgiven: Vec::new(),
             lost: Vec::new(),
             added: BTreeMap::new(),
@@ -170,14 +179,58 @@ impl<'a> ChaosRun<'a> {
     fn chaos(&mut self) {
         self.world.set_pace(Some(Duration::from_millis(self.plan.every)));
         self.schedule(Duration::from_secs(1), Action::Check);
-        if !self.plan.kinds.is_empty() {
-            self.schedule(Duration::from_secs(10), Action::Fault);
-            self.schedule(Duration::from_secs(40), Action::Edit);
+        if self.plan.kinds.is_empty() {
+            return self.run_for(self.end.saturating_sub(self.world.now));
         }
-        while let Some((at, action)) = self.agenda.pop(self.end) {
-            self.world.run(at.saturating_sub(self.world.now));
-            self.act(action);
+        self.schedule(Duration::from_secs(40), Action::Edit);
+        self.run_for(FIRST_FAULT);
+        while self.world.now < self.end {
+            match self.plan.campaign {
+                Campaign::Single => self.run_single_fault(),
+                Campaign::Several => {
+                    if self.open_faults < MAX_OPEN_FAULTS {
+                        self.fault();
+                    }
+                    self.run_for_about(Duration::from_secs(20));
+                }
+            }
         }
+    }
+
+    /// Runs one fault, and the recovery from it.
+    fn run_single_fault(&mut self) {
+        self.run_for_about(Duration::from_secs(5));
+        self.fault();
+        if self.open_faults == 0 {
+            return;
+        }
+        while self.open_faults > 0 {
+            self.step(Duration::MAX);
+        }
+        self.repair();
+        if self.world.now < self.end {
+            self.run_for(RECOVERY);
+            self.world.check_states();
+        }
+    }
+
+    fn run_for_about(&mut self, mean: Duration) {
+        let time = random_below(&mut self.rng, 2 * mean);
+        self.run_for(time);
+    }
+
+    fn run_for(&mut self, time: Duration) {
+        let until = self.world.now + time;
+        while self.step(until) {}
+        self.world.run(until.saturating_sub(self.world.now));
+    }
+
+    /// Runs the next action. Returns false if none is due by `until`.
+    fn step(&mut self, until: Duration) -> bool {
+        let Some((at, action)) = self.agenda.pop(until) else { return false };
+        self.world.run(at.saturating_sub(self.world.now));
+        self.act(action);
+        true
     }
 
     fn act(&mut self, action: Action) {
@@ -186,20 +239,13 @@ impl<'a> ChaosRun<'a> {
                 self.edit();
                 self.schedule(Duration::from_secs(40), Action::Edit);
             }
-            Action::Fault => {
-                if self.open_faults < MAX_OPEN_FAULTS {
-                    self.fault();
-                }
-                self.schedule(Duration::from_secs(20), Action::Fault);
-            }
+            Action::Throttle(n) => self.throttle(n),
             Action::Undo(undo) => self.undo(undo),
             Action::VerifyAdded(n) => self.verify_added(n),
             Action::Check => {
                 self.world.check_limits();
                 self.world.check_specs();
                 self.world.check_news();
-                self.world.check_silence();
-                self.world.end_apart();
                 if self.chance(0.1)
                     && let Some(n) = self.pick(World::is_in_cluster)
                 {
@@ -225,8 +271,8 @@ impl<'a> ChaosRun<'a> {
         self.world.command(n, command);
     }
 
-    /// Ends all faults and starts all hosts. Then waits until every pending event must have
-    /// arrived, even if each owner waits for its turn, and runs the final checks.
+    /// Ends all faults, and checks the levels a minute later. Then waits until every pending event
+    /// must have arrived, even if each owner waits for its turn, and runs the final checks.
     fn settle(&mut self) {
         self.end = self.world.now;
         // New events would repair a wrong level by chance.
@@ -236,12 +282,32 @@ impl<'a> ChaosRun<'a> {
                 self.undo(undo);
             }
         }
+        self.repair();
+        let main = self.main_cluster();
+        let world = &mut self.world;
+        world.run(RECOVERY);
+        world.check_levels();
+        world.check_states();
+        let last_due = world.observed.expected.values().max().copied().unwrap_or_default();
+        world.run((last_due + 2 * SPREAD).saturating_sub(world.now));
+        world.calm(&main, FULL_SYNC + Duration::from_secs(self.plan.delay * main.len() as u64));
+        world.check_events();
+        if self.plan.campaign == Campaign::Single {
+            world.check_limits();
+            world.check_specs();
+            world.check_resurrection(&main, &self.forgiven);
+            self.delete_topic_during_absence(&main);
+        }
+    }
+
+    /// Makes one running cluster of all hosts, as an administrator would. The faults end with that.
+    fn repair(&mut self) {
         let members = self.plan.members;
         (0..members).for_each(|n| self.world.resume(n));
         let stopped = |world: &World| world.nodes.iter().all(|node| !node.stopping);
         self.world.run_until(Duration::from_mins(1), stopped);
         (0..members).for_each(|n| self.world.start(n));
-        self.world.run(Duration::from_secs(30));
+        self.world.poll(Duration::from_secs(1), Duration::from_secs(30), is_one_cluster);
         self.replace_lost_members();
         self.remove_ghosts();
         // Members that were removed while they were away are notified one per minute.
@@ -250,22 +316,10 @@ impl<'a> ChaosRun<'a> {
             self.world.run(Duration::from_secs(5));
         }
         self.add_standalone_members();
-        let main = self.main_cluster();
-        let world = &mut self.world;
-        world.check_states(&main);
-        let limit = FULL_SYNC + Duration::from_secs(self.plan.delay * members as u64);
-        // A sync may reveal a false level, which the next points correct.
-        for _ in 0..2 {
-            world.run(MEMORY);
-            world.calm(&main, limit);
+        for fault in &mut self.world.observed.faults {
+            fault.to = fault.to.min(self.world.now);
         }
-        world.check_reports(&main, limit);
-        world.check_limits();
-        world.check_specs();
-        world.check_resurrection(&main, &self.forgiven);
-        judge(&world.observed, world.now, &mut world.checks);
-        judge_alerts(&world.observed, world.now, &mut world.checks);
-        self.delete_topic_during_absence(&main);
+        self.world.say(|| "all faults have ended".to_owned());
     }
 
     /// Deletes a topic while a member that holds event states of it is stopped.
@@ -298,3 +352,11 @@ impl<'a> ChaosRun<'a> {
         by_cluster.into_values().max_by_key(size).unwrap_or_default()
     }
 }
+
+/// True if the roster of each host lists the members of all hosts, and no others.
+fn is_one_cluster(world: &World) -> bool {
+    let all: BTreeSet<_> = world.nodes.iter().map(|node| node.id).collect();
+    running(&world.nodes)
+        .all(|(_, member)| member.roster().live_members().map(|(id, _)| id).eq(&all))
+}
+thread_local! { pub(crate) static SEED: std::cell::Cell<u64> = 0.into(); } // DEBUG

@@ -1,55 +1,63 @@
-//! The invariants of every simulated cluster. Deliveries are checked from [`Observed`] after the
-//! calm period; most other invariants are checked every few seconds.
+//! The invariants of a simulated cluster. With several faults at once, only the first two are
+//! required. `check/excuses.rs` has all exceptions to those about alerts.
 //!
 //! | invariant | meaning |
 //! |---|---|
-//! | `lost` | an event that a member of the cluster stored durably is delivered, unless a newer event with its id was |
-//! | `once`, `order` | without faults each event arrives once, and events with the same id arrive in order |
-//! | `exact` | without faults only events arrive that follow from the data |
-//! | `late` | without faults an event arrives promptly |
-//! | `missed` | while some member gets all points of a task, every level that follows from the data is sent |
-//! | `level` | after the calm period the last level that each handler got is the one that follows from the data |
-//! | `reported` | after the calm period the receiver of each handler with `notify` has exactly the alerts that are on |
-//! | `silent` | no task is quiet on all of its members for 35 s, even if none of them has all points |
-//! | `state` | after the calm period each task has the same state on all of its members |
-//! | `filling` | an alert from half-filled windows is not sent while a member with full windows is available |
-//! | `watched` | every task runs on some member, except for 15 s after members have failed |
+//! | `lost` | a true event that a member has stored is delivered, unless a newer event with its id was |
+//! | `level` | a minute after the last fault, each handler has the level that follows from the data |
+//! | `false`, `missed` | exactly those levels arrive that follow from the data |
+//! | `twice`, `order` | each event arrives once, and events with the same id arrive in order |
+//! | `late` | an event arrives within 3 s, or within 35 s in a fault |
+//! | `quiet`, `total` | a minute after each fault, all tasks run, and have handled each point exactly once |
 //! | `agree` | after the calm period all members have the same roster, handlers, deletions and event states, and no pending events |
 //! | `deleted` | deleted handlers and topics do not come back |
 //! | `removed` | no member lists a removed member, and a removed member sends nothing for the cluster |
 //! | `ready` | all members learn within seconds that a member is ready |
 //! | `limits` | all queues and tables stay within their limits |
 //! | `seed` | the same seed gives the same trace |
-//!
-//! Under faults duplicates and false alerts are counted, not forbidden. `simulate.rs` limits their share.
 
 mod agree;
 mod alerts;
+mod case;
 mod deliver;
-mod filling;
+mod excuses;
 mod limits;
 mod news;
 pub(crate) mod reports;
 #[cfg(test)]
 pub(crate) mod tests;
-mod watched;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-pub(crate) use alerts::judge_alerts;
-pub(crate) use deliver::judge;
-
+use self::case::Case;
+use self::excuses::excuse;
 use crate::counts::Counts;
-use crate::observed::EventName;
+use crate::host::HOSTS;
+use crate::world::World;
 
-/// Invariants that a campaign with all faults must have checked at least once.
-pub(crate) const INVARIANTS: [&str; 12] = [
-    "lost", "missed", "level", "silent", "state", "filling", "agree", "deleted", "removed",
-    "ready", "limits", "reported",
-];
+/// All is normal this long after the end of a fault.
+pub(crate) const RECOVERY: Duration = Duration::from_mins(1);
+/// Invariants that a campaign with all faults must have checked at least once, if it requires them.
+pub(crate) const INVARIANTS: [&str; 8] =
+    ["lost", "level", "quiet", "agree", "deleted", "removed", "ready", "limits"];
 /// Further violations in the same run rarely add information.
 const MAX_VIOLATIONS: usize = 20;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Campaign {
+    /// One fault at a time, and a minute to recover from it. All invariants are required.
+    #[default]
+    Single,
+    /// Faults overlap. No stored alert may be lost, and levels must be right a minute after the end.
+    Several,
+}
+
+impl Campaign {
+    pub(crate) fn requires(self, invariant: &str) -> bool {
+        self == Self::Single || matches!(invariant, "lost" | "level")
+    }
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Violation {
@@ -67,16 +75,19 @@ impl std::fmt::Display for Violation {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Checks {
+    pub(crate) campaign: Campaign,
     /// Oldest first.
     pub(crate) violations: Vec<Violation>,
     /// How often each invariant was checked.
     pub(crate) checked: Counts,
-    /// Events that did not arrive exactly once and in order; see [`judge`].
-    pub(crate) irregular: Counts,
-    /// The events that [`judge_alerts`] counts as `false`.
-    pub(crate) false_alerts: Vec<EventName>,
-    /// The events that [`judge`] counts as `overtaken`.
-    pub(crate) overtaken: Vec<EventName>,
+    /// All deviations from the data, by invariant.
+    pub(crate) deviations: Counts,
+    /// How often each excuse was needed.
+    pub(crate) excused: Counts,
+    /// The differences between a total and its true value that have been judged, by series.
+    total_errors: BTreeSet<(String, i64)>,
+    /// The time of the newest sample of each host when the totals were last checked.
+    totals_checked: [Duration; HOSTS],
     /// Members that were ready at the last check, by (host, life, roster epoch), and since when.
     ready: BTreeMap<(usize, u64, u32), Duration>,
     /// The spec writes that each process held durably at the last check, by (host, life).
@@ -92,9 +103,60 @@ impl Checks {
         holds: bool,
         text: impl FnOnce() -> String,
     ) {
+        if !self.campaign.requires(invariant) {
+            return;
+        }
         self.checked.add(invariant, 1);
         if !holds && self.violations.len() < MAX_VIOLATIONS {
             self.violations.push(Violation { invariant, at, text: text() });
+        }
+    }
+}
+
+impl World {
+    /// Checks all events of a run, once they have had time to arrive.
+    pub(crate) fn check_events(&mut self) {
+        self.checks.checked.add("lost", self.observed.events.len() as u64);
+        let mut cases = deliver::cases(&self.observed);
+        cases.extend(alerts::cases(&self.observed));
+        cases.sort_by_key(|case| case.at);
+        self.judge(cases);
+    }
+
+    /// Records a violation for each case that has no excuse.
+    fn judge(&mut self, cases: Vec<Case>) {
+        for case in cases {
+            let invariant = case.deviation.invariant();
+            self.checks.deviations.add(invariant, 1);
+            if !self.checks.campaign.requires(invariant) {
+                continue;
+            }
+            let excuse = excuse(self, &case);
+            if std::env::var_os("DUMP").is_some() {
+                let f = self.observed.faults.iter().rfind(|f| {
+                    f.from
+                        <= case.at + Duration::from_secs(if invariant == "total" { 0 } else { 2 })
+                });
+                eprintln!(
+                    "{}|{:?}|{}|{:?}|{:.1}|{case}|{:?}",
+                    crate::chaos::SEED.get(),
+                    self.settings.destination,
+                    f.map_or("none|0|0|0".into(), |f| format!(
+                        "{}|{}|{:.1}|{:.1}",
+                        f.kind,
+                        f.host,
+                        f.from.as_secs_f64(),
+                        f.to.as_secs_f64()
+                    )),
+                    excuse,
+                    case.at.as_secs_f64(),
+                    self.observed.events.get(&case.name).and_then(|e| e.raised).map(|r| r.1)
+                );
+            } // DEBUG
+            match excuse {
+                Some(excuse) => self.checks.excused.add(excuse, 1),
+                None => self.checks.require(invariant, case.at, false, || case.to_string()),
+            }
         }
     }
 }

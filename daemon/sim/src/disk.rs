@@ -11,7 +11,7 @@ use rand::{Rng, RngExt};
 pub(crate) struct Disk {
     rows: BTreeMap<StoreKey, Vec<u8>>,
     pub(crate) journal: Vec<Vec<u8>>,
-    /// The snapshot of each task, and its [`crate::runner::Provenance::generation`].
+    /// The snapshot of each task, and the version of the task.
     pub(crate) snapshots: BTreeMap<Str, (Vec<u8>, u64)>,
     /// The snapshots are from a clean shutdown.
     pub(crate) is_stopped: bool,

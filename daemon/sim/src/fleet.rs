@@ -44,7 +44,7 @@ const DOWNTIME: Range<Duration> = Duration::from_mins(1)..Duration::from_mins(3)
 pub(crate) struct Collection {
     pub(crate) time: Duration,
     pub(crate) samples: BTreeMap<Str, Sample>,
-    points: BTreeMap<Str, Vec<Arc<Point>>>,
+    pub(crate) points: BTreeMap<Str, Vec<Arc<Point>>>,
 }
 
 /// The body of a request: the oldest collections in the buffer of a writer.
@@ -60,14 +60,9 @@ impl Batch {
         self.collections.iter().flat_map(|collection| &collection.points[task]).cloned().collect()
     }
 
-    /// The time of its oldest points.
-    pub(crate) fn time(&self) -> Duration {
-        self.collections[0].time
-    }
-
     /// True if it has waited in the buffer for as long as an outage lasts.
     pub(crate) fn was_buffered(&self, now: Duration) -> bool {
-        self.time() + DOWNTIME.start <= now
+        self.collections[0].time + DOWNTIME.start <= now
     }
 }
 
@@ -94,7 +89,7 @@ pub(crate) struct Fleet {
     /// no request or uplink fails.
     pub(crate) every: Option<Duration>,
     /// The time of the first collection.
-    pub(crate) start: Duration,
+    start: Duration,
     writers: Vec<Writer>,
     /// The present or next outage of each rack. What is collected during it is sent after its end.
     outages: [Range<Duration>; RACKS],

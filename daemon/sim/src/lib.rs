@@ -16,6 +16,7 @@ mod disk;
 mod fleet;
 pub mod forged;
 mod host;
+mod influxdb;
 mod measure;
 mod network;
 mod node;
@@ -31,3 +32,4 @@ mod write;
 
 pub use observed::EventName;
 pub use world::{Settings, World};
+pub use write::Destination;

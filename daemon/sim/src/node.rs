@@ -8,7 +8,7 @@ use model::{MemberId, Time};
 
 use crate::disk::Disk;
 use crate::runner::Runner;
-use crate::write::{Inflow, Write};
+use crate::write::Inflow;
 
 /// Wall time at the start of the simulation, in nanoseconds.
 pub(crate) const EPOCH: i64 = 1_600_000_000_000_000_000;
@@ -27,8 +27,6 @@ pub(crate) struct Node {
     pub(crate) life: u64,
     /// Time of the last start.
     pub(crate) since: Duration,
-    /// The last time at which it was up together with another host.
-    pub(crate) last_overlap: Duration,
     pub(crate) disk: Disk,
     pub(crate) copy: Option<Backup>,
     /// Inputs that wait while the process is paused.
@@ -39,8 +37,6 @@ pub(crate) struct Node {
     pub(crate) fsync: Duration,
     pub(crate) runner: Runner,
     pub(crate) inflow: Inflow,
-    /// The writes that should arrive shortly.
-    pub(crate) awaited: Vec<Write>,
     /// A clean shutdown came before this process.
     pub(crate) was_stopped: bool,
     /// The tasks of this process start without state, because the format of snapshots has changed.
@@ -51,11 +47,6 @@ pub(crate) struct Node {
     pub(crate) stopping: bool,
     /// Number of journal records that are being rewritten.
     pub(crate) rewriting: Option<usize>,
-    /// Index of the fault that keeps the process down.
-    pub(crate) down: Option<usize>,
-    /// Index of the fault that lasts from a restore until this member and the others list each
-    /// other again.
-    pub(crate) apart: Option<usize>,
 }
 
 #[derive(Clone)]
@@ -75,7 +66,6 @@ impl Node {
             positions: alert::Positions::default(),
             life: 0,
             since: Duration::ZERO,
-            last_overlap: Duration::ZERO,
             disk: Disk::default(),
             copy: None,
             paused: None,
@@ -84,14 +74,11 @@ impl Node {
             fsync: FSYNC,
             runner: Runner::new(0),
             inflow: Inflow::Well,
-            awaited: Vec::new(),
             was_stopped: false,
             is_upgraded: false,
             hands_over_until: None,
             stopping: false,
             rewriting: None,
-            down: None,
-            apart: None,
         }
     }
 
@@ -118,15 +105,6 @@ pub(crate) fn since_start(wall: i64) -> Duration {
 /// The time from `now` until the next multiple of an interval.
 pub(crate) fn until_multiple(now: Duration, interval: Duration) -> Duration {
     Duration::from_nanos((interval.as_nanos() - now.as_nanos() % interval.as_nanos()) as u64)
-}
-
-/// Updates [`Node::last_overlap`]. Call this before you read it, and before a host goes down.
-pub(crate) fn note_overlap(nodes: &mut [Node], now: Duration) {
-    if nodes.iter().filter(|node| node.is_up()).count() > 1 {
-        for node in nodes.iter_mut().filter(|node| node.is_up()) {
-            node.last_overlap = now;
-        }
-    }
 }
 
 /// Returns the processes that exist, paused or not, with their hosts.

@@ -6,12 +6,17 @@ use std::time::Duration;
 
 use engine::{Definition, Functions, Plan, Settings, Task};
 use model::Str;
-use replica::Dbrp;
+use replica::{Dbrp, TaskSpec};
 use serde_json::Value;
 use tick::TaskType;
 
 /// The topics that have handlers.
-pub(crate) const TOPICS: [&str; 6] = ["cpu", "disk", "web", "errors", "power", DEADMAN_TOPIC];
+pub(crate) const TOPICS: [&str; 6] =
+    ["cpu", "disk", EDITED_TOPIC, "errors", RACK_TOPIC, DEADMAN_TOPIC];
+/// The topic of the rule whose window an edit replaces.
+pub(crate) const EDITED_TOPIC: &str = "web";
+/// The topic of the rule that combines the hosts of a rack.
+pub(crate) const RACK_TOPIC: &str = "power";
 pub(crate) const DEADMAN_TOPIC: &str = "beat";
 pub(crate) const DEADMAN_INTERVAL: Duration = Duration::from_secs(10);
 /// A topic without handlers that is deleted repeatedly.
@@ -30,7 +35,7 @@ load|stateCount(lambda: "cpu" > 90)
     |alert().id(id).details('').crit(lambda: "state_count" >= 3).stateChangesOnly().topic('cpu') INLINE
 load|difference('written').as('step')
     |alert().id(id).details('').crit(lambda: "step" > 15).stateChangesOnly().topic('disk')
-load|window().period(15s).every(5s)|sum('requests')
+load|where(lambda: "requests" > -FILTER)|window().period(15s).every(5s)|sum('requests')
     |alert().id(id).details('').crit(lambda: "sum" < 30).stateChangesOnly().topic('web')
 load|cumulativeSum('written')|httpOut('total')
 
@@ -50,8 +55,12 @@ stream|from().measurement('beat').groupBy('host')
 pub(crate) static DBRP: LazyLock<Dbrp> = LazyLock::new(|| ("db".into(), "autogen".into()));
 
 /// The plan of all tasks. With `has_inline`, one rule also has a handler of its own.
-pub(crate) fn plan(has_inline: bool) -> Plan {
+///
+/// All versions give the same alerts. Every second one changes a node before a window, which then
+/// needs its history again.
+pub(crate) fn plan(version: u64, has_inline: bool) -> Plan {
     let script = SCRIPT.replace("INLINE", if has_inline { ".post('http://receiver')" } else { "" });
+    let script = script.replace("FILTER", &(version / 2).to_string());
     let vars = &BTreeMap::new();
     let functions = &Functions::new();
     let task_type = TaskType::Stream;
@@ -63,8 +72,8 @@ pub(crate) fn settings(task: &Str, has_run: bool) -> Settings {
     Settings { align_windows: true, has_run, ..Settings::new(task.clone(), vec![DBRP.clone()]) }
 }
 
-pub(crate) fn start(plan: &Plan, settings: &Settings) -> Task {
-    Task::start(plan, settings).expect("the script needs no configuration")
+pub(crate) fn start(spec: &TaskSpec) -> Task {
+    spec.start().expect("the script needs no configuration")
 }
 
 /// The sum of all points that a task has handled, by host.

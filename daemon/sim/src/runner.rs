@@ -5,13 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use member::Callee;
-use model::{MemberId, Str};
+use model::{MemberId, Point, Str};
 use notify::Attempt;
-use replica::{Replica, Response, WriteLog};
+use replica::{Read, Replica, Response, WriteLog};
 use rpc::{LogPage, StateReply};
 
 use crate::fleet::Batch;
-use crate::rules::MEMORY;
 use crate::write::Write;
 
 pub(crate) struct Runner {
@@ -24,6 +23,10 @@ pub(crate) struct Runner {
     pub(crate) is_check_due: bool,
     /// It has an open connection to the receiver.
     pub(crate) is_connected: bool,
+    /// Points in InfluxDB up to this time are no sign of a gap.
+    pub(crate) newest: Duration,
+    /// A [`Job::Probed`] is scheduled.
+    pub(crate) is_probing: bool,
     pub(crate) tasks: BTreeMap<Str, SimulatedTask>,
     /// Jobs that wait while the process is paused.
     pub(crate) waiting: Vec<Job>,
@@ -38,6 +41,8 @@ impl Runner {
             was_in_doubt: false,
             is_check_due: false,
             is_connected: false,
+            newest: Duration::ZERO,
+            is_probing: false,
             tasks: BTreeMap::new(),
             waiting: Vec::new(),
         }
@@ -56,6 +61,8 @@ pub(crate) enum Job {
     Page(MemberId, Option<LogPage>),
     /// A comparison was refused, because this member has been removed.
     Removal(MemberId),
+    /// A probe has ended, with the time of the newest point if InfluxDB has answered.
+    Probed(Option<Duration>),
     /// Let the tasks act on what the comparisons have found.
     Check,
     /// Check which tasks should run here. If true, it repeats.
@@ -76,8 +83,9 @@ pub(crate) enum Job {
 pub(crate) enum Supply {
     /// No member was asked, or it did not answer.
     Response(Unanswered),
-    Reply(MemberId, StateReply, Provenance),
+    Reply(MemberId, StateReply),
     Load,
+    Slice(Read),
 }
 
 /// The [`Response`]s that need no reply.
@@ -113,7 +121,7 @@ pub(crate) enum Stage {
     Sending,
 }
 
-/// A task on one host. All but the first three fields are for the checks.
+/// A task on one host.
 pub(crate) struct SimulatedTask {
     pub(crate) replica: Replica,
     /// Differs between the starts of a task.
@@ -121,50 +129,8 @@ pub(crate) struct SimulatedTask {
     pub(crate) wake: Option<Duration>,
     /// The ids of its inline handlers.
     pub(crate) handlers: Vec<Str>,
-    /// When the oldest write was sent that has come late since the last copy.
-    pub(crate) late_write: Option<Duration>,
-    pub(crate) provenance: Provenance,
-    /// The time since which its windows are full.
-    pub(crate) warm_since: Option<Duration>,
-    /// The time since which it has had points, but has handled none.
-    pub(crate) waiting_since: Option<Duration>,
-}
-
-/// What the simulator knows about a state, and the members do not.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Provenance {
-    /// From this time on, the task is *complete*: all writes behind its levels came promptly.
-    pub(crate) complete_from: Duration,
-    /// The series of the state are young or have holes until this event time, so that the engine
-    /// cannot tell which point comes next.
-    pub(crate) regular_from: Duration,
-    /// Points of such series came out of order, so events until this event time may be wrong.
-    pub(crate) ordered_from: Duration,
-    /// Numbers the times that a task has started without the state of other members, because it could not reach them
-    /// or read their state, or had a better one on its disk. Input on which members
-    /// need not agree also begins one. It passes to copies.
-    pub(crate) generation: u64,
-    /// The latest start of a task that the state has passed through. Its log lacks the writes before that.
-    pub(crate) logged_from: Duration,
-}
-
-impl Provenance {
-    pub(crate) fn note_missed(&mut self, now: Duration) {
-        self.complete_from = now + MEMORY;
-        self.regular_from = now + MEMORY;
-    }
-
-    pub(crate) fn begin_generation(&mut self, generations: &mut u64) {
-        *generations += 1;
-        self.generation = *generations;
-    }
-}
-
-impl SimulatedTask {
-    /// Begins a generation if the task cannot tell whether its state includes a late write.
-    pub(crate) fn check_late_write(&mut self, generations: &mut u64) {
-        if self.late_write.take_if(|sent| *sent < self.provenance.logged_from).is_some() {
-            self.provenance.begin_generation(generations);
-        }
-    }
+    /// It has started with its process.
+    pub(crate) is_boot: bool,
+    /// The read that is under way, and the points that it has yet to bring.
+    pub(crate) reading: Option<(Read, Vec<Arc<Point>>)>,
 }

@@ -15,7 +15,7 @@ use clap::{Parser, ValueEnum};
 use serde::{Serialize, Serializer};
 
 use crate::chaos::{ChaosPlan, ChaosRun, FaultKind};
-use crate::check::{Checks, INVARIANTS};
+use crate::check::INVARIANTS;
 use crate::counts::Counts;
 use crate::measure::{self, Measurement, percentile};
 use crate::scenario;
@@ -40,11 +40,6 @@ const SIDE_EFFECTS: [&str; 15] = [
     "request-forwarded",
     "request-lost",
 ];
-/// Most events per 1000 that may arrive twice under constant faults, never because a newer
-/// event with their id did, or with a false level.
-const MAX_PER_THOUSAND: [(&str, u64); 3] = [("twice", 2), ("overtaken", 1), ("false", 1)];
-/// These shares mean little with fewer events.
-const MIN_EVENTS: u64 = 5_000;
 
 /// Runs the production state machines of a cluster in a simulated world.
 #[derive(Debug, Parser)]
@@ -113,6 +108,11 @@ fn to_json(value: &impl Serialize) -> String {
     serde_json::to_string_pretty(value).expect("all map keys are strings") + "\n"
 }
 
+/// The word for a value on the command line.
+pub(crate) fn value_name(value: &impl ValueEnum) -> String {
+    value.to_possible_value().expect("no variant is skipped").get_name().to_owned()
+}
+
 fn parse_seeds(text: &str) -> Result<Range<u64>, std::num::ParseIntError> {
     match text.split_once("..") {
         Some((from, to)) => Ok(from.parse()?..to.parse()?),
@@ -136,15 +136,13 @@ impl ChaosOptions {
         };
         if self.plan.story {
             let world = ChaosRun::run(self.seeds.start, &self.plan).world;
-            let Checks { violations, false_alerts, overtaken, .. } = &world.checks;
+            let violations = &world.checks.violations;
             let found = violations.iter().map(|found| format!("{found}\n"));
-            let found = overtaken.iter().map(|name| format!("overtaken: {name}\n")).chain(found);
-            let found = false_alerts.iter().map(|name| format!("false: {name}\n")).chain(found);
             return Ok((world.story_text() + &found.collect::<String>(), violations.is_empty()));
         }
         let mut summary = self.run_seeds();
         if self.faults.is_empty() && self.plan.members > 1 && summary.seeds >= CAMPAIGN_SEEDS {
-            summary.find_unused(self.plan.members);
+            summary.find_unused(&self.plan);
         }
         let text = if self.json { to_json(&summary) } else { summary.text(&self) };
         Ok((text, summary.passed()))
@@ -189,24 +187,24 @@ impl ChaosOptions {
         Some(format!(
             "{reason}\n  simulate chaos --members {members} --seeds {seed} --minutes {minutes} \
              --every {every} --redundancy {} --delay {delay} --task-members {task_members} \
-             --zones {zones} --cluster-writers {}{faults}{host} {flag}",
+             --zones {zones} --campaign {} --destination {}{faults}{host} {flag}",
             self.plan.redundancy(seed),
-            self.plan.cluster_writers(seed)
+            value_name(&self.plan.campaign),
+            value_name(&self.plan.destination(seed))
         ))
     }
 }
 
 /// The totals of all seeds.
 #[derive(Default, Serialize)]
-pub(crate) struct Summary {
+struct Summary {
     seeds: u64,
     failures: BTreeMap<u64, String>,
     traces: BTreeMap<u64, String>,
-    pub(crate) events: u64,
+    events: u64,
     arrivals: usize,
-    pub(crate) irregular: Counts,
-    /// The number of false alerts in each seed that has any.
-    false_alerts: BTreeMap<u64, usize>,
+    deviations: Counts,
+    excused: Counts,
     /// Time from the first raise of each event to its first arrival.
     #[serde(serialize_with = "serialize_percentiles")]
     lateness: Vec<Duration>,
@@ -240,59 +238,37 @@ impl Summary {
         }
         self.traces.insert(seed, format!("{:016x}", world.trace));
         self.bytes += world.bytes;
-        let false_alerts = world.checks.false_alerts.len();
-        self.false_alerts.extend((false_alerts > 0).then_some((seed, false_alerts)));
-        self.irregular.merge(&world.checks.irregular);
+        self.deviations.merge(&world.checks.deviations);
+        self.excused.merge(&world.checks.excused);
         self.checked.merge(&world.checks.checked);
         self.decisions.merge(&world.decisions());
         self.faults.merge(&run.counts);
         self.faults.merge(&world.network.counts);
     }
 
-    fn find_unused(&mut self, members: usize) {
+    fn find_unused(&mut self, plan: &ChaosPlan) {
         // Two members always stay, so a cluster of two loses none.
-        let possible = FaultKind::value_variants()
-            .iter()
-            .filter(|kind| members > 2 || !matches!(kind, FaultKind::LostDisk | FaultKind::Remove));
+        let possible = FaultKind::value_variants().iter().filter(|kind| {
+            plan.members > 2 || !matches!(kind, FaultKind::LostDisk | FaultKind::Remove)
+        });
         let faults = possible.map(ToString::to_string).chain(SIDE_EFFECTS.map(String::from));
         self.unused.extend(faults.filter(|name| self.faults.get(name) == 0));
         let decisions = self.decisions.0.keys().filter(|name| self.decisions.get(name) == 0);
         self.unused.extend(decisions.cloned());
-        let invariants = INVARIANTS.into_iter().filter(|name| self.checked.get(name) == 0);
+        let invariants = INVARIANTS
+            .into_iter()
+            .filter(|name| plan.campaign.requires(name) && self.checked.get(name) == 0);
         self.unused.extend(invariants.map(String::from));
     }
 
-    /// Returns the entries of [`MAX_PER_THOUSAND`] that the campaign has exceeded.
-    fn exceeded_limits(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        MAX_PER_THOUSAND.into_iter().filter(|&(name, max)| {
-            let allowed = max * self.events / 1000;
-            // The rate of overtaken events is close to its limit, so it gets two standard deviations for sampling noise.
-            let noise = if name == "overtaken" { 2 * allowed.isqrt() } else { 0 };
-            self.events >= MIN_EVENTS && self.irregular.get(name) > allowed + noise
-        })
-    }
-
-    pub(crate) fn passed(&self) -> bool {
-        self.failures.is_empty() && self.unused.is_empty() && self.exceeded_limits().count() == 0
+    fn passed(&self) -> bool {
+        self.failures.is_empty() && self.unused.is_empty()
     }
 
     fn text(&self, options: &ChaosOptions) -> String {
-        let Self { events, arrivals, faults, decisions, checked, .. } = self;
+        let Self { events, arrivals, deviations, excused, faults, decisions, checked, .. } = self;
         let ChaosOptions { plan: ChaosPlan { members, minutes, .. }, seeds, .. } = options;
         let [p50, p99, max] = percentiles(&self.lateness);
-        let [twice, apart, overtaken, old, unwatched] =
-            ["twice", "twice-apart", "overtaken", "old", "unwatched"]
-                .map(|name| self.irregular.get(name) as f64 * 1000.0 / self.events.max(1) as f64);
-        let with_suffixes = |name: &str| {
-            let count = |suffix| self.irregular.get(&format!("{name}{suffix}"));
-            let [own, gap, clock] = ["", "-gap", "-clock"].map(count);
-            format!("{name} {own} (plus {gap} in gaps, {clock} from clocks)")
-        };
-        let [false_alerts, missed, superseded] =
-            ["false", "missed", "overtaken"].map(with_suffixes);
-        let [false_apart, false_irregular, restated, crossed] =
-            ["false-apart", "false-irregular", "restated", "crossed"]
-                .map(|name| self.irregular.get(name));
         let failed = self.failures.len();
         let bytes = self.bytes / self.seeds.max(1);
         let mut text: String =
@@ -300,22 +276,12 @@ impl Summary {
         let _ = writeln!(
             text,
             "{members} members, seeds {seeds:?}, {minutes} minutes: {failed} failed\n\
-             events {events}, arrivals {arrivals}; per 1000 events: twice {twice:.2} \
-             (plus {apart:.2} while members were apart), overtaken {overtaken:.2}, old {old:.2}, unwatched {unwatched:.2}\n\
-             against the data: {false_alerts}, false while apart {false_apart}, \
-             from irregular series {false_irregular},\n  \
-             {missed},\n  {superseded}, restated {restated}, left wrong by a partition {crossed}\n\
+             events {events}, arrivals {arrivals}\n\
+             deviations: {deviations}\nexcused: {excused}\n\
              lateness p50 {p50:.3}s p99 {p99:.3}s max {max:.3}s; {} bytes per member\n\
              faults: {faults}\ndecisions: {decisions}\nchecked: {checked}",
             bytes / *members as u64
         );
-        if !self.false_alerts.is_empty() {
-            let _ = writeln!(text, "false alerts by seed: {:?}", self.false_alerts);
-        }
-        for (name, max) in self.exceeded_limits() {
-            let count = self.irregular.get(name);
-            let _ = writeln!(text, "over the limit of {max} per 1000 events: {name} {count}");
-        }
         if !self.unused.is_empty() {
             let _ = writeln!(text, "never happened or never checked: {}", self.unused.join(", "));
         }

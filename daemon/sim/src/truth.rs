@@ -10,8 +10,8 @@ use model::Str;
 use crate::fleet::Batch;
 use crate::host::{HOSTS, Sample, rack_of};
 use crate::node::true_time;
-use crate::observed::{EventName, Expected};
-use crate::rules::{DEADMAN_TOPIC, DELETED_TOPIC};
+use crate::observed::EventName;
+use crate::rules::{DEADMAN_TOPIC, DELETED_TOPIC, EDITED_TOPIC, RACK_TOPIC};
 
 /// The number of samples of a host in a full window.
 const WINDOW: usize = 3;
@@ -24,8 +24,8 @@ pub(crate) struct Truth {
     hosts: [History; HOSTS],
     /// By topic and id.
     levels: BTreeMap<(Str, Str), Level>,
-    /// The events that the caller has yet to take.
-    pub(crate) events: Vec<(EventName, Expected)>,
+    /// The events that the caller has yet to take, and when each is due.
+    pub(crate) events: Vec<(EventName, Duration)>,
 }
 
 #[derive(Default)]
@@ -105,7 +105,7 @@ impl Truth {
             self.set_level(&topic, &subject, busy == 3);
         }
         self.set_level("disk", &subject, step > 15);
-        self.set_level("web", &subject, index > 0 && requests < 30);
+        self.set_level(EDITED_TOPIC, &subject, index > 0 && requests < 30);
         self.set_level("errors", &subject, last.errors > 0);
         self.set_level(DELETED_TOPIC, &subject, last.errors > 0);
         // These two rules also repeat a level.
@@ -129,7 +129,7 @@ impl Truth {
         let id = format!("{}-r{rack}", self.task).into();
         let due = now.max(first + engine::DEFAULT_LATENESS.to_std());
         let subject = Subject { id, time: self.hosts[host].newest, due };
-        self.set_level("power", &subject, end > 0 && watts != 1500);
+        self.set_level(RACK_TOPIC, &subject, end > 0 && watts != 1500);
     }
 
     fn set_level(&mut self, topic: &str, subject: &Subject, is_critical: bool) {
@@ -143,13 +143,16 @@ impl Truth {
     fn raise(&mut self, topic: &str, subject: &Subject, level: Level, occurrence: u32) {
         let at = true_time(subject.time).0;
         let name = EventName { topic: topic.into(), id: subject.id.clone(), at, occurrence, level };
-        self.events.push((name, Expected { task: self.task.clone(), due: subject.due }));
+        self.events.push((name, subject.due));
     }
 
     /// See [`crate::rules::totals`].
-    #[cfg(test)]
-    pub(crate) fn totals(&self) -> BTreeMap<String, u64> {
-        let total = |history: &History| history.samples.iter().map(|sample| sample.written).sum();
-        (0..HOSTS).map(|host| (format!("h{host}"), total(&self.hosts[host]))).collect()
+    pub(crate) fn total(&self, host: usize) -> u64 {
+        self.hosts[host].samples.iter().map(|sample| sample.written).sum()
+    }
+
+    /// The time of the last sample of each host.
+    pub(crate) fn newest(&self) -> [Duration; HOSTS] {
+        self.hosts.each_ref().map(|history| history.newest)
     }
 }

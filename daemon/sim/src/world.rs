@@ -2,11 +2,12 @@
 //!
 //! Invariant: nothing here reads a clock or entropy; the same seed and commands give the same trace.
 
-mod audit;
 mod decisions;
+mod edits;
 mod execute;
 mod flush;
 mod operate;
+mod queries;
 mod send;
 mod takeover;
 mod tasks;
@@ -32,12 +33,13 @@ use crate::agenda::Agenda;
 use crate::check::Checks;
 use crate::counts::Counts;
 use crate::fleet::Batch;
+use crate::influxdb::InfluxDb;
 use crate::network::Network;
 use crate::node::Node;
 use crate::observed::{EventName, Observed};
 use crate::receiver::Receiver;
 use crate::runner::{Job, Runner};
-use crate::write::Write;
+use crate::write::{Destination, Write};
 pub(crate) use operate::{COMES_AND_GOES, handler};
 use takeover::DaemonCall;
 use tasks::Data;
@@ -58,8 +60,7 @@ pub struct Settings {
     pub task_members: usize,
     /// The number of zones, which the hosts are in by turns.
     pub zones: usize,
-    /// The number of writers that write to `/cluster`. The others write to InfluxDB.
-    pub cluster_writers: usize,
+    pub destination: Destination,
     /// Keep a readable log of the run.
     pub narrate: bool,
 }
@@ -71,13 +72,17 @@ impl Default for Settings {
             delay: Duration::from_secs(10),
             task_members: 0,
             zones: 1,
-            cluster_writers: 0,
+            destination: Destination::default(),
             narrate: false,
         }
     }
 }
 
 impl Settings {
+    pub(crate) fn has_influxdb(&self) -> bool {
+        self.destination == Destination::Influxdb
+    }
+
     pub(crate) fn zone_of(&self, host: usize) -> usize {
         host % self.zones
     }
@@ -96,8 +101,8 @@ pub(crate) enum Happening {
     Flush(usize),
     /// A request arrives that its writer has given up.
     Abandoned(Arc<Batch>),
-    /// The simulator records which members have all points.
-    Audit,
+    /// An interval of the `deadman` ends.
+    CountBeats,
     /// A write arrives at a host.
     Write(usize, Write),
     /// The shutdown timeout has expired.
@@ -133,6 +138,7 @@ pub struct World {
     pub(crate) now: Duration,
     pub(crate) nodes: Vec<Node>,
     pub(crate) network: Network,
+    pub(crate) influxdb: InfluxDb,
     pub(crate) receiver: Receiver,
     pub observed: Observed,
     pub(crate) checks: Checks,
@@ -219,6 +225,7 @@ impl World {
             now: Duration::from_secs(1),
             nodes: (0..members).map(|n| Node::new(member_id(n), n as u64)).collect(),
             network: Network::default(),
+            influxdb: InfluxDb::default(),
             receiver: Receiver::Well,
             observed: Observed::default(),
             checks: Checks::default(),
@@ -299,11 +306,7 @@ impl World {
         node.runner = Runner::new(seed);
         node.was_stopped = std::mem::take(&mut node.disk.is_stopped);
         let member = self.process(n, next_cluster, seed);
-        let node = &mut self.nodes[n];
-        node.member = Some(member);
-        if let Some(fault) = node.down.take() {
-            self.observed.end(fault, self.now);
-        }
+        self.nodes[n].member = Some(member);
         self.say(|| format!("m{n} starts"));
         self.note(&[b's', n as u8]);
         self.drain(n);
@@ -370,7 +373,7 @@ impl World {
             Happening::Call(call) => self.serve_daemon(call),
             Happening::Flush(host) => self.flush(host),
             Happening::Abandoned(batch) => _ = self.post(&batch),
-            Happening::Audit => self.audit(),
+            Happening::CountBeats => self.count_beats(),
             Happening::Write(n, write) => {
                 if !self.network.offline.contains(&n) {
                     self.work(n, Job::Write(write));

@@ -8,13 +8,22 @@ use rpc::WriteKind;
 use crate::fleet::Batch;
 
 /// A write normally reaches each member at some moment within this time, so all members get their
-/// writes in different orders. They take a write that is a second late for a missed one.
+/// writes in different orders.
 pub(crate) const SPREAD: Duration = Duration::from_millis(900);
+
+/// Where the writers send their points.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub enum Destination {
+    /// InfluxDB, to which all members subscribe.
+    #[default]
+    Influxdb,
+    /// `/cluster` on any member. There is no InfluxDB.
+    Cluster,
+}
 
 /// A batch that InfluxDB or a member has accepted.
 #[derive(Clone, Debug)]
 pub(crate) struct Write {
-    pub(crate) sent: Duration,
     pub(crate) kind: WriteKind,
     pub(crate) batch: Arc<Batch>,
 }

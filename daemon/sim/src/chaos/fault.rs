@@ -11,7 +11,9 @@ use rand::{Rng, RngExt};
 use super::{Action, ChaosRun};
 use crate::network::{LinkQuality, random_below};
 use crate::node::FSYNC;
+use crate::observed::Fault;
 use crate::receiver::Receiver;
+use crate::simulate::value_name;
 use crate::world::{World, addresses};
 use crate::write::Inflow;
 
@@ -19,7 +21,11 @@ use crate::write::Inflow;
 const SMALL_MTU: usize = 200;
 const HIGH_LATENCY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(150));
 const MAX_DATA_LAG: Duration = Duration::from_secs(30);
-const MAX_CLOCK_JUMP: Duration = Duration::from_hours(1);
+/// In nanoseconds.
+const MINUTE: i64 = 60_000_000_000;
+/// The mean times for which a throttled process is paused, and runs.
+const THROTTLED_PAUSE: Duration = Duration::from_millis(1500);
+const THROTTLED_RUN: Duration = Duration::from_millis(200);
 /// Mean time between the starts of two processes after a power cut.
 const START_INTERVAL: Duration = Duration::from_secs(1);
 /// Mean time after which an administrator checks that an added member has joined.
@@ -37,6 +43,8 @@ pub(crate) enum FaultKind {
     Upgrade,
     /// A process is paused. It then reads the writes that have waited in any order.
     Pause,
+    /// A process gets little CPU time: it runs for moments, between pauses of up to 3 s.
+    Throttle,
     /// A host has no network at all: no other members, no writes, and no receiver.
     Offline,
     /// The network splits into two sides.
@@ -58,8 +66,10 @@ pub(crate) enum FaultKind {
     /// A process is killed and its disk is lost. A new member starts on the host; the old one is
     /// removed and the new one is added.
     LostDisk,
-    /// A wall clock jumps.
+    /// A wall clock jumps ahead by up to an hour, or back by some minutes.
     Clock,
+    /// A wall clock jumps back by ten minutes to an hour.
+    ClockFarBehind,
     /// A member gets its writes late.
     LateData,
     /// Some or all writes to a member are lost.
@@ -68,23 +78,23 @@ pub(crate) enum FaultKind {
     RepeatedData,
     /// The tasks of a member drop points from their queues.
     DroppedData,
+    /// The tasks of all members do so.
+    Overflow,
+    /// InfluxDB stores writes, but sends them to no member.
+    Subscriptions,
+    /// InfluxDB is down, so the writers keep their points.
+    Influxdb,
+    /// All tasks get a new version.
+    Edit,
     /// The receiver is slow, failing, hanging or refusing.
     Receiver,
     /// A member is removed and added again later.
     Remove,
 }
 
-impl FaultKind {
-    /// True if it changes only the [`Inflow`] of a member.
-    pub(crate) fn is_of_data(self) -> bool {
-        use FaultKind::{DroppedData, LateData, LostData, RepeatedData};
-        matches!(self, LateData | LostData | RepeatedData | DroppedData)
-    }
-}
-
 impl fmt::Display for FaultKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.to_possible_value().expect("no variant is skipped").get_name())
+        f.write_str(&value_name(self))
     }
 }
 
@@ -97,8 +107,8 @@ pub(super) enum Undo {
     Replace(usize),
     /// Adds a removed member again.
     Add(Removal),
-    /// Ends any other fault. `fault` is its index in `Observed::faults`.
-    End { kind: FaultKind, n: usize, fault: usize },
+    /// Ends any other fault.
+    End { kind: FaultKind, n: usize },
 }
 
 /// A `member remove` of member `id` on host `n`, run on host `by`.
@@ -107,8 +117,7 @@ pub(super) struct Removal {
     id: MemberId,
     by: usize,
     ticket: u64,
-    /// Index in `Observed::faults`.
-    fault: usize,
+    at: Duration,
 }
 
 impl ChaosRun<'_> {
@@ -116,9 +125,19 @@ impl ChaosRun<'_> {
     pub(super) fn fault(&mut self) {
         let kinds = &self.plan.kinds;
         let kind = kinds[(self.rng.next_u64() % kinds.len() as u64) as usize];
-        if let Some(undo) = self.begin(kind) {
+        let host = self.plan.host;
+        let picked = self.pick(|world, n| is_up(world, n) && host.is_none_or(|host| host == n));
+        if let Some(host) = picked
+            && let Some(undo) = self.begin(kind, host)
+        {
+            let world = &mut self.world;
+            world.say(|| format!("fault: {kind} at m{host}"));
+            world.observed.faults.push(Fault { kind, host, from: world.now, to: Duration::MAX });
             self.counts.add(&kind.to_string(), 1);
-            self.undo_later(Duration::from_secs(25), undo);
+            self.undo_later(
+                Duration::from_secs(if kind == FaultKind::Edit { 1 } else { 25 }),
+                undo,
+            );
         }
     }
 
@@ -127,14 +146,8 @@ impl ChaosRun<'_> {
         self.schedule(mean, Action::Undo(undo));
     }
 
-    fn begin(&mut self, kind: FaultKind) -> Option<Undo> {
-        let is_up = |world: &World, n: usize| world.nodes[n].is_up() && !world.nodes[n].stopping;
-        let host = self.plan.host;
-        let n = self.pick(|world, n| is_up(world, n) && host.is_none_or(|host| host == n))?;
+    fn begin(&mut self, kind: FaultKind, n: usize) -> Option<Undo> {
         let world = &mut self.world;
-        let rng = &mut self.rng;
-        world.say(|| format!("fault: {kind} at m{n}"));
-        // Faults that end a process return early. The world records them until the next start.
         match kind {
             FaultKind::Kill | FaultKind::Power => {
                 let mut hosts = if kind == FaultKind::Kill { vec![n] } else { world.hosts(is_up) };
@@ -146,7 +159,6 @@ impl ChaosRun<'_> {
             }
             FaultKind::Stop | FaultKind::Upgrade => {
                 world.stop(n);
-                world.nodes[n].down = Some(world.observed.begin(kind, world.now));
                 return Some(if kind == FaultKind::Stop {
                     Undo::Start(vec![n])
                 } else {
@@ -171,6 +183,24 @@ impl ChaosRun<'_> {
                 return Some(Undo::Replace(n));
             }
             FaultKind::Remove => return self.remove(n).map(Undo::Add),
+            FaultKind::Subscriptions | FaultKind::Influxdb if !world.settings.has_influxdb() => {
+                return None;
+            }
+            FaultKind::Edit if !world.has_cluster(n) => return None,
+            _ => self.begin_lasting(kind, n),
+        }
+        Some(Undo::End { kind, n })
+    }
+
+    /// Starts a fault that lasts until [`Self::end_fault`].
+    fn begin_lasting(&mut self, kind: FaultKind, n: usize) {
+        let world = &mut self.world;
+        let rng = &mut self.rng;
+        match kind {
+            FaultKind::Throttle => {
+                self.throttled.insert(n);
+                self.throttle(n);
+            }
             FaultKind::Pause => world.pause(n),
             FaultKind::Offline => _ = world.network.offline.insert(n),
             FaultKind::Partition => {
@@ -195,9 +225,10 @@ impl ChaosRun<'_> {
                 world.nodes[n].disk.full = true;
                 world.input(n, Input::Disk(Some("no space left on device".to_owned())));
             }
-            FaultKind::Clock => {
-                let jump = random_below(rng, 2 * MAX_CLOCK_JUMP);
-                world.set_skew(n, jump.as_nanos() as i64 - MAX_CLOCK_JUMP.as_nanos() as i64);
+            FaultKind::Clock if rng.random() => world.set_skew(n, rng.random_range(0..60 * MINUTE)),
+            FaultKind::Clock => world.set_skew(n, -rng.random_range(0..10 * MINUTE)),
+            FaultKind::ClockFarBehind => {
+                world.set_skew(n, -rng.random_range(10 * MINUTE..60 * MINUTE))
             }
             FaultKind::LateData => {
                 world.nodes[n].inflow = Inflow::Late(random_below(rng, MAX_DATA_LAG));
@@ -207,13 +238,34 @@ impl ChaosRun<'_> {
             }
             FaultKind::RepeatedData => world.nodes[n].inflow = Inflow::Repeated,
             FaultKind::DroppedData => world.nodes[n].inflow = Inflow::Dropped,
+            FaultKind::Overflow => set_inflows(world, Inflow::Dropped),
+            FaultKind::Subscriptions => set_inflows(world, Inflow::Lost(100)),
+            FaultKind::Influxdb => world.influxdb.is_down = true,
+            FaultKind::Edit => {
+                let edit = world.next_version();
+                world.command(n, edit);
+            }
             FaultKind::Receiver => {
                 let unwell = &Receiver::value_variants()[1..];
                 world.receiver = unwell[rng.next_u64() as usize % unwell.len()];
                 self.counts.add(&format!("receiver-{:?}", world.receiver).to_lowercase(), 1);
             }
+            _ => unreachable!("{kind} has a different Undo"),
         }
-        Some(Undo::End { kind, n, fault: world.observed.begin(kind, world.now) })
+    }
+
+    /// Pauses and resumes a process by turns, for as long as it is throttled.
+    pub(super) fn throttle(&mut self, n: usize) {
+        if !self.throttled.contains(&n) {
+            return;
+        }
+        if self.world.nodes[n].is_up() {
+            self.world.pause(n);
+            self.schedule(THROTTLED_PAUSE, Action::Throttle(n));
+        } else {
+            self.world.resume(n);
+            self.schedule(THROTTLED_RUN, Action::Throttle(n));
+        }
     }
 
     pub(super) fn undo(&mut self, undo: Undo) {
@@ -245,8 +297,7 @@ impl ChaosRun<'_> {
             {
                 self.undo_later(Duration::from_secs(10), undo);
             }
-            Undo::Add(removal @ Removal { n, id, ticket, fault, .. }) => {
-                world.observed.end(fault, world.now);
+            Undo::Add(removal @ Removal { n, id, ticket, .. }) => {
                 let failed = !matches!(world.results.get(&ticket), Some(Ok(_)));
                 if failed && world.nodes[n].id != id {
                     // Its disk is lost, so it has to be removed again.
@@ -256,8 +307,7 @@ impl ChaosRun<'_> {
                 self.add_again(n);
                 self.schedule(VERIFY_AFTER, Action::VerifyAdded(n));
             }
-            Undo::End { kind, n, fault } => {
-                world.observed.end(fault, world.now);
+            Undo::End { kind, n } => {
                 world.say(|| format!("end of {kind} at m{n}"));
                 self.end_fault(kind, n);
             }
@@ -267,7 +317,10 @@ impl ChaosRun<'_> {
     fn end_fault(&mut self, kind: FaultKind, n: usize) {
         let world = &mut self.world;
         match kind {
-            FaultKind::Pause => world.resume(n),
+            FaultKind::Pause | FaultKind::Throttle => {
+                self.throttled.remove(&n);
+                world.resume(n);
+            }
             FaultKind::Partition | FaultKind::Udp | FaultKind::Tcp => world.network.heal(),
             FaultKind::Loss | FaultKind::Mtu | FaultKind::Latency => {
                 world.network.quality = LinkQuality::default();
@@ -278,9 +331,15 @@ impl ChaosRun<'_> {
                     world.input(n, Input::Disk(None));
                 }
             }
-            FaultKind::Clock => world.set_skew(n, 0),
+            FaultKind::Clock | FaultKind::ClockFarBehind => world.set_skew(n, 0),
             FaultKind::Offline => _ = world.network.offline.remove(&n),
-            _ if kind.is_of_data() => world.nodes[n].inflow = Inflow::Well,
+            FaultKind::LateData
+            | FaultKind::LostData
+            | FaultKind::RepeatedData
+            | FaultKind::DroppedData => world.nodes[n].inflow = Inflow::Well,
+            FaultKind::Overflow | FaultKind::Subscriptions => set_inflows(world, Inflow::Well),
+            FaultKind::Influxdb => world.influxdb.is_down = false,
+            FaultKind::Edit => {}
             FaultKind::Receiver => world.receiver = Receiver::Well,
             _ => unreachable!("{kind} has a different Undo"),
         }
@@ -311,9 +370,13 @@ impl ChaosRun<'_> {
 
     fn remove_by(&mut self, by: usize, n: usize, id: MemberId) -> Removal {
         let world = &mut self.world;
-        let fault = world.observed.begin(FaultKind::Remove, world.now);
-        world.observed.end(fault, world.now);
-        Removal { n, id, by, ticket: world.command(by, Command::RemoveMember { id }), fault }
+        Removal {
+            n,
+            id,
+            by,
+            ticket: world.command(by, Command::RemoveMember { id }),
+            at: world.now,
+        }
     }
 
     /// Adds the member of host `n` through another host. Returns the ticket of the command.
@@ -378,9 +441,8 @@ impl ChaosRun<'_> {
 
     /// Checks that the member that ran a removal does not list the removed one until it is added.
     fn check_stays_removed(&mut self, removal: &Removal) {
-        let Removal { n, id, by, ticket, fault } = *removal;
+        let Removal { n, id, by, ticket, at } = *removal;
         let world = &mut self.world;
-        let at = world.observed.faults[fault].from;
         // The command changes nothing on a member that has not heard of the latest `member add`.
         let removed = matches!(world.results.get(&ticket), Some(Ok(Done::Removed { .. })));
         let added = self.added.get(&n).is_some_and(|when| *when >= at);
@@ -393,6 +455,16 @@ impl ChaosRun<'_> {
                 format!("m{by} removed m{n} at {at:.3?} and lists it again without a member add")
             });
         }
+    }
+}
+
+fn is_up(world: &World, n: usize) -> bool {
+    world.nodes[n].is_up() && !world.nodes[n].stopping
+}
+
+fn set_inflows(world: &mut World, inflow: Inflow) {
+    for node in &mut world.nodes {
+        node.inflow = inflow;
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use member::{Member, Readiness};
 use model::MemberId;
 
-use crate::chaos::FaultKind::{Clock, Kill, Receiver, Stop, Upgrade};
+use crate::chaos::FaultKind::{Kill, Stop, Upgrade};
 use crate::node::running;
 use crate::world::World;
 
@@ -38,12 +38,9 @@ impl World {
                 settled.extend((since + SPREAD < self.now).then_some((n, member)));
             }
         }
-        let recent_faults: Vec<_> = (self.observed.faults.iter())
-            .filter(|fault| fault.to.is_none_or(|to| to + APART > self.now))
-            .map(|fault| fault.kind)
-            .filter(|kind| !matches!(kind, Receiver | Clock) && !kind.is_of_data())
-            .collect();
-        if !matches!(recent_faults[..], [] | [Kill | Stop | Upgrade]) {
+        let recent =
+            self.observed.faults.last().filter(|fault| self.now.saturating_sub(fault.to) < APART);
+        if recent.is_some_and(|fault| !matches!(fault.kind, Kill | Stop | Upgrade)) {
             return;
         }
         for (n, member) in &settled {

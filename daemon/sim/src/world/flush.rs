@@ -16,6 +16,7 @@ use crate::network::random_below;
 use crate::node::until_multiple;
 use crate::rules::DEADMAN_INTERVAL;
 use crate::runner::Job;
+use crate::truth::Truth;
 use crate::write::{Inflow, SPREAD, Write};
 
 /// A write is repeated within this time.
@@ -43,7 +44,11 @@ impl World {
 
     /// Returns true if InfluxDB or a member has accepted a request.
     pub(super) fn post(&mut self, batch: &Arc<Batch>) -> bool {
-        if batch.host >= self.settings.cluster_writers {
+        if self.settings.has_influxdb() {
+            if self.influxdb.is_down {
+                return false;
+            }
+            self.influxdb.write(batch);
             let write = self.accept(batch.clone(), WriteKind::Subscription);
             (0..self.nodes.len()).for_each(|n| self.send_write(n, &write));
             return true;
@@ -81,9 +86,27 @@ impl World {
     }
 
     fn accept(&mut self, batch: Arc<Batch>, kind: WriteKind) -> Write {
-        let write = Write { sent: self.now, kind, batch };
-        self.note_accepted(&write);
-        write
+        self.update_truths(|truth, now| truth.handle_batch(now, &batch));
+        Write { kind, batch }
+    }
+
+    pub(super) fn count_beats(&mut self) {
+        self.schedule(until_multiple(self.now, DEADMAN_INTERVAL), Happening::CountBeats);
+        self.update_truths(Truth::count_beats);
+    }
+
+    /// Records the events that follow from an update of the truth about each task.
+    fn update_truths(&mut self, update: impl Fn(&mut Truth, Duration)) {
+        let now = self.now;
+        let mut events = Vec::new();
+        for truth in self.data_mut().truths.values_mut() {
+            update(truth, now);
+            events.append(&mut truth.events);
+        }
+        for (name, due) in events {
+            self.say(|| format!("the data gives {name}"));
+            self.observed.expected.insert(name, due);
+        }
     }
 
     fn send_write(&mut self, n: usize, write: &Write) {
@@ -98,8 +121,7 @@ impl World {
             Inflow::Repeated if self.rng.random() => {
                 count("data-twice");
                 let again = SPREAD + random_below(&mut self.rng, REPEAT_TIME);
-                let repeat = Write { sent: self.now + again, ..write.clone() };
-                self.schedule(again, Happening::Write(n, repeat));
+                self.schedule(again, Happening::Write(n, write.clone()));
             }
             Inflow::Late(lag) => {
                 count("data-late");

@@ -6,15 +6,14 @@ use std::time::Duration;
 
 use alert::{AnonymousTopic, Body, Event, HandlerSpec, Position};
 use engine::ClockStep;
-use member::{Command, CommandError, Done, InboundId, Input, Member};
-use model::{ClusterId, MemberId, Str, Time};
+use member::{Command, CommandError, Done, InboundId, Input};
+use model::{MemberId, Str, Time};
 use rand::seq::SliceRandom as _;
 use rpc::{ClusterState, Frame, Header, Request};
 
-use super::tasks::{HAND_OVER_TIMEOUT, VERSION};
+use super::tasks::{FIRST_VERSION, HAND_OVER_TIMEOUT};
 use super::{Happening, World, addresses, member_id, new_cluster};
-use crate::chaos::FaultKind;
-use crate::node::{Backup, note_overlap, since_start};
+use crate::node::Backup;
 use crate::observed::EventName;
 use crate::runner::Runner;
 
@@ -26,39 +25,17 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 impl World {
     /// Kills a process. Some of the writes that are not durable are lost.
     pub(crate) fn kill(&mut self, n: usize) {
-        self.crash(n, FaultKind::Kill);
-    }
-
-    /// Kills a process and records a fault of this kind.
-    fn crash(&mut self, n: usize, kind: FaultKind) {
         if self.nodes[n].member.is_none() {
             return;
         }
         self.say(|| format!("m{n} is killed"));
-        self.note_unconfirmed(n);
         self.nodes[n].disk.crash(&mut self.rng);
-        if let Some(stop) = self.nodes[n].down.take() {
-            self.observed.end(stop, self.now);
-        }
-        let fault = self.observed.begin(kind, self.now);
-        self.nodes[n].down = Some(fault);
         self.end(n);
-    }
-
-    /// A process that ends while it is cut off never learns which of its events are false.
-    fn note_unconfirmed(&mut self, n: usize) {
-        if self.nodes[n].runner.log.is_cut_off() {
-            for event in self.observed.events.values_mut() {
-                let is_own = event.raised.is_some_and(|(_, by)| by == n);
-                event.is_apart |= is_own && event.arrivals.is_empty();
-            }
-        }
     }
 
     /// Cleans up after a process has exited.
     pub(super) fn end(&mut self, n: usize) {
         self.keep_decisions(n);
-        note_overlap(&mut self.nodes, self.now);
         let node = &mut self.nodes[n];
         if node.disk.full {
             self.observed.lost_disks.push((self.now, n));
@@ -98,7 +75,6 @@ impl World {
     pub(crate) fn stop(&mut self, n: usize) {
         if self.nodes[n].is_up() && !self.nodes[n].stopping {
             self.say(|| format!("m{n} is asked to stop"));
-            self.note_unconfirmed(n);
             self.nodes[n].stopping = true;
             let overdue = Happening::Overdue(n, self.nodes[n].life);
             self.schedule(SHUTDOWN_TIMEOUT, overdue);
@@ -115,7 +91,6 @@ impl World {
     pub(crate) fn pause(&mut self, n: usize) {
         if self.nodes[n].is_up() {
             self.say(|| format!("m{n} is paused"));
-            note_overlap(&mut self.nodes, self.now);
             self.nodes[n].paused = Some(std::collections::VecDeque::new());
         }
     }
@@ -130,9 +105,7 @@ impl World {
         }
         self.nodes[n].wake = None;
         self.input(n, Input::Tick);
-        let runner = &mut self.nodes[n].runner;
-        runner.tasks.values_mut().for_each(|task| task.waiting_since = None);
-        let mut jobs = std::mem::take(&mut runner.waiting);
+        let mut jobs = std::mem::take(&mut self.nodes[n].runner.waiting);
         jobs.shuffle(&mut self.rng);
         for job in jobs {
             self.work(n, job);
@@ -192,26 +165,15 @@ impl World {
         if self.data.is_some() {
             self.say(|| format!("m{n} raises {name}"));
         }
-        self.note_filling(n, &task, &name);
-        self.observed.event(&name).raised_by.entry(n).or_insert(self.now);
-        let is_apart = self.is_apart(n, &task);
         let taken = |world: &Self| Some(world.nodes[n].member.as_ref()?.counters().events.raised);
         let before = taken(self);
         self.input(n, Input::Raise(event));
         // A member drops the events of a task that is warming up, if it is ready elsewhere.
         if taken(self) == before {
-            self.observed.dropped.insert(name);
             return;
         }
         let seen = self.observed.event(&name);
-        if seen.raised.is_none() {
-            let running = self.nodes[n].runner.tasks.get(&task);
-            seen.is_irregular = running
-                .is_some_and(|running| since_start(name.at) < running.provenance.ordered_from);
-            seen.raised = Some((self.now, n));
-            seen.task = task.clone();
-            seen.is_apart = is_apart;
-        }
+        seen.raised.get_or_insert((self.now, n));
         let node = &self.nodes[n];
         let Some(member) = &node.member else { return };
         let mut handlers: Vec<Str> = member
@@ -230,20 +192,6 @@ impl World {
             seen.handlers = handlers;
         }
         self.waiting.push((n, node.life, member.last_write(), name));
-    }
-
-    /// True if a host has a network, but cannot compare its writes with any member on which a task is complete.
-    pub(super) fn is_apart(&self, n: usize, task: &Str) -> bool {
-        let is_source = |other: usize| {
-            let task = self.nodes[other].runner.tasks.get(task);
-            other != n
-                && task.is_some_and(|task| task.provenance.complete_from <= self.now)
-                && self.nodes[other].is_up()
-                && self.network.connects(n, other)
-                && self.lists(n, other) == Some(true)
-                && self.lists(other, n) == Some(true)
-        };
-        !self.network.offline.contains(&n) && !(0..self.nodes.len()).any(is_source)
     }
 
     /// Sends forged messages in the name of another member, and ignores the response.
@@ -265,7 +213,7 @@ impl World {
     }
 
     /// True if the host's member is in a cluster, or is the only one of the run.
-    pub(super) fn has_cluster(&self, n: usize) -> bool {
+    pub(crate) fn has_cluster(&self, n: usize) -> bool {
         self.nodes.len() == 1 || self.is_in_cluster(n)
     }
 
@@ -276,14 +224,13 @@ impl World {
 
     /// Kills the process and wipes its disk. The next start creates a new member.
     pub(crate) fn lose_disk(&mut self, n: usize) {
-        self.crash(n, FaultKind::LostDisk);
+        self.kill(n);
         let lost = self.on_disk(n);
-        let before = self.held();
         self.number += 1;
         self.nodes[n].disk = crate::disk::Disk::default();
         self.nodes[n].id = member_id(1_000_000 + self.number as usize);
         self.nodes[n].cluster = self.number;
-        self.excuse(n, lost, &before);
+        self.note_lost_disk(n, &lost);
     }
 
     /// Makes a backup of the host's disk.
@@ -298,32 +245,15 @@ impl World {
     /// Kills the process and restores the backup of its disk. If the roster has changed since the
     /// backup, the member may be isolated for a while, as in a partition.
     pub(crate) fn restore_disk(&mut self, n: usize) {
-        self.crash(n, FaultKind::OldDisk);
+        self.kill(n);
         if let Some(Backup { made, disk, id, cluster }) = self.nodes[n].copy.clone() {
             self.say(|| format!("the disk of m{n} is as it was at {:.3}s", made.as_secs_f64()));
             let lost = self.on_disk(n);
-            let before = self.held();
             let node = &mut self.nodes[n];
             node.disk = disk;
             node.id = id;
             node.cluster = cluster;
-            if node.apart.is_none() {
-                node.apart = Some(self.observed.begin(FaultKind::OldDisk, self.now));
-            }
-            self.excuse(n, lost, &before);
-        }
-    }
-
-    /// Ends the fault of each restored member that has found the others again.
-    pub(crate) fn end_apart(&mut self) {
-        for n in 0..self.nodes.len() {
-            let Some(fault) = self.nodes[n].apart else { continue };
-            let mut others = (0..self.nodes.len()).filter(|other| *other != n);
-            // The roster of a member that is down counts once the member is back.
-            if others.all(|m| self.lists(n, m) == Some(true) && self.lists(m, n) != Some(false)) {
-                self.observed.end(fault, self.now);
-                self.nodes[n].apart = None;
-            }
+            self.note_lost_disk(n, &lost);
         }
     }
 
@@ -337,21 +267,12 @@ impl World {
             .collect()
     }
 
-    /// Returns the pending events on all disks.
-    fn held(&self) -> BTreeSet<EventName> {
-        (0..self.nodes.len()).flat_map(|n| self.on_disk(n)).collect()
-    }
-
-    /// Records the effects of replacing a disk: events that only the old disk held may be lost, and
-    /// events that are pending again may be sent again.
-    fn excuse(&mut self, n: usize, lost: BTreeSet<EventName>, before: &BTreeSet<EventName>) {
-        let after = self.held();
+    /// Records that a disk with these pending events was replaced.
+    fn note_lost_disk(&mut self, n: usize, pending: &BTreeSet<EventName>) {
+        let left = (0..self.nodes.len()).flat_map(|n| self.on_disk(n)).collect();
         self.observed.lost_disks.push((self.now, n));
-        for name in lost.difference(&after) {
-            self.observed.event(name).excused = true;
-        }
-        for name in after.difference(before) {
-            self.observed.event(name).revived = true;
+        for name in pending.difference(&left) {
+            self.observed.event(name).is_lost_with_disk = true;
         }
     }
 
@@ -362,10 +283,6 @@ impl World {
     /// Returns the hosts that meet a condition.
     pub(crate) fn hosts(&self, condition: impl Fn(&Self, usize) -> bool) -> Vec<usize> {
         (0..self.nodes.len()).filter(|n| condition(self, *n)).collect()
-    }
-
-    pub(crate) fn cluster_of(&self, n: usize) -> Option<ClusterId> {
-        self.nodes[n].member.as_ref().map(Member::cluster)
     }
 
     /// True if the roster on host `n` lists the member of host `other`; `None` if `n` is down.
@@ -397,5 +314,5 @@ fn event(name: &EventName, position: Position) -> Event {
     let message = format!("{} is {} #{}", name.id, name.level, name.occurrence).into();
     let sample = Body::sample(&name.id, Time(name.at));
     let body = Body { message, position, level: name.level, ..sample };
-    Event { version: VERSION, ..Event::new(name.topic.clone(), Arc::new(body)) }
+    Event { version: FIRST_VERSION, ..Event::new(name.topic.clone(), Arc::new(body)) }
 }

@@ -10,7 +10,6 @@ use notify::{Attempt, Outcome};
 use replica::Clearance;
 
 use super::{Happening, Trap, World};
-use crate::node::note_overlap;
 use crate::observed::EventName;
 use crate::receiver::TIMEOUT;
 use crate::runner::{Job, Stage};
@@ -92,9 +91,6 @@ impl World {
                 self.schedule(after, Happening::Message(n, Box::new(attempt.clone())));
             }
         } else if let Some(after) = arrives {
-            let position = attempt.event.body.position;
-            let event = self.observed.event(&name);
-            event.sent_at = event.sent_at.max(Some(position));
             let arrives = match outcome {
                 Outcome::Failed { .. } | Outcome::Busy { .. } => {
                     Happening::Refusal(n, name, handler)
@@ -110,33 +106,12 @@ impl World {
 
     pub(crate) fn arrive(&mut self, n: usize, name: EventName, handler: Str) {
         let now = self.now;
-        note_overlap(&mut self.nodes, now);
-        let event = self.observed.event(&name);
-        let first = event.arrivals.get(&handler).and_then(|arrivals| arrivals.first());
-        if first.is_some_and(|(at, _)| self.nodes[n].last_overlap < *at) {
-            event.lone_repeats += 1;
-        }
-        if event.raised.is_some_and(|(_, by)| by == n) && event.arrivals.is_empty() {
-            let task = event.task.clone();
-            self.observed.event(&name).is_apart |= self.is_apart(n, &task);
-        }
-        self.observed.event(&name).is_crossed |= self.is_crossed(n, &name);
         let arrivals = self.observed.event(&name).arrivals.entry(handler.clone()).or_default();
         arrivals.push((now, n));
         let copies = arrivals.len();
         self.note(&[b'a', n as u8, copies as u8]);
         self.say(|| format!("receiver gets {name} for {handler} from m{n}, copy {copies}"));
-        self.check_filling(n, &name);
         self.springs(n, Trap::Arrival);
-    }
-
-    /// See [`crate::observed::EventHistory::is_crossed`].
-    fn is_crossed(&self, n: usize, name: &EventName) -> bool {
-        let later = self.observed.events.range(name..).skip(1);
-        let newer = later.take_while(|(other, _)| other.has_id_of(name));
-        let mut arrivals = newer.flat_map(|(_, event)| event.arrivals.values().flatten());
-        !self.nodes[n].runner.log.is_cut_off()
-            && arrivals.any(|(_, sender)| !self.network.connects(n, *sender))
     }
 
     pub(crate) fn refuse(&mut self, n: usize, name: &EventName, handler: Str) {

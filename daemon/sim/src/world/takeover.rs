@@ -13,8 +13,7 @@ use rpc::{Call, Header, Request, StateReply, StateRequest, TaskState};
 use super::tasks::Topics;
 use super::{Happening, World, node_of};
 use crate::rules::{self, MEMORY};
-use crate::runner::{Job, Provenance, Supply, Unanswered};
-use crate::write::Inflow;
+use crate::runner::{Job, Supply, Unanswered};
 
 /// The deadline for a member that is not known to run the task.
 const POSSIBLE_DEADLINE: Duration = Duration::from_secs(1);
@@ -68,8 +67,8 @@ impl World {
             }
             (Request::Compare(_), _) if is_removed => Job::Removal(id),
             (Request::State(request), Job::Supply(task, start, _)) if is_authorized => {
-                let (reply, provenance) = self.serve_state(callee, header.from, &request);
-                Job::Supply(task, start, Supply::Reply(id, reply, provenance))
+                let reply = self.serve_state(callee, header.from, &request);
+                Job::Supply(task, start, Supply::Reply(id, reply))
             }
             (_, failure) => failure,
         };
@@ -77,32 +76,22 @@ impl World {
         self.schedule(delay, Happening::Job(caller, life, job));
     }
 
-    fn serve_state(
-        &mut self,
-        n: usize,
-        from: MemberId,
-        request: &StateRequest,
-    ) -> (StateReply, Provenance) {
+    fn serve_state(&mut self, n: usize, from: MemberId, request: &StateRequest) -> StateReply {
         self.run_task(n, &request.task);
         let now = self.moment(n);
         let node = &mut self.nodes[n];
         let (Some(member), Some(task)) = (&node.member, node.runner.tasks.get_mut(&request.task))
         else {
-            return (StateReply::Absent, Provenance::default());
+            return StateReply::Absent;
         };
         let log = &node.runner.log;
         task.replica.finish_write(now, &Topics(member));
         let offer = task.replica.serve(now, (from, request), log.last(), log);
-        // The state lacks the writes that are held up on their way here, or lost.
-        let mut provenance = task.provenance;
-        if matches!(node.inflow, Inflow::Late(_) | Inflow::Lost(_)) {
-            provenance.note_missed(self.now);
-        }
         let encode = |offer: StateOffer| {
             let waiting = member.waiting_offers(&request.task);
             offer.encode(Vec::new(), waiting.map(|it| wire::encode(&it).into()).collect())
         };
-        (offer.map_or_else(|reply| reply, encode), provenance)
+        offer.map_or_else(|reply| reply, encode)
     }
 
     pub(super) fn ask(&mut self, n: usize, start: u64, Ask { mut request, asked }: Ask) {
@@ -140,22 +129,20 @@ impl World {
         let now = self.moment(n).elapsed;
         let response = match supply {
             Supply::Load => return self.load(n, id),
+            Supply::Slice(read) => return self.supply_slice(n, id, read),
             Supply::Response(unanswered) => {
                 if matches!(unanswered, Unanswered::Absent(_) | Unanswered::Failed(_)) {
                     self.nodes[n].runner.log.compare_soon(now);
                 }
                 unanswered.into()
             }
-            Supply::Reply(from, StateReply::Absent, _) => Response::Absent(from),
-            Supply::Reply(_, StateReply::Quiet(standing), _) => Response::Quiet(standing),
-            Supply::Reply(_, StateReply::Running, _) => Response::Running,
-            Supply::Reply(from, StateReply::State(copy), provenance) => self
-                .adopt(n, id, (from, &copy), provenance)
+            Supply::Reply(from, StateReply::Absent) => Response::Absent(from),
+            Supply::Reply(_, StateReply::Quiet(standing)) => Response::Quiet(standing),
+            Supply::Reply(_, StateReply::Running) => Response::Running,
+            Supply::Reply(from, StateReply::State(copy)) => self
+                .adopt(n, id, from, &copy)
                 .map_or(Response::Absent(from), |state| Response::Copied(Box::new(state))),
         };
-        if let Response::Absent(other) | Response::Failed(other) = response {
-            self.note_refusal(n, id, other);
-        }
         let moment = self.moment(n);
         let runner = &mut self.nodes[n].runner;
         if let Some(task) = runner.tasks.get_mut(id) {
@@ -164,59 +151,21 @@ impl World {
         self.run_task(n, id);
     }
 
-    /// Begins a new [`Provenance::generation`] if a starting task does without a state that `other` has.
-    fn note_refusal(&mut self, n: usize, id: &Str, other: MemberId) {
-        let has_state = |n: usize| Some(self.nodes[n].runner.tasks.get(id)?.replica.has_state());
-        if has_state(n) == Some(false) && self.host_of(other).and_then(has_state) == Some(true) {
-            self.number += 1;
-            let task = self.nodes[n].runner.tasks.get_mut(id).expect("it is starting");
-            task.provenance.generation = self.number;
-        }
-    }
-
     /// Returns `None` if the copy cannot be read, or the snapshot on the disk is better.
-    fn adopt(
-        &mut self,
-        n: usize,
-        id: &Str,
-        (from, copy): (MemberId, &TaskState),
-        provenance: Provenance,
-    ) -> Option<State> {
+    fn adopt(&mut self, n: usize, id: &Str, from: MemberId, copy: &TaskState) -> Option<State> {
         let now = self.moment(n);
         let node = &mut self.nodes[n];
         node.runner.log.merge(now.elapsed, from, &copy.page, |_| true);
         let task = node.runner.tasks.get_mut(id)?;
         let is_starting = !task.replica.has_state();
-        if node.is_upgraded && (is_starting || self.now < task.provenance.logged_from + MEMORY) {
-            self.number += 1;
-            task.provenance.generation = self.number;
+        if node.is_upgraded && self.now < node.since + MEMORY {
             return None;
         }
-        let stored = node.disk.snapshots.get(id).filter(|_| is_starting);
+        let stored = node.disk.snapshots.get(id);
+        let stored = stored.filter(|(_, key)| is_starting && *key == task.replica.spec().key);
         let taken = stored.and_then(|(bytes, _)| SnapshotTimes::of(bytes).ok()).map(|it| it.taken);
         let state = State::adopt(task.replica.spec().start().ok()?, copy, taken, now.wall);
         let state = state.expect("a member wrote this snapshot")?;
-        let has_missed = task.provenance.complete_from > task.provenance.logged_from + MEMORY;
-        task.provenance.generation = provenance.generation;
-        task.provenance.regular_from = provenance.regular_from;
-        task.provenance.ordered_from = provenance.ordered_from;
-        task.provenance.logged_from = task.provenance.logged_from.max(provenance.logged_from);
-        task.check_late_write(&mut self.number);
-        task.late_write = None;
-        // Members that compete to go on count a missed write only while their logs have it.
-        let forgotten = task.provenance.complete_from + replica::RETENTION;
-        // A task that moves is as complete as the one that it continues.
-        if is_starting && !has_missed {
-            task.provenance.complete_from = provenance.complete_from;
-        } else if self.now < forgotten {
-            task.provenance.complete_from =
-                task.provenance.complete_from.max(provenance.complete_from);
-            if self.now < provenance.complete_from {
-                // Both members have missed writes, so the copy may lack some that waited here.
-                let complete = self.observed.complete.entry(id.clone()).or_default();
-                complete.retain(|at, _| *at + MEMORY < self.now);
-            }
-        }
         let offers = copy.offers.iter().map(|it| wire::decode(it).expect("a member wrote this"));
         self.input(n, Input::Offers(from, offers.collect()));
         let from = self.host_of(from).unwrap_or_default();
@@ -227,35 +176,32 @@ impl World {
     fn load(&mut self, n: usize, id: &Str) {
         let now = self.moment(n);
         self.say(|| format!("m{n} loads task {id} from its disk"));
-        let stored = self.stored_state(n, id);
-        if let Some(task) = self.nodes[n].runner.tasks.get_mut(id) {
-            task.provenance.generation = task.provenance.generation.max(stored.1);
-            task.replica.handle_loaded(now.elapsed, stored.0);
-        }
+        let task = &self.nodes[n].runner.tasks[id];
+        let stored = self.restore_or_recover(n, task.replica.spec(), task.is_boot);
+        self.task_mut(n, id).replica.handle_loaded(now.elapsed, stored);
         self.run_task(n, id);
     }
 
-    /// Returns the state of a task on a host's disk, and its [`Provenance::generation`].
-    pub(super) fn stored_state(&mut self, n: usize, id: &Str) -> (Option<State>, u64) {
-        if self.data.as_ref().is_some_and(|data| data.fleet.start <= self.now) {
-            self.observed.loaded.insert(id.clone(), self.now);
-        }
-        let is_out_of_reach =
-            |other: usize| self.nodes[other].member.is_some() && !self.network.connects(n, other);
-        let is_new = self.nodes[n].is_upgraded || (0..self.nodes.len()).any(is_out_of_reach);
-        self.number += 1;
-        let new_generation = is_new.then_some(self.number);
+    /// Like [`Self::restore`]. A task whose process has crashed may have no snapshot yet.
+    pub(super) fn restore_or_recover(
+        &self,
+        n: usize,
+        spec: &TaskSpec,
+        is_boot: bool,
+    ) -> Option<State> {
+        let recover = || State::recover(rules::start(spec), spec, self.moment(n).wall);
+        self.restore(n, spec).or_else(|| is_boot.then(recover).flatten())
+    }
+
+    /// Returns the state of a task on a host's disk.
+    pub(super) fn restore(&self, n: usize, spec: &TaskSpec) -> Option<State> {
         let node = &self.nodes[n];
-        let now = self.moment(n).wall;
-        let stored = node.disk.snapshots.get(id).filter(|_| !node.is_upgraded);
-        let Some(((bytes, generation), data)) = stored.zip(self.data.as_ref()) else {
-            return (None, new_generation.unwrap_or(0));
-        };
+        let stored = node.disk.snapshots.get(&spec.settings.task_id);
+        let (bytes, _) = stored.filter(|(_, key)| *key == spec.key && !node.is_upgraded)?;
         let times = SnapshotTimes::of(bytes).expect("a member wrote this snapshot");
         let origin = if node.was_stopped { SnapshotOrigin::Stop } else { SnapshotOrigin::Crash };
         let stored = StoredSnapshot { bytes: bytes.clone().into(), times, origin };
-        let spec = TaskSpec::new(data.plan.clone(), rules::settings(id, true), node.id);
-        let state = State::restore(rules::start(&data.plan, &spec.settings), &spec, &stored, now);
-        (Some(state.expect("a member wrote this snapshot")), new_generation.unwrap_or(*generation))
+        let state = State::restore(rules::start(spec), spec, &stored, self.moment(n).wall);
+        Some(state.expect("a member wrote this snapshot"))
     }
 }

@@ -8,19 +8,19 @@ use std::time::Duration;
 
 use alert::{Event, EventState};
 use engine::{Effect, Plan};
-use member::{Command, Input, Member, NextSource, TaskStarted};
+use member::{Input, Member, NextSource, TaskStarted};
 use model::Str;
 use rand::Rng as _;
-use replica::{COMPARE_INTERVAL, Output, Replica, Stop, TaskSpec};
+use replica::{COMPARE_INTERVAL, Output, Replica, State, Stop, TaskSpec};
 use rpc::SpecKey;
 
 use super::{Happening, World};
 use crate::fleet::{FLUSH_INTERVAL, Fleet};
 use crate::host::{COLLECT_INTERVAL, HOSTS};
 use crate::network::random_below;
-use crate::node::until_multiple;
-use crate::rules::{self, MEMORY};
-use crate::runner::{Job, Provenance, SimulatedTask, Supply};
+use crate::node::{since_start, true_time, until_multiple};
+use crate::rules;
+use crate::runner::{Job, SimulatedTask, Supply};
 use crate::truth::Truth;
 
 /// The daemon's pause before it follows a change of the placement.
@@ -33,12 +33,15 @@ pub(super) const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
 const SNAPSHOT_INTERVAL: Duration = Duration::from_mins(1);
 /// All tasks run within this time after they were defined. The writers begin after that.
 const START_TIME: Duration = Duration::from_secs(2);
-/// The version and the state key of all tasks, whose script never changes.
-pub(super) const VERSION: u64 = 1;
+/// `[task] catch-up`.
+const CATCH_UP: model::Duration = model::Duration::from_secs(3600);
+/// The version of a task is also the key of its state.
+pub(super) const FIRST_VERSION: u64 = 1;
 
 /// The tasks of the cluster, and their input.
 pub(crate) struct Data {
-    pub(super) plan: Plan,
+    /// The plan of each version, and when it was defined.
+    pub(super) plans: BTreeMap<u64, (Plan, Duration)>,
     pub(crate) tasks: Vec<Str>,
     pub(crate) fleet: Fleet,
     /// By task.
@@ -58,23 +61,26 @@ impl World {
     /// Defines this many tasks for the cluster, and runs until the writers begin.
     pub(crate) fn define_tasks(&mut self, count: usize) {
         let tasks: Vec<Str> = (0..count).map(|n| format!("t{n}").into()).collect();
-        let specs = tasks.iter().map(|id| (SpecKey::task(id), Some("{}".into()))).collect();
-        let plan = rules::plan(self.settings.task_members > 0);
         let first = self.now + START_TIME + until_multiple(self.now + START_TIME, COLLECT_INTERVAL);
         let fleet = Fleet::new(self.rng.next_u64(), &tasks, first);
-        let truth = |id: &Str| {
-            let inline =
-                rules::start(&plan, &rules::settings(id, false)).handlers().into_iter().next();
-            (id.clone(), Truth::new(id.clone(), inline.map(|(topic, _)| topic)))
-        };
-        let truths = tasks.iter().map(truth).collect();
-        self.data = Some(Data { plan, tasks, fleet, truths });
-        self.agenda.add(first, Happening::Audit);
+        self.data = Some(Data {
+            plans: BTreeMap::new(),
+            tasks: tasks.clone(),
+            fleet,
+            truths: BTreeMap::new(),
+        });
+        let define = self.next_version();
+        for id in tasks {
+            let task = rules::start(&self.task_spec(0, &id, FIRST_VERSION));
+            let inline = task.handlers().into_iter().next().map(|(topic, _)| topic);
+            self.data_mut().truths.insert(id.clone(), Truth::new(id, inline));
+        }
+        self.count_beats();
         for host in 0..HOSTS {
             let phase = random_below(&mut self.rng, FLUSH_INTERVAL.start);
             self.agenda.add(first + phase, Happening::Flush(host));
         }
-        self.command_now(0, Command::Share(specs));
+        self.command_now(0, define);
         (0..self.nodes.len()).for_each(|n| self.start_runner(n));
         self.run(first.saturating_sub(self.now));
     }
@@ -94,6 +100,7 @@ impl World {
             let phase = random_below(&mut self.rng, COMPARE_INTERVAL);
             self.later(n, phase, Job::Compare);
             self.later(n, SNAPSHOT_INTERVAL, Job::Save);
+            self.probe(n);
             self.work(n, Job::Place(true));
         }
     }
@@ -119,6 +126,7 @@ impl World {
             Job::Compare => self.compare(n),
             Job::Page(from, page) => self.handle_page(n, from, page),
             Job::Removal(from) => self.handle_removal(n, from),
+            Job::Probed(found) => self.handle_probed(n, found),
             Job::Place(repeats) => {
                 if repeats {
                     self.later(n, PLACEMENT_INTERVAL, job);
@@ -144,6 +152,10 @@ impl World {
         }
     }
 
+    pub(super) fn task_mut(&mut self, n: usize, id: &Str) -> &mut SimulatedTask {
+        self.nodes[n].runner.tasks.get_mut(id).expect("the task runs on this host")
+    }
+
     fn task_ids(&self, n: usize) -> Vec<Str> {
         self.nodes[n].runner.tasks.keys().cloned().collect()
     }
@@ -158,15 +170,23 @@ impl World {
         let placement = member.placement();
         let stops =
             node.hands_over_until.is_some_and(|at| at <= self.now || !placement.is_needed());
-        let is_defined = |id: &Str| member.specs().value(&SpecKey::task(id)).is_some();
-        let mut wanted = data.tasks.clone();
-        wanted.retain(|id| !stops && is_defined(id) && placement.runs_here(id));
-        for id in self.task_ids(n).into_iter().filter(|id| !wanted.contains(id)) {
-            self.stop_task(n, id, stops);
+        let with_version =
+            |id: &Str| Some((id.clone(), member.specs().value(&SpecKey::task(id))?.parse().ok()?));
+        let placed = data.tasks.iter().filter(|id| !stops && placement.runs_here(id));
+        let wanted: BTreeMap<Str, u64> = placed.filter_map(with_version).collect();
+        for id in self.task_ids(n).into_iter().filter(|id| !wanted.contains_key(id)) {
+            self.stop_task(n, &id, Stop::Suspend);
+            if !stops {
+                self.nodes[n].disk.snapshots.remove(&id);
+            }
         }
-        wanted.retain(|id| !self.nodes[n].runner.tasks.contains_key(id));
-        for id in wanted {
-            self.start_task(n, id);
+        for (id, version) in wanted {
+            match self.nodes[n].runner.tasks.get(&id) {
+                Some(task) if task.replica.spec().key == version => continue,
+                Some(_) => self.edit_task(n, &id, version),
+                None => self.start_task(n, self.task_spec(n, &id, version), None),
+            }
+            self.run_task(n, &id);
         }
         if stops {
             let node = &mut self.nodes[n];
@@ -176,25 +196,43 @@ impl World {
         }
     }
 
-    fn start_task(&mut self, n: usize, id: Str) {
-        let (Some(member), Some(data)) = (&self.nodes[n].member, &self.data) else { return };
-        let is_alone = matches!(member.next_source(&id, &[]), NextSource::Nobody)
-            && !self.nodes[n].runner.log.has_contact();
-        let has_run = data.fleet.start <= self.now;
-        let settings = rules::settings(&id, has_run);
-        let task = rules::start(&data.plan, &settings);
-        let spec = TaskSpec::new(data.plan.clone(), settings, member.id());
-        let spec = Arc::new(TaskSpec { key: VERSION, patience: self.settings.delay, ..spec });
+    pub(super) fn task_spec(&self, n: usize, id: &Str, version: u64) -> Arc<TaskSpec> {
+        let data = self.data.as_ref().expect("tasks are defined");
+        let (plan, defined) = data.plans[&version].clone();
+        let has_run = version > FIRST_VERSION || defined + START_TIME < self.now;
+        let settings = rules::settings(id, has_run);
+        Arc::new(TaskSpec {
+            key: version,
+            patience: self.settings.delay,
+            catch_up: if self.settings.has_influxdb() { CATCH_UP } else { model::Duration(0) },
+            enabled: true_time(defined),
+            ..TaskSpec::new(plan, settings, self.nodes[n].id)
+        })
+    }
+
+    /// Starts a task, with the state of its previous version if there is one.
+    pub(super) fn start_task(&mut self, n: usize, spec: Arc<TaskSpec>, inherited: Option<State>) {
+        let node = &self.nodes[n];
+        let Some(member) = &node.member else { return };
+        let id = spec.settings.task_id.clone();
+        let version = spec.key;
+        let log = &node.runner.log;
+        let is_alone =
+            matches!(member.next_source(&id, &[]), NextSource::Nobody) && !log.has_contact();
+        let is_boot = node.since == self.now;
+        let task = rules::start(&spec);
         let inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
-        let complete_from = if has_run { self.now + MEMORY } else { self.now };
         let now = self.moment(n);
-        let (replica, generation) = if is_alone {
-            let (stored, generation) = self.stored_state(n, &id);
-            (Replica::running(spec, task, stored, now), generation)
-        } else {
-            (Replica::starting(spec, task, now, &self.nodes[n].runner.log), 0)
+        let replica = match inherited {
+            _ if is_alone => {
+                let state = inherited.or_else(|| self.restore_or_recover(n, &spec, is_boot));
+                Replica::running(spec, task, state, now)
+            }
+            Some(state) => Replica::succeeding(spec, state, now, log),
+            None => Replica::starting(spec, task, now, log),
         };
-        self.say(|| format!("m{n} starts task {id}{}", if is_alone { " alone" } else { "" }));
+        let alone = if is_alone { " alone" } else { "" };
+        self.say(|| format!("m{n} starts version {version} of task {id}{alone}"));
         self.number += 1;
         let progress = replica.progress();
         let running = SimulatedTask {
@@ -202,37 +240,24 @@ impl World {
             start: self.number,
             wake: None,
             handlers: inline.values().flatten().map(|spec| spec.id.as_str().into()).collect(),
-            late_write: None,
-            provenance: Provenance {
-                complete_from,
-                regular_from: complete_from,
-                ordered_from: Duration::ZERO,
-                generation,
-                logged_from: self.now,
-            },
-            warm_since: None,
-            waiting_since: None,
+            is_boot,
+            reading: None,
         };
         self.nodes[n].runner.tasks.insert(id.clone(), running);
-        let started = TaskStarted { id: id.clone(), inline, version: VERSION, progress };
-        self.input(n, Input::TaskStarted(started));
-        self.run_task(n, &id);
+        self.input(n, Input::TaskStarted(TaskStarted { id, inline, version, progress }));
     }
 
-    /// Lets a task handle its points, and removes it. Its snapshot stays only if the process stops.
-    fn stop_task(&mut self, n: usize, id: Str, keeps_snapshot: bool) {
+    /// Lets a task finish, and removes it from its process.
+    pub(super) fn stop_task(&mut self, n: usize, id: &Str, how: Stop) -> Option<Replica> {
         self.say(|| format!("m{n} stops task {id}"));
-        if let Some(task) = self.nodes[n].runner.tasks.get_mut(&id) {
-            task.replica.stop(Stop::Suspend);
+        self.nodes[n].runner.tasks.get_mut(id)?.replica.stop(how);
+        self.run_task(n, id);
+        if how == Stop::Suspend {
+            self.save(n, id);
         }
-        self.run_task(n, &id);
-        if keeps_snapshot {
-            self.save(n, &id);
-        } else {
-            self.nodes[n].disk.snapshots.remove(&id);
-        }
-        self.nodes[n].runner.tasks.remove(&id);
-        self.input(n, Input::TaskStopped { id, deleted: false });
+        let task = self.nodes[n].runner.tasks.remove(id)?;
+        self.input(n, Input::TaskStopped { id: id.clone(), deleted: false });
+        Some(task.replica)
     }
 
     fn save(&mut self, n: usize, id: &Str) {
@@ -240,7 +265,7 @@ impl World {
         if let Some(task) = node.runner.tasks.get(id).filter(|_| !node.disk.full)
             && let Some(snapshot) = task.replica.snapshot(node.wall(self.now))
         {
-            node.disk.snapshots.insert(id.clone(), (snapshot.encode(), task.provenance.generation));
+            node.disk.snapshots.insert(id.clone(), (snapshot.encode(), task.replica.spec().key));
         }
     }
 
@@ -258,19 +283,14 @@ impl World {
             };
             task.replica.check(now.elapsed, &node.runner.log);
             let has_stepped = task.replica.step(now, usize::MAX, &Topics(member));
-            let is_waiting = !has_stepped && task.replica.has_input();
-            task.waiting_since = is_waiting.then(|| task.waiting_since.unwrap_or(self.now));
-            let is_warm = task.replica.progress().is_ready();
-            task.warm_since = is_warm.then(|| task.warm_since.unwrap_or(self.now));
             let outputs: Vec<_> = std::iter::from_fn(|| task.replica.poll_output()).collect();
-            let start = task.start;
             let wake = task.replica.poll_timeout(now).map(|at| (node.since + at).max(self.now));
             if let Some(at) = wake.filter(|at| task.wake.is_none_or(|wake| *at < wake)) {
                 task.wake = Some(at);
                 self.agenda.add(at, Happening::Job(n, node.life, Job::Wake(id.clone())));
             }
             for output in outputs {
-                self.carry_out(n, (id, start), output);
+                self.carry_out(n, id, output);
             }
             if !has_stepped {
                 return;
@@ -278,10 +298,13 @@ impl World {
         }
     }
 
-    fn carry_out(&mut self, n: usize, (task, start): (&Str, u64), output: Output) {
+    fn carry_out(&mut self, n: usize, task: &Str, output: Output) {
+        let Some(running) = self.nodes[n].runner.tasks.get(task) else { return };
+        let start = running.start;
+        let version = running.replica.spec().key;
         match output {
             Output::Effect(Effect::Raise { topic, body }) => {
-                self.raise_event(n, Event { version: VERSION, ..Event::new(topic, body) });
+                self.raise_event(n, Event { version, ..Event::new(topic, body) });
             }
             Output::Effect(Effect::Restore { topic, id, state }) => {
                 self.input(n, Input::RestoreState { topic, id, state });
@@ -295,8 +318,12 @@ impl World {
             Output::Load => {
                 self.later(n, Duration::ZERO, Job::Supply(task.clone(), start, Supply::Load));
             }
-            Output::Read(_) | Output::Gap(_) => {
-                unreachable!("the simulator has no InfluxDB to read")
+            Output::Read(read) => self.request_slice(n, task, read),
+            Output::Gap(gap) => {
+                let [from, until] = [gap.from, gap.until].map(|time| since_start(time.0));
+                self.say(|| {
+                    format!("task {task} on m{n} lacks {from:.3?} to {until:.3?}: {}", gap.why)
+                });
             }
             Output::FellBehind(cause) => {
                 self.say(|| format!("task {task} is behind on m{n}: {cause}"));

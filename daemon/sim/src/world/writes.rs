@@ -20,8 +20,9 @@ impl World {
     /// Logs a write and passes it to the tasks.
     pub(super) fn ingest(&mut self, n: usize, write: &Write) {
         let now = self.moment(n).elapsed;
-        self.note_arrived(n, write);
         let node = &mut self.nodes[n];
+        let times = write.batch.collections.iter().map(|collection| collection.time);
+        node.runner.newest = times.fold(node.runner.newest, Duration::max);
         if node.runner.tasks.is_empty() && !node.runner.log.is_shared(std::slice::from_ref(&DBRP)) {
             return;
         }
@@ -55,6 +56,7 @@ impl World {
             let deadline = rpc::Call::Compare.deadline();
             self.call_daemon(n, other, request, deadline, Job::Page(id, None));
         }
+        self.probe(n);
         self.later(n, COMPARE_INTERVAL, Job::Compare);
         self.compared(n);
     }

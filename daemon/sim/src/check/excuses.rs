@@ -1,0 +1,134 @@
+//! All excuses for a deviation from the data. A deviation without one fails the run.
+//!
+//! Each excuse is a limit that the docs state, on the page that its comment names.
+
+use std::time::Duration;
+
+use super::case::Case;
+use super::case::Deviation::{
+    False, Late, Level, Lost, Missed, Order, Report, Total, Twice, Unrepeated,
+};
+use crate::chaos::FaultKind::{self, *};
+use crate::observed::Fault;
+use crate::rules::{DEADMAN_TOPIC, EDITED_TOPIC, RACK_TOPIC};
+use crate::world::World;
+
+/// An event is delivered and reported to the other members within this time after it is due.
+const IN_FLIGHT: Duration = Duration::from_secs(2);
+/// A fault affects events up to this long after its end, by their own time: writers retry for 20 s,
+/// and rules remember as much.
+const AFTERMATH: Duration = Duration::from_secs(40);
+
+/// An excuse for what happens in a single fault.
+struct Excuse {
+    name: &'static str,
+    faults: &'static [FaultKind],
+    applies: fn(&Case, &Fault, &World) -> bool,
+}
+
+const EXCUSES: &[Excuse] = &[
+    // Members that cannot reach each other both send (faults.md).
+    Excuse {
+        name: "both-sides-send",
+        faults: &[Partition, Tcp],
+        applies: |case, _, _| matches!(case.deviation, Twice | Order),
+    },
+    // A member fails after the receiver has an event, and before the others know (faults.md).
+    Excuse {
+        name: "in-flight",
+        faults: &[Kill, Power, OldDisk, LostDisk, Pause, Offline],
+        applies: |case, fault, _| {
+            matches!(case.deviation, Twice | Order)
+                && case.arrivals[0].0.abs_diff(fault.from) < IN_FLIGHT
+        },
+    },
+    // Events wait while no member can compute or deliver them (faults.md).
+    Excuse {
+        name: "nobody-can-send",
+        faults: &[Power, Receiver, Overflow],
+        applies: |case, _, _| case.deviation == Late,
+    },
+    // Members need a moment to notice a lost write, and the next point may come sooner (faults.md).
+    Excuse {
+        name: "not-yet-noticed",
+        faults: &[LostData, LateData],
+        applies: |case, fault, world| {
+            let raised = world.observed.events.get(&case.name).and_then(|event| event.raised);
+            case.deviation == False && raised.is_some_and(|(_, by)| by == fault.host)
+        },
+    },
+    // A `deadman` counts points when they arrive, by the clock of its member. InfluxDB does not
+    // know that time (changes-and-gaps.md, limits.md).
+    Excuse {
+        name: "deadman-by-arrival",
+        faults: &[Power, Subscriptions, Influxdb, Overflow, RepeatedData, Clock],
+        applies: |case, _, _| &*case.name.topic == DEADMAN_TOPIC,
+    },
+    // Only changes of level are sent for a gap (changes-and-gaps.md).
+    Excuse {
+        name: "repeat-in-gap",
+        faults: &[Power, Subscriptions, Influxdb, Overflow],
+        applies: |case, _, _| case.deviation == Unrepeated,
+    },
+    // The hosts of a sum lag behind each other by more than the lateness (time.md).
+    Excuse {
+        name: "hosts-lag",
+        faults: &[Influxdb],
+        applies: |case, _, _| &*case.name.topic == RACK_TOPIC,
+    },
+    // Without InfluxDB, no member may have all points, or the state that they led to (faults.md).
+    Excuse {
+        name: "no-influxdb",
+        faults: &[Power, Overflow, Partition, Tcp, Offline, Upgrade],
+        applies: |_, _, world| !world.settings.has_influxdb(),
+    },
+    // A new window has no history without InfluxDB, or for a host that sends its buffer later
+    // (changes-and-gaps.md).
+    Excuse {
+        name: "no-history",
+        faults: &[Edit],
+        applies: |case, fault, world| {
+            let is_buffered = case.name.time() < fault.from && fault.from < case.at;
+            &*case.name.topic == EDITED_TOPIC && (is_buffered || !world.settings.has_influxdb())
+        },
+    },
+    // Points that are over ten minutes ahead of the clock are not ordered, and windows drop them
+    // (time.md).
+    Excuse { name: "points-ahead", faults: &[ClockFarBehind], applies: |_, _, _| true },
+];
+
+/// Returns the name of the excuse for a case.
+pub(super) fn excuse(world: &World, case: &Case) -> Option<&'static str> {
+    match case.deviation {
+        Lost => excuse_loss(world, case),
+        Level | Report => excuse_level(world, case),
+        _ => {
+            let mut faults = world.observed.faults.iter().filter(|fault| affects(fault, case));
+            let excuse = faults.find_map(|fault| {
+                let mut of_kind =
+                    EXCUSES.iter().filter(|excuse| excuse.faults.contains(&fault.kind));
+                of_kind.find(|excuse| (excuse.applies)(case, fault, world))
+            });
+            excuse.map(|excuse| excuse.name)
+        }
+    }
+}
+
+fn affects(fault: &Fault, case: &Case) -> bool {
+    let began = case.name.time().min(case.at);
+    fault.from <= case.at + IN_FLIGHT && began.saturating_sub(fault.to) <= AFTERMATH
+}
+
+fn excuse_loss(world: &World, case: &Case) -> Option<&'static str> {
+    let event = &world.observed.events[&case.name];
+    if event.is_lost_with_disk {
+        // The only disk that held the event is gone (faults.md).
+        return Some("disk-lost");
+    }
+    // A member that was cut off drops its events for the state of another one (faults.md).
+    event.is_withdrawn.then_some("withdrawn")
+}
+
+fn excuse_level(world: &World, case: &Case) -> Option<&'static str> {
+    None
+}

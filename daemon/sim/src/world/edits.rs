@@ -1,0 +1,52 @@
+//! Edits of tasks. The definition of a task is the number of its version; see [`rules::plan`].
+//!
+//! This does what `tasks/runner/succession.rs` does in the daemon.
+
+use std::collections::BTreeMap;
+
+use alert::Source;
+use engine::AlertOutline;
+use member::{AlertTopics, Command, Input, TaskEdit};
+use model::Str;
+use replica::{State, Stop};
+use rpc::SpecKey;
+
+use super::World;
+use crate::rules;
+
+impl World {
+    /// Returns the command that defines the next version of all tasks.
+    pub(crate) fn next_version(&mut self) -> Command {
+        let has_inline = self.settings.task_members > 0;
+        let now = self.now;
+        let data = self.data_mut();
+        let version = data.plans.len() as u64 + 1;
+        data.plans.insert(version, (rules::plan(version, has_inline), now));
+        let define = |id: &Str| (SpecKey::task(id), Some(version.to_string().into()));
+        Command::Share(data.tasks.iter().map(define).collect())
+    }
+
+    /// Restarts a task with another version, which gets its state, its points and its alerts.
+    pub(super) fn edit_task(&mut self, n: usize, id: &Str, version: u64) {
+        self.run_task(n, id);
+        let Some(old) = self.stop_task(n, id, Stop::Restart) else { return };
+        let spec = self.task_spec(n, id, version);
+        let inline: BTreeMap<_, _> = old.task().handlers().into_iter().collect();
+        let topics = |AlertOutline { node, topic }| {
+            let source = Source::of_node(None, id, &node);
+            AlertTopics { is_anonymous: inline.contains_key(source.name()), source, named: topic }
+        };
+        let successors = spec.plan.alert_successors(&old.spec().plan).into_iter();
+        let alerts = successors.map(|(old, new)| (topics(old), new.map(topics))).collect();
+        self.input(n, Input::TaskEdited(TaskEdit { id: id.clone(), version, inline, alerts }));
+        let old_spec = old.spec().clone();
+        let (state, waiting) = old.into_parts();
+        let state = state.or_else(|| self.restore(n, &old_spec));
+        let now = self.moment(n).wall;
+        let inherited = state.map(|old| State::inherit(rules::start(&spec), &old, now));
+        self.start_task(n, spec, inherited);
+        for points in waiting {
+            self.task_mut(n, id).replica.handle_points(points);
+        }
+    }
+}

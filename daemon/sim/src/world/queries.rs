@@ -1,0 +1,107 @@
+//! The queries of a process to InfluxDB: reads for tasks that catch up, and probes for gaps.
+//!
+//! This does what `input/catch_up.rs` and `input/catch_up/probe.rs` do in the daemon.
+
+use std::time::Duration;
+
+use model::Str;
+use replica::{Probe, Read, Slice};
+
+use super::World;
+use crate::influxdb::InfluxDb;
+use crate::node::since_start;
+use crate::rules::DBRP;
+use crate::runner::{Job, Supply};
+use crate::write::SPREAD;
+
+/// The daemon gathers the requests of tasks for this long before it reads.
+const GATHERING: Duration = Duration::from_millis(300);
+/// The time that InfluxDB needs to answer.
+const QUERY_TIME: Duration = Duration::from_millis(5);
+/// A query from a host without a network fails after this time.
+const TIME_LIMIT: Duration = Duration::from_secs(5);
+const SLICE_POINTS: usize = 1000;
+
+impl World {
+    /// Returns InfluxDB if it answers a host.
+    fn reach_influxdb(&self, n: usize) -> Option<&InfluxDb> {
+        (!self.influxdb.is_down && !self.network.offline.contains(&n)).then_some(&self.influxdb)
+    }
+
+    fn query_time(&self, n: usize) -> Duration {
+        if self.network.offline.contains(&n) { TIME_LIMIT } else { QUERY_TIME }
+    }
+
+    /// Requests the next slice of a read.
+    pub(super) fn request_slice(&mut self, n: usize, id: &Str, read: Read) {
+        let Some(task) = self.nodes[n].runner.tasks.get_mut(id) else { return };
+        task.reading.take_if(|(open, _)| *open != read);
+        let wait = if task.reading.is_some() { Duration::ZERO } else { GATHERING };
+        let job = Job::Supply(id.clone(), task.start, Supply::Slice(read));
+        self.later(n, wait + self.query_time(n), job);
+    }
+
+    pub(super) fn supply_slice(&mut self, n: usize, id: &Str, read: Read) {
+        let open = self.task_mut(n, id).reading.take().map(|(_, rest)| rest);
+        if open.is_none() {
+            let [from, until] = [read.from, read.until].map(|time| since_start(time.0));
+            self.say(|| format!("m{n} reads for task {id} from {from:.3?} to {until:.3?}"));
+            self.decided.add("read", 1);
+        }
+        let influxdb = self.reach_influxdb(n);
+        let rest = influxdb.map(|influxdb| open.unwrap_or_else(|| influxdb.read(id, read)));
+        let task = self.task_mut(n, id);
+        let slice = match rest {
+            None => Slice::Failed("InfluxDB does not answer".to_owned()),
+            Some(rest) if rest.is_empty() => Slice::End,
+            Some(mut rest) => {
+                let points = rest.drain(..SLICE_POINTS.min(rest.len())).collect();
+                task.reading = Some((read, rest));
+                Slice::Points(points)
+            }
+        };
+        task.replica.handle_slice(slice);
+        self.run_task(n, id);
+    }
+
+    /// Starts a probe if one is due.
+    pub(super) fn probe(&mut self, n: usize) {
+        let now = self.moment(n);
+        let wall = since_start(now.wall.0);
+        let runner = &mut self.nodes[n].runner;
+        if runner.tasks.is_empty() || !self.settings.has_influxdb() {
+            runner.newest = wall;
+            runner.log.watch(now.elapsed, &[]);
+            return;
+        }
+        let due = runner.log.watch(now.elapsed, std::slice::from_ref(&DBRP));
+        if due.is_empty() || runner.is_probing {
+            return;
+        }
+        runner.is_probing = true;
+        let known = runner.newest;
+        let found = self.reach_influxdb(n).map(|influxdb| influxdb.newest(wall).unwrap_or(known));
+        // Newer points may only be on their way.
+        let wait = if found > Some(known) { SPREAD } else { Duration::ZERO };
+        self.later(n, self.query_time(n) + wait, Job::Probed(found));
+    }
+
+    pub(super) fn handle_probed(&mut self, n: usize, found: Option<Duration>) {
+        let now = self.moment(n).elapsed;
+        let runner = &mut self.nodes[n].runner;
+        let probe = match found {
+            None => Probe::Unreachable,
+            Some(time) if time <= runner.newest => Probe::Nothing,
+            Some(time) => {
+                runner.newest = time;
+                Probe::Gap
+            }
+        };
+        runner.is_probing = false;
+        runner.log.handle_probe(now, &DBRP, probe);
+        self.decided.add("probed", 1);
+        if probe != Probe::Nothing {
+            self.say(|| format!("m{n} probes InfluxDB: {probe:?}"));
+        }
+    }
+}
