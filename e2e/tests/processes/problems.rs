@@ -166,8 +166,13 @@ fn mistakes_and_an_outage_of_influxdb_are_reported_by_every_member() {
         members[0].define(id, &script);
     }
     members[0].write("nonsense").expect_err("invalid");
-    let points = "cpu,host=a value=99\nmemory,host=ahead value=1 7258118400000000000";
-    reported(&members, &MISTAKES, || influxd.write("telegraf", points));
+    // A wrong clock runs, too. Points with the same time would be repeats.
+    let mut wrong_time = 7_258_118_400_000_000_000_i64;
+    reported(&members, &MISTAKES, || {
+        wrong_time += 1_000_000;
+        let points = format!("cpu,host=a value=99\nmemory,host=ahead value=1 {wrong_time}");
+        influxd.write("telegraf", &points);
+    });
     let doctor = members[0].ctl(&["doctor"]);
     assert_eq!(doctor.code, Some(1), "{doctor:?}");
     for named in ["task ahead keeps dropping points", "memory,host=ahead (", "has Asia/Tokyo"] {
