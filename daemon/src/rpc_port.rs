@@ -145,7 +145,7 @@ impl Port {
             }
             Some(Request::Compare(request)) => {
                 let influxdb_up_for = self.app.tasks.runner.context.influxdbs.up_for();
-                let page = self.app.ingest.write_log.write().serve(clock::elapsed(), request);
+                let page = self.app.ingest.write_log.write().serve(clock::instant(), request);
                 Ok(Reply::Log(rpc::LogPage { influxdb_up_for, ..page }))
             }
             _ => Ok(reply),

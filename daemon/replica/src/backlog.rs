@@ -7,6 +7,8 @@ use std::time::Duration;
 use member::Now;
 use model::{Point, Time};
 
+use crate::Instant;
+
 /// Points of this age begin a backlog. Some sources always lag by ten minutes. InfluxDB 2 keeps points for a week, so
 /// older ones are an import or a test.
 const BEGINS: Range<Duration> = Duration::from_mins(15)..Duration::from_hours(7 * 24);
@@ -19,7 +21,7 @@ const PAUSE: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub(crate) struct Backlog {
-    ends: Duration,
+    ends: Instant,
 }
 
 impl Backlog {
@@ -33,14 +35,14 @@ impl Backlog {
     fn includes(&mut self, now: Now, time: Time) -> bool {
         let includes = self.times(now).contains(&time);
         if includes {
-            self.ends = now.elapsed + PAUSE;
+            self.ends = Instant::from(now) + PAUSE;
         }
         includes
     }
 
     /// The times of the points that belong to a backlog.
     fn times(&self, now: Now) -> Range<Time> {
-        let youngest = if now.elapsed < self.ends { CONTINUES } else { BEGINS.start };
+        let youngest = if Instant::from(now) < self.ends { CONTINUES } else { BEGINS.start };
         let ago = |age: Duration| now.wall.minus(model::Duration(age.as_nanos() as i64));
         ago(BEGINS.end)..ago(youngest)
     }

@@ -4,23 +4,12 @@
 //! other member answers, or after it has become clear that none does. Then the member is *cut off*.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use model::MemberId;
 use rpc::{CompareRequest, LogPosition};
 
-/// Call [`crate::WriteLog::tick`] at this interval.
-pub const COMPARE_INTERVAL: Duration = Duration::from_millis(250);
-/// A comparison is good for this long. A process that does not run for longer has stalled.
-const VALID: Duration = Duration::from_secs(1);
-/// A member is cut off after its comparisons have failed for this long, or at once if all others are down.
-const CUT_OFF_AFTER: Duration = Duration::from_secs(3);
-/// When its network returns, a member reaches all others within this time after the first.
-const RECONNECT_TIME: Duration = Duration::from_secs(3);
-/// A member goes on comparing for this long after its last write, because the next one may be the one it misses.
-const AFTER_WRITE: Duration = Duration::from_mins(1);
-/// It compares for this long after it was asked to.
-const ON_REQUEST: Duration = Duration::from_secs(2);
+use crate::Instant;
+use crate::timing::{GRACE, NO_ANSWER, RETENTION};
 
 /// Another member of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,16 +38,16 @@ struct PeerContact {
     /// How far this member has read the peer's log.
     read: Option<LogPosition>,
     /// The start of the comparison that is in progress.
-    open: Option<Duration>,
+    open: Option<Instant>,
     /// The start of the last comparison, if it failed.
-    failed: Option<Duration>,
+    failed: Option<Instant>,
     /// The end of the last comparison that succeeded, or of a stall right after it.
-    answered: Option<Duration>,
+    answered: Option<Instant>,
 }
 
 impl PeerContact {
-    fn answers(&self, now: Duration) -> bool {
-        self.failed.is_none() && self.answered.is_some_and(|at| now <= at + VALID)
+    fn answers(&self, now: Instant) -> bool {
+        self.failed.is_none() && self.answered.is_some_and(|at| now <= at + GRACE)
     }
 }
 
@@ -69,31 +58,33 @@ enum CutOff {
     HasNetwork,
 }
 
+/// Which other members answer this one.
 #[derive(Debug, Default)]
-pub(crate) struct Contact {
+pub struct Contact {
     peers: BTreeMap<MemberId, PeerContact>,
     /// The last time at which the process was known to run.
-    running: Duration,
+    running: Instant,
     /// Until then, this member asks the others to compare, too.
-    writing_until: Duration,
-    requested_until: Duration,
+    writing_until: Instant,
+    requested_until: Instant,
     /// The start of the latest comparison that succeeded. While there is nothing to compare, the last tick.
-    compared: Duration,
+    compared: Instant,
     /// Whatever arrives from then on waits for a comparison that begins later.
-    held_from: Duration,
+    held_from: Instant,
     cut_off: Option<CutOff>,
     /// The last time at which a peer answered that this member was removed.
-    refused: Option<Duration>,
+    refused: Option<Instant>,
     /// The end of the last stall.
-    pub(crate) stalled: Option<Duration>,
+    pub(crate) stalled: Option<Instant>,
     /// The last time at which the member ceased to be cut off.
-    pub(crate) reconnected: Option<Duration>,
+    reconnected: Option<Instant>,
     /// The same, unless it was its only peer that was away, for a restart.
-    pub(crate) returned: Option<Duration>,
+    pub(crate) returned: Option<Instant>,
 }
 
 impl Contact {
-    pub(crate) fn set_peers(&mut self, now: Duration, peers: &[Peer]) {
+    /// Sets the other members of the cluster.
+    pub fn set_peers(&mut self, now: Instant, peers: &[Peer]) {
         if self.peers.is_empty() {
             self.running = now;
             self.compared = now;
@@ -111,22 +102,24 @@ impl Contact {
         !self.peers.is_empty()
     }
 
-    pub(crate) fn note_write(&mut self, now: Duration) {
-        self.writing_until = now + AFTER_WRITE;
+    pub(crate) fn note_write(&mut self, now: Instant) {
+        self.writing_until = now + RETENTION;
     }
 
-    pub(crate) fn hold_from(&mut self, now: Duration) {
+    pub(crate) fn hold_from(&mut self, now: Instant) {
         if self.held_from <= self.compared {
             self.held_from = now;
         }
     }
 
-    pub(crate) fn request(&mut self, now: Duration) {
-        self.requested_until = now + ON_REQUEST;
+    /// Makes even an idle member compare for a while, to find out which members answer.
+    pub fn compare_soon(&mut self, now: Instant) {
+        self.requested_until = now + 2 * GRACE;
     }
 
-    pub(crate) fn note_running(&mut self, now: Duration) {
-        if now > self.running + VALID && self.has_peers() {
+    /// Notes that the process has not stalled, even if it is so busy that the next tick is late.
+    pub fn note_running(&mut self, now: Instant) {
+        if now > self.running + GRACE && self.has_peers() {
             self.stalled = Some(now);
             for peer in self.peers.values_mut() {
                 peer.answered = peer.answers(self.running).then_some(now);
@@ -136,7 +129,7 @@ impl Contact {
         self.running = self.running.max(now);
     }
 
-    pub(crate) fn tick(&mut self, now: Duration) -> Vec<(MemberId, CompareRequest)> {
+    pub(crate) fn tick(&mut self, now: Instant) -> Vec<(MemberId, CompareRequest)> {
         self.note_running(now);
         let is_writing = now < self.writing_until;
         let is_wanted = is_writing || now < self.requested_until;
@@ -164,8 +157,8 @@ impl Contact {
     }
 
     /// True if this member has just ceased to be cut off, and some peers have yet to answer.
-    pub(crate) fn is_reconnecting(&self, now: Duration) -> bool {
-        self.returned.is_some_and(|at| now < at + RECONNECT_TIME)
+    pub(crate) fn is_reconnecting(&self, now: Instant) -> bool {
+        self.returned.is_some_and(|at| now < at + NO_ANSWER)
             && self.peers.values().any(|peer| peer.failed.is_some())
     }
 
@@ -174,12 +167,12 @@ impl Contact {
     }
 
     /// Ends the comparison with a peer. Returns its start, unless a stall of this member has spoilt it.
-    pub(crate) fn end_comparison(&mut self, now: Duration, id: MemberId) -> Option<Duration> {
+    pub(crate) fn end_comparison(&mut self, now: Instant, id: MemberId) -> Option<Instant> {
         let began = self.peers.get_mut(&id)?.open.take()?;
-        (now <= self.running + VALID && self.stalled <= Some(began)).then_some(began)
+        (now <= self.running + GRACE && self.stalled <= Some(began)).then_some(began)
     }
 
-    pub(crate) fn succeeded(&mut self, now: Duration, id: MemberId, began: Duration, log: u64) {
+    pub(crate) fn succeeded(&mut self, now: Instant, id: MemberId, began: Instant, log: u64) {
         let Some(peer) = self.peers.get_mut(&id) else { return };
         peer.failed = None;
         peer.answered = Some(now);
@@ -194,22 +187,26 @@ impl Contact {
         }
     }
 
-    pub(crate) fn failed(&mut self, now: Duration, id: MemberId, began: Duration) {
+    pub(crate) fn failed(&mut self, now: Instant, id: MemberId, began: Instant) {
         if let Some(peer) = self.peers.get_mut(&id) {
             peer.failed = Some(began);
         }
         let tried_since = self.compared.max(self.stalled.unwrap_or_default());
-        if !self.is_in_contact() && (!self.is_any_up() || tried_since + CUT_OFF_AFTER <= now) {
+        if !self.is_in_contact() && (!self.is_any_up() || tried_since + NO_ANSWER <= now) {
             self.cut_off.get_or_insert(CutOff::MayBeOffline);
         }
     }
 
-    pub(crate) fn refused(&mut self, now: Duration) {
+    /// Ends a comparison that was refused because this member has been removed. The others are
+    /// there, so tasks wait until the member has left. Waiting deliveries fail, because it cannot
+    /// leave before they have ended.
+    pub fn handle_removal(&mut self, now: Instant, from: MemberId) {
+        self.end_comparison(now, from);
         self.refused = Some(now);
     }
 
     /// How far this member has read a peer's log.
-    pub(crate) fn read(&self, id: MemberId) -> Option<LogPosition> {
+    pub fn read(&self, id: MemberId) -> Option<LogPosition> {
         self.peers.get(&id)?.read
     }
 
@@ -219,20 +216,39 @@ impl Contact {
         }
     }
 
-    pub(crate) fn is_silent(&self, id: MemberId) -> bool {
+    /// True if the last comparison with that member failed.
+    pub fn is_silent(&self, id: MemberId) -> bool {
         self.peers.get(&id).is_some_and(|peer| peer.failed.is_some())
     }
 
-    pub(crate) fn is_cut_off(&self) -> bool {
+    /// True while no other member answers.
+    pub fn is_cut_off(&self) -> bool {
         self.cut_off.is_some()
     }
 
-    pub(crate) fn may_be_offline(&self) -> bool {
+    /// True if this member is cut off, and has not reached a receiver since. Deliveries then need
+    /// new connections, because an open one would work unchecked when the network returns.
+    pub fn may_be_offline(&self) -> bool {
         self.cut_off == Some(CutOff::MayBeOffline)
     }
 
+    /// True if some other member answers comparisons, even if gossip has it down.
+    pub fn is_answered(&self) -> bool {
+        !self.answering().is_empty()
+    }
+
+    /// The last time at which this member ceased to be cut off.
+    pub fn reconnected(&self) -> Option<Instant> {
+        self.reconnected
+    }
+
+    /// Decides if a delivery that has failed before, and is `due`, may be tried again.
+    pub fn clear_retry(&self, due: Instant) -> Clearance {
+        self.clear(due, due)
+    }
+
     /// Clears a delivery that began at `began` if the others did not answer after `ready`.
-    pub(crate) fn clear(&self, began: Duration, ready: Duration) -> Clearance {
+    fn clear(&self, began: Instant, ready: Instant) -> Clearance {
         let is_refused = self.is_cut_off() && self.refused > Some(began);
         if self.reconnected > Some(began) || is_refused {
             Clearance::Abort
@@ -243,8 +259,9 @@ impl Contact {
         }
     }
 
-    pub(crate) fn clear_connection(&mut self, began: Duration, connected: Duration) -> Clearance {
-        let ready = if self.may_be_offline() { connected } else { Duration::ZERO };
+    /// Decides if a connection to a receiver, opened between these two times, may be used.
+    pub fn clear_connection(&mut self, began: Instant, connected: Instant) -> Clearance {
+        let ready = if self.may_be_offline() { connected } else { Instant::START };
         let clearance = self.clear(began, ready);
         if clearance == Clearance::Send && self.is_cut_off() {
             self.cut_off = Some(CutOff::HasNetwork);
@@ -253,13 +270,13 @@ impl Contact {
     }
 
     /// Tasks may handle the points and timeouts from before this time.
-    pub(crate) fn cleared_until(&self) -> Duration {
+    pub(crate) fn cleared_until(&self) -> Instant {
         if !self.has_peers() {
-            return Duration::MAX;
+            return Instant::NEVER;
         }
         // The network may return at any moment, so only what came before the last failed comparisons is clear.
         let tried = self.peers.values().map(|peer| peer.failed).min().flatten();
-        let mut valid_until = self.compared + VALID;
+        let mut valid_until = self.compared + GRACE;
         if self.compared < self.held_from {
             valid_until = valid_until.min(self.held_from);
         }

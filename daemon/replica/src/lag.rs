@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use model::Str;
 
+use crate::Instant;
+use crate::timing::{GRACE, MAX_COPY_PAUSE};
+
 /// A task that falls behind again within this time has never really caught up.
 const SAME_EPISODE: Duration = Duration::from_mins(1);
 /// This many episodes within [`REMEMBERED`] are a problem.
 const TOO_OFTEN: usize = 3;
 const REMEMBERED: Duration = Duration::from_hours(1);
-/// The pause between two copies of an episode doubles from the first value to the second.
-const COPY_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(16));
 
 /// The reason why a task is behind.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,19 +59,19 @@ pub struct Lag {
     falls: Option<Box<Falls>>,
     copy_pause: Duration,
     /// The next copy starts no earlier than this.
-    pub(crate) copy_after: Duration,
+    pub(crate) copy_after: Instant,
 }
 
 #[derive(Clone, Debug)]
 struct Falls {
     /// The beginnings of the latest episodes, oldest first.
-    episodes: VecDeque<Duration>,
-    last: Duration,
+    episodes: VecDeque<Instant>,
+    last: Instant,
     cause: Cause,
 }
 
 impl Lag {
-    pub(crate) fn fell_behind(&mut self, now: Duration, cause: Cause) {
+    pub(crate) fn fell_behind(&mut self, now: Instant, cause: Cause) {
         let is_new = self.falls.as_ref().is_none_or(|falls| falls.last + SAME_EPISODE < now);
         let mut episodes = self.falls.take().map(|falls| falls.episodes).unwrap_or_default();
         if is_new {
@@ -83,13 +84,13 @@ impl Lag {
         self.falls = Some(Box::new(Falls { episodes, last: now, cause }));
     }
 
-    pub(crate) fn copied(&mut self, now: Duration) {
-        self.copy_pause = (2 * self.copy_pause).clamp(COPY_PAUSES.0, COPY_PAUSES.1);
+    pub(crate) fn copied(&mut self, now: Instant) {
+        self.copy_pause = (2 * self.copy_pause).clamp(GRACE, MAX_COPY_PAUSE);
         self.copy_after = now + self.copy_pause;
     }
 
     /// The latest cause, if the task has kept falling behind for over a minute, or does so again and again.
-    pub fn lasting_cause(&self, now: Duration) -> Option<&Cause> {
+    pub fn lasting_cause(&self, now: Instant) -> Option<&Cause> {
         let Falls { episodes, last, cause } = self.falls.as_deref()?;
         let began = *episodes.back()?;
         let is_long = began + SAME_EPISODE < *last && now < *last + SAME_EPISODE;
@@ -116,9 +117,9 @@ mod tests {
         for (falls, now, is_problem) in cases {
             let mut lag = Lag::default();
             for at in falls {
-                lag.fell_behind(Duration::from_secs(*at), Cause::Stall);
+                lag.fell_behind(Instant::START + Duration::from_secs(*at), Cause::Stall);
             }
-            let found = lag.lasting_cause(Duration::from_secs(now));
+            let found = lag.lasting_cause(Instant::START + Duration::from_secs(now));
             assert_eq!(found.is_some(), is_problem, "{falls:?} at {now}");
         }
     }

@@ -11,19 +11,25 @@
 mod backlog;
 mod catch_up;
 mod contact;
+mod inbox;
+mod instant;
 mod lag;
 mod replica;
 mod search;
 mod state;
+mod timing;
 mod write_log;
 
 #[cfg(test)]
 mod tests;
 
 pub use catch_up::{Gap, Read, Slice};
-pub use contact::{COMPARE_INTERVAL, Clearance, Peer};
+pub use contact::{Clearance, Contact, Peer};
+pub use inbox::Points;
+pub use instant::Instant;
 pub use lag::{Cause, Lag};
-pub use replica::{Output, Points, Replica, StateOffer, Stop};
+pub use replica::{Output, Replica, StateOffer, Stop};
 pub use search::{Ask, Response};
 pub use state::{State, StoredSnapshot, TaskSpec};
-pub use write_log::{Dbrp, Logged, Probe, RETENTION, WriteLog, fingerprint};
+pub use timing::{COMPARE_INTERVAL, RETENTION};
+pub use write_log::{Dbrp, Logged, Probe, WriteLog, fingerprint};

@@ -7,15 +7,10 @@ use std::time::Duration;
 use model::MemberId;
 use rpc::{LogPosition, Standing, StateRequest};
 
+use crate::Instant;
 use crate::state::State;
+use crate::timing::{COMPARE_INTERVAL, GRACE, MAX_WAIT, MIN_ROUND_PAUSE};
 use crate::write_log::Logged;
-
-/// The pause between two rounds doubles from the first value to the second.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(250));
-/// A task that may not copy again yet checks at this interval that there still is a member to copy from.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// A search ends after this time if members answer, but none of them sends its state.
-const MAX_WAIT: Duration = Duration::from_secs(30);
 
 /// Send `request` to the member that [`member::Member::next_source`] names, and pass the outcome to
 /// [`crate::Replica::handle_response`].
@@ -49,24 +44,30 @@ pub(crate) struct Search {
     /// The last write that this task has handled or dropped, or that came before the search. A copy must include it.
     pub(crate) needs: LogPosition,
     /// The time of the next ask; `None` while one is open.
-    pub(crate) next: Option<Duration>,
-    pub(crate) asked_at: Duration,
+    pub(crate) next: Option<Instant>,
+    pub(crate) asked_at: Instant,
     asked: Vec<MemberId>,
     /// In this round, a member may have a better state.
     has_hope: bool,
     pause: Duration,
     /// Since then, members have kept this one waiting for their state.
-    waiting_since: Option<Duration>,
+    waiting_since: Option<Instant>,
     /// Since then, none of them has answered. This is the first one that did not.
-    failing_since: Option<(Duration, MemberId)>,
+    failing_since: Option<(Instant, MemberId)>,
 }
 
 impl Search {
-    pub(crate) fn new(begin: Duration, needs: LogPosition) -> Self {
-        let (asked, has_hope, pause, waiting_since, failing_since) = Default::default();
-        let next = Some(begin);
-        let asked_at = begin;
-        Self { needs, next, asked_at, asked, has_hope, pause, waiting_since, failing_since }
+    pub(crate) fn new(begin: Instant, needs: LogPosition) -> Self {
+        Self {
+            needs,
+            next: Some(begin),
+            asked_at: begin,
+            asked: Vec::new(),
+            has_hope: false,
+            pause: Duration::ZERO,
+            waiting_since: None,
+            failing_since: None,
+        }
     }
 
     /// A copy must also include the backlog that arrives before the first ask.
@@ -77,7 +78,7 @@ impl Search {
     }
 
     /// Opens an ask if one is due. Returns the members to skip.
-    pub(crate) fn ask(&mut self, now: Duration) -> Option<Vec<MemberId>> {
+    pub(crate) fn ask(&mut self, now: Instant) -> Option<Vec<MemberId>> {
         self.next.take_if(|at| *at <= now)?;
         self.asked_at = now;
         Some(self.asked.clone())
@@ -92,11 +93,12 @@ impl Search {
     /// members that are not `answering` comparisons, and takes no copy before `copy_after`.
     pub(crate) fn goes_on(
         &mut self,
-        now: Duration,
+        now: Instant,
         response: &Response,
         own: Standing,
         answering: &[MemberId],
-        (patience, copy_after): (Duration, Duration),
+        patience: Duration,
+        copy_after: Instant,
     ) -> bool {
         let member = match *response {
             Response::Absent(member) => member,
@@ -118,7 +120,7 @@ impl Search {
                 member
             }
             Response::Running if self.asked_at < copy_after => {
-                *self = Self::new(copy_after.min(now + CHECK_INTERVAL), self.needs);
+                *self = Self::new(copy_after.min(now + GRACE), self.needs);
                 return true;
             }
             Response::Running => {
@@ -142,8 +144,8 @@ impl Search {
         self.failing_since.map(|(_, member)| member)
     }
 
-    fn next_round(&mut self, now: Duration, patience: Duration) -> bool {
-        self.pause = (2 * self.pause).clamp(PAUSES.0, PAUSES.1);
+    fn next_round(&mut self, now: Instant, patience: Duration) -> bool {
+        self.pause = (2 * self.pause).clamp(MIN_ROUND_PAUSE, COMPARE_INTERVAL);
         self.next = Some(now + self.pause);
         self.has_hope = false;
         self.asked.clear();

@@ -45,7 +45,7 @@ struct Host {
 
 impl Host {
     /// Host number `n`, on which the task is about to start.
-    fn starting(n: usize, now: Duration) -> Self {
+    fn starting(n: usize, now: Instant) -> Self {
         let log = WriteLog::new(n as u64);
         let spec = spec(n);
         let replica = Replica::starting(spec.clone(), spec.start().expect("valid"), at(now), &log);
@@ -56,7 +56,7 @@ impl Host {
 }
 
 struct Cluster {
-    now: Duration,
+    now: Instant,
     hosts: Vec<Host>,
     /// The pairs of hosts that cannot reach each other, the lower number first.
     cut: Vec<(usize, usize)>,
@@ -93,7 +93,8 @@ fn spec(n: usize) -> Arc<TaskSpec> {
     Arc::new(TaskSpec { key: 1, patience: 10 * SECOND, ..TaskSpec::new(plan, settings, id(n)) })
 }
 
-fn at(elapsed: Duration) -> Now {
+fn at(instant: Instant) -> Now {
+    let elapsed = instant.since(Instant::START);
     Now { elapsed, wall: Time(1_600_000_000_000_000_000 + elapsed.as_nanos() as i64) }
 }
 
@@ -108,7 +109,8 @@ impl Cluster {
     }
 
     /// The task is about to start on hosts that have been up for this long.
-    fn starting(hosts: usize, now: Duration) -> Self {
+    fn starting(hosts: usize, uptime: Duration) -> Self {
+        let now = Instant::START + uptime;
         let hosts = (0..hosts).map(|n| Host::starting(n, now)).collect();
         Self { now, hosts, cut: Vec::new(), written: 0, raised: Vec::new(), comparisons: 0 }
     }
@@ -153,11 +155,11 @@ impl Cluster {
         for _ in 0..time.as_millis() / STEP.as_millis() {
             for n in (0..self.hosts.len()).filter(|n| self.answers(*n)).collect::<Vec<_>>() {
                 self.work(n);
-                if self.now.as_millis().is_multiple_of(COMPARE_INTERVAL.as_millis()) {
+                if at(self.now).elapsed.as_millis().is_multiple_of(COMPARE_INTERVAL.as_millis()) {
                     self.compare(n);
                 }
             }
-            self.now += STEP;
+            self.now = self.now + STEP;
         }
     }
 
@@ -168,7 +170,7 @@ impl Cluster {
     fn compare(&mut self, n: usize) {
         let peer = |other: usize| Peer { id: id(other), is_up: self.is_up(other) };
         let (now, peers): (_, Vec<Peer>) = (self.now, self.others(n).map(peer).collect());
-        self.hosts[n].log.set_peers(now, &peers);
+        self.hosts[n].log.contact.set_peers(now, &peers);
         for (member, request) in self.hosts[n].log.tick(now) {
             let other = self.others(n).find(|other| id(*other) == member).expect("a peer");
             let page = self.reaches(n, other).then(|| self.hosts[other].log.serve(now, request));
@@ -296,7 +298,7 @@ fn if_all_members_are_behind_the_one_that_missed_least_goes_on() {
 #[test]
 fn if_all_members_stall_one_goes_on_and_the_others_copy_it() {
     let mut cluster = Cluster::start(3);
-    cluster.now += 3 * SECOND;
+    cluster.now = cluster.now + 3 * SECOND;
     cluster.written = 6;
     for (n, backlog) in [[6, 4, 5], [5, 6, 4], [4, 6, 5]].into_iter().enumerate() {
         for number in backlog {
@@ -464,8 +466,8 @@ fn a_stall_does_not_change_which_members_count_as_answering() {
         cluster.hosts[1].is_paused = !is_reachable;
         cluster.run(SECOND / 2);
         let log = &mut cluster.hosts[0].log;
-        log.note_running(cluster.now + 5 * SECOND);
-        assert_eq!(log.has_contact(), is_reachable);
+        log.contact.note_running(cluster.now + 5 * SECOND);
+        assert_eq!(log.contact.is_answered(), is_reachable);
     }
 }
 
@@ -475,7 +477,11 @@ fn a_member_that_is_cut_off_checks_its_connections_until_it_has_reached_a_receiv
     let mut cluster = Cluster::start(2);
     let ask = |cluster: &mut Cluster, at| {
         let log = &mut cluster.hosts[0].log;
-        (log.clear_retry(at), log.clear_connection(at, at), log.may_be_offline())
+        (
+            log.contact.clear_retry(at),
+            log.contact.clear_connection(at, at),
+            log.contact.may_be_offline(),
+        )
     };
     let connect = |cluster: &mut Cluster| (cluster.now, ask(cluster, cluster.now));
     assert_eq!(connect(&mut cluster).1, (Send, Send, false));

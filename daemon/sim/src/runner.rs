@@ -7,7 +7,7 @@ use std::time::Duration;
 use member::Callee;
 use model::{MemberId, Str};
 use notify::Attempt;
-use replica::{Replica, Response, WriteLog};
+use replica::{Instant, Replica, Response, WriteLog};
 use rpc::{LogPage, StateReply};
 
 use crate::fleet::Batch;
@@ -69,7 +69,7 @@ pub(crate) enum Job {
     /// A need of the task with this [`SimulatedTask::start`] is met.
     Supply(Str, u64, Supply),
     /// Go on with an attempt that has been waiting since then, by the clock of its process.
-    Send(Box<Attempt>, Stage, Duration),
+    Send(Box<Attempt>, Stage, Instant),
 }
 
 #[derive(Debug)]
@@ -108,7 +108,7 @@ pub(crate) enum Stage {
     /// The network, to connect.
     Connecting,
     /// Clearance for the connection that was made at this time.
-    Connected(Duration),
+    Connected(Instant),
     /// The network, for a request that is already on an open connection.
     Sending,
 }

@@ -49,14 +49,14 @@ impl Comparison {
                     let peer = |other: &Callee| Peer { id: other.member, is_up: other.is_up };
                     others = found;
                     let peers: Vec<Peer> = others.iter().map(peer).collect();
-                    self.log.write().set_peers(clock::elapsed(), &peers);
+                    self.log.write().contact.set_peers(clock::instant(), &peers);
                 }
                 Some(Ok((from, answer))) = calls.join_next() => self.end(from, answer),
             }
             self.log.compared();
             let (is_cut_off, is_in_doubt) = {
                 let log = self.log.read();
-                (log.is_cut_off(), log.is_in_doubt(clock::elapsed()))
+                (log.contact.is_cut_off(), log.is_in_doubt(clock::instant()))
             };
             if std::mem::replace(&mut was_cut_off, is_cut_off) != is_cut_off {
                 self.member.tell(Input::CutOff(is_cut_off));
@@ -68,7 +68,7 @@ impl Comparison {
     }
 
     fn begin(&self, others: &[Callee], calls: &mut JoinSet<(MemberId, Option<Answer>)>) {
-        let requests = self.log.write().tick(clock::elapsed());
+        let requests = self.log.write().tick(clock::instant());
         for (id, request) in requests {
             let other = others.iter().find(|other| other.member == id);
             let other = other.expect("the log knows only these members").clone();
@@ -83,12 +83,12 @@ impl Comparison {
                 Some(page)
             }
             Some(Err(Refusal::Removed { .. })) => {
-                return self.log.write().handle_removal(clock::elapsed(), from);
+                return self.log.write().contact.handle_removal(clock::instant(), from);
             }
             _ => None,
         };
         let subscribes = |dbrp: &Dbrp| self.subscriptions.includes(dbrp);
-        self.log.write().handle_page(clock::elapsed(), from, page, subscribes);
+        self.log.write().handle_page(clock::instant(), from, page, subscribes);
     }
 }
 

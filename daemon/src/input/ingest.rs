@@ -309,7 +309,7 @@ impl Ingest {
         let shares = matches.map(|it| it.share(points)).unwrap_or_default();
         let _order = self.order.lock();
         let now = clock::elapsed();
-        let write = self.write_log.write().add(now, dbrp, kind, fingerprint);
+        let write = self.write_log.write().add(clock::instant(), dbrp, kind, fingerprint);
         let mut full = Vec::new();
         for (key, points) in shares {
             let Some(Target { inbox, feed }) = routes.targets.get(&key) else { continue };

@@ -28,7 +28,11 @@ impl SharedLog {
         let log = Arc::<Self>::default();
         let weak = Arc::downgrade(&log);
         let watch = move || {
-            while weak.upgrade().map(|log| log.write().note_running(clock::elapsed())).is_some() {
+            while weak
+                .upgrade()
+                .map(|log| log.write().contact.note_running(clock::instant()))
+                .is_some()
+            {
                 thread::sleep(COMPARE_INTERVAL);
             }
         };

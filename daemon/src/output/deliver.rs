@@ -86,9 +86,10 @@ struct RunningAttempt {
 impl RunningAttempt {
     async fn run(self, saved: impl Future<Output = ()>) {
         let token = self.attempt.token;
-        let due = clock::elapsed();
+        let due = clock::instant();
         if self.attempt.number > 1
-            && let Err(why) = self.services.write_log.clearance(|log| log.clear_retry(due)).await
+            && let Err(why) =
+                self.services.write_log.clearance(|log| log.contact.clear_retry(due)).await
         {
             return self.member.tell(Input::Attempted { token, outcome: retryable(why) });
         }

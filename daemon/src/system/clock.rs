@@ -41,6 +41,11 @@ pub(crate) fn elapsed() -> Duration {
     ORIGIN.get_or_init(Instant::now).elapsed()
 }
 
+/// The present moment, for tasks and the write log.
+pub(crate) fn instant() -> replica::Instant {
+    replica::Instant::START + elapsed()
+}
+
 /// Notices when the wall clock is set, by comparing it with the monotonic clock.
 #[derive(Debug)]
 pub(crate) struct Steps {

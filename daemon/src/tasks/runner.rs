@@ -350,7 +350,7 @@ impl Runner {
         };
         let stopping = |_| TaskError::Failed("this member is shutting down".into());
         let (member, is_alone) = self.member.look(look).await.map_err(stopping)?;
-        let is_alone = (is_alone && !self.ingest.write_log.read().has_contact())
+        let is_alone = (is_alone && !self.ingest.write_log.read().contact.is_answered())
             || self.reads_statistics(definition);
         let spec = Arc::new(self.spec(definition, member)?);
         let id = spec.settings.task_id.clone();

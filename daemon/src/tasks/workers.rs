@@ -282,7 +282,7 @@ impl Loop {
                     running.agents = agents;
                     running.is_saved.set(false);
                 }
-                let now = clock::elapsed();
+                let now = clock::instant();
                 let replica = &mut running.replica;
                 match *supply {
                     Supply::Response(it) => {
@@ -321,7 +321,7 @@ impl Loop {
             }
             Job::Dropped { key } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
-                    running.replica.handle_dropped(clock::elapsed(), &self.host.log().read());
+                    running.replica.handle_dropped(clock::instant(), &self.host.log().read());
                 }
             }
             Job::LevelsChanged { key } => {
@@ -342,7 +342,7 @@ impl Loop {
                 reservation: _reservation,
             } => {
                 if let Some(running) = self.tasks.get_mut(&key).filter(|r| r.run == run) {
-                    running.replica.handle_answer(clock::elapsed(), token, answer);
+                    running.replica.handle_answer(clock::instant(), token, answer);
                     self.run_slice(key);
                 }
             }
@@ -399,11 +399,11 @@ impl Loop {
         let Some(running) = self.tasks.get_mut(&key) else { return false };
         let now = clock::both();
         let host = &*self.host;
-        running.replica.check(now.elapsed, &host.log().read());
+        running.replica.check(now.into(), &host.log().read());
         let has_room = host.has_room(running);
         let takes_points = has_room && running.agents.iter().all(Agent::has_room);
         let mut has_run = running.replica.step(now, if takes_points { SLICE } else { 0 }, host);
-        let is_held = running.replica.is_held(now.elapsed);
+        let is_held = running.replica.is_held(now.into());
         if is_held {
             running.feed.widen();
         }
@@ -481,7 +481,8 @@ impl Loop {
         } else {
             self.busy.remove(&key);
         }
-        let timeout = running.replica.poll_timeout(clock::both());
+        let timeout =
+            running.replica.poll_timeout(clock::both()).map(|at| at.since(replica::Instant::START));
         if timeout
             .zip(running.timeout)
             .is_none_or(|(new, old)| new.abs_diff(old) > TIMEOUT_PRECISION)

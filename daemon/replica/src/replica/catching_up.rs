@@ -1,58 +1,49 @@
 //! The phase in which a task that has no member to copy from reads what it lacks. [`CatchUp`] has the details.
 
-use std::time::Duration;
-
 use engine::{SnapshotOrigin, Task, World};
 use member::Now;
 
-use super::{Output, Phase, Replica};
+use super::{Event, Output, Phase, Replica};
 use crate::catch_up::{CatchUp, Progress, Slice};
-use crate::write_log::GRACE;
-
-/// Live points wait no longer than this.
-const MAX_TIME: Duration = Duration::from_mins(2);
-
-/// After a restart, a task that reads the results of another one lets that catch up for this long.
-const HEAD_START: Duration = Duration::from_secs(10);
+use crate::timing::{GRACE, HEAD_START, MAX_READ_TIME};
+use crate::{Instant, WriteLog};
 
 pub(super) struct CatchingUp {
     /// `None` once it has begun.
-    pub(super) begins: Option<Duration>,
-    pub(super) deadline: Duration,
+    pub(super) begins: Option<Instant>,
+    pub(super) deadline: Instant,
     /// `None` before the first step, and between two stages.
     pub(super) stage: Option<CatchUp>,
-    /// Whatever went wrong until this time no longer matters when the phase ends.
-    settled: Duration,
+    /// Writes that were missed before this time need no repair when the phase ends.
+    pub(super) settled: Instant,
 }
 
 impl Replica {
     /// Lets the task go on with its own state, after reading what that lacks.
-    pub(super) fn go_on(&mut self, now: Duration) {
+    pub(super) fn go_on(&mut self, now: Instant) -> Phase {
         let lacks_past = self.state.missed.is_some() || self.state.task.lookback().0 > 0;
         if self.spec.catch_up.0 > 0 && lacks_past {
             let was_down = self.state.missed.is_some_and(|it| it.origin != SnapshotOrigin::Peer);
             let begins = (was_down && self.spec.reads_results).then_some(now + HEAD_START);
-            self.phase = Phase::CatchingUp(Box::new(CatchingUp {
+            Phase::CatchingUp(Box::new(CatchingUp {
                 begins,
-                deadline: now + MAX_TIME,
+                deadline: now + MAX_READ_TIME,
                 stage: None,
                 settled: now,
-            }));
-            self.report_progress();
+            }))
         } else {
             if self.spec.settings.has_run {
                 self.state.task.lack_history_before(self.state.began, self.state.began);
             }
             self.state.task.take_history(None);
-            self.run_from(now);
+            self.run_from(now)
         }
     }
 
     /// Notes that no member has the writes that the task lacks.
-    pub(super) fn note_missed(&mut self, now: Now) {
-        let ago = |at: Duration| model::Duration(now.elapsed.saturating_sub(at).as_nanos() as i64);
-        let began = self.gap_began.map_or(self.ran_until, |at| now.wall.minus(ago(at)));
-        if !self.spec.is_batch() {
+    pub(super) fn note_missed(&mut self, now: Now, gap_began: Option<Instant>, log: &WriteLog) {
+        let began = gap_began.map_or(self.ran_until, |at| at.wall(now));
+        if !self.spec.is_batch() && self.lacking(log).next().is_some() {
             let since = began.min(self.ran_until);
             self.state.miss(&self.spec, since, self.ran_until, SnapshotOrigin::Peer);
         }
@@ -72,16 +63,14 @@ impl Replica {
         if let Phase::CatchingUp(phase) = &mut self.phase
             && let Some(stage) = &mut phase.stage
         {
-            let mut queued = self.inbox.iter().map(|it| &it.points[..]);
-            let first = queued.next().map(|points| &points[self.done..]);
-            stage.handle_slice(slice, &self.state, first.into_iter().chain(queued).flatten());
+            stage.handle_slice(slice, &self.state, self.inbox.points());
         }
     }
 
     /// Returns false if it has to wait.
     pub(super) fn catch_up(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
         let Phase::CatchingUp(phase) = &mut self.phase else { return false };
-        phase.begins.take_if(|at| *at <= now.elapsed);
+        phase.begins.take_if(|at| *at <= Instant::from(now));
         if phase.begins.is_some() {
             return false;
         }
@@ -90,16 +79,15 @@ impl Replica {
             phase.stage = CatchUp::begin(&mut self.state, &self.spec, now.wall, &mut gaps);
             if phase.stage.as_ref().is_some_and(|stage| stage.past().is_none()) {
                 // The read includes the writes that are overdue now.
-                phase.settled = now.elapsed + GRACE;
+                phase.settled = Instant::from(now) + GRACE;
             }
         }
         self.outputs.extend(gaps.into_iter().map(Output::Gap));
         let Some(stage) = &mut phase.stage else {
-            let settled = phase.settled;
-            self.run_from(settled);
+            self.transition(Event::CaughtUp);
             return true;
         };
-        if phase.deadline <= now.elapsed {
+        if phase.deadline <= Instant::from(now) {
             stage.fail("InfluxDB or the task was too slow");
         }
         if let Some((_, token, answer)) = self.answers.pop_front() {

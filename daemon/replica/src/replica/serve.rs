@@ -1,14 +1,13 @@
 //! Answers another member that looks for the state of the task.
 
-use std::time::Duration;
-
 use engine::{Snapshot, World};
 use member::Now;
 use model::{MemberId, Str};
 use rpc::{LogPage, LogPosition, StateReply, StateRequest, TaskState};
 
 use super::{Phase, Replica};
-use crate::write_log::{GRACE, WriteLog};
+use crate::timing::GRACE;
+use crate::{Instant, WriteLog};
 
 /// Maximum number of logs that a state names besides that of its own member. Only those of the last minute matter.
 const MAX_INHERITED: usize = 8;
@@ -32,7 +31,7 @@ impl StateOffer {
 impl Replica {
     /// Handles the rest of a write that the task has begun, because a copy includes only whole writes.
     pub fn finish_write(&mut self, now: Now, world: &dyn World) {
-        while self.done > 0 && self.take_points(now, usize::MAX, world) {}
+        while self.inbox.has_begun() && self.take_points(now, usize::MAX, world) {}
     }
 
     /// Returns the state for member `from`, or else the reply. Check and step first, then call
@@ -46,39 +45,36 @@ impl Replica {
     ) -> Result<StateOffer, StateReply> {
         match self.phase {
             _ if request.key != self.spec.key => return Err(StateReply::Absent),
-            Phase::Stopping { .. } => return Err(StateReply::Absent),
+            Phase::Stopping(_) | Phase::Cancelled { .. } => return Err(StateReply::Absent),
             Phase::Running if request.since.is_some_and(|since| since < self.state.gap.1) => {
                 self.better_source = Some(from);
                 return Err(StateReply::Absent);
             }
             Phase::Running => {}
             Phase::CatchingUp(_) => return Err(StateReply::Running),
-            _ => return Err(StateReply::Quiet(self.standing(now.elapsed, log))),
+            _ => return Err(StateReply::Quiet(self.standing(Instant::from(now), log))),
         }
-        let is_in_order = self.inbox.front().is_none_or(|it| it.write.number > self.sorted_until);
-        let is_ready = self.done == 0
-            && is_in_order
+        let is_ready = self.inbox.is_in_order()
             && !self.is_unconfirmed
-            && !self.is_ahead_of_log(now.elapsed, last, log);
+            && !self.is_ahead_of_log(Instant::from(now), last, log);
         let is_served =
             request.needs.is_some_and(|needs| is_ready && self.has_all(from, needs, last, log));
         let snapshot = is_served.then(|| self.snapshot(now.wall)).flatten();
         Ok(StateOffer {
             snapshot: snapshot.ok_or(StateReply::Running)?,
             includes: self.includes(last),
-            page: log.page(now.elapsed, request.read, usize::MAX),
+            page: log.page(Instant::from(now), request.read, usize::MAX),
         })
     }
 
     /// True if the state is a copy that includes writes which are still on their way to this task. The caller may not
     /// have heard from the source of that copy, and would handle them again.
-    fn is_ahead_of_log(&self, now: Duration, last: LogPosition, log: &WriteLog) -> bool {
-        let under_way =
-            log.overdue(self.dbrps(), now.saturating_sub(GRACE)).flat_map(|(_, all)| all);
+    fn is_ahead_of_log(&self, now: Instant, last: LogPosition, log: &WriteLog) -> bool {
+        let under_way = self.dbrps().iter().flat_map(|dbrp| log.overdue(dbrp, now - GRACE));
         under_way
-            .map(|(_, write)| write)
+            .map(|write| write.fingerprint)
             .chain(self.unhandled(last, log))
-            .any(|it| log.is_before(it, &self.state.includes))
+            .any(|it| log.known.is_before(it, &self.state.includes))
     }
 
     /// True if the state includes all writes that another member had logged by `needs`.
@@ -90,24 +86,25 @@ impl Replica {
         log: &WriteLog,
     ) -> bool {
         let is_read = |read: LogPosition| read.log == needs.log && read.number >= needs.number;
-        let overdue = self.lacking(log).flat_map(|(_, all)| all).map(|(_, write)| write);
+        let overdue = self.lacking(log).map(|write| write.fingerprint);
         let mut lacking = overdue.chain(self.unhandled(last, log));
         needs.number == 0
-            || (log.read(member).is_some_and(is_read)
-                && !lacking.any(|write| log.is_before(write, &[needs])))
+            || (log.contact.read(member).is_some_and(is_read)
+                && !lacking.any(|write| log.known.is_before(write, &[needs])))
     }
 
     /// The writes that this member has logged, and the task has yet to handle. Another thread logs
     /// them, so those after `last` may not have reached its queue.
     fn unhandled(&self, last: LogPosition, log: &WriteLog) -> impl Iterator<Item = u64> {
-        let queued = self.inbox.iter().map(|points| points.write.fingerprint);
-        queued.chain(log.fingerprints_after(last.number.max(self.last_write)))
+        let under_way =
+            log.own.after(last.number.max(self.inbox.last_write)).map(|(write, _)| *write);
+        self.inbox.writes().chain(under_way).map(|write| write.fingerprint)
     }
 
     fn includes(&self, last: LogPosition) -> Vec<LogPosition> {
-        let number = match self.inbox.front() {
-            Some(next) => next.write.number.saturating_sub(1),
-            None => last.number.max(self.last_write),
+        let number = match self.inbox.first() {
+            Some(next) => next.number.saturating_sub(1),
+            None => last.number.max(self.inbox.last_write),
         };
         let inherited = self.state.includes.iter().filter(|it| it.log != last.log);
         let inherited = inherited.take(MAX_INHERITED).copied();

@@ -1,14 +1,14 @@
 //! Gives a task its points, timeouts and responses, as far as they are cleared.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use engine::{Sending, SeriesKey, Task, World};
 use member::Now;
 use model::{Point, Time};
 use rpc::WriteKind;
 
-use super::{Phase, Points, Replica, Stop};
+use super::{Phase, Replica, Stop};
+use crate::Instant;
 
 impl Replica {
     /// Handles the oldest response, timeout or points, but at most `limit` points. Returns false if none may be handled.
@@ -16,7 +16,7 @@ impl Replica {
         if self.is_catching_up() {
             return self.catch_up(now, limit, world);
         }
-        if !self.is_held(now.elapsed) {
+        if !self.is_held(Instant::from(now)) {
             self.ran_until = now.wall;
         }
         if std::mem::take(&mut self.rechecks_levels) {
@@ -26,11 +26,11 @@ impl Replica {
             || self.time_out(now, world)
             || (self.state.task.wants_points() && self.take_points(now, limit, world));
         match self.phase {
-            Phase::Stopping { has_state: false, .. } => {}
-            Phase::Stopping { how: Stop::Restart, .. } => self.state.task.suspend(now.wall, world),
+            Phase::Cancelled { .. } => {}
+            Phase::Stopping(Stop::Restart) => self.state.task.suspend(now.wall, world),
             _ if !self.inbox.is_empty() => {}
-            Phase::Stopping { how: Stop::Remove, .. } => self.state.task.stop(now.wall, world),
-            Phase::Stopping { how: Stop::Suspend, .. } => self.state.task.suspend(now.wall, world),
+            Phase::Stopping(Stop::Remove) => self.state.task.stop(now.wall, world),
+            Phase::Stopping(Stop::Suspend) => self.state.task.suspend(now.wall, world),
             _ => {}
         }
         self.report_warm();
@@ -46,7 +46,7 @@ impl Replica {
 
     /// A timeout waits for the points that arrived before it. Otherwise a `deadman` would not count them.
     fn time_out(&mut self, now: Now, world: &dyn World) -> bool {
-        let is_due = self.next_timeout(now).is_some_and(|at| at <= now.elapsed);
+        let is_due = self.next_timeout(now).is_some_and(|at| at <= Instant::from(now));
         if is_due {
             let task = &mut self.state.task;
             let due = task.poll_timeout().unwrap_or(now.wall);
@@ -55,34 +55,37 @@ impl Replica {
         is_due
     }
 
-    pub(super) fn next_timeout(&self, now: Now) -> Option<Duration> {
+    pub(super) fn next_timeout(&self, now: Now) -> Option<Instant> {
         // A task that is stopping may have dropped its points.
         let is_running = matches!(self.phase, Phase::Running);
-        let at = now.at(self.state.task.poll_timeout().filter(|_| is_running)?);
-        let is_first = self.inbox.front().is_none_or(|points| at <= points.write.arrived);
-        (is_first && at.min(now.elapsed) < self.cleared_until.min(self.trusted_until)).then_some(at)
+        let at = Instant::of_wall(self.state.task.poll_timeout().filter(|_| is_running)?, now);
+        let is_first = self.inbox.first().is_none_or(|write| at <= write.arrived);
+        (is_first && at.min(Instant::from(now)) < self.cleared_until.min(self.trusted_until))
+            .then_some(at)
     }
 
     pub(super) fn take_points(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
-        let is_restarting = matches!(self.phase, Phase::Stopping { how: Stop::Restart, .. });
-        let is_clear = |next: &&Points| next.write.arrived < self.cleared_until;
-        let Some(next) = self.inbox.front().filter(is_clear) else { return false };
+        let is_restarting = matches!(self.phase, Phase::Stopping(Stop::Restart));
+        let Some(write) = self.inbox.first().filter(|write| write.arrived < self.cleared_until)
+        else {
+            return false;
+        };
         if limit == 0 || is_restarting {
             return false;
         }
-        let rest = &next.points[self.done..];
+        let rest = self.inbox.rest();
         let task = &mut self.state.task;
         let points = &rest[..rest.len().min(limit)];
         let (is_late, alike) = self.backlog.first_run(now, points);
         let points = &points[..alike];
-        if self.done == 0 {
+        if !self.inbox.has_begun() {
             task.begin_write();
         }
-        task.seen.is_fed_directly = next.write.kind != WriteKind::Subscription;
+        task.seen.is_fed_directly = write.kind != WriteKind::Subscription;
         if is_late {
             task.set_sending(Sending::Late, now.wall, world);
         }
-        self.done += if self.spec.catch_up.0 == 0 || task.seen.is_fed_directly {
+        let done = if self.spec.catch_up.0 == 0 || task.seen.is_fed_directly {
             task.continue_write(now.wall, points, world)
         } else {
             handle_subscribed(task, now.wall, points, world)
@@ -90,15 +93,8 @@ impl Replica {
         if is_late {
             task.set_sending(Sending::All, now.wall, world);
         }
-        if self.done == next.points.len() {
-            self.pop_points();
-        }
+        self.inbox.advance(done);
         true
-    }
-
-    pub(super) fn pop_points(&mut self) {
-        self.freed += self.inbox.pop_front().map_or(0, |points| points.bytes);
-        self.done = 0;
     }
 }
 

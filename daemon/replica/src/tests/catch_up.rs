@@ -99,7 +99,7 @@ impl Lab {
     }
 
     fn now(&self) -> member::Now {
-        at(Duration::from_secs(self.second))
+        at(Instant::START + Duration::from_secs(self.second))
     }
 
     fn start(&mut self, state: Option<State>) {
@@ -112,7 +112,7 @@ impl Lab {
     fn write(&self) -> String {
         let line = |host: &str, second: u64| {
             let skew = if host == "a" { self.skew.0 } else { 0 };
-            let time = at(Duration::from_secs(second)).wall.0 + skew;
+            let time = at(Instant::START + Duration::from_secs(second)).wall.0 + skew;
             format!("m,host={host} v={}i,n={second}i {time}\n", second / 23 % 2)
         };
         let is_due = self.second.is_multiple_of(50);
@@ -136,21 +136,21 @@ impl Lab {
             );
             let points: Arc<[_]> = points.expect("valid").into();
             self.stored.extend(points.iter().cloned());
-            let now = at(self.now().elapsed + Duration::from_millis(100));
+            let now = at(Instant::from(self.now()) + Duration::from_millis(100));
             if let Some(replica) = self.replica.as_mut().filter(|_| self.fault.is_none()) {
                 let print = fingerprint(&dbrp, 0, body.as_bytes());
-                let write = self.log.add(now.elapsed, &dbrp, WriteKind::Subscription, print);
+                let write = self.log.add(Instant::from(now), &dbrp, WriteKind::Subscription, print);
                 replica.handle_points(Points { write, points, bytes: 0 });
                 self.known = self.stored.len();
             }
             for quarter in 0..4 {
-                self.probe(now.elapsed + quarter * COMPARE_INTERVAL);
-                self.work(at(now.elapsed + quarter * COMPARE_INTERVAL));
+                self.probe(Instant::from(now) + quarter * COMPARE_INTERVAL);
+                self.work(at(Instant::from(now) + quarter * COMPARE_INTERVAL));
             }
         }
     }
 
-    fn probe(&mut self, now: Duration) {
+    fn probe(&mut self, now: Instant) {
         for dbrp in self.log.watch(now, &[dbrp()]) {
             let probe = match self.fault {
                 Some(Fault::Cut) => Probe::Unreachable,
@@ -167,13 +167,13 @@ impl Lab {
         let Some(mut replica) = self.replica.take() else { return };
         let mut is_busy = true;
         while is_busy {
-            replica.check(now.elapsed, &self.log);
+            replica.check(Instant::from(now), &self.log);
             is_busy = replica.step(now, 7, &self.topic);
             while let Some(output) = replica.poll_output() {
                 is_busy = true;
                 match output {
                     Output::Effect(Effect::Raise { body, .. }) => {
-                        let second = body.time.since(at(Duration::ZERO).wall).0 / 1_000_000_000;
+                        let second = body.time.since(at(Instant::START).wall).0 / 1_000_000_000;
                         self.sent.push(format!("{} {second:03} {}", body.id, body.level));
                         self.topic.0.borrow_mut().insert(body.id.to_string(), body.state());
                     }
@@ -375,7 +375,7 @@ fn a_task_that_is_restarted_while_it_is_behind_reads_what_it_lacks() {
     // This write ends the gap, so the task falls behind a second later.
     lab.run_until(71);
     let mut old = lab.replica.take().expect("it runs");
-    old.check(lab.now().elapsed + Duration::from_millis(1900), &lab.log);
+    old.check(Instant::from(lab.now()) + Duration::from_millis(1900), &lab.log);
     assert!(old.is_behind());
     old.stop(Stop::Restart);
     let (state, _) = old.into_parts();

@@ -39,7 +39,7 @@ fn a_task_goes_on_without_the_members_that_stay_silent() {
 fn with_influxdb() -> Arc<TaskSpec> {
     let spec = Arc::into_inner(spec(0)).expect("not shared");
     let catch_up = model::Duration::from_secs(60);
-    Arc::new(TaskSpec { catch_up, enabled: at(SECOND).wall, ..spec })
+    Arc::new(TaskSpec { catch_up, enabled: at(crate::Instant::START + SECOND).wall, ..spec })
 }
 
 #[test]

@@ -9,7 +9,7 @@ impl Cluster {
         self.hosts[0].is_paused = true;
         self.write(seconds, &[1, 2]);
         self.hosts[0].is_paused = false;
-        self.hosts[0].log.note_running(self.now);
+        self.hosts[0].log.contact.note_running(self.now);
         self.run(2 * STEP);
         for number in (first..=self.written).rev() {
             self.deliver(0, number, WriteKind::Cluster);

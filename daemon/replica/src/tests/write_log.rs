@@ -55,7 +55,7 @@ fn a_write_that_this_member_has_forgotten_is_not_missed() {
     cluster.deliver(1, 4, WriteKind::Cluster);
     cluster.write(40, &[0, 1]);
     // As after a removal, it reads the other log from the beginning.
-    cluster.hosts[0].log.set_peers(cluster.now, &[]);
+    cluster.hosts[0].log.contact.set_peers(cluster.now, &[]);
     cluster.write(3, &[0, 1]);
     assert_eq!(cluster.copies(), [0, 1]);
 }

@@ -47,7 +47,7 @@ impl World {
 
     /// A process that ends while it is cut off never learns which of its events are false.
     fn note_unconfirmed(&mut self, n: usize) {
-        if self.nodes[n].runner.log.is_cut_off() {
+        if self.nodes[n].runner.log.contact.is_cut_off() {
             for event in self.observed.events.values_mut() {
                 let is_own = event.raised.is_some_and(|(_, by)| by == n);
                 event.is_apart |= is_own && event.arrivals.is_empty();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use member::Input;
 use model::Str;
 use notify::{Attempt, Outcome};
-use replica::Clearance;
+use replica::{Clearance, Instant};
 
 use super::{Happening, Trap, World};
 use crate::node::note_overlap;
@@ -29,12 +29,13 @@ impl World {
         self.note(name.to_string().as_bytes());
         self.check_removed(n, &attempt, &name);
         let stage = if attempt.number > 1 { Stage::Retrying } else { self.take_connection(n) };
-        self.go_on_sending(n, Box::new(attempt), stage, self.moment(n).elapsed);
+        self.go_on_sending(n, Box::new(attempt), stage, Instant::from(self.moment(n)));
     }
 
     fn take_connection(&mut self, n: usize) -> Stage {
         let runner = &mut self.nodes[n].runner;
-        let is_open = !runner.log.may_be_offline() && std::mem::take(&mut runner.is_connected);
+        let is_open =
+            !runner.log.contact.may_be_offline() && std::mem::take(&mut runner.is_connected);
         if is_open { Stage::Sending } else { Stage::Connecting }
     }
 
@@ -43,21 +44,21 @@ impl World {
         n: usize,
         attempt: Box<Attempt>,
         stage: Stage,
-        began: Duration,
+        began: Instant,
     ) {
         let is_offline = self.network.offline.contains(&n);
-        let now = self.moment(n).elapsed;
+        let now = Instant::from(self.moment(n));
         let log = &mut self.nodes[n].runner.log;
         let clearance = match stage {
             // The time limit of an attempt does not include this wait.
-            Stage::Retrying => log.clear_retry(began),
+            Stage::Retrying => log.contact.clear_retry(began),
             _ if began + TIMEOUT <= now => return self.fail(n, &attempt, "no response"),
             Stage::Sending if began + UNACKNOWLEDGED <= now => {
                 return self.fail(n, &attempt, "the connection was closed");
             }
             Stage::Connecting | Stage::Sending if is_offline => Clearance::Wait,
             Stage::Connecting | Stage::Sending => Clearance::Send,
-            Stage::Connected(at) => log.clear_connection(began, at),
+            Stage::Connected(at) => log.contact.clear_connection(began, at),
         };
         let next = match (clearance, stage) {
             (Clearance::Abort, _) => return self.fail(n, &attempt, "this member was cut off"),
@@ -135,7 +136,7 @@ impl World {
         let later = self.observed.events.range(name..).skip(1);
         let newer = later.take_while(|(other, _)| other.has_id_of(name));
         let mut arrivals = newer.flat_map(|(_, event)| event.arrivals.values().flatten());
-        !self.nodes[n].runner.log.is_cut_off()
+        !self.nodes[n].runner.log.contact.is_cut_off()
             && arrivals.any(|(_, sender)| !self.network.connects(n, *sender))
     }
 

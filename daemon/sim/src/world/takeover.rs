@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine::{SnapshotOrigin, SnapshotTimes};
 use member::{Callee, Input, NextSource};
 use model::{MemberId, Str, wire};
-use replica::{Ask, Response, State, StateOffer, StoredSnapshot, TaskSpec};
+use replica::{Ask, Instant, Response, State, StateOffer, StoredSnapshot, TaskSpec};
 use rpc::{Call, Header, Request, StateReply, StateRequest, TaskState};
 
 use super::tasks::Topics;
@@ -61,7 +61,7 @@ impl World {
         let is_authorized = member.is_some_and(|it| it.roster().live(&header.from).is_some());
         let is_removed = member.is_some_and(|it| it.roster().removed(&header.from).is_some());
         let id = self.nodes[callee].id;
-        let now = self.moment(callee).elapsed;
+        let now = Instant::from(self.moment(callee));
         let job = match (request, failure) {
             (Request::Compare(request), _) if is_authorized => {
                 Job::Page(id, Some(self.nodes[callee].runner.log.serve(now, request)))
@@ -126,10 +126,10 @@ impl World {
                 return self.later(n, Duration::ZERO, unanswered(Unanswered::Nobody));
             }
         };
-        if node.runner.log.is_silent(source.member) {
+        if node.runner.log.contact.is_silent(source.member) {
             return self.later(n, Duration::ZERO, failure);
         }
-        request.read = node.runner.log.read(source.member);
+        request.read = node.runner.log.contact.read(source.member);
         self.call_daemon(n, &source, Request::State(request), deadline, failure);
     }
 
@@ -137,12 +137,12 @@ impl World {
         if self.nodes[n].runner.tasks.get(id).is_none_or(|task| task.start != start) {
             return;
         }
-        let now = self.moment(n).elapsed;
+        let now = Instant::from(self.moment(n));
         let response = match supply {
             Supply::Load => return self.load(n, id),
             Supply::Response(unanswered) => {
                 if matches!(unanswered, Unanswered::Absent(_) | Unanswered::Failed(_)) {
-                    self.nodes[n].runner.log.compare_soon(now);
+                    self.nodes[n].runner.log.contact.compare_soon(now);
                 }
                 unanswered.into()
             }
@@ -184,7 +184,7 @@ impl World {
     ) -> Option<State> {
         let now = self.moment(n);
         let node = &mut self.nodes[n];
-        node.runner.log.merge(now.elapsed, from, &copy.page, |_| true);
+        node.runner.log.merge(now.into(), from, &copy.page, |_| true);
         let task = node.runner.tasks.get_mut(id)?;
         let is_starting = !task.replica.has_state();
         if node.is_upgraded && (is_starting || self.now < task.provenance.logged_from + MEMORY) {
@@ -230,7 +230,7 @@ impl World {
         let stored = self.stored_state(n, id);
         if let Some(task) = self.nodes[n].runner.tasks.get_mut(id) {
             task.provenance.generation = task.provenance.generation.max(stored.1);
-            task.replica.handle_loaded(now.elapsed, stored.0);
+            task.replica.handle_loaded(now.into(), stored.0);
         }
         self.run_task(n, id);
     }

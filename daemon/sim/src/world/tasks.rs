@@ -179,7 +179,7 @@ impl World {
     fn start_task(&mut self, n: usize, id: Str) {
         let (Some(member), Some(data)) = (&self.nodes[n].member, &self.data) else { return };
         let is_alone = matches!(member.next_source(&id, &[]), NextSource::Nobody)
-            && !self.nodes[n].runner.log.has_contact();
+            && !self.nodes[n].runner.log.contact.is_answered();
         let has_run = data.fleet.start <= self.now;
         let settings = rules::settings(&id, has_run);
         let task = rules::start(&data.plan, &settings);
@@ -256,7 +256,7 @@ impl World {
             let (Some(member), Some(task)) = (&node.member, node.runner.tasks.get_mut(id)) else {
                 return;
             };
-            task.replica.check(now.elapsed, &node.runner.log);
+            task.replica.check(now.into(), &node.runner.log);
             let has_stepped = task.replica.step(now, usize::MAX, &Topics(member));
             let is_waiting = !has_stepped && task.replica.has_input();
             task.waiting_since = is_waiting.then(|| task.waiting_since.unwrap_or(self.now));
@@ -264,7 +264,10 @@ impl World {
             task.warm_since = is_warm.then(|| task.warm_since.unwrap_or(self.now));
             let outputs: Vec<_> = std::iter::from_fn(|| task.replica.poll_output()).collect();
             let start = task.start;
-            let wake = task.replica.poll_timeout(now).map(|at| (node.since + at).max(self.now));
+            let wake = task
+                .replica
+                .poll_timeout(now)
+                .map(|at| (node.since + at.since(replica::Instant::START)).max(self.now));
             if let Some(at) = wake.filter(|at| task.wake.is_none_or(|wake| *at < wake)) {
                 task.wake = Some(at);
                 self.agenda.add(at, Happening::Job(n, node.life, Job::Wake(id.clone())));

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use member::{Callee, Input};
-use replica::{COMPARE_INTERVAL, Peer, Points};
+use replica::{COMPARE_INTERVAL, Instant, Peer, Points};
 use rpc::{LogPage, Request};
 
 use super::World;
@@ -19,7 +19,7 @@ const WAKE_TIME: Duration = Duration::from_millis(2);
 impl World {
     /// Logs a write and passes it to the tasks.
     pub(super) fn ingest(&mut self, n: usize, write: &Write) {
-        let now = self.moment(n).elapsed;
+        let now = Instant::from(self.moment(n));
         self.note_arrived(n, write);
         let node = &mut self.nodes[n];
         if node.runner.tasks.is_empty() && !node.runner.log.is_shared(std::slice::from_ref(&DBRP)) {
@@ -40,13 +40,13 @@ impl World {
 
     /// Starts the comparisons that are due.
     pub(super) fn compare(&mut self, n: usize) {
-        let now = self.moment(n).elapsed;
+        let now = Instant::from(self.moment(n));
         let node = &mut self.nodes[n];
         let Some(member) = &node.member else { return };
         let requests = node.runner.log.tick(now);
         let found = member.others();
         let peer = |other: &Callee| Peer { id: other.member, is_up: other.is_up };
-        node.runner.log.set_peers(now, &found.iter().map(peer).collect::<Vec<_>>());
+        node.runner.log.contact.set_peers(now, &found.iter().map(peer).collect::<Vec<_>>());
         let others = std::mem::replace(&mut node.runner.others, found);
         for (id, request) in requests {
             let other = others.iter().find(|other| other.member == id);
@@ -60,21 +60,21 @@ impl World {
     }
 
     pub(super) fn handle_page(&mut self, n: usize, from: model::MemberId, page: Option<LogPage>) {
-        let now = self.moment(n).elapsed;
+        let now = Instant::from(self.moment(n));
         self.nodes[n].runner.log.handle_page(now, from, page, |_| true);
         self.compared(n);
     }
 
     pub(super) fn handle_removal(&mut self, n: usize, from: model::MemberId) {
-        let now = self.moment(n).elapsed;
-        self.nodes[n].runner.log.handle_removal(now, from);
+        let now = Instant::from(self.moment(n));
+        self.nodes[n].runner.log.contact.handle_removal(now, from);
         self.compared(n);
     }
 
     fn compared(&mut self, n: usize) {
-        let now = self.moment(n).elapsed;
+        let now = Instant::from(self.moment(n));
         let runner = &mut self.nodes[n].runner;
-        let is_cut_off = runner.log.is_cut_off();
+        let is_cut_off = runner.log.contact.is_cut_off();
         let is_in_doubt = runner.log.is_in_doubt(now);
         let was_in_doubt = std::mem::replace(&mut runner.was_in_doubt, is_in_doubt);
         if std::mem::replace(&mut runner.was_cut_off, is_cut_off) != is_cut_off {

@@ -51,7 +51,7 @@ impl Prober {
             dbrps.retain(|dbrp| self.reader.subscriptions.includes(dbrp));
             let since = |dbrp: &Dbrp| watched_since.get(dbrp).copied().unwrap_or(last_looked);
             watched_since = dbrps.iter().map(|dbrp| (dbrp.clone(), since(dbrp))).collect();
-            let due = self.ingest.write_log.write().watch(clock::elapsed(), &dbrps);
+            let due = self.ingest.write_log.write().watch(clock::instant(), &dbrps);
             for dbrp in due.into_iter().filter(|dbrp| open.insert(dbrp.clone())) {
                 let since = watched_since[&dbrp];
                 probes.spawn(self.clone().probe(dbrp, since));
@@ -69,7 +69,7 @@ impl Prober {
             None if self.reader.influxdbs.away().is_empty() => Probe::Nothing,
             None => Probe::Unreachable,
         };
-        self.ingest.write_log.write().handle_probe(clock::elapsed(), &dbrp, probe);
+        self.ingest.write_log.write().handle_probe(clock::instant(), &dbrp, probe);
         sleep(pause).await;
         dbrp
     }

@@ -44,7 +44,7 @@ pub(crate) struct Clients {
 struct ClientKey {
     guard: Guard,
     any_certificate: bool,
-    /// Then the client keeps no connections open. See [`replica::WriteLog::may_be_offline`].
+    /// Then the client keeps no connections open. See [`replica::Contact::may_be_offline`].
     may_be_offline: bool,
 }
 
@@ -69,7 +69,7 @@ impl Clients {
         if ["ssl-ca", "ssl-cert"].iter().any(|key| !section.text(key).is_empty()) {
             return new(&guard, 0);
         }
-        let may_be_offline = self.log.read().may_be_offline();
+        let may_be_offline = self.log.read().contact.may_be_offline();
         let key = ClientKey { guard, any_certificate, may_be_offline };
         let mut kept = self.kept.lock();
         if let Some((_, client)) = kept.iter().find(|(other, _)| *other == key) {
@@ -100,10 +100,10 @@ async fn connect<T>(
     connecting: impl Future<Output = Result<T, BoxError>>,
     log: Arc<SharedLog>,
 ) -> Result<T, BoxError> {
-    let began = clock::elapsed();
+    let began = clock::instant();
     let connection = connecting.await?;
-    let connected = clock::elapsed();
-    log.clearance(|log| log.clear_connection(began, connected)).await?;
+    let connected = clock::instant();
+    log.clearance(|log| log.contact.clear_connection(began, connected)).await?;
     Ok(connection)
 }
 

@@ -155,7 +155,7 @@ impl Services {
         section: &Options,
         guard: &Guard,
     ) -> Result<(), String> {
-        if !self.write_log.read().may_be_offline() {
+        if !self.write_log.read().contact.may_be_offline() {
             return Ok(());
         }
         let addresses = match request {
@@ -170,15 +170,15 @@ impl Services {
         if addresses.is_empty() {
             return Ok(());
         }
-        let began = clock::elapsed();
+        let began = clock::instant();
         let connect = select_ok(addresses.iter().map(|address| Box::pin(guard.connect(address))));
         match tokio::time::timeout(ATTEMPT_LIMIT, connect).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => return Err(format!("failed to connect: {error}")),
             Err(_) => return Err(format!("failed to connect within {ATTEMPT_LIMIT:?}")),
         }
-        let connected = clock::elapsed();
-        Ok(self.write_log.clearance(|log| log.clear_connection(began, connected)).await?)
+        let connected = clock::instant();
+        Ok(self.write_log.clearance(|log| log.contact.clear_connection(began, connected)).await?)
     }
 
     /// The client for a request with this element of a section. Fails if the address is blocked.

@@ -188,7 +188,7 @@ impl Base {
         let disabled = &config.disabled_handlers;
         let interval = config.snapshot_interval;
         let runs_programs = !disabled.contains("exec");
-        let memory_limit = config.memory_limit.unwrap_or_else(memory::for_tasks);
+        let memory_limit = config.memory_limit.unwrap_or_else(|| memory::Share::State.bytes());
         let context = TaskContext {
             services: services.clone(),
             influxdbs: self.influxdbs.clone(),

@@ -245,7 +245,8 @@ impl Observer {
         fault::point("observe");
         let failing = self.problems.lock().failing_elsewhere();
         let audit = self.audit.clone();
-        let reconnected = self.app.ingest.write_log.read().reconnected();
+        let reconnected = self.app.ingest.write_log.read().contact.reconnected();
+        let reconnected = reconnected.map(|at| at.since(replica::Instant::START));
         let facts = move |member: &Member| MemberFacts::of(member, &failing, &audit, reconnected);
         let mut member = self.app.member.look(facts).await?;
         let now = clock::now();
@@ -306,7 +307,7 @@ impl Observer {
         let tasks = &self.app.tasks.runner;
         let look = move |running: &RunningTask| {
             let failure = running.task().failure();
-            let cause = running.replica.lag().lasting_cause(clock::elapsed()).cloned();
+            let cause = running.replica.lag().lasting_cause(clock::instant()).cloned();
             let dropped = running.feed.dropped();
             let off: Vec<_> = running.task().dropped().lasting(now).cloned().collect();
             let gap = running.gap.as_deref().cloned();

@@ -187,10 +187,10 @@ impl Runner {
         mut request: StateRequest,
         deadline: Duration,
     ) -> Option<StateReply> {
-        if self.ingest.write_log.read().is_silent(source.member) {
+        if self.ingest.write_log.read().contact.is_silent(source.member) {
             return None;
         }
-        request.read = self.ingest.write_log.read().read(source.member);
+        request.read = self.ingest.write_log.read().contact.read(source.member);
         let task = request.task.clone();
         let call = Request::State(request);
         let error = match self.caller.call(&source.address, &source.header, &call, deadline).await {
@@ -201,7 +201,7 @@ impl Runner {
         };
         let member = &source.address;
         tracing::debug!(service = "tasks", %task, %member, error, "failed to ask for the state of the task");
-        self.ingest.write_log.write().compare_soon(clock::elapsed());
+        self.ingest.write_log.write().contact.compare_soon(clock::instant());
         None
     }
 
@@ -215,7 +215,7 @@ impl Runner {
     ) -> Option<State> {
         let id = &spec.settings.task_id;
         let subscribes = |dbrp: &Dbrp| self.context.subscriptions.includes(dbrp);
-        self.ingest.write_log.write().merge(clock::elapsed(), from, &copy.page, subscribes);
+        self.ingest.write_log.write().merge(clock::instant(), from, &copy.page, subscribes);
         let stored = is_starting.then(|| self.snapshots.read(id, spec.key)).flatten();
         let task = spec.start().ok()?;
         let stored = stored.map(|it| it.times.taken);
@@ -232,7 +232,7 @@ impl Runner {
             tracing::info!(service = "tasks", task = %id, member = %from, "copied the state of the task");
             // The tasks that read its output lack whatever it skips.
             for dbrp in spec.plan.loopback_targets() {
-                self.ingest.write_log.write().add_missed(clock::elapsed(), &dbrp);
+                self.ingest.write_log.write().add_missed(clock::instant(), &dbrp);
             }
         }
         Some(state)

@@ -1,0 +1,55 @@
+//! Moments of the monotonic clock, as a type that cannot be mistaken for a length of time.
+
+use std::ops::{Add, Sub};
+use std::time::Duration;
+
+use member::Now;
+use model::Time;
+
+/// A reading of a member's monotonic clock. All arithmetic saturates.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Instant(Duration);
+
+impl Instant {
+    /// The start of the process.
+    pub const START: Self = Self(Duration::ZERO);
+    pub(crate) const NEVER: Self = Self(Duration::MAX);
+
+    /// The time from `earlier` to this moment, or zero.
+    pub fn since(self, earlier: Self) -> Duration {
+        self.0.saturating_sub(earlier.0)
+    }
+
+    /// The moment at which the wall clock shows this time.
+    pub(crate) fn of_wall(time: Time, now: Now) -> Self {
+        Self(now.at(time))
+    }
+
+    /// The time of the wall clock at this moment, or now if it is still to come.
+    pub(crate) fn wall(self, now: Now) -> Time {
+        let age = Self::from(now).since(self);
+        now.wall.minus(model::Duration(age.as_nanos() as i64))
+    }
+}
+
+impl From<Now> for Instant {
+    fn from(now: Now) -> Self {
+        Self(now.elapsed)
+    }
+}
+
+impl Add<Duration> for Instant {
+    type Output = Self;
+
+    fn add(self, length: Duration) -> Self {
+        Self(self.0.saturating_add(length))
+    }
+}
+
+impl Sub<Duration> for Instant {
+    type Output = Self;
+
+    fn sub(self, length: Duration) -> Self {
+        Self(self.0.saturating_sub(length))
+    }
+}

@@ -1,0 +1,164 @@
+//! The phases of a task on one member, and all transitions between them.
+//!
+//! ```text
+//! Starting ──copy────────────────────────────▶ Running ──has missed points──▶ Behind
+//!    │                                          ▲   ▲─────────────copy──────────┤
+//!    └─no copy─▶ Loading ──────▶ Catching up ───┘                               │
+//!                                    ▲───────────no member is better────────────┘
+//! any phase ─▶ Stopping
+//! ```
+
+use member::Confirmation;
+use rpc::LogPosition;
+
+use super::catching_up::CatchingUp;
+use super::{Output, Replica, Stop};
+use crate::search::Search;
+use crate::timing::GRACE;
+use crate::{Cause, Instant, State, WriteLog};
+
+pub(super) enum Phase {
+    /// The task looks for a member that has its state.
+    Starting {
+        search: Box<Search>,
+        /// Meanwhile it has the state of its previous version.
+        has_inherited: bool,
+    },
+    /// No member has a state, so the task waits for the one from the disk.
+    Loading,
+    /// The task reads the past that its own state lacks from InfluxDB.
+    CatchingUp(Box<CatchingUp>),
+    Running,
+    /// The state may be wrong, and the task looks for a member that has a better one.
+    Behind {
+        search: Box<Search>,
+        /// When the gap began, if the task has fallen behind for one.
+        gap_began: Option<Instant>,
+    },
+    Stopping(Stop),
+    /// The task was stopped while it was starting or loading.
+    Cancelled {
+        has_inherited: bool,
+    },
+}
+
+/// Something that ends a phase.
+pub(super) enum Event<'a> {
+    Copied(Box<State>, &'a WriteLog),
+    /// No member has a better state.
+    NoCopy(member::Now, &'a WriteLog),
+    Loaded(Instant),
+    CaughtUp,
+    FellBehind(Instant, Cause, &'a WriteLog),
+    Stop(Stop),
+}
+
+impl Phase {
+    pub(super) fn search(&mut self) -> Option<&mut Search> {
+        match self {
+            Self::Starting { search, .. } | Self::Behind { search, .. } => Some(search),
+            _ => None,
+        }
+    }
+
+    pub(super) fn has_inherited(&self) -> bool {
+        matches!(
+            self,
+            Self::Starting { has_inherited: true, .. } | Self::Cancelled { has_inherited: true }
+        )
+    }
+}
+
+impl Replica {
+    /// The only place where the phase changes.
+    pub(super) fn transition(&mut self, event: Event<'_>) {
+        use Phase::{Behind, Cancelled, CatchingUp, Loading, Running, Starting, Stopping};
+        self.phase = match (&self.phase, event) {
+            (Starting { search, .. } | Behind { search, .. }, Event::Copied(state, log)) => {
+                self.adopt(*state, search.asked_at, search.needs, log)
+            }
+            (Starting { has_inherited: false, .. }, Event::NoCopy(..)) => {
+                self.outputs.push_back(Output::Load);
+                Loading
+            }
+            (Starting { has_inherited: true, .. }, Event::NoCopy(now, _)) => {
+                self.loaded = Some(now.into());
+                self.go_on(now.into())
+            }
+            (Loading, Event::Loaded(now)) => self.go_on(now),
+            (CatchingUp(phase), Event::CaughtUp) => self.run_from(phase.settled),
+            (Running, Event::FellBehind(now, cause, log)) => self.fall_behind(now, cause, log),
+            (&Behind { gap_began, .. }, Event::NoCopy(now, log)) => {
+                self.note_missed(now, gap_began, log);
+                self.go_on(now.into())
+            }
+            (Running | Stopping(_), Event::Stop(how)) => Stopping(how),
+            (CatchingUp(_) | Behind { .. }, Event::Stop(how))
+            | (&Stopping(how), Event::FellBehind(..)) => {
+                self.give_up(how);
+                Stopping(how)
+            }
+            (Starting { .. } | Loading | Cancelled { .. }, Event::Stop(how)) => {
+                self.give_up(how);
+                Cancelled { has_inherited: self.phase.has_inherited() }
+            }
+            _ => unreachable!("each event is raised only in the phases that it can end"),
+        };
+        if !matches!(self.phase, Stopping(_) | Cancelled { .. }) {
+            self.report_progress();
+        }
+    }
+
+    /// Takes the state that another member had after `asked_at`.
+    ///
+    /// The writes that its source has gone on without are dropped, because they are older than the
+    /// copy. A source that has restarted may also include writes that its log lacks, but it has
+    /// settled all those that the search `needs`.
+    fn adopt(
+        &mut self,
+        state: State,
+        asked_at: Instant,
+        needs: LogPosition,
+        log: &WriteLog,
+    ) -> Phase {
+        self.state = state;
+        self.answers.clear();
+        let source = self.state.includes.first().copied().unwrap_or_default();
+        let whole_log = [LogPosition { number: u64::MAX, ..source }];
+        self.inbox.reset(|write| {
+            let is_old =
+                write.number <= needs.number || log.known.first_seen(write) + GRACE < asked_at;
+            !write.is_shared() || !is_old || log.known.is_before(write.fingerprint, &whole_log)
+        });
+        self.outputs.push_back(Output::Copied);
+        self.confirm(Confirmation::Replaced);
+        self.run_from(asked_at)
+    }
+
+    pub(super) fn run_from(&mut self, settled: Instant) -> Phase {
+        self.settled = settled;
+        self.state.was_behind = false;
+        self.rechecks_levels = true;
+        Phase::Running
+    }
+
+    /// A task that stops gets no better state. So nothing will confirm the events from the time
+    /// when its member was cut off, and its points would meet a state that is wrong or missing.
+    fn give_up(&mut self, how: Stop) {
+        self.confirm(Confirmation::Replaced);
+        if self.is_behind() {
+            self.state.was_behind = true;
+            if !self.spec.is_batch() {
+                self.state.miss(
+                    &self.spec,
+                    self.ran_until,
+                    self.ran_until,
+                    engine::SnapshotOrigin::Peer,
+                );
+            }
+        }
+        if how != Stop::Restart {
+            self.inbox.reset(|_| false);
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! The writes that this member has got, in order, and the pages in which others read them.
+
+use std::collections::VecDeque;
+
+use rpc::{LogPage, LogPosition, LoggedWrite, WriteKind};
+use rustc_hash::FxHashMap;
+
+use super::{Dbrp, MAX_WRITES};
+use crate::Instant;
+use crate::timing::RETENTION;
+
+/// A write in the log of this member.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Logged {
+    pub(crate) number: u64,
+    pub(crate) fingerprint: u64,
+    pub(crate) arrived: Instant,
+    pub(crate) kind: WriteKind,
+}
+
+impl Logged {
+    /// True if it is meant for all members.
+    pub(crate) fn is_shared(self) -> bool {
+        self.kind != WriteKind::Local
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct OwnWrites {
+    /// The position of the newest write.
+    pub(super) last: LogPosition,
+    /// The recent writes, each with the index of its database. Their numbers are consecutive.
+    recent: VecDeque<(Logged, usize)>,
+}
+
+impl OwnWrites {
+    pub(super) fn new(log: u64) -> Self {
+        Self { last: LogPosition { log, number: 0 }, recent: VecDeque::new() }
+    }
+
+    pub(super) fn add(
+        &mut self,
+        now: Instant,
+        database: usize,
+        kind: WriteKind,
+        fingerprint: u64,
+    ) -> Logged {
+        self.last.number += 1;
+        let write = Logged { number: self.last.number, fingerprint, arrived: now, kind };
+        self.recent.push_back((write, database));
+        write
+    }
+
+    pub(super) fn expire(&mut self, now: Instant) {
+        while let Some((oldest, _)) = self.recent.front()
+            && (oldest.arrived + RETENTION < now || self.recent.len() > MAX_WRITES)
+        {
+            self.recent.pop_front();
+        }
+    }
+
+    /// The writes after the one with this number, each with the index of its database.
+    pub(crate) fn after(&self, number: u64) -> impl Iterator<Item = &(Logged, usize)> {
+        let first = self.recent.partition_point(|(write, _)| write.number <= number);
+        self.recent.range(first..)
+    }
+
+    /// The writes after a position, or from the beginning if that is in another log.
+    pub(super) fn page(
+        &self,
+        now: Instant,
+        after: Option<LogPosition>,
+        limit: usize,
+        name: impl Fn(usize) -> Dbrp,
+    ) -> LogPage {
+        let after = after.filter(|after| after.log == self.last.log).unwrap_or_default();
+        let mut page = LogPage { last: self.last, ..LogPage::default() };
+        let mut listed = FxHashMap::default();
+        for &(write, database) in self.after(after.number).take(limit) {
+            let dbrp = *listed.entry(database).or_insert_with(|| {
+                page.dbrps.push(name(database));
+                page.dbrps.len() as u32 - 1
+            });
+            let Logged { number, fingerprint, arrived, kind } = write;
+            let age_ms = now.since(arrived).as_millis() as u32;
+            page.writes.push(LoggedWrite { fingerprint, dbrp, kind, age_ms });
+            page.last.number = number;
+        }
+        page
+    }
+}
