@@ -396,6 +396,11 @@ pub(crate) trait RunningNode: Send {
         None
     }
 
+    /// See [`crate::Task::counts_fewer`].
+    fn counts_fewer(&self) -> bool {
+        false
+    }
+
     /// True for a window that has not emitted a full period yet.
     fn is_filling(&self) -> bool {
         false

@@ -15,6 +15,10 @@ use crate::task::MAX_AHEAD;
 /// How late a point may reach InfluxDB and still be found there.
 pub const READ_OVERLAP: Duration = Duration::from_secs(300);
 
+/// Bounds the product of a read's overlap and its number of series, and so the number of points
+/// that are read although the task has had them.
+const OVERLAP_BUDGET: Duration = Duration::from_secs(100_000);
+
 /// InfluxDB gives up on sending a write after half this time.
 const IN_TRANSIT: Duration = Duration::from_secs(60);
 
@@ -95,6 +99,13 @@ impl Seen {
     /// The skew of the series that is furthest ahead, or zero.
     pub fn max_skew(&self) -> Duration {
         self.skews.values().map(|skew| skew.by).fold(Duration(0), Duration::max)
+    }
+
+    /// The time from which to read the points that InfluxDB has got since `since`.
+    pub fn read_from(&self, since: Time) -> Time {
+        let newest = self.last.values().copied().max().unwrap_or(since).min(since);
+        let overlap = Duration(OVERLAP_BUDGET.0 / (self.last.len() as i64 + 1)).max(USUAL_AGE);
+        newest.minus(overlap).max(since.minus(READ_OVERLAP))
     }
 
     /// Records a point of a subscription.

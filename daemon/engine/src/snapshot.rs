@@ -43,6 +43,8 @@ pub enum SnapshotOrigin {
     Stop,
     /// The task went on after it was taken, and then crashed.
     Crash,
+    /// The process did not run for a while. The points of that time are still to come.
+    Stall,
 }
 
 /// The wall-clock times of a snapshot.

@@ -358,6 +358,13 @@ impl Task {
         timers.chain(self.next_release()).min()
     }
 
+    /// True if a `stats` node that is due at this time has counted fewer points than in its last
+    /// interval, so that a `deadman` may be about to fire.
+    pub fn counts_fewer(&self, time: Time) -> bool {
+        let mut nodes = self.graph.slots.iter().map(|slot| &slot.node);
+        nodes.any(|node| node.counts_fewer() && node.wakes_at().is_some_and(|due| due <= time))
+    }
+
     /// The wall-clock time at which the next held points go on, if there are any.
     pub fn next_release(&self) -> Option<Time> {
         self.graph.slots.iter().filter_map(|slot| Some(slot.next_release()?.0)).min()

@@ -184,7 +184,7 @@ impl CatchUp {
 
     /// True if [`CatchUp::step`] may have work.
     pub(crate) fn is_busy(&self) -> bool {
-        !self.is_reading
+        !self.is_reading || self.failure.is_some()
     }
 
     /// Takes the points of a slice that the task lacks. `queued` are the live points that wait meanwhile.
@@ -198,11 +198,15 @@ impl CatchUp {
         let points = match slice {
             Slice::Points(points) => points,
             Slice::Begins(time) => return self.begin_later(time),
-            Slice::End => return self.has_all = true,
-            Slice::Failed(why) => return self.failure = Some(why),
+            Slice::Failed(why) => return self.fail(&why),
+            Slice::End => {
+                self.has_all = true;
+                return;
+            }
         };
         let first = points.first().map_or(Time(i64::MAX), |point| point.time);
-        let queued = queued.filter(|point| point.time >= first);
+        let last = points.last().map_or(first, |point| point.time);
+        let queued = queued.filter(|point| (first..=last).contains(&point.time));
         let live: FxHashMap<_, _> =
             queued.map(|point| ((SeriesKey::of(point), point.time), point)).collect();
         let mut earlier = std::mem::take(&mut self.points);
@@ -345,7 +349,9 @@ impl CatchUp {
             Stage::Gap(missed) => {
                 state.missed = None;
                 if failure.is_some() {
-                    state.task.skip(missed.origin, missed.clock, now);
+                    let origin =
+                        if missed.has_crashed() { missed.origin } else { SnapshotOrigin::Stop };
+                    state.task.skip(origin, missed.clock, present);
                 }
                 missed.since
             }

@@ -4,9 +4,11 @@
 //! other member answers, or after it has become clear that none does. Then the member is *cut off*.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
 
 use model::MemberId;
-use rpc::{CompareRequest, LogPosition};
+use rpc::{CompareRequest, LogPage, LogPosition};
 
 use crate::Instant;
 use crate::timing::{GRACE, NO_ANSWER, RETENTION};
@@ -58,24 +60,37 @@ enum CutOff {
     HasNetwork,
 }
 
+/// The last time in which the process did not run.
+#[derive(Clone, Debug)]
+pub(crate) struct Stall {
+    pub(crate) times: Range<Instant>,
+    /// Another member ran all along, so its log says when the writes of that time came.
+    pub(crate) is_witnessed: bool,
+}
+
+impl Stall {
+    pub(crate) fn length(&self) -> Duration {
+        self.times.end.since(self.times.start)
+    }
+}
+
 /// Which other members answer this one.
 #[derive(Debug, Default)]
 pub struct Contact {
     peers: BTreeMap<MemberId, PeerContact>,
     /// The last time at which the process was known to run.
-    running: Instant,
+    running: Option<Instant>,
     /// Until then, this member asks the others to compare, too.
     writing_until: Instant,
     requested_until: Instant,
     /// The start of the latest comparison that succeeded. While there is nothing to compare, the last tick.
     compared: Instant,
-    /// Whatever arrives from then on waits for a comparison that begins later.
-    held_from: Instant,
+    /// A comparison that begins before this time clears only what came before it.
+    strict_until: Instant,
     cut_off: Option<CutOff>,
     /// The last time at which a peer answered that this member was removed.
     refused: Option<Instant>,
-    /// The end of the last stall.
-    pub(crate) stalled: Option<Instant>,
+    pub(crate) stall: Option<Stall>,
     /// The last time at which the member ceased to be cut off.
     reconnected: Option<Instant>,
     /// The same, unless it was its only peer that was away, for a restart.
@@ -86,7 +101,6 @@ impl Contact {
     /// Sets the other members of the cluster.
     pub fn set_peers(&mut self, now: Instant, peers: &[Peer]) {
         if self.peers.is_empty() {
-            self.running = now;
             self.compared = now;
         }
         self.peers.retain(|id, _| peers.iter().any(|peer| peer.id == *id));
@@ -106,10 +120,9 @@ impl Contact {
         self.writing_until = now + RETENTION;
     }
 
-    pub(crate) fn hold_from(&mut self, now: Instant) {
-        if self.held_from <= self.compared {
-            self.held_from = now;
-        }
+    /// Makes everything that comes until that time wait for a comparison.
+    pub(crate) fn be_strict_until(&mut self, end: Instant) {
+        self.strict_until = self.strict_until.max(end);
     }
 
     /// Makes even an idle member compare for a while, to find out which members answer.
@@ -119,14 +132,25 @@ impl Contact {
 
     /// Notes that the process has not stalled, even if it is so busy that the next tick is late.
     pub fn note_running(&mut self, now: Instant) {
-        if now > self.running + GRACE && self.has_peers() {
-            self.stalled = Some(now);
+        if let Some(ran) = self.running.filter(|_| self.is_stalling(now)) {
+            self.stall = Some(Stall { times: ran..now, is_witnessed: false });
+            self.be_strict_until(now + GRACE);
             for peer in self.peers.values_mut() {
-                peer.answered = peer.answers(self.running).then_some(now);
+                peer.answered = peer.answers(ran).then_some(now);
                 peer.failed = None;
             }
         }
-        self.running = self.running.max(now);
+        self.running = self.running.max(Some(now));
+    }
+
+    /// True if the process has stalled, and [`Contact::note_running`] has yet to notice.
+    pub(crate) fn is_stalling(&self, now: Instant) -> bool {
+        self.running.is_some_and(|ran| ran + GRACE < now)
+    }
+
+    /// The end of the last stall, or the start of the process.
+    pub(crate) fn resumed(&self) -> Instant {
+        self.stall.as_ref().map_or(Instant::START, |stall| stall.times.end)
     }
 
     pub(crate) fn tick(&mut self, now: Instant) -> Vec<(MemberId, CompareRequest)> {
@@ -152,7 +176,8 @@ impl Contact {
     /// The peers that answer comparisons. Gossip may take longer to find that they are up. A stall of this member does
     /// not count against them.
     pub(crate) fn answering(&self) -> Vec<MemberId> {
-        let answering = self.peers.iter().filter(|(_, peer)| peer.answers(self.running));
+        let answering =
+            self.peers.iter().filter(|(_, peer)| peer.answers(self.running.unwrap_or_default()));
         answering.map(|(id, _)| *id).collect()
     }
 
@@ -169,19 +194,22 @@ impl Contact {
     /// Ends the comparison with a peer. Returns its start, unless a stall of this member has spoilt it.
     pub(crate) fn end_comparison(&mut self, now: Instant, id: MemberId) -> Option<Instant> {
         let began = self.peers.get_mut(&id)?.open.take()?;
-        (now <= self.running + GRACE && self.stalled <= Some(began)).then_some(began)
+        (!self.is_stalling(now) && self.resumed() <= began).then_some(began)
     }
 
-    pub(crate) fn succeeded(&mut self, now: Instant, id: MemberId, began: Instant, log: u64) {
+    pub(crate) fn succeeded(&mut self, now: Instant, id: MemberId, began: Instant, page: &LogPage) {
         let Some(peer) = self.peers.get_mut(&id) else { return };
         peer.failed = None;
         peer.answered = Some(now);
         self.compared = self.compared.max(began);
+        if let Some(stall) = &mut self.stall {
+            stall.is_witnessed |= now - page.running_for <= stall.times.start;
+        }
         if self.cut_off.take().is_none() {
             return;
         }
         self.reconnected = Some(now);
-        let has_restarted = peer.read.is_some_and(|read| read.log != log);
+        let has_restarted = peer.read.is_some_and(|read| read.log != page.last.log);
         if !has_restarted || self.peers.len() > 1 {
             self.returned = Some(now);
         }
@@ -191,7 +219,7 @@ impl Contact {
         if let Some(peer) = self.peers.get_mut(&id) {
             peer.failed = Some(began);
         }
-        let tried_since = self.compared.max(self.stalled.unwrap_or_default());
+        let tried_since = self.compared.max(self.resumed());
         if !self.is_in_contact() && (!self.is_any_up() || tried_since + NO_ANSWER <= now) {
             self.cut_off.get_or_insert(CutOff::MayBeOffline);
         }
@@ -276,10 +304,8 @@ impl Contact {
         }
         // The network may return at any moment, so only what came before the last failed comparisons is clear.
         let tried = self.peers.values().map(|peer| peer.failed).min().flatten();
-        let mut valid_until = self.compared + GRACE;
-        if self.compared < self.held_from {
-            valid_until = valid_until.min(self.held_from);
-        }
+        let is_strict = self.compared <= self.strict_until;
+        let valid_until = if is_strict { self.compared } else { self.compared + GRACE };
         valid_until.max(tried.filter(|_| self.is_cut_off()).unwrap_or_default())
     }
 }

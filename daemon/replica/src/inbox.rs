@@ -1,4 +1,4 @@
-//! The writes that wait for a task.
+//! The writes that wait for a task, in the order in which the cluster got them.
 //!
 //! Invariant: each write is queued once, and each of its points leaves the queue once.
 
@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use model::Point;
 
-use crate::Logged;
+use crate::{Instant, Logged, WriteLog};
 
 /// The part of a write that a task reads.
 #[derive(Clone, Debug)]
@@ -18,15 +18,30 @@ pub struct Points {
     pub bytes: usize,
 }
 
+/// The place of writes that did not fit into the queue.
+#[derive(Clone, Copy)]
+pub(crate) struct Overflow {
+    /// The number of the last write before them.
+    after: u64,
+    /// The number of the last of them, and when it was dropped.
+    pub(crate) last: u64,
+    pub(crate) until: Instant,
+}
+
 #[derive(Default)]
 pub(crate) struct Inbox {
-    queue: VecDeque<Points>,
+    /// Each write with the time at which the first member got it.
+    queue: VecDeque<(Instant, Points)>,
+    /// So many writes at the front are sorted, by this revision of the log.
+    sorted: usize,
+    revision: u64,
+    pub(crate) overflow: Option<Overflow>,
     /// The number of points of the first write that are done.
     done: usize,
     /// The number of the last write that was queued.
     pub(crate) last_write: u64,
-    /// The writes up to this number are no longer queued in the order of the log.
-    sorted_until: u64,
+    /// The highest number of a write that is done.
+    last_done: u64,
     /// All writes so far were meant for this member only; `None` before the first.
     is_local: Option<bool>,
     /// The size of the writes that have left the queue since this was last reset.
@@ -43,7 +58,42 @@ impl Inbox {
         if self.queue.capacity() == 0 {
             self.queue.reserve_exact(1);
         }
-        self.queue.push_back(points);
+        self.queue.push_back((write.arrived, points));
+    }
+
+    /// Moves late writes to their places. A write that has begun stays first.
+    pub(crate) fn sort(&mut self, log: &WriteLog) {
+        let fixed = usize::from(self.has_begun());
+        if self.revision != log.known.revision {
+            self.revision = log.known.revision;
+            self.sorted = fixed;
+        }
+        for mut place in self.sorted..self.queue.len() {
+            let (time, points) = &mut self.queue[place];
+            *time = log.known.first_seen(points.write).min(*time);
+            while place > fixed && self.queue[place].0 < self.queue[place - 1].0 {
+                self.queue.swap(place, place - 1);
+                place -= 1;
+            }
+        }
+        self.sorted = self.queue.len();
+    }
+
+    /// Notes that the writes up to number `last` did not fit.
+    pub(crate) fn note_overflow(&mut self, now: Instant, last: u64) {
+        let after = self.overflow.map_or(self.last_write, |overflow| overflow.after);
+        self.overflow = Some(Overflow { after, last, until: now });
+    }
+
+    /// The writes that did not fit, if all before them are done.
+    pub(crate) fn reached_overflow(&self) -> Option<Overflow> {
+        self.overflow
+            .filter(|overflow| self.first().is_none_or(|write| write.number > overflow.after))
+    }
+
+    /// When the first member got the first write.
+    pub(crate) fn first_time(&self) -> Option<Instant> {
+        self.queue.front().map(|(time, _)| *time)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -62,7 +112,7 @@ impl Inbox {
 
     /// True if the writes that are done are exactly those up to some position of the log.
     pub(crate) fn is_in_order(&self) -> bool {
-        !self.has_begun() && self.first().is_none_or(|write| write.number > self.sorted_until)
+        !self.has_begun() && self.writes().all(|write| write.number > self.last_done)
     }
 
     pub(crate) fn first(&self) -> Option<Logged> {
@@ -70,17 +120,17 @@ impl Inbox {
     }
 
     pub(crate) fn writes(&self) -> impl Iterator<Item = Logged> {
-        self.queue.iter().map(|points| points.write)
+        self.queue.iter().map(|(_, points)| points.write)
     }
 
     /// The points of the first write that are not done.
     pub(crate) fn rest(&self) -> &[Arc<Point>] {
-        self.queue.front().map_or(&[], |first| &first.points[self.done..])
+        self.queue.front().map_or(&[], |(_, first)| &first.points[self.done..])
     }
 
     /// All points that are not done.
     pub(crate) fn points(&self) -> impl Iterator<Item = &Arc<Point>> {
-        self.queue.iter().flat_map(|write| write.points.iter()).skip(self.done)
+        self.queue.iter().flat_map(|(_, write)| write.points.iter()).skip(self.done)
     }
 
     /// Marks so many points of the first write as done.
@@ -93,14 +143,18 @@ impl Inbox {
 
     /// Removes the first write.
     pub(crate) fn pop(&mut self) {
-        self.freed += self.queue.pop_front().map_or(0, |points| points.bytes);
+        let (_, points) = self.queue.pop_front().expect("only a queued write can be done");
+        self.freed += points.bytes;
+        self.last_done = self.last_done.max(points.write.number);
+        self.sorted = self.sorted.saturating_sub(1);
         self.done = 0;
     }
 
     /// Removes the writes that another state does not need. The others count as untouched.
     pub(crate) fn reset(&mut self, is_needed: impl Fn(Logged) -> bool) {
         self.done = 0;
-        self.queue.retain(|points| {
+        self.sorted = 0;
+        self.queue.retain(|(_, points)| {
             let is_needed = is_needed(points.write);
             if !is_needed {
                 self.freed += points.bytes;
@@ -109,19 +163,12 @@ impl Inbox {
         });
     }
 
-    /// Writes that were held up arrive in any order.
-    pub(crate) fn sort(&mut self) {
-        let untouched = &mut self.queue.make_contiguous()[usize::from(self.done > 0)..];
-        untouched.sort_by_key(|write| write.points.first().map(|point| point.time));
-        self.sorted_until = self.last_write;
-    }
-
     /// Returns what is not done, in the order of the log.
     pub(crate) fn into_writes(mut self) -> VecDeque<Points> {
-        if let Some(first) = self.queue.front_mut() {
+        if let Some((_, first)) = self.queue.front_mut() {
             first.points = first.points[self.done..].into();
         }
-        self.queue.make_contiguous().sort_by_key(|points| points.write.number);
-        self.queue
+        self.queue.make_contiguous().sort_by_key(|(_, points)| points.write.number);
+        self.queue.into_iter().map(|(_, points)| points).collect()
     }
 }

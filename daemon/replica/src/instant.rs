@@ -25,10 +25,17 @@ impl Instant {
         Self(now.at(time))
     }
 
-    /// The time of the wall clock at this moment, or now if it is still to come.
-    pub(crate) fn wall(self, now: Now) -> Time {
+    /// The readings of both clocks at this moment, or now if it is still to come.
+    pub(crate) fn with_wall(self, now: Now) -> Now {
         let age = Self::from(now).since(self);
-        now.wall.minus(model::Duration(age.as_nanos() as i64))
+        let wall = now.wall.minus(model::Duration(age.as_nanos() as i64));
+        Now { elapsed: self.0.min(now.elapsed), wall }
+    }
+
+    /// The next multiple of an interval. Tasks that poll at such moments wake their thread once.
+    pub(crate) fn next_multiple(self, interval: Duration) -> Self {
+        let into_interval = self.0.as_nanos() % interval.as_nanos();
+        self + interval - Duration::from_nanos(into_interval as u64)
     }
 }
 

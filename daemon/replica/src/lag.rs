@@ -18,11 +18,11 @@ const REMEMBERED: Duration = Duration::from_hours(1);
 /// The reason why a task is behind.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cause {
-    /// Another member got a write to this database, and this one got it late or not at all.
+    /// Another member got a write to this database, and this one did not.
     MissedWrite(Str),
     /// InfluxDB may have writes to this database that came to no member.
     Gap(Str),
-    /// The process did not run for a second or more.
+    /// The process did not run for too long to make up for it.
     Stall,
     /// No other member answered for a while.
     CutOff,
@@ -45,7 +45,7 @@ impl fmt::Display for Cause {
                     "writes to database {database:?} reached no member, and are read from InfluxDB"
                 )
             }
-            Self::Stall => f.write_str("this member stalled for a second or more"),
+            Self::Stall => f.write_str("this member stalled"),
             Self::CutOff => f.write_str("this member was cut off from the others"),
             Self::DroppedPoints => f.write_str("this member dropped points from a full queue"),
         }

@@ -7,7 +7,9 @@ mod serve;
 mod step;
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use engine::{Answer, ClockStep, Effect, FromAgent, Snapshot, Task, Token, World};
 use member::{Input, Now};
@@ -22,7 +24,8 @@ use crate::inbox::{Inbox, Points};
 use crate::lag::{Cause, Lag};
 use crate::search::{Ask, Response, Search};
 use crate::state::{State, TaskSpec};
-use crate::timing::{GRACE, HELD_UP};
+use crate::timing::HELD_UP;
+use crate::write_log::Trust;
 use crate::{Instant, WriteLog};
 
 /// How a task stops.
@@ -47,6 +50,8 @@ pub enum Output {
     Load,
     /// Read from InfluxDB, for [`Replica::handle_slice`].
     Read(Read),
+    /// Call [`WriteLog::request_probe`] with the databases of the task.
+    Probe,
     /// The task goes on without these points.
     Gap(Gap),
     FellBehind(Cause),
@@ -67,20 +72,19 @@ pub struct Replica {
     answers: VecDeque<(Instant, Token, Answer)>,
     /// Writes that were missed before this time need no repair, or cannot get one.
     settled: Instant,
-    /// Its latest search began by waiting for the writes that a stall had held up.
-    has_awaited_backlog: bool,
     /// Only points, timeouts and responses from before this time may be handled.
     cleared_until: Instant,
-    /// Timeouts from this time on wait until InfluxDB has confirmed that no writes are missing.
-    trusted_until: Instant,
-    /// When it last ran without being held.
-    ran_until: Time,
+    trust: Trust,
+    /// The [`Trust::deadman`] for which it has last asked for a probe.
+    probe_requested: Instant,
+    /// The task's own time. It has handled the writes and timers until then, and none after.
+    clock: Now,
+    /// A stall after `clock`, in which nobody knows when writes came.
+    blind: Option<Range<Instant>>,
     /// It has gone on without the state of this member, which did not answer or was not known to be better.
     better_source: Option<MemberId>,
     /// When it went on without a copy at its start.
     loaded: Option<Instant>,
-    /// When its queue last overflowed.
-    dropped: Option<Instant>,
     /// It has run while its member was cut off, and has not compared its writes since.
     is_unconfirmed: bool,
     /// The topics may have levels that the state does not know. This takes time, so it is left to the next step.
@@ -96,7 +100,7 @@ impl Replica {
     pub fn running(spec: Arc<TaskSpec>, task: Task, stored: Option<State>, now: Now) -> Self {
         let state = stored.unwrap_or_else(|| State::empty(task, now.wall));
         let mut replica = Self::new(spec, state, Phase::Loading, now);
-        replica.transition(Event::Loaded(now.into()));
+        replica.transition(Event::Loaded(now));
         // Nobody knows of the task yet.
         replica.outputs = VecDeque::new();
         replica
@@ -131,13 +135,13 @@ impl Replica {
             inbox: Inbox::default(),
             answers: VecDeque::new(),
             settled: Instant::from(now),
-            has_awaited_backlog: false,
             cleared_until: Instant::START,
-            trusted_until: Instant::NEVER,
-            ran_until: now.wall,
+            trust: Trust::FULL,
+            probe_requested: Instant::START,
+            blind: None,
+            clock: now,
             better_source: None,
             loaded: None,
-            dropped: None,
             is_unconfirmed: false,
             rechecks_levels: false,
             reported: TaskProgress::READY,
@@ -183,6 +187,11 @@ impl Replica {
         self.cleared_until <= now
     }
 
+    /// The age of the oldest write that waits for the task.
+    pub fn delay(&self, now: Instant) -> Duration {
+        now.since(self.inbox.first_time().unwrap_or(now))
+    }
+
     /// True if [`Replica::step`] has work to do, now or when the task is no longer held.
     pub fn has_input(&self) -> bool {
         let is_busy = match &self.phase {
@@ -210,14 +219,14 @@ impl Replica {
 
     /// Returns `None` while it has no state, or still lacks its history.
     pub fn snapshot(&self, now: Time) -> Option<Snapshot> {
-        self.has_state().then(|| self.state.snapshot(now)).flatten()
+        let is_current = self.inbox.is_empty() && !self.is_quiet();
+        let taken = if is_current { now } else { self.clock.wall.min(now) };
+        self.has_state().then(|| self.state.snapshot(taken)).flatten()
     }
 
     /// Queues points. Writes must come in the order of the log.
     pub fn handle_points(&mut self, points: Points) {
-        if self.may_have_backlog()
-            && let Some(search) = self.phase.search()
-        {
+        if let Phase::Behind { search, .. } = &mut self.phase {
             search.note_write(points.write);
         }
         self.inbox.push(points);
@@ -225,12 +234,7 @@ impl Replica {
 
     /// Notes that points for this task were dropped. Their write must be in the log.
     pub fn handle_dropped(&mut self, now: Instant, log: &WriteLog) {
-        self.dropped = Some(now);
-        // Until then, a copy may lack them, too.
-        self.lag.copy_after = self.lag.copy_after.max(now + GRACE);
-        if let Some(search) = self.phase.search() {
-            search.needs = log.last_shared(&self.spec.settings.dbrps);
-        }
+        self.inbox.note_overflow(now, log.last_shared(self.dbrps()).number);
     }
 
     /// Queues the result of a request of a node.
@@ -240,6 +244,7 @@ impl Replica {
 
     /// The wall clock was set.
     pub fn handle_clock_step(&mut self, step: ClockStep) {
+        self.clock.wall = self.clock.wall.plus(step.by);
         self.state.task.handle_clock_step(step);
     }
 
@@ -253,9 +258,10 @@ impl Replica {
         self.state.task.forget_group(now, node, group, world);
     }
 
-    /// Passes an agent's messages to its node. Leave them with the agent while the task [`Replica::is_held`].
-    pub fn handle_agent(&mut self, now: Time, node: &str, said: Vec<FromAgent>, world: &dyn World) {
-        self.state.task.handle_agent(now, node, said, world);
+    /// Passes an agent's messages to its node. Call it after [`Replica::step`], unless the task is
+    /// starting or behind.
+    pub fn handle_agent(&mut self, node: &str, said: Vec<FromAgent>, world: &dyn World) {
+        self.state.task.handle_agent(self.clock.wall, node, said, world);
         self.report_warm();
     }
 
@@ -263,9 +269,6 @@ impl Replica {
     pub fn handle_response(&mut self, both: Now, response: Response, log: &WriteLog) {
         let now = Instant::from(both);
         let is_copied = matches!(response, Response::Copied(_));
-        if !is_copied && self.restart_after_stall(now, log) {
-            return;
-        }
         let own = self.standing(now, log);
         let Some(search) = self.phase.search() else { return };
         let answering = log.contact.answering();
@@ -274,29 +277,22 @@ impl Replica {
             return;
         }
         self.better_source = search.unanswered().filter(|_| !is_copied);
-        if !is_copied && self.may_have_backlog() {
-            self.inbox.sort();
-        }
         if is_copied && self.is_behind() {
             self.lag.copied(now);
         }
         self.transition(match response {
-            Response::Copied(state) => Event::Copied(state, log),
+            Response::Copied(state) => Event::Copied(both, state, log),
             _ => Event::NoCopy(both, log),
         });
     }
 
-    fn may_have_backlog(&self) -> bool {
-        self.is_behind() || self.has_awaited_backlog
-    }
-
     /// Handles the outcome of an [`Output::Load`].
-    pub fn handle_loaded(&mut self, now: Instant, stored: Option<State>) {
+    pub fn handle_loaded(&mut self, now: Now, stored: Option<State>) {
         if matches!(self.phase, Phase::Loading) {
             if let Some(state) = stored {
                 self.state = state;
             }
-            self.loaded = Some(now);
+            self.loaded = Some(now.into());
             self.transition(Event::Loaded(now));
         }
     }
@@ -321,7 +317,7 @@ impl Replica {
     pub fn poll_timeout(&self, now: Now) -> Option<Instant> {
         match &self.phase {
             Phase::Starting { search, .. } | Phase::Behind { search, .. } => search.next,
-            Phase::CatchingUp(phase) => phase.begins.or(Some(phase.deadline)),
+            Phase::CatchingUp(phase) => Some(phase.deadline),
             _ => self.next_timeout(now),
         }
     }

@@ -152,7 +152,8 @@ impl State {
         let is_stored = spec.catch_up.0 > 0 && !self.task.seen.is_fed_directly;
         if is_stored {
             let enabled = spec.enabled;
-            let from = since.minus(READ_OVERLAP).max(since.min(enabled).minus(USUAL_LATENESS));
+            let from =
+                self.task.seen.read_from(since).max(since.min(enabled).minus(USUAL_LATENESS));
             self.missed.get_or_insert(Missed { since, from, clock, origin, enabled });
         }
         is_stored

@@ -191,7 +191,7 @@ impl Cluster {
                     Output::Effect(Effect::Raise { body, .. }) => {
                         self.raised.push((n, body.id.to_string()));
                     }
-                    Output::Load => self.hosts[n].replica.handle_loaded(self.now, None),
+                    Output::Load => self.hosts[n].replica.handle_loaded(at(self.now), None),
                     Output::Copied => self.hosts[n].copies += 1,
                     Output::Tell(Input::TaskConfirmed(_, it)) => {
                         self.hosts[n].confirmations.push(it);

@@ -4,16 +4,19 @@ use std::time::Duration;
 
 // Comparing writes
 
-/// Call [`crate::WriteLog::tick`] at this interval.
+/// Call [`crate::WriteLog::tick`] at this interval. A write that comes later than this after its
+/// arrival at another member is *late*.
 pub const COMPARE_INTERVAL: Duration = Duration::from_millis(250);
-/// Healthy members agree within this time. A write that takes longer is late, a comparison that
-/// is older has expired, and a process that does not run for longer has stalled.
+/// A comparison is good for this long, and a write is under way for no longer among healthy
+/// members. A process that does not run for longer has stalled.
 pub(crate) const GRACE: Duration = Duration::from_secs(1);
-/// A member is cut off after its comparisons have failed for this long. When its network returns,
-/// it gives the others as long to answer.
+/// The patience with silence: a write is missed if neither it nor another late one comes for this
+/// long, and a member is cut off if no other one answers for this long.
 pub(crate) const NO_ANSWER: Duration = Duration::from_secs(3);
-/// Writes are remembered for this long, which is twice as long as InfluxDB tries to send one.
-/// Members go on comparing for as long after their last write.
+/// A task waits no longer for a late write, or for the state of a member that answers. It is also
+/// the time for which InfluxDB tries to send a write.
+pub(crate) const MAX_WAIT: Duration = Duration::from_secs(30);
+/// Writes are remembered for this long. Members go on comparing for as long after their last one.
 pub const RETENTION: Duration = Duration::from_mins(1);
 /// After a stall or an absence, the writes that were held up arrive within this time.
 pub(crate) const HELD_UP: Duration = Duration::from_millis(500);
@@ -22,21 +25,18 @@ pub(crate) const HELD_UP: Duration = Duration::from_millis(500);
 
 /// The pause between two rounds of a search doubles from this to [`COMPARE_INTERVAL`].
 pub(crate) const MIN_ROUND_PAUSE: Duration = Duration::from_millis(10);
-/// A search ends after this time if members answer, but none of them sends its state.
-pub(crate) const MAX_WAIT: Duration = Duration::from_secs(30);
 /// While a task keeps falling behind, the pause between its copies doubles from [`GRACE`] to this.
 pub(crate) const MAX_COPY_PAUSE: Duration = Duration::from_secs(16);
 
 // Reading from InfluxDB
 
-/// A database is probed when it has been silent for this long.
-pub(crate) const PROBE_AFTER: Duration = Duration::from_millis(1500);
-/// Timers run for this long after the last write or probe. Then they wait for the next one.
-pub(crate) const TRUSTED: Duration = Duration::from_secs(2);
-/// A longer time without a write or a probe means that the process did not run.
-pub(crate) const UNWATCHED: Duration = Duration::from_secs(15);
-/// Live points wait no longer than this for a read.
-pub(crate) const MAX_READ_TIME: Duration = Duration::from_mins(2);
+/// The bounds of the time between a write or a probe and the next probe.
+pub(crate) const MIN_PROBE_PAUSE: Duration = Duration::from_millis(1500);
+pub(crate) const MAX_PROBE_PAUSE: Duration = Duration::from_mins(1);
+/// Live points wait no longer than this for the points of a gap.
+pub(crate) const GAP_BUDGET: Duration = Duration::from_secs(20);
+/// The same for the history of new nodes, which cannot alert without it.
+pub(crate) const HISTORY_BUDGET: Duration = Duration::from_mins(2);
 /// After a restart, a task that reads the results of another one lets that catch up for this long.
 pub(crate) const HEAD_START: Duration = Duration::from_secs(10);
 
@@ -52,7 +52,7 @@ const _: () = {
         "the log must still know the writes that have waited for a copy"
     );
     assert!(
-        PROBE_AFTER.as_millis() + compare < TRUSTED.as_millis(),
-        "a quick probe must not hold up timers"
+        GAP_BUDGET.as_millis() < MAX_WAIT.as_millis(),
+        "members must outwait the one that reads a gap, or they would all read it"
     );
 };

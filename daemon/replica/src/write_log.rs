@@ -15,15 +15,18 @@ use rpc::{CompareRequest, LogPage, LogPosition, WriteKind};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 pub use self::gaps::Probe;
+pub(crate) use self::gaps::Trust;
 use self::gaps::Watch;
 use self::known::KnownWrites;
 pub(crate) use self::known::Overdue;
 pub use self::own::Logged;
 use self::own::OwnWrites;
-use crate::timing::{GRACE, RETENTION};
+use crate::timing::{GRACE, MAX_WAIT, NO_ANSWER, RETENTION};
 use crate::{Contact, Instant};
 
-/// Maximum number of writes that are remembered, at about 200 bytes each. More shorten the retention.
+/// The memory that it takes to remember a write.
+const WRITE_BYTES: usize = 256;
+/// Maximum number of writes that are remembered. More shorten the retention.
 const MAX_WRITES: usize = 200_000;
 /// Maximum number of writes in the response to a comparison.
 const PAGE_WRITES: usize = 16_384;
@@ -67,6 +70,7 @@ pub struct WriteLog {
     databases: Vec<Database>,
     /// Indexes into `databases`.
     indexes: BTreeMap<Dbrp, usize>,
+    max_writes: usize,
 }
 
 impl WriteLog {
@@ -78,7 +82,14 @@ impl WriteLog {
             contact: Contact::default(),
             databases: Vec::new(),
             indexes: BTreeMap::new(),
+            max_writes: MAX_WRITES,
         }
+    }
+
+    /// Bounds the memory of the log.
+    #[must_use]
+    pub fn within(self, bytes: usize) -> Self {
+        Self { max_writes: MAX_WRITES.min(bytes / WRITE_BYTES), ..self }
     }
 
     /// Logs a write that some task reads, or whose database [`WriteLog::is_shared`].
@@ -108,7 +119,7 @@ impl WriteLog {
         if !database.is_subscribed {
             database.is_subscribed = true;
             // The other members have probably got writes before the first one here.
-            self.contact.hold_from(now);
+            self.contact.be_strict_until(now);
             self.known.expect_subscribed(now, index);
         }
         if database.watch.as_mut().is_some_and(|watch| watch.handle_write(now)) {
@@ -143,10 +154,10 @@ impl WriteLog {
     }
 
     fn expire(&mut self, now: Instant) {
-        self.own.expire(now);
+        self.own.expire(now, self.max_writes);
         // Logs that cannot be read now may have these writes as late ones, which would seem missed.
         let retention = if self.contact.is_cut_off() { 2 * RETENTION } else { RETENTION };
-        self.known.expire(now - retention);
+        self.known.expire(now - retention, self.max_writes);
     }
 
     /// Returns the comparisons to start. An idle member starts none.
@@ -164,7 +175,9 @@ impl WriteLog {
     }
 
     pub(crate) fn page(&self, now: Instant, after: Option<LogPosition>, limit: usize) -> LogPage {
-        self.own.page(now, after, limit, |index| self.databases[index].dbrp.clone())
+        let page = self.own.page(now, after, limit, |index| self.databases[index].dbrp.clone());
+        let resumed = if self.contact.is_stalling(now) { now } else { self.contact.resumed() };
+        LogPage { running_for: now.since(resumed), ..page }
     }
 
     /// Ends a comparison; `page` is `None` if it failed. `subscribes` is true for the databases
@@ -184,8 +197,12 @@ impl WriteLog {
                 database.while_cut_off = count;
             }
         }
-        self.contact.succeeded(now, from, began, page.last.log);
+        self.contact.succeeded(now, from, began, &page);
         self.merge(now, from, &page, subscribes);
+        if let Some(late) = self.known.last_late {
+            // The next write may be late, too, and only a comparison would show that.
+            self.contact.be_strict_until(late + MAX_WAIT);
+        }
     }
 
     /// Adds a page of another member's log. Pages may overlap.
@@ -238,6 +255,15 @@ impl WriteLog {
         due
     }
 
+    /// Carries out [`crate::Output::Probe`].
+    pub fn request_probe(&mut self, dbrps: &[Dbrp]) {
+        for index in dbrps.iter().filter_map(|dbrp| self.indexes.get(dbrp)) {
+            if let Some(watch) = &mut self.databases[*index].watch {
+                watch.is_urgent = true;
+            }
+        }
+    }
+
     /// Ends a probe that [`WriteLog::watch`] has asked for.
     pub fn handle_probe(&mut self, now: Instant, dbrp: &Dbrp, probe: Probe) {
         let index = self.index_of(dbrp);
@@ -258,13 +284,9 @@ impl WriteLog {
 
     /// True if tasks may have to wait or may be behind, so that each needs a [`crate::Replica::check`].
     pub fn is_in_doubt(&self, now: Instant) -> bool {
-        let Contact { stalled, returned, .. } = self.contact;
-        let latest = self.known.last_overdue.max(stalled).max(returned);
-        let mut watches = self.databases.iter().filter_map(|database| database.watch.as_ref());
-        self.contact.is_cut_off()
-            || watches.any(|watch| watch.trusted_until() <= now)
-            || self.contact.cleared_until() <= now
-            || latest.is_some_and(|at| now <= at + 2 * GRACE)
+        let stalled = self.contact.stall.as_ref().map(|stall| stall.times.end);
+        let latest = self.known.last_overdue.max(stalled).max(self.contact.returned);
+        self.contact.is_cut_off() || latest.is_some_and(|at| now <= at + 2 * GRACE)
     }
 
     /// True if members compare the writes to any of these databases.
@@ -293,14 +315,25 @@ impl WriteLog {
         self.indexes.get(dbrp).into_iter().flat_map(move |index| self.known.overdue(*index, since))
     }
 
+    /// True if a write is not worth waiting for any longer. While late writes keep arriving, this
+    /// member is working off a queue, in which the write probably is.
+    pub(crate) fn is_missed(&self, now: Instant, write: Overdue) -> bool {
+        if self.known.is_gap(write.fingerprint) {
+            // By then all members know of the gap.
+            return write.since + GRACE < now;
+        }
+        let waiting_since = write.since.max(self.contact.resumed());
+        let hoping_since = waiting_since.max(self.known.last_late.unwrap_or_default());
+        hoping_since + NO_ANSWER < now || write.since + MAX_WAIT < now
+    }
+
     /// When the last gap in these databases began.
     pub(crate) fn gap_began(&self, dbrps: &[Dbrp]) -> Option<Instant> {
         self.watches(dbrps).filter_map(|watch| watch.gap_began).max()
     }
 
-    /// See [`Watch::trusted_until`].
-    pub(crate) fn trusted_until(&self, dbrps: &[Dbrp]) -> Instant {
-        self.watches(dbrps).map(Watch::trusted_until).min().unwrap_or(Instant::NEVER)
+    pub(crate) fn trust(&self, dbrps: &[Dbrp]) -> Trust {
+        self.watches(dbrps).map(Watch::trust).fold(Trust::FULL, Trust::min)
     }
 
     fn databases<'a>(&'a self, dbrps: &'a [Dbrp]) -> impl Iterator<Item = &'a Database> {

@@ -81,6 +81,9 @@ struct StatsNode {
     interval: Duration,
     /// The last report was the single count of zero.
     reported_nothing: bool,
+    /// The points of all groups since the last report, and in the interval before that.
+    counted: u64,
+    counted_before: Option<u64>,
 }
 
 /// The points of a group so far.
@@ -130,12 +133,14 @@ impl RunningNode for StatsNode {
         }
         self.imports.remove(&point.group);
         count.points += 1;
+        self.counted += 1;
         count.newest = out.plausible(count.newest).max(time);
     }
 
     fn batch(&mut self, batch: &Batch, _: &mut Out<'_>) {
         let count = self.groups.entry(&batch.group, || Count { points: 0, newest: batch.tmax });
         count.points += batch.points.len() as i64;
+        self.counted += batch.points.len() as u64;
     }
 
     fn barrier(&mut self, _: &Group, _: Time, _: &mut Out<'_>) {}
@@ -162,6 +167,7 @@ impl RunningNode for StatsNode {
         if self.next.replace(time.plus(interval)).is_none() {
             return;
         }
+        self.counted_before = Some(std::mem::take(&mut self.counted));
         let ungrouped = Group::none();
         let is_empty = self.groups.len() == 0;
         let was_empty = std::mem::replace(&mut self.reported_nothing, is_empty);
@@ -172,6 +178,10 @@ impl RunningNode for StatsNode {
             out.delete_group(&ungrouped);
         }
         self.groups.iter().for_each(|(group, count)| report(group, count.points, time, out));
+    }
+
+    fn counts_fewer(&self) -> bool {
+        self.next.is_some() && self.counted_before.is_none_or(|before| self.counted < before)
     }
 
     fn clock_stepped(&mut self, step: ClockStep) {

@@ -276,7 +276,8 @@ impl<H: Held> RunningNode for TimeWindow<H> {
         if resumption.origin == SnapshotOrigin::Crash {
             self.lost = resumption.taken..resumption.now;
         }
-        if resumption.downtime() >= self.window.period {
+        if resumption.origin != SnapshotOrigin::Stall && resumption.downtime() >= self.window.period
+        {
             self.origin = None;
             self.is_full = false;
             self.has_run = true;

@@ -173,6 +173,11 @@ impl Task {
         self.graph.context.dropped.as_deref().unwrap_or(&NOTHING)
     }
 
+    /// Goes on counting where the task stopped that this one replaces.
+    pub fn keep_dropped(&mut self, replaced: &mut Self) {
+        self.graph.context.dropped = replaced.graph.context.dropped.take();
+    }
+
     /// The time by which its results wait for the points of other series, on the slowest path.
     pub fn delay(&self) -> Duration {
         let mut delays = vec![0; self.graph.slots.len()];

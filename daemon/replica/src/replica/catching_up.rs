@@ -5,12 +5,11 @@ use member::Now;
 
 use super::{Event, Output, Phase, Replica};
 use crate::catch_up::{CatchUp, Progress, Slice};
-use crate::timing::{GRACE, HEAD_START, MAX_READ_TIME};
+use crate::timing::{GAP_BUDGET, GRACE, HEAD_START, HISTORY_BUDGET};
 use crate::{Instant, WriteLog};
 
 pub(super) struct CatchingUp {
-    /// `None` once it has begun.
-    pub(super) begins: Option<Instant>,
+    /// When the stage has spent its budget. Without a stage, when the next one begins.
     pub(super) deadline: Instant,
     /// `None` before the first step, and between two stages.
     pub(super) stage: Option<CatchUp>,
@@ -20,17 +19,14 @@ pub(super) struct CatchingUp {
 
 impl Replica {
     /// Lets the task go on with its own state, after reading what that lacks.
-    pub(super) fn go_on(&mut self, now: Instant) -> Phase {
+    pub(super) fn go_on(&mut self, now: Now) -> Phase {
+        self.move_clock_to_inbox(now);
+        let now = Instant::from(now);
         let lacks_past = self.state.missed.is_some() || self.state.task.lookback().0 > 0;
         if self.spec.catch_up.0 > 0 && lacks_past {
             let was_down = self.state.missed.is_some_and(|it| it.origin != SnapshotOrigin::Peer);
-            let begins = (was_down && self.spec.reads_results).then_some(now + HEAD_START);
-            Phase::CatchingUp(Box::new(CatchingUp {
-                begins,
-                deadline: now + MAX_READ_TIME,
-                stage: None,
-                settled: now,
-            }))
+            let deadline = if was_down && self.spec.reads_results { now + HEAD_START } else { now };
+            Phase::CatchingUp(Box::new(CatchingUp { deadline, stage: None, settled: now }))
         } else {
             if self.spec.settings.has_run {
                 self.state.task.lack_history_before(self.state.began, self.state.began);
@@ -42,10 +38,24 @@ impl Replica {
 
     /// Notes that no member has the writes that the task lacks.
     pub(super) fn note_missed(&mut self, now: Now, gap_began: Option<Instant>, log: &WriteLog) {
-        let began = gap_began.map_or(self.ran_until, |at| at.wall(now));
-        if !self.spec.is_batch() && self.lacking(log).next().is_some() {
-            let since = began.min(self.ran_until);
-            self.state.miss(&self.spec, since, self.ran_until, SnapshotOrigin::Peer);
+        let has_missed =
+            self.lacking(log).next().is_some() || self.inbox.reached_overflow().is_some();
+        if self.spec.is_batch() || !has_missed {
+            return;
+        }
+        let times = self.lacking(log).map(|write| write.since).chain(gap_began);
+        let since = times.fold(self.clock.into(), Instant::min).with_wall(now).wall;
+        if !self.state.miss(&self.spec, since, self.clock.wall, SnapshotOrigin::Peer) {
+            self.skip_overflow(now);
+        }
+    }
+
+    /// Ends a read from InfluxDB, because live points have no more room to wait for it.
+    pub fn handle_full(&mut self) {
+        if let Phase::CatchingUp(phase) = &mut self.phase
+            && let Some(stage) = &mut phase.stage
+        {
+            stage.fail("live points had no more memory to wait in");
         }
     }
 
@@ -70,16 +80,20 @@ impl Replica {
     /// Returns false if it has to wait.
     pub(super) fn catch_up(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
         let Phase::CatchingUp(phase) = &mut self.phase else { return false };
-        phase.begins.take_if(|at| *at <= Instant::from(now));
-        if phase.begins.is_some() {
-            return false;
-        }
+        let instant = Instant::from(now);
         let mut gaps = Vec::new();
         if phase.stage.is_none() {
+            if instant < phase.deadline {
+                return false;
+            }
             phase.stage = CatchUp::begin(&mut self.state, &self.spec, now.wall, &mut gaps);
+            phase.deadline = instant + HISTORY_BUDGET;
             if phase.stage.as_ref().is_some_and(|stage| stage.past().is_none()) {
-                // The read includes the writes that are overdue now.
-                phase.settled = Instant::from(now) + GRACE;
+                phase.deadline = instant + GAP_BUDGET;
+                // The read includes the writes that are overdue or were dropped.
+                phase.settled = instant + GRACE;
+                self.inbox.overflow = None;
+                self.clock = now;
             }
         }
         self.outputs.extend(gaps.into_iter().map(Output::Gap));
@@ -87,7 +101,7 @@ impl Replica {
             self.transition(Event::CaughtUp);
             return true;
         };
-        if phase.deadline <= Instant::from(now) {
+        if phase.deadline <= instant {
             stage.fail("InfluxDB or the task was too slow");
         }
         if let Some((_, token, answer)) = self.answers.pop_front() {
@@ -99,6 +113,7 @@ impl Replica {
             Progress::Waiting => return false,
             Progress::Needs(read) => self.outputs.push_back(Output::Read(read)),
             Progress::Done => {
+                phase.deadline = instant;
                 let gap =
                     phase.stage.take().and_then(|it| it.end(&mut self.state, now.wall, world));
                 self.outputs.extend(gap.map(Output::Gap));

@@ -1,25 +1,38 @@
 //! Decides if a task is behind, or has to wait until that is known.
 
 use std::cmp::Reverse;
+use std::ops::Range;
 
 use member::{Confirmation, Input};
 use model::Time;
-use rpc::{Standing, StateRequest};
+use rpc::{Standing, StateRequest, WriteKind};
 
 use super::{Event, Output, Phase, Replica};
 use crate::Instant;
 use crate::lag::Cause;
 use crate::search::{Ask, Search};
-use crate::timing::{GRACE, HELD_UP};
-use crate::write_log::{Dbrp, Overdue, WriteLog};
+use crate::timing::{GRACE, HELD_UP, MAX_WAIT, NO_ANSWER};
+use crate::write_log::{Dbrp, Overdue, Trust, WriteLog};
 
 impl Replica {
     /// Decides what the task may do next, by what its member knows about writes.
     pub fn check(&mut self, now: Instant, log: &WriteLog) {
+        if log.contact.is_stalling(now) && !self.is_quiet() {
+            self.cleared_until = Instant::START;
+            return;
+        }
         self.cleared_until = Instant::NEVER;
-        self.trusted_until =
-            if self.fills_gaps() { log.trusted_until(self.dbrps()) } else { Instant::NEVER };
-        if !self.is_quiet() && (self.is_compared(log) || self.has_gap(log)) {
+        self.trust = if self.fills_gaps() { log.trust(self.dbrps()) } else { Trust::FULL };
+        self.blind = self.blind_time(log);
+        self.inbox.sort(log);
+        while let Some(next) =
+            self.inbox.first().filter(|_| !self.is_quiet() && !self.inbox.has_begun())
+            && log.known.is_before(next.fingerprint, &self.state.includes)
+        {
+            self.inbox.pop();
+        }
+        if !self.is_quiet() && (self.is_compared(log) || self.has_gap(log) || self.reads_overflow())
+        {
             match self.cause(now, log) {
                 Some(cause) => self.transition(Event::FellBehind(now, cause, log)),
                 None => self.wait_for_comparison(log),
@@ -36,11 +49,35 @@ impl Replica {
         if !log.contact.is_cut_off() {
             self.confirm(Confirmation::Confirmed);
         }
-        while let Some(next) = self.inbox.first().filter(|_| !self.inbox.has_begun())
-            && log.known.is_before(next.fingerprint, &self.state.includes)
-        {
-            self.inbox.pop();
+    }
+
+    /// For a driver that logs writes on another thread. Call it after [`Replica::check`], with the
+    /// number of the last write that has certainly been passed on.
+    pub fn wait_for_writes_after(&mut self, number: u64, log: &WriteLog) {
+        for (write, _) in log.own.after(number.max(self.inbox.last_write)) {
+            if write.kind != WriteKind::Gap {
+                self.cleared_until = self.cleared_until.min(log.known.first_seen(*write));
+            }
         }
+    }
+
+    fn blind_time(&self, log: &WriteLog) -> Option<Range<Instant>> {
+        let stall = log.contact.stall.as_ref()?;
+        let is_blind = Instant::from(self.clock) < stall.times.end
+            && stall.length() >= NO_ANSWER
+            && !(stall.is_witnessed && self.is_compared(log));
+        is_blind.then(|| stall.times.clone())
+    }
+
+    /// True if the task cannot make up for the last stall: InfluxDB has given up on the writes of
+    /// that time, or queries were due in it.
+    fn has_stalled(&self, log: &WriteLog) -> bool {
+        let recent = log.contact.stall.as_ref().filter(|stall| stall.times.end > self.settled);
+        recent.is_some_and(|stall| self.spec.is_batch() || stall.length() > MAX_WAIT)
+    }
+
+    fn reads_overflow(&self) -> bool {
+        self.inbox.reached_overflow().is_some() && self.fills_gaps()
     }
 
     pub(super) fn dbrps(&self) -> &[Dbrp] {
@@ -77,38 +114,34 @@ impl Replica {
     }
 
     fn cause(&self, now: Instant, log: &WriteLog) -> Option<Cause> {
-        let is_recent = |at: Option<Instant>| at.is_some_and(|at| at > self.settled);
-        let missed = || {
-            self.dbrps().iter().find_map(|dbrp| {
-                let oldest =
-                    self.lacking_of(dbrp, log).next().filter(|write| write.since + GRACE < now)?;
-                let cause = if log.known.is_gap(oldest.fingerprint) {
-                    Cause::Gap
-                } else {
-                    Cause::MissedWrite
-                };
-                Some(cause(dbrp.0.clone()))
-            })
-        };
-        if !log.contact.has_peers() {
-            return missed();
-        }
         let is_back = |member| log.contact.answering().contains(&member);
         let has_returned =
-            is_recent(log.contact.returned) || self.better_source.is_some_and(is_back);
-        (is_recent(log.contact.stalled).then_some(Cause::Stall))
-            .or_else(|| has_returned.then_some(Cause::CutOff))
-            .or_else(|| is_recent(self.dropped).then_some(Cause::DroppedPoints))
-            .or_else(missed)
+            log.contact.returned > Some(self.settled) || self.better_source.is_some_and(is_back);
+        if log.contact.has_peers() && self.has_stalled(log) {
+            Some(Cause::Stall)
+        } else if log.contact.has_peers() && has_returned {
+            Some(Cause::CutOff)
+        } else if self.inbox.reached_overflow().is_some() {
+            Some(Cause::DroppedPoints)
+        } else {
+            self.dbrps().iter().find_map(|dbrp| self.missed_write(now, dbrp, log))
+        }
+    }
+
+    fn missed_write(&self, now: Instant, dbrp: &Dbrp, log: &WriteLog) -> Option<Cause> {
+        let oldest =
+            self.lacking_of(dbrp, log).next().filter(|write| log.is_missed(now, *write))?;
+        let cause =
+            if log.known.is_gap(oldest.fingerprint) { Cause::Gap } else { Cause::MissedWrite };
+        Some(cause(dbrp.0.clone()))
     }
 
     pub(super) fn fall_behind(&mut self, now: Instant, cause: Cause, log: &WriteLog) -> Phase {
-        let has_backlog = matches!(cause, Cause::Stall | Cause::CutOff);
-        self.has_awaited_backlog = cause == Cause::Stall;
-        let begin = if has_backlog { now + HELD_UP } else { now };
+        let are_writes_held_up = matches!(cause, Cause::Stall | Cause::CutOff);
+        let begin = if are_writes_held_up { now + HELD_UP } else { now };
         // Members start a task at different moments, so the first one may lack a write that another one has.
         let is_part_of_start = matches!(cause, Cause::MissedWrite(_))
-            && self.loaded.is_some_and(|at| now <= at + 2 * GRACE);
+            && self.loaded.is_some_and(|at| now <= at + GRACE + NO_ANSWER);
         if !is_part_of_start {
             self.lag.fell_behind(now, cause.clone());
             self.outputs.push_back(Output::FellBehind(cause));
@@ -142,25 +175,7 @@ impl Replica {
         }
     }
 
-    /// Begins the search again if the process has stalled during it, so that it waits for the writes that were held up.
-    /// This happens only once, because a process that keeps stalling must go on, too. No ask may be open.
-    pub(super) fn restart_after_stall(&mut self, now: Instant, log: &WriteLog) -> bool {
-        let has_stalled = log.contact.stalled > Some(self.settled) && self.is_compared(log);
-        let Some(search) = self.phase.search() else {
-            return false;
-        };
-        if !has_stalled || self.has_awaited_backlog {
-            return false;
-        }
-        *search = Search::new(now + HELD_UP, log.last_shared(&self.spec.settings.dbrps));
-        self.has_awaited_backlog = true;
-        true
-    }
-
     fn ask(&mut self, now: Instant, log: &WriteLog) {
-        if self.phase.search().is_some_and(|search| search.next.is_some()) {
-            self.restart_after_stall(now, log);
-        }
         let Some(search) = self.phase.search() else { return };
         let Some(asked) = search.ask(now) else { return };
         if log.contact.is_reconnecting(now) {
@@ -182,15 +197,14 @@ impl Replica {
 
     pub(super) fn standing(&self, now: Instant, log: &WriteLog) -> Standing {
         let lacking = self.lacking(log);
-        let is_recent = |at: Option<Instant>| at.is_some_and(|at| at > self.settled);
         let is_starting = matches!(self.phase, Phase::Starting { .. });
-        let was_cut_off = self.is_behind() && is_recent(log.contact.returned);
+        let was_cut_off = self.is_behind() && log.contact.returned > Some(self.settled);
         let missed = lacking.filter(|write| self.is_behind() && write.since + GRACE < now).count();
         Standing {
             is_starting,
             missed: missed as u64
-                + u64::from(self.state.was_behind || self.is_behind() && is_recent(self.dropped)),
-            has_stalled: self.is_behind() && is_recent(log.contact.stalled),
+                + u64::from(self.state.was_behind || self.inbox.overflow.is_some()),
+            has_stalled: self.is_behind() && self.has_stalled(log),
             got_apart: Reverse(if was_cut_off { log.got_while_cut_off(self.dbrps()) } else { 0 }),
             since: if self.has_state() || self.phase.has_inherited() {
                 self.state.gap.1

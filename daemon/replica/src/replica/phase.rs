@@ -8,7 +8,8 @@
 //! any phase ─▶ Stopping
 //! ```
 
-use member::Confirmation;
+use engine::SnapshotOrigin;
+use member::{Confirmation, Now};
 use rpc::LogPosition;
 
 use super::catching_up::CatchingUp;
@@ -44,10 +45,10 @@ pub(super) enum Phase {
 
 /// Something that ends a phase.
 pub(super) enum Event<'a> {
-    Copied(Box<State>, &'a WriteLog),
+    Copied(Now, Box<State>, &'a WriteLog),
     /// No member has a better state.
-    NoCopy(member::Now, &'a WriteLog),
-    Loaded(Instant),
+    NoCopy(Now, &'a WriteLog),
+    Loaded(Now),
     CaughtUp,
     FellBehind(Instant, Cause, &'a WriteLog),
     Stop(Stop),
@@ -74,8 +75,8 @@ impl Replica {
     pub(super) fn transition(&mut self, event: Event<'_>) {
         use Phase::{Behind, Cancelled, CatchingUp, Loading, Running, Starting, Stopping};
         self.phase = match (&self.phase, event) {
-            (Starting { search, .. } | Behind { search, .. }, Event::Copied(state, log)) => {
-                self.adopt(*state, search.asked_at, search.needs, log)
+            (Starting { search, .. } | Behind { search, .. }, Event::Copied(now, state, log)) => {
+                self.adopt(*state, search.asked_at.with_wall(now), search.needs, log)
             }
             (Starting { has_inherited: false, .. }, Event::NoCopy(..)) => {
                 self.outputs.push_back(Output::Load);
@@ -83,14 +84,14 @@ impl Replica {
             }
             (Starting { has_inherited: true, .. }, Event::NoCopy(now, _)) => {
                 self.loaded = Some(now.into());
-                self.go_on(now.into())
+                self.go_on(now)
             }
             (Loading, Event::Loaded(now)) => self.go_on(now),
             (CatchingUp(phase), Event::CaughtUp) => self.run_from(phase.settled),
             (Running, Event::FellBehind(now, cause, log)) => self.fall_behind(now, cause, log),
             (&Behind { gap_began, .. }, Event::NoCopy(now, log)) => {
                 self.note_missed(now, gap_began, log);
-                self.go_on(now.into())
+                self.go_on(now)
             }
             (Running | Stopping(_), Event::Stop(how)) => Stopping(how),
             (CatchingUp(_) | Behind { .. }, Event::Stop(how))
@@ -109,29 +110,29 @@ impl Replica {
         }
     }
 
-    /// Takes the state that another member had after `asked_at`.
+    /// Takes the state that another member had after it was `asked`.
     ///
     /// The writes that its source has gone on without are dropped, because they are older than the
     /// copy. A source that has restarted may also include writes that its log lacks, but it has
     /// settled all those that the search `needs`.
-    fn adopt(
-        &mut self,
-        state: State,
-        asked_at: Instant,
-        needs: LogPosition,
-        log: &WriteLog,
-    ) -> Phase {
+    fn adopt(&mut self, mut state: State, asked: Now, needs: LogPosition, log: &WriteLog) -> Phase {
+        let asked_at = Instant::from(asked);
+        state.task.keep_dropped(&mut self.state.task);
         self.state = state;
+        self.inbox.overflow.take_if(|overflow| overflow.last <= needs.number);
         self.answers.clear();
         let source = self.state.includes.first().copied().unwrap_or_default();
         let whole_log = [LogPosition { number: u64::MAX, ..source }];
         self.inbox.reset(|write| {
             let is_old =
                 write.number <= needs.number || log.known.first_seen(write) + GRACE < asked_at;
-            !write.is_shared() || !is_old || log.known.is_before(write.fingerprint, &whole_log)
+            let is_given_up =
+                write.is_shared() && is_old && !log.known.is_before(write.fingerprint, &whole_log);
+            !is_given_up && !log.known.is_before(write.fingerprint, &self.state.includes)
         });
         self.outputs.push_back(Output::Copied);
         self.confirm(Confirmation::Replaced);
+        self.move_clock_to_inbox(asked);
         self.run_from(asked_at)
     }
 
@@ -146,15 +147,10 @@ impl Replica {
     /// when its member was cut off, and its points would meet a state that is wrong or missing.
     fn give_up(&mut self, how: Stop) {
         self.confirm(Confirmation::Replaced);
-        if self.is_behind() {
+        if matches!(self.phase, Phase::Behind { .. } | Phase::Stopping(_)) {
             self.state.was_behind = true;
             if !self.spec.is_batch() {
-                self.state.miss(
-                    &self.spec,
-                    self.ran_until,
-                    self.ran_until,
-                    engine::SnapshotOrigin::Peer,
-                );
+                self.state.miss(&self.spec, self.clock.wall, self.clock.wall, SnapshotOrigin::Peer);
             }
         }
         if how != Stop::Restart {

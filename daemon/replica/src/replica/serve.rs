@@ -1,12 +1,12 @@
 //! Answers another member that looks for the state of the task.
 
-use engine::{Snapshot, World};
+use engine::Snapshot;
 use member::Now;
 use model::{MemberId, Str};
 use rpc::{LogPage, LogPosition, StateReply, StateRequest, TaskState};
 
 use super::{Phase, Replica};
-use crate::timing::GRACE;
+use crate::timing::{GRACE, NO_ANSWER};
 use crate::{Instant, WriteLog};
 
 /// Maximum number of logs that a state names besides that of its own member. Only those of the last minute matter.
@@ -29,13 +29,13 @@ impl StateOffer {
 }
 
 impl Replica {
-    /// Handles the rest of a write that the task has begun, because a copy includes only whole writes.
-    pub fn finish_write(&mut self, now: Now, world: &dyn World) {
-        while self.inbox.has_begun() && self.take_points(now, usize::MAX, world) {}
+    /// True if the task has handled a part of a write. A copy includes only whole writes.
+    pub fn is_within_write(&self) -> bool {
+        self.inbox.has_begun()
     }
 
-    /// Returns the state for member `from`, or else the reply. Check and step first, then call
-    /// [`Replica::finish_write`]. The task must have been given all writes up to `last`.
+    /// Returns the state for member `from`, or else the reply. Check and step first.
+    /// The task must have been given all writes up to `last`.
     pub fn serve(
         &mut self,
         now: Now,
@@ -50,7 +50,7 @@ impl Replica {
                 self.better_source = Some(from);
                 return Err(StateReply::Absent);
             }
-            Phase::Running => {}
+            Phase::Running if !self.is_lagging(now.into(), log) => {}
             Phase::CatchingUp(_) => return Err(StateReply::Running),
             _ => return Err(StateReply::Quiet(self.standing(Instant::from(now), log))),
         }
@@ -65,6 +65,13 @@ impl Replica {
             includes: self.includes(last),
             page: log.page(Instant::from(now), request.read, usize::MAX),
         })
+    }
+
+    /// True if the caller should ask the other members before it waits for this one.
+    fn is_lagging(&self, now: Instant, log: &WriteLog) -> bool {
+        self.inbox.overflow.is_some()
+            || self.delay(now) > NO_ANSWER
+            || self.lacking(log).any(|write| write.since + GRACE < now)
     }
 
     /// True if the state is a copy that includes writes which are still on their way to this task. The caller may not
@@ -102,7 +109,7 @@ impl Replica {
     }
 
     fn includes(&self, last: LogPosition) -> Vec<LogPosition> {
-        let number = match self.inbox.first() {
+        let number = match self.inbox.writes().min_by_key(|write| write.number) {
             Some(next) => next.number.saturating_sub(1),
             None => last.number.max(self.inbox.last_write),
         };

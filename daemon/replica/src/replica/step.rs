@@ -1,14 +1,25 @@
 //! Gives a task its points, timeouts and responses, as far as they are cleared.
+//!
+//! The task has its own clock. It gets each write at the time when the first member got it, and
+//! each timer at the time when that was due. So a delay changes no result.
 
 use std::sync::Arc;
 
-use engine::{Sending, SeriesKey, Task, World};
+use engine::{Sending, SeriesKey, SnapshotOrigin, Task, World};
 use member::Now;
 use model::{Point, Time};
 use rpc::WriteKind;
 
-use super::{Phase, Replica, Stop};
-use crate::Instant;
+use super::{Output, Phase, Replica, Stop};
+use crate::timing::COMPARE_INTERVAL;
+use crate::{Gap, Instant};
+
+/// The next timer of a task, by the wall clock and by the monotonic one.
+#[derive(Clone, Copy)]
+struct Timer {
+    due: Time,
+    at: Instant,
+}
 
 impl Replica {
     /// Handles the oldest response, timeout or points, but at most `limit` points. Returns false if none may be handled.
@@ -16,15 +27,15 @@ impl Replica {
         if self.is_catching_up() {
             return self.catch_up(now, limit, world);
         }
-        if !self.is_held(Instant::from(now)) {
-            self.ran_until = now.wall;
+        if !self.is_quiet() {
+            self.advance_clock(now);
         }
         if std::mem::take(&mut self.rechecks_levels) {
             self.state.task.recheck_levels();
         }
-        let has_stepped = self.answer(now, world)
+        let has_stepped = self.answer(world)
             || self.time_out(now, world)
-            || (self.state.task.wants_points() && self.take_points(now, limit, world));
+            || (self.state.task.wants_points() && self.take_points(limit, world));
         match self.phase {
             Phase::Cancelled { .. } => {}
             Phase::Stopping(Stop::Restart) => self.state.task.suspend(now.wall, world),
@@ -37,42 +48,115 @@ impl Replica {
         has_stepped
     }
 
-    fn answer(&mut self, now: Now, world: &dyn World) -> bool {
+    /// Moves the clock up to the next input, or as far as it is known that there is none.
+    fn advance_clock(&mut self, now: Now) {
+        if self.spec.is_batch() {
+            // A query gets the same answer whenever it is made.
+            self.clock = now;
+            return;
+        }
+        if self.cleared_until == Instant::NEVER {
+            self.skip_overflow(now);
+        }
+        let timer =
+            self.next_timer(now).filter(|timer| self.inbox.is_empty() || self.is_trusted(*timer));
+        let inputs = self.inbox.first_time().into_iter().chain(timer.map(|timer| timer.at));
+        let next = inputs.fold(self.cleared_until, Instant::min);
+        if let Some(blind) =
+            self.blind.take_if(|blind| blind.start < next && blind.end < self.cleared_until)
+        {
+            self.move_clock(blind.start, now);
+            self.skip_to(blind.end, SnapshotOrigin::Stall, now);
+            return self.advance_clock(now);
+        }
+        self.move_clock(next, now);
+    }
+
+    /// The clock never goes back, and never passes `now`.
+    fn move_clock(&mut self, to: Instant, now: Now) {
+        self.clock = to.max(self.clock.into()).with_wall(now);
+    }
+
+    /// Sets the clock of a task that goes on with another state, or without some writes.
+    pub(super) fn move_clock_to_inbox(&mut self, now: Now) {
+        self.move_clock(self.inbox.first_time().unwrap_or(Instant::NEVER), now);
+    }
+
+    /// Moves the clock over a time that no `deadman` or `barrier` may take for silence.
+    fn skip_to(&mut self, end: Instant, origin: SnapshotOrigin, now: Now) {
+        let from = self.clock.wall;
+        self.move_clock(end, now);
+        self.state.task.skip(origin, from, self.clock.wall);
+    }
+
+    /// Goes on without the writes that did not fit into the queue, if their turn has come.
+    pub(super) fn skip_overflow(&mut self, now: Now) {
+        let Some(overflow) = self.inbox.reached_overflow() else { return };
+        self.inbox.overflow = None;
+        let from = self.clock.wall;
+        self.skip_to(overflow.until, SnapshotOrigin::Stop, now);
+        let why = "its queue was full".to_owned();
+        self.outputs.push_back(Output::Gap(Gap { from, until: self.clock.wall, why }));
+    }
+
+    fn answer(&mut self, world: &dyn World) -> bool {
         let next = self.answers.pop_front_if(|(at, ..)| *at < self.cleared_until);
         let Some((_, token, answer)) = next else { return false };
-        self.state.task.handle_answer(now.wall, token, answer, world);
+        self.state.task.handle_answer(self.clock.wall, token, answer, world);
         true
     }
 
-    /// A timeout waits for the points that arrived before it. Otherwise a `deadman` would not count them.
-    fn time_out(&mut self, now: Now, world: &dyn World) -> bool {
-        let is_due = self.next_timeout(now).is_some_and(|at| at <= Instant::from(now));
-        if is_due {
-            let task = &mut self.state.task;
-            let due = task.poll_timeout().unwrap_or(now.wall);
-            task.handle_timeouts_until(due, now.wall, world);
-        }
-        is_due
-    }
-
-    pub(super) fn next_timeout(&self, now: Now) -> Option<Instant> {
+    fn next_timer(&self, now: Now) -> Option<Timer> {
         // A task that is stopping may have dropped its points.
         let is_running = matches!(self.phase, Phase::Running);
-        let at = Instant::of_wall(self.state.task.poll_timeout().filter(|_| is_running)?, now);
-        let is_first = self.inbox.first().is_none_or(|write| at <= write.arrived);
-        (is_first && at.min(Instant::from(now)) < self.cleared_until.min(self.trusted_until))
-            .then_some(at)
+        let due = self.state.task.poll_timeout().filter(|_| is_running)?;
+        Some(Timer { due, at: Instant::of_wall(due, now) })
     }
 
-    pub(super) fn take_points(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
+    /// True if the writes before a timer are done. Otherwise a `deadman` would not count them.
+    fn is_next(&self, timer: Timer) -> bool {
+        timer.at < self.cleared_until && self.inbox.first_time().is_none_or(|time| timer.at <= time)
+    }
+
+    /// False if InfluxDB must first confirm that it has no writes from before the timer.
+    fn is_trusted(&self, Timer { due, at }: Timer) -> bool {
+        at < self.trust.deadman || (at < self.trust.timers && !self.state.task.counts_fewer(due))
+    }
+
+    fn time_out(&mut self, now: Now, world: &dyn World) -> bool {
+        let is_due = |timer: &Timer| timer.due <= now.wall && self.is_next(*timer);
+        let Some(timer) = self.next_timer(now).filter(is_due) else { return false };
+        if !self.is_trusted(timer) {
+            if self.probe_requested != self.trust.deadman {
+                self.probe_requested = self.trust.deadman;
+                self.outputs.push_back(Output::Probe);
+            }
+            return false;
+        }
+        self.state.task.handle_timeouts_until(timer.due, timer.due.max(self.clock.wall), world);
+        true
+    }
+
+    /// A task that waits for a write, a comparison or a probe looks again at short intervals.
+    pub(super) fn next_timeout(&self, now: Now) -> Option<Instant> {
+        let again = || Instant::from(now).next_multiple(COMPARE_INTERVAL);
+        let timer = self.next_timer(now).map(|timer| {
+            let waits = timer.due <= now.wall && !(self.is_next(timer) && self.is_trusted(timer));
+            if waits { again() } else { timer.at }
+        });
+        timer.into_iter().chain(self.is_held(now.into()).then(again)).min()
+    }
+
+    fn take_points(&mut self, limit: usize, world: &dyn World) -> bool {
         let is_restarting = matches!(self.phase, Phase::Stopping(Stop::Restart));
-        let Some(write) = self.inbox.first().filter(|write| write.arrived < self.cleared_until)
-        else {
+        let is_clear = self.inbox.first_time().is_some_and(|time| time < self.cleared_until);
+        let Some(write) = self.inbox.first().filter(|_| is_clear) else {
             return false;
         };
         if limit == 0 || is_restarting {
             return false;
         }
+        let now = self.clock;
         let rest = self.inbox.rest();
         let task = &mut self.state.task;
         let points = &rest[..rest.len().min(limit)];

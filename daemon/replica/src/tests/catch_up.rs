@@ -179,6 +179,7 @@ impl Lab {
                     }
                     Output::Ask(_) => replica.handle_response(now, Response::Nobody, &self.log),
                     Output::Read(_) => replica.handle_slice(self.read()),
+                    Output::Probe => self.log.request_probe(&[dbrp()]),
                     Output::Gap(gap) => self.gaps.push(gap),
                     _ => {}
                 }

@@ -1,12 +1,16 @@
 //! Finds gaps: times in which no member gets the writes that InfluxDB has.
 //!
-//! While a database is silent, each member *probes* InfluxDB for newer points. A gap is logged as a write that all
-//! members have missed. So their tasks fall behind, one of them reads the points, and the others copy its state.
+//! When a database is silent for longer than usual, each member *probes* InfluxDB for newer points.
+//! A gap is logged as a write that all members have missed. So their tasks fall behind, one of them
+//! reads the points, and the others copy its state.
+
+use std::ops::Range;
+use std::time::Duration;
 
 use rpc::WriteKind;
 
 use crate::Instant;
-use crate::timing::{GRACE, PROBE_AFTER, TRUSTED, UNWATCHED};
+use crate::timing::{COMPARE_INTERVAL, GRACE, MAX_PROBE_PAUSE, MAX_WAIT, MIN_PROBE_PAUSE};
 
 /// The outcome of a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,8 +23,13 @@ pub enum Probe {
 }
 
 /// What is known about the subscription to a database that tasks read.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(super) struct Watch {
+    pace: Pace,
+    /// The last write to any member, or the last probe that found something wrong.
+    silent_since: Instant,
+    /// A task wants the next probe without regard to the pace.
+    pub(super) is_urgent: bool,
     /// The last write to any member, or the last probe.
     checked: Instant,
     /// The last write to this member, and to any other one.
@@ -37,6 +46,9 @@ pub(super) struct Watch {
 impl Watch {
     pub(super) fn new(now: Instant) -> Self {
         Self {
+            pace: Pace::default(),
+            silent_since: now,
+            is_urgent: false,
             checked: now,
             heard: now,
             heard_elsewhere: now,
@@ -53,25 +65,39 @@ impl Watch {
             self.checked = now;
             self.complete = now;
         }
-        self.checked + PROBE_AFTER <= now
+        self.next_probe() <= now
+    }
+
+    /// Probes begin when a silence is half as long again as usual, and get rarer while it lasts.
+    fn next_probe(&self) -> Instant {
+        let unusual = self.silent_since + self.pace.usual * 3 / 2;
+        let pause = unusual.since(self.checked).max(self.checked.since(self.silent_since) / 2);
+        let longest = if self.is_urgent { MIN_PROBE_PAUSE } else { MAX_PROBE_PAUSE };
+        self.checked + pause.clamp(MIN_PROBE_PAUSE, longest)
     }
 
     pub(super) fn handle_probe(&mut self, now: Instant, probe: Probe) {
         self.checked = now;
+        self.is_urgent = false;
         match probe {
             Probe::Nothing if self.is_broken => {}
             Probe::Nothing => self.complete = now,
-            Probe::Unreachable => self.is_broken = true,
+            Probe::Unreachable => self.note_broken(now),
             Probe::Gap => self.note_gap(now),
         }
     }
 
     /// Notes a write of the subscription here. Returns true if it ends a gap.
     pub(super) fn handle_write(&mut self, now: Instant) -> bool {
-        let ends_gap = self.is_broken || self.checked + UNWATCHED < now;
+        // If a probe is long overdue, the process did not run, and InfluxDB may have given up.
+        let ends_gap = self.is_broken || self.next_probe() + MAX_WAIT / 2 < now;
         if ends_gap {
             self.note_gap(now);
+        } else {
+            self.pace.add(self.heard..now);
         }
+        self.silent_since = now;
+        self.is_urgent = false;
         self.checked = now;
         self.heard = now;
         self.complete = now;
@@ -89,16 +115,119 @@ impl Watch {
             WriteKind::Gap => self.note_gap(at),
         }
         self.checked = self.checked.max(at);
+        self.silent_since = self.silent_since.max(at);
+    }
+
+    fn note_broken(&mut self, at: Instant) {
+        self.is_broken = true;
+        self.silent_since = self.silent_since.max(at);
+        self.pace = Pace::default();
     }
 
     fn note_gap(&mut self, end: Instant) {
-        self.is_broken = true;
+        self.note_broken(end);
         self.gap_began = Some(self.complete);
         self.complete = end;
     }
 
-    /// Timers may run until this time. A `deadman` would otherwise take a gap for silence.
-    pub(super) fn trusted_until(&self) -> Instant {
-        self.checked + TRUSTED
+    /// A probe that is answered at once holds up no timer.
+    pub(super) fn trust(&self) -> Trust {
+        let margin = 2 * COMPARE_INTERVAL;
+        Trust {
+            timers: self.next_probe() + margin,
+            deadman: self.checked + MIN_PROBE_PAUSE + margin,
+        }
+    }
+}
+
+/// The times from which timers wait for a write or a probe, lest they take a gap for silence.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Trust {
+    pub(crate) timers: Instant,
+    /// For a `deadman` that may be about to fire.
+    pub(crate) deadman: Instant,
+}
+
+impl Trust {
+    pub(crate) const FULL: Self = Self { timers: Instant::NEVER, deadman: Instant::NEVER };
+
+    pub(super) fn min(self, other: Self) -> Self {
+        Self { timers: self.timers.min(other.timers), deadman: self.deadman.min(other.deadman) }
+    }
+}
+
+/// Learns how long the silences between the writes to a database are.
+#[derive(Debug, Default)]
+struct Pace {
+    /// The longest silences that are recent for their length, longest first.
+    silences: Vec<Range<Instant>>,
+    /// The second longest, because one outage is no habit.
+    usual: Duration,
+}
+
+impl Pace {
+    const MAX_SILENCES: usize = 8;
+
+    fn add(&mut self, silence: Range<Instant>) {
+        let now = silence.end;
+        let length = |silence: &Range<Instant>| silence.end.since(silence.start);
+        self.silences.retain(|silence| now < silence.end + 8 * length(silence));
+        if length(&silence) > GRACE {
+            let place = self.silences.partition_point(|other| length(other) > length(&silence));
+            self.silences.insert(place, silence);
+            self.silences.truncate(Self::MAX_SILENCES);
+        }
+        self.usual = self.silences.get(1).map(length).unwrap_or_default();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The seconds in which a database is probed that gets writes in the given seconds.
+    fn probes(is_written: impl Fn(u64) -> bool, seconds: Range<u64>) -> Vec<u64> {
+        let mut watch = Watch::new(Instant::START);
+        let mut probes = Vec::new();
+        for second in 0..seconds.end {
+            let now = Instant::START + Duration::from_secs(second);
+            if is_written(second) {
+                assert!(!watch.handle_write(now), "there is no gap");
+            } else if watch.poll_probe(now, false) {
+                watch.handle_probe(now, Probe::Nothing);
+                probes.push(second);
+            }
+        }
+        probes.retain(|second| seconds.contains(second));
+        probes
+    }
+
+    #[test]
+    fn writes_at_their_usual_pace_cause_at_most_one_probe_a_minute() {
+        let cases: [(u64, &[u64]); 6] = [
+            (1, &[0]),
+            (10, &[0]),
+            (10, &[0, 2, 5]),
+            (10, &[0, 3, 5, 7, 9]),
+            (60, &[0, 20]),
+            (300, &[0]),
+        ];
+        for (interval, offsets) in cases {
+            let probes =
+                probes(|second| offsets.contains(&(second % interval)), 3 * interval..3600);
+            assert!(
+                probes.windows(2).all(|pair| pair[1] - pair[0] >= 60),
+                "{interval}: {probes:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_unusual_silence_is_probed_at_once_and_then_less_often() {
+        assert_eq!(probes(|second| second <= 100, 0..110), [102, 104, 106, 109]);
+        let every_ten = |second: u64| second <= 100 && second.is_multiple_of(10);
+        assert_eq!(probes(every_ten, 30..350), [115, 123, 135, 153, 180, 220, 280, 340]);
+        let after_outage = |second| second <= 100 && !(50..90).contains(&second);
+        assert_eq!(probes(after_outage, 90..103), [102]);
     }
 }

@@ -7,9 +7,9 @@ use rpc::{LogPosition, LoggedWrite, WriteKind};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
-use super::{Logged, MAX_WRITES};
+use super::Logged;
 use crate::Instant;
-use crate::timing::GRACE;
+use crate::timing::COMPARE_INTERVAL;
 
 /// A write that this member or another one has logged.
 #[derive(Debug, Default)]
@@ -47,6 +47,10 @@ pub(crate) struct KnownWrites {
     overdue: BTreeSet<Overdue>,
     /// The last time at which a write became overdue.
     pub(super) last_overdue: Option<Instant>,
+    /// The last time at which a late write arrived here.
+    pub(super) last_late: Option<Instant>,
+    /// Counts the writes that turned out to be late only after they had arrived.
+    pub(crate) revision: u64,
 }
 
 impl KnownWrites {
@@ -54,8 +58,11 @@ impl KnownWrites {
     pub(super) fn add_own(&mut self, now: Instant, database: usize, fingerprint: u64) {
         let known = self.remember(now, database, fingerprint);
         known.arrived.get_or_insert(now);
-        if let Some(since) = known.overdue_since.take_if(|since| now <= *since + GRACE) {
+        if let Some(since) = known.overdue_since.take() {
             self.overdue.remove(&Overdue { database, since, fingerprint });
+            if since + COMPARE_INTERVAL < now {
+                self.last_late = Some(now);
+            }
         }
     }
 
@@ -98,7 +105,12 @@ impl KnownWrites {
     /// Notes that this member should have had a write since that time.
     pub(super) fn expect(&mut self, now: Instant, fingerprint: u64, since: Instant) {
         let Some(known) = self.by_fingerprint.get_mut(&fingerprint) else { return };
-        if known.overdue_since.is_none() && known.arrived.is_none_or(|at| at > since + GRACE) {
+        if let Some(arrived) = known.arrived {
+            if since + COMPARE_INTERVAL < arrived {
+                self.last_late = self.last_late.max(Some(arrived));
+                self.revision += 1;
+            }
+        } else if known.overdue_since.is_none() {
             known.overdue_since = Some(since);
             self.overdue.insert(Overdue { database: known.database, since, fingerprint });
             self.last_overdue = Some(now);
@@ -107,18 +119,18 @@ impl KnownWrites {
 
     /// Expects the writes to a database that subscriptions have brought to other members so far.
     pub(super) fn expect_subscribed(&mut self, now: Instant, database: usize) {
-        for (since, fingerprint) in self.expiry.clone() {
+        for (_, fingerprint) in self.expiry.clone() {
             let known = &self.by_fingerprint[&fingerprint];
             if known.database == database && known.is_subscribed_elsewhere {
-                self.expect(now, fingerprint, since);
+                self.expect(now, fingerprint, known.first_seen);
             }
         }
     }
 
     /// Forgets the writes that became known before that time.
-    pub(super) fn expire(&mut self, before: Instant) {
+    pub(super) fn expire(&mut self, before: Instant, max_writes: usize) {
         while let Some(&(added, fingerprint)) = self.expiry.front()
-            && (added < before || self.expiry.len() > MAX_WRITES)
+            && (added < before || self.expiry.len() > max_writes)
         {
             self.expiry.pop_front();
             let known = self.by_fingerprint.remove(&fingerprint).expect("each key expires once");
@@ -134,9 +146,12 @@ impl KnownWrites {
         later.copied().take_while(move |write| write.database == database)
     }
 
-    /// When a write of this member arrived at the first member.
+    /// When a write of this member arrived at the first member. A write with the same bytes as an
+    /// earlier one keeps its own time, and so its place after the writes in between.
     pub(crate) fn first_seen(&self, write: Logged) -> Instant {
-        self.by_fingerprint.get(&write.fingerprint).map_or(write.arrived, |known| known.first_seen)
+        let known = self.by_fingerprint.get(&write.fingerprint);
+        let first = known.filter(|known| write.is_shared() && known.arrived == Some(write.arrived));
+        first.map_or(write.arrived, |known| known.first_seen)
     }
 
     /// True if another member had logged the write by one of these positions.

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use rpc::{LogPage, LogPosition, LoggedWrite, WriteKind};
 use rustc_hash::FxHashMap;
 
-use super::{Dbrp, MAX_WRITES};
+use super::Dbrp;
 use crate::Instant;
 use crate::timing::RETENTION;
 
@@ -51,9 +51,9 @@ impl OwnWrites {
         write
     }
 
-    pub(super) fn expire(&mut self, now: Instant) {
+    pub(super) fn expire(&mut self, now: Instant, max_writes: usize) {
         while let Some((oldest, _)) = self.recent.front()
-            && (oldest.arrived + RETENTION < now || self.recent.len() > MAX_WRITES)
+            && (oldest.arrived + RETENTION < now || self.recent.len() > max_writes)
         {
             self.recent.pop_front();
         }

@@ -10,7 +10,6 @@ use model::{MemberId, Str, wire};
 use replica::{Ask, Instant, Response, State, StateOffer, StoredSnapshot, TaskSpec};
 use rpc::{Call, Header, Request, StateReply, StateRequest, TaskState};
 
-use super::tasks::Topics;
 use super::{Happening, World, node_of};
 use crate::rules::{self, MEMORY};
 use crate::runner::{Job, Provenance, Supply, Unanswered};
@@ -91,7 +90,6 @@ impl World {
             return (StateReply::Absent, Provenance::default());
         };
         let log = &node.runner.log;
-        task.replica.finish_write(now, &Topics(member));
         let offer = task.replica.serve(now, (from, request), log.last(), log);
         // The state lacks the writes that are held up on their way here, or lost.
         let mut provenance = task.provenance;
@@ -230,7 +228,7 @@ impl World {
         let stored = self.stored_state(n, id);
         if let Some(task) = self.nodes[n].runner.tasks.get_mut(id) {
             task.provenance.generation = task.provenance.generation.max(stored.1);
-            task.replica.handle_loaded(now.into(), stored.0);
+            task.replica.handle_loaded(now, stored.0);
         }
         self.run_task(n, id);
     }

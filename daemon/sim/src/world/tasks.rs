@@ -298,7 +298,8 @@ impl World {
             Output::Load => {
                 self.later(n, Duration::ZERO, Job::Supply(task.clone(), start, Supply::Load));
             }
-            Output::Read(_) | Output::Gap(_) => {
+            Output::Gap(_) => {}
+            Output::Read(_) | Output::Probe => {
                 unreachable!("the simulator has no InfluxDB to read")
             }
             Output::FellBehind(cause) => {
