@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# The long form of the comparison: all faults in clusters of several shapes, the gaps, the writers' faults and set-ups, then the scenarios.
-# Takes about 35 minutes. Prints the command that repeats each run, and keeps the logs of those that fail.
+# The long form of the comparison: all faults in clusters of several shapes, the gaps, the writers' faults and set-ups, the scenarios, then overload.
+# Takes about 70 minutes, and needs release programs and the right to create cgroups.
+# Prints the command that repeats each run, and keeps the logs of those that fail.
 #   long.sh PROGRAMS [SEED]
 set -uo pipefail
-main=("$(dirname "$0")/main.py" --programs "${1:?directory of kapacitord}" --seed "${2:-1}")
+seed=${2:-1}
+main=("$(dirname "$0")/main.py" --programs "${1:?directory of kapacitord}" --seed "$seed")
 passed=0 failed=0 log=$(mktemp -d)
 trap 'rm -rf "$log"' EXIT
 
@@ -29,6 +31,25 @@ together() {
     done
 }
 
+# against_one CASE: summed over three seeds, three members lose no more than one, within 1 % of all changes.
+against_one() {
+    local lost=(0 0) changes=(0 0) results=0 verdict=ok s n
+    for s in "$seed" $((seed + 1)) $((seed + 2)); do
+        together "--overload $1 --seed $s --members "{1,3}
+        for n in 0 1; do
+            [[ $(<"$log/$n") =~ \(([0-9]+)\ lost\ of\ ([0-9]+) ]] || continue
+            ((lost[n] += BASH_REMATCH[1], changes[n] += BASH_REMATCH[2], results += 1))
+        done
+    done
+    if ((results == 6 && 100 * (lost[1] - lost[0]) <= changes[1])); then
+        passed=$((passed + 1))
+    else
+        failed=$((failed + 1)) verdict=FAILED
+    fi
+    printf '\n%-6s  %s: three members lose no more than one (%d and %d of %d; %d of 6 runs ended)\n' \
+        "$verdict" "$1" "${lost[1]}" "${lost[0]}" "${changes[1]}" "$results"
+}
+
 gaps=restart-all,kill-all,down-60s,all-subscriptions-dropped,all-writes-refused,all-writes-blocked
 writers=none,retries,abandoned-requests,backfill,writers-cut-off-20s,writers-cut-off-120s,some-writers-cut-off
 # In a partition, a member starts the tasks of the others with only their history, and its alerts differ (docs/faults.md).
@@ -41,5 +62,9 @@ together "--faults $writers "{"--members 1","--members 3","--setup several-urls"
 together "--faults rolling-restart --setup "{several-urls,balancer}
 together "--scenario "{all-stall,all-miss-writes,complete-member-dies,direct-write}
 together "--scenario saturated"
+together "--overload limit"
+together "--overload "{writers-cut-off,starve-one,expensive}
+against_one starve-all
+against_one burst
 printf '\nall runs: %d passed, %d failed\n' "$passed" "$failed"
 [ "$failed" = 0 ]

@@ -5,6 +5,7 @@
 alerts, store the points, and end with the state that truth.py computes. In a scenario it must also never fall silent;
 if no member had all points there, only its final levels count, and that its members agree. After a gap it must have
 read the missing points from InfluxDB, and may leave out only the alerts of that time that repeat a level.
+With --overload, the members are short of CPU; overload.py has those cases and their checks.
 
 Prints a table in Markdown (verdict.py explains the columns), then the checks. Exits with 1 if one fails.
 Each run has its own network, so several can go in parallel.
@@ -16,6 +17,7 @@ import signal
 import sys
 import time
 
+import overload
 import tasks
 from faults import FAULTS, GAPS, SCENARIOS, WRITER_FAULTS, Stage
 from harness import network
@@ -50,6 +52,7 @@ def parse_options():
         % (', '.join(FAULTS), ', '.join([*WRITER_FAULTS, *GAPS])),
     )
     what.add_argument('--scenario', choices=SCENARIOS, metavar='NAME', help='one of ' + ', '.join(SCENARIOS))
+    what.add_argument('--overload', choices=overload.CASES, metavar='NAME', help='one of ' + ', '.join(overload.CASES))
     p.add_argument('--rest', type=int, default=15, help='seconds after each fault; default: 15')
     p.add_argument('--seed', type=int, default=1, help='chooses the points, and the members that faults hit')
     p.add_argument('--keep', metavar='DIR', help='keeps the logs and the alerts there')
@@ -107,7 +110,7 @@ def compare_when_done(lab, truth, phases, complete):
 
 
 def run(lab, options):
-    """Returns the checks."""
+    """Returns the comparison and the checks."""
     defined = dict(tasks.TASKS)
     if options.scenario:
         scenario = SCENARIOS[options.scenario]
@@ -127,11 +130,14 @@ def run(lab, options):
     phases = play(stage, steps, complete, options)
     truth = Truth(defined, stage.load, stage.redefinitions, lab.lateness)
     comparison = compare_when_done(lab, truth, phases, complete)
-    if options.verbose:
+    return comparison, [*comparison.checks(), *stage.checks]
+
+
+def show(lab, comparison, verbose):
+    if verbose:
         for f in comparison.differences():
             print('%5.0f s  %-14s %s %s' % (f.time - lab.began, f.column, f.id, f.detail))
     print('', comparison.table(), '', *comparison.by_task(), sep='\n')
-    return [*comparison.checks(), *stage.checks]
 
 
 def main():
@@ -143,7 +149,8 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     lab = Lab(options.programs, options.task_members, options.lateness, subscribes=options.setup == 'influxdb')
     try:
-        checks = run(lab, options)
+        comparison, checks = overload.run(lab, options) if options.overload else run(lab, options)
+        show(lab, comparison, options.verbose)
     except (CheckFailed, OSError) as error:
         checks = [('the run comes to its end', False, '%s; --keep DIR keeps the logs' % error)]
     finally:

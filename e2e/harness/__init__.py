@@ -3,6 +3,7 @@
 member, influxd             the programs under test, each a `process` with a `config`, on free `ports`
 receiver, socket_receivers  fake receivers of alerts: HTTP; TCP, UDP and SMTP
 network, kubernetes         where they run: hosts whose links can be cut, and a Kubernetes of one node
+cgroup                      a CPU limit for a process
 api                         HTTP requests
 checks                      what must be true, now or before a deadline
 
