@@ -1,7 +1,8 @@
-//! What every part of the daemon needs from the operating system: clocks, memory, text files and the log.
+//! What every part of the daemon needs from the operating system: clocks, CPU, memory, text files and the log.
 //! Also decides what a panic ends.
 
 pub(crate) mod clock;
+pub(crate) mod cpu;
 pub(crate) mod fault;
 pub mod logging;
 pub(crate) mod memory;

@@ -32,6 +32,7 @@ pub(crate) mod sideload;
 mod spread;
 mod templates;
 pub(crate) mod udf;
+mod usage;
 pub(crate) mod view;
 pub(crate) mod workers;
 

@@ -45,6 +45,17 @@ impl Client {
         pattern: &str,
         fields: &[&str],
     ) -> Result<Vec<T>, Error> {
+        self.list_with(collection, pattern, fields, &[]).await
+    }
+
+    /// Like [`Self::list`], with more parameters for each request.
+    pub async fn list_with<T: DeserializeOwned>(
+        &self,
+        collection: &str,
+        pattern: &str,
+        fields: &[&str],
+        parameters: UrlQuery<'_>,
+    ) -> Result<Vec<T>, Error> {
         let mut all = Vec::new();
         let mut memory = 0;
         loop {
@@ -52,6 +63,7 @@ impl Client {
             let limit = PAGE.to_string();
             let mut query = vec![("pattern", pattern), ("offset", &offset), ("limit", &limit)];
             query.extend(fields.iter().map(|field| ("fields", *field)));
+            query.extend(parameters);
             let response = self.call(Method::GET, &[collection], &query, None).await?;
             memory += response.body.memory();
             if memory > self.memory {

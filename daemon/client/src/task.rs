@@ -50,6 +50,32 @@ pub struct Task {
     /// `None` unless the task runs, and delays results or has dropped points.
     #[serde(rename = "event-time", skip_serializing_if = "Option::is_none")]
     pub event_time: Option<EventTime>,
+    /// With `?usage=true`, if the task runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub usage: Option<Usage>,
+}
+
+/// What a running task takes on one member, and how well it keeps up.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct Usage {
+    /// The part of a core that it has used in about the last minute.
+    pub cpu_cores: f64,
+    /// The size of its state when it was last measured.
+    pub memory_bytes: usize,
+    /// The age of the oldest write in its queue.
+    pub delay_seconds: f64,
+}
+
+impl Usage {
+    /// The CPU, the memory and the delay as texts for people.
+    pub fn describe(self) -> [String; 3] {
+        [
+            format!("{:.1}%", 100.0 * self.cpu_cores),
+            model::ByteSize(self.memory_bytes).to_string(),
+            format!("{:.1}s", self.delay_seconds),
+        ]
+    }
 }
 
 /// What a running task has done to compute by the times of its points.

@@ -246,6 +246,11 @@ impl Replica {
         is_busy || self.rechecks_levels || !self.inbox.is_empty() || !self.answers.is_empty()
     }
 
+    /// The age of the oldest write that waits, or zero.
+    pub fn delay(&self, now: Duration) -> Duration {
+        self.inbox.front().map_or(Duration::ZERO, |points| now.saturating_sub(points.write.arrived))
+    }
+
     /// True if it has stopped, and can be dropped.
     pub fn is_finished(&self) -> bool {
         match self.phase {

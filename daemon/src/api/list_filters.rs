@@ -9,8 +9,8 @@ use super::response::{ApiError, ApiResult};
 /// Entries in a list when the request sets no limit.
 const DEFAULT_LIMIT: i64 = 100;
 
-/// Fields that identify an entry, and are in every list.
-const IDENTITY: [&str; 3] = ["id", "name", "link"];
+/// Fields that stay in every list. They identify an entry, or have a parameter of their own.
+const ALWAYS_KEPT: [&str; 4] = ["id", "name", "link", "usage"];
 
 impl Params {
     /// Applies `pattern`, `offset` and `limit`. A malformed pattern matches nothing.
@@ -49,7 +49,7 @@ impl Params {
                 return Err(ApiError::bad(format!("unsupported field {field:?}")));
             }
             if !fields.is_empty() {
-                entry.retain(|key, _| fields.contains(&&**key) || IDENTITY.contains(&&**key));
+                entry.retain(|key, _| fields.contains(&&**key) || ALWAYS_KEPT.contains(&&**key));
             }
             entry.sort_keys();
             Ok(entry)

@@ -19,7 +19,7 @@ use crate::influxdb::write::WriteStatus;
 use crate::input::feed::Feed;
 use crate::input::udp::UdpCounts;
 use crate::status::problems::Problems;
-use crate::system::{clock, memory, os};
+use crate::system::{clock, cpu, memory};
 use crate::tasks::workers::RunningTask;
 
 pub(super) async fn metrics(app: AppState, problems: Extension<Arc<Problems>>) -> ApiResult {
@@ -43,7 +43,10 @@ fn process(out: &mut Families, app: &App, problems: &Problems) {
         .by("version", [(crate::VERSION, 1)]);
     out.gauge("kapacitor_resident_memory_bytes", "Resident memory of the process.")
         .value(memory::resident());
-    out.counter("kapacitor_cpu_seconds_total", "CPU time of the process.").value(os::cpu_seconds());
+    out.counter("kapacitor_cpu_seconds_total", "CPU time of the process.")
+        .value(cpu::of_process().as_secs_f64());
+    out.gauge("kapacitor_cpu_limit_cores", "Cores that the process may use.")
+        .value(cpu::allowed_cores());
     out.gauge("kapacitor_uptime_seconds", "Seconds since the process started.")
         .value(clock::elapsed().as_secs_f64());
     out.gauge("kapacitor_member_crashes", "Crashes since a planned stop, or a day without any.")
@@ -81,6 +84,8 @@ fn points(out: &mut Families, app: &App) {
 struct TaskSample {
     nodes: Vec<NodeStats>,
     feed: Arc<Feed>,
+    cpu_seconds: f64,
+    delay_seconds: f64,
     is_behind: bool,
     is_warming_up: bool,
     left_out: Vec<(DropReason, u64)>,
@@ -90,11 +95,13 @@ async fn tasks(out: &mut Families, app: &App) {
     let (executing, all) = app.tasks.counts();
     out.gauge("kapacitor_tasks", "Tasks that run on this member, and those that do not.")
         .by("executing", [(true, executing), (false, all - executing)]);
-    let look = |RunningTask { replica, feed, .. }: &RunningTask| {
+    let look = |RunningTask { replica, feed, account, .. }: &RunningTask| {
         let task = replica.task();
         TaskSample {
             nodes: task.stats(clock::now()).nodes,
             feed: feed.clone(),
+            cpu_seconds: account.total.as_secs_f64(),
+            delay_seconds: replica.delay(clock::elapsed()).as_secs_f64(),
             is_behind: replica.is_behind(),
             is_warming_up: task.is_warming_up(),
             left_out: task.dropped().counts().collect(),
@@ -117,6 +124,10 @@ async fn tasks(out: &mut Families, app: &App) {
             "Points dropped for their times, or as repeats.",
         )
         .series(["reason", "task"], left_out);
+        out.counter("kapacitor_task_cpu_seconds_total", "CPU time of the task.")
+            .by("task", tasks.iter().map(|(id, task)| (id, task.cpu_seconds)));
+        out.gauge("kapacitor_task_delay_seconds", "Age of the oldest write in the task's queue.")
+            .by("task", tasks.iter().map(|(id, task)| (id, task.delay_seconds)));
         out.gauge("kapacitor_task_queue_bytes", "Bytes of points in the task's queue.")
             .by("task", tasks.iter().map(|(id, task)| (id, task.feed.waiting())));
         out.counter("kapacitor_task_processed_bytes_total", "Bytes that left the task's queue.")

@@ -193,5 +193,7 @@ fn view_options(params: &Params) -> ApiResult<ViewOptions> {
     };
     let raw = switch("script-format", "formatted", "raw")?;
     let labels = switch("dot-view", "attributes", "labels")?;
-    Ok(ViewOptions { raw, labels, memory: switch("memory", "false", "true")? })
+    let memory = switch("memory", "false", "true")?;
+    let usage = switch("usage", "false", "true")?;
+    Ok(ViewOptions { raw, labels, memory, usage })
 }

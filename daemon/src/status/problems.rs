@@ -6,6 +6,7 @@
 
 mod alerts;
 mod clocks;
+mod cpu;
 mod heartbeat;
 mod kinds;
 mod losses;
@@ -37,6 +38,12 @@ const MAX_TEXT: usize = 500;
 
 /// How long a member remembers a one-off event, such as an alert that was refused.
 const REMEMBERED: Duration = Duration::from_hours(24);
+
+/// A member tells the others of an enabled task that it has not run for this long.
+const HALTED_AFTER: Duration = Duration::from_mins(1);
+
+/// Maximum number of such tasks in a report.
+const MAX_HALTED: usize = 1000;
 
 /// Something that keeps alerts from being raised or delivered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,6 +79,8 @@ struct Report {
     problems: Vec<Problem>,
     /// The time of this member's last delivery for each handler that fails on other members.
     delivered: BTreeMap<String, Time>,
+    /// See [`HALTED_AFTER`].
+    halted: Vec<Str>,
 }
 
 /// The problems of all members, as far as this one knows.
@@ -89,6 +98,8 @@ struct ProblemList {
     /// Those that are reported without a delay.
     finals: BTreeSet<(usize, String)>,
     delivered: BTreeMap<String, Time>,
+    /// The enabled tasks that are stopped or quiet on this member, and since when.
+    halted: BTreeMap<Str, Time>,
     others: BTreeMap<MemberId, Report>,
     /// The time of another member's last delivery for each handler that failed here.
     delivered_by_others: BTreeMap<String, Time>,
@@ -195,7 +206,33 @@ impl ProblemList {
                 });
             }
         }
-        Report { problems, delivered: self.delivered.clone() }
+        let halted = self
+            .halted
+            .iter()
+            .filter(|(_, since)| self.now.since(**since).to_std() >= HALTED_AFTER);
+        let halted = halted.map(|(task, _)| task.clone()).take(MAX_HALTED).collect();
+        Report { problems, delivered: self.delivered.clone(), halted }
+    }
+
+    fn set_halted(&mut self, tasks: impl Iterator<Item = Str>) {
+        let before = std::mem::take(&mut self.halted);
+        for task in tasks {
+            let since = before.get(&task).map_or(self.now, |since| self.now.min(*since));
+            self.halted.insert(task, since);
+        }
+    }
+
+    /// For each task, the addresses of the members that are up and report it as halted.
+    fn halted_on(&self) -> BTreeMap<Str, BTreeSet<Str>> {
+        let own = self.report();
+        let mut all = BTreeMap::<Str, BTreeSet<Str>>::new();
+        for (id, name) in &self.members {
+            let report = if self.me == Some(*id) { Some(&own) } else { self.others.get(id) };
+            for task in report.into_iter().flat_map(|report| &report.halted) {
+                all.entry(task.clone()).or_default().insert(name.clone());
+            }
+        }
+        all
     }
 
     fn all(&self) -> Vec<ClusterProblem> {

@@ -1,6 +1,6 @@
 //! Everything that the status page reads from a running task, as one serializable request and result.
 
-use client::task::EventTime;
+use client::task::{EventTime, Usage};
 use engine::{JudgedValues, NodeOutline, Plan};
 use model::Str;
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,7 @@ pub(crate) struct InspectionRequest {
     pub(crate) task: String,
     /// The node and the id of an alert whose values are wanted.
     pub(crate) alert: Option<(Str, Str)>,
-    /// Measure the size of its state.
+    /// Measure the size of its state anew.
     pub(crate) memory: bool,
 }
 
@@ -28,8 +28,8 @@ pub(crate) struct TaskInspection {
     pub(crate) nodes: Vec<NodeOutline>,
     /// `None` unless the requested alert is firing.
     pub(crate) judged: Option<JudgedValues>,
-    /// The bytes that its state takes, if they were requested and it is running.
-    pub(crate) memory: Option<usize>,
+    /// `None` if the task is not running.
+    pub(crate) usage: Option<Usage>,
     pub(crate) event_time: Option<EventTime>,
     /// The API addresses of the members that run it.
     pub(crate) members: Vec<Str>,
@@ -59,8 +59,11 @@ impl Tasks {
 
     pub(super) async fn inspect_here(&self, request: InspectionRequest) -> TaskInspection {
         let InspectionRequest { task: id, alert, memory } = request;
-        let memory =
-            if memory { self.measure(std::slice::from_ref(&id)).await.remove(&*id) } else { None };
+        let ids = std::slice::from_ref(&id);
+        if memory {
+            self.measure(ids).await;
+        }
+        let usage = self.usage(ids).await.remove(&*id);
         let look = move |running: &RunningTask| {
             let task = running.task();
             TaskInspection {
@@ -74,7 +77,7 @@ impl Tasks {
             self.runner.look_at(&[&id], look).await.into_values().next().unwrap_or_default();
         let error = self.task(&id).and_then(|(_, state)| self.run_error(&id, &state));
         let error = error.or_else(|| self.problems.lock().get(&id).cloned());
-        TaskInspection { error, memory, ..inspection }
+        TaskInspection { error, usage, ..inspection }
     }
 
     /// Plans a task without running it. The vars are the script's defaults and the task's own values.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::task::EventTime;
+use client::task::{EventTime, Usage};
 use member::{Callee, Member};
 use model::Str;
 use rpc::{Call, Question};
@@ -38,6 +38,7 @@ pub(crate) struct WantedFields {
     /// `dot-view=labels`
     pub(super) labels: bool,
     pub(super) memory: bool,
+    pub(super) usage: bool,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -48,6 +49,7 @@ pub(super) struct LiveFields {
     pub(super) index: BTreeSet<String>,
     /// The bytes that its state takes.
     pub(super) memory: Option<usize>,
+    pub(super) usage: Option<Usage>,
     pub(super) event_time: Option<EventTime>,
 }
 
@@ -99,7 +101,7 @@ impl Tasks {
         };
         let seen = match ids {
             // The numbers of a single task include all points that have been written.
-            [id] => self
+            [id] if wanted.stats || wanted.dot => self
                 .runner
                 .look(id, look)
                 .await
@@ -109,10 +111,13 @@ impl Tasks {
             ids => self.runner.look_at(ids, look).await,
         };
         let sizes = self.measure(if wanted.memory { ids } else { &[] }).await;
+        let usages = self.usage(if wanted.usage { ids } else { &[] }).await;
         let fields = |(id, (stats, fields)): (Str, (Option<_>, _))| {
             let index = self.runner.conditions(&id);
             let memory = sizes.get(&id).copied();
-            (id, LiveFields { stats: stats.as_ref().map(view::stats), index, memory, ..fields })
+            let usage = usages.get(&id).copied();
+            let stats = stats.as_ref().map(view::stats);
+            (id, LiveFields { stats, index, memory, usage, ..fields })
         };
         seen.into_iter().map(fields).collect()
     }

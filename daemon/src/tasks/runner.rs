@@ -466,13 +466,14 @@ impl Runner {
         self.handle(id).map_or_else(BTreeSet::new, |at| self.ingest.conditions(at.key))
     }
 
-    /// Inspects a running task after it has processed the points that are now in its queue.
+    /// Inspects a running task after [`Worker::wait_for_points`].
     pub(super) async fn look<T: Send + 'static>(
         &self,
         id: &str,
         look: impl FnOnce(&RunningTask) -> T + Send + 'static,
     ) -> Option<T> {
         let at = self.handle(id)?;
+        at.worker.wait_for_points(at.key).await;
         at.worker.look(at.key, look).await
     }
 
@@ -544,6 +545,8 @@ impl TaskHandle {
 
     /// Ends the task, and returns its state. Its worker holds its points from now on.
     pub(super) async fn end_for_restart(&self) -> Option<Box<State>> {
+        // A task that is disabled may never start again, so it handles the points that it can.
+        let _ = timeout(STOP_TIMEOUT, self.worker.wait_for_points(self.key)).await;
         match self.end(Stop::Restart, Instant::now() + STOP_TIMEOUT).await {
             Remains::State(state) => Some(state),
             Remains::Snapshot(_) | Remains::Nothing => None,

@@ -22,6 +22,8 @@ pub(crate) struct ViewOptions {
     pub(crate) labels: bool,
     /// `memory=true`
     pub(crate) memory: bool,
+    /// `usage=true`
+    pub(crate) usage: bool,
 }
 
 /// The result of a search for tasks.
@@ -68,9 +70,9 @@ impl Tasks {
     ) -> Vec<Json> {
         let (stats, dot) = (wants(fields, "stats"), wants(fields, "dot"));
         let mut live = BTreeMap::new();
-        let ViewOptions { labels, memory, .. } = options;
-        if stats || dot || memory {
-            live = self.live_fields(ids, WantedFields { stats, dot, labels, memory }).await;
+        let ViewOptions { labels, memory, usage, .. } = options;
+        if stats || dot || memory || usage {
+            live = self.live_fields(ids, WantedFields { stats, dot, labels, memory, usage }).await;
         }
         let names = ids.to_vec();
         let look = move |member: &Member| {
@@ -82,6 +84,7 @@ impl Tasks {
             let mut live = live.remove(&**id).unwrap_or_default();
             let index = std::mem::take(&mut live.index);
             let memory = live.memory;
+            let usage = live.usage;
             let event_time = live.event_time.take();
             let mut task = self.task_json(id, live, options, fields)?;
             if with_index && !index.is_empty() {
@@ -89,6 +92,9 @@ impl Tasks {
             }
             if let Some(bytes) = memory {
                 task["memory"] = bytes.into();
+            }
+            if let Some(usage) = usage {
+                task["usage"] = json!(usage);
             }
             if let Some(event_time) = event_time {
                 task["event-time"] = json!(event_time);

@@ -1,16 +1,18 @@
-//! Worker threads. Each runs its assigned tasks, one batch of points at a time.
+//! Worker threads. The tasks of each share it by CPU time, one slice of points at a time.
 //!
 //! A worker never blocks on I/O for a task: requests go to the async runtime, and the results come back as
 //! jobs. A task with too much in flight leaves its points in its inbox while the worker runs the others. Idle
 //! tasks cost nothing.
 
+mod account;
 mod crash;
 mod log;
 mod running;
+mod turns;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Sender, channel};
 use std::thread;
 use std::time::Duration;
 
@@ -26,7 +28,10 @@ use tokio::sync::oneshot;
 pub(crate) use crash::CrashedTask;
 pub(crate) use log::log_entry;
 pub(crate) use running::{Need, Remains, RunningTask, StartSupplier, Supply};
+pub(crate) use turns::Load;
 
+use self::account::{Round, Stopwatch};
+use self::turns::Reader;
 use super::udf::Agent;
 use crate::input::feed::Feed;
 use crate::input::ingest::Inbox;
@@ -34,9 +39,6 @@ use crate::input::loopback::LoopbackPoints;
 use crate::input::write_log::SharedLog;
 use crate::system::clock;
 use crate::system::panics::{self, Panic};
-
-/// Points that one task processes before the worker moves on to the next.
-const SLICE: usize = 512;
 
 /// A wake-up time that moves by less than this stays as it is.
 const TIMEOUT_PRECISION: Duration = Duration::from_millis(1);
@@ -74,8 +76,12 @@ pub(crate) enum Job {
     ForgetGroup { key: TaskKey, node: Str, group: Str },
     /// The result of a request, and the memory reserved for it.
     Answer { request_id: RequestId, answer: Answer, reservation: MemoryReservation },
-    /// Read from the tasks, optionally after one task has processed its queued points.
-    Look { after: Option<TaskKey>, look: Look },
+    /// See [`Worker::wait_for_points`].
+    Await { key: TaskKey, reader: Reader },
+    /// Read from the tasks. A panic removes the task `key`.
+    Look { key: Option<TaskKey>, look: Look },
+    /// Report how much the worker has to do.
+    Load(oneshot::Sender<Load>),
     /// Stop a task: flush its pending output, remove it and signal `done`.
     Stop { key: TaskKey, how: Stop, done: oneshot::Sender<Remains> },
     /// Remove a stopping task immediately, even if it is still waiting for something.
@@ -161,7 +167,21 @@ impl Worker {
         let _ = self.jobs.send(job);
     }
 
-    /// Reads from a task after its queued points. Returns `None` if the task does not run here.
+    /// Waits until a task has handled the points that are queued now, unless it is held up or late.
+    pub(crate) async fn wait_for_points(&self, key: TaskKey) {
+        let (ready, released) = oneshot::channel();
+        self.give(Job::Await { key, reader: Reader { since: clock::elapsed(), ready } });
+        // This fails if the task is gone.
+        let _ = released.await;
+    }
+
+    pub(crate) async fn load(&self) -> Load {
+        let (answer, answered) = oneshot::channel();
+        self.give(Job::Load(answer));
+        answered.await.unwrap_or_default()
+    }
+
+    /// Reads from a task. Returns `None` if the task does not run here.
     pub(crate) async fn look<T: Send + 'static>(
         &self,
         key: TaskKey,
@@ -171,11 +191,11 @@ impl Worker {
         let look = Box::new(move |tasks: &RunningTasks| {
             let _ = answer.send(tasks.get(&key).map(|running| look(running)));
         });
-        self.give(Job::Look { after: Some(key), look });
+        self.give(Job::Look { key: Some(key), look });
         answered.await.ok().flatten()
     }
 
-    /// Reads from those of the tasks that run here, without waiting for their queued points.
+    /// Reads from those of the tasks that run here.
     pub(crate) fn look_at<T: Send + 'static>(
         &self,
         keys: Vec<TaskKey>,
@@ -191,15 +211,19 @@ impl Worker {
             });
             let _ = answer.send(seen.collect());
         });
-        self.give(Job::Look { after: None, look });
+        self.give(Job::Look { key: None, look });
         answered
     }
 }
 
 struct Loop {
     tasks: RunningTasks,
-    /// Tasks that have queued points, responses or agents.
+    /// The tasks that get a turn in the next round.
     busy: BTreeSet<TaskKey>,
+    round: Round,
+    stopwatch: Stopwatch,
+    /// See [`Load::idle`].
+    idle: Duration,
     /// The wake-up times of tasks.
     timeouts: BTreeSet<(Duration, TaskKey)>,
     steps: clock::Steps,
@@ -214,39 +238,19 @@ struct Loop {
 
 impl Loop {
     fn new(host: Arc<dyn Host>, own: Sender<Job>) -> Self {
-        let (tasks, busy, timeouts, held) = Default::default();
         Self {
-            tasks,
-            busy,
-            timeouts,
+            tasks: RunningTasks::new(),
+            busy: BTreeSet::new(),
+            round: Round::default(),
+            stopwatch: Stopwatch::default(),
+            idle: Duration::ZERO,
+            timeouts: BTreeSet::new(),
             steps: clock::Steps::new(),
-            held,
+            held: BTreeMap::new(),
             runs: 0,
             host,
             own,
             ended: false,
-        }
-    }
-
-    fn run(mut self, inbox: &Receiver<Job>) {
-        while !self.ended {
-            self.follow_clock();
-            let is_busy = self.run_each(self.busy.iter().copied().collect());
-            let wait = match self.timeouts.first() {
-                _ if is_busy => Duration::ZERO,
-                Some((due, _)) => due.saturating_sub(clock::elapsed()),
-                None => Duration::MAX,
-            };
-            let first = if wait.is_zero() { None } else { inbox.recv_timeout(wait).ok() };
-            let mut must_check = false;
-            for job in first.into_iter().chain(inbox.try_iter()) {
-                must_check |= matches!(job, Job::Check);
-                self.take_guarded(job);
-            }
-            if must_check {
-                self.run_each(self.tasks.keys().copied().collect());
-            }
-            self.wake_tasks();
         }
     }
 
@@ -333,7 +337,7 @@ impl Loop {
                 if let Some(running) = self.tasks.get_mut(&key) {
                     running.replica.forget_group(clock::now(), &node, &group, &*self.host);
                     running.is_saved.set(false);
-                    self.busy.insert(key);
+                    self.run_slice(key);
                 }
             }
             Job::Answer {
@@ -346,13 +350,15 @@ impl Loop {
                     self.run_slice(key);
                 }
             }
-            Job::Look { after, look } => {
-                while after.is_some_and(|key| self.run_slice(key)) {}
-                look(&self.tasks);
+            Job::Await { key, reader } => {
+                if let Some(running) = self.tasks.get_mut(&key) {
+                    running.readers.push(reader);
+                    self.busy.insert(key);
+                }
             }
+            Job::Look { look, .. } => look(&self.tasks),
+            Job::Load(answer) => drop(answer.send(self.load())),
             Job::Stop { key, how, done } => {
-                // A task that is disabled may never start again, so it handles the points that it can.
-                while how == Stop::Restart && self.run_slice(key) {}
                 if let Some(running) = self.tasks.get_mut(&key) {
                     running.stopping = Some((how, done));
                     running.replica.stop(how);
@@ -366,43 +372,23 @@ impl Loop {
                     release(&inbox, &feed);
                 }
             }
-            Job::Wake | Job::Check => {}
+            Job::Check => self.busy.extend(self.tasks.keys()),
+            Job::Wake => {}
             Job::End => self.ended = true,
         }
-    }
-
-    fn wake_tasks(&mut self) {
-        if self.timeouts.is_empty() {
-            return;
-        }
-        self.follow_clock();
-        let due = self.timeouts.extract_if(..(clock::elapsed(), TaskKey(u64::MAX)), |_| true);
-        for (_, key) in due.collect::<Vec<_>>() {
-            if let Some(running) = self.tasks.get_mut(&key) {
-                running.timeout = None;
-                self.guard(key, |this| this.run_slice(key));
-            }
-        }
-    }
-
-    /// Runs one slice of each of these tasks. Returns true if any made progress.
-    fn run_each(&mut self, keys: Vec<TaskKey>) -> bool {
-        let mut busy = false;
-        for key in keys {
-            busy |= self.guard(key, |this| this.run_slice(key));
-        }
-        busy
     }
 
     /// Runs one slice of a task. Returns false if it could not run.
     fn run_slice(&mut self, key: TaskKey) -> bool {
         let Some(running) = self.tasks.get_mut(&key) else { return false };
         let now = clock::both();
+        self.stopwatch.start(now.elapsed);
         let host = &*self.host;
         running.replica.check(now.elapsed, &host.log().read());
         let has_room = host.has_room(running);
         let takes_points = has_room && running.agents.iter().all(Agent::has_room);
-        let mut has_run = running.replica.step(now, if takes_points { SLICE } else { 0 }, host);
+        let limit = if takes_points { running.account.slice } else { 0 };
+        let mut has_run = running.replica.step(now, limit, host);
         let is_held = running.replica.is_held(now.elapsed);
         if is_held {
             running.feed.widen();
@@ -419,6 +405,14 @@ impl Loop {
         }
         running.is_saved.set(running.is_saved.get() && !has_run);
         self.settle(key);
+        if let Some(running) = self.tasks.get_mut(&key) {
+            let end = clock::elapsed();
+            let cost = self.stopwatch.cost(end);
+            running.account.charge(end, self.round, cost);
+            if has_run {
+                running.account.adapt_slice(cost);
+            }
+        }
         has_run
     }
 
@@ -476,7 +470,8 @@ impl Loop {
     /// Updates a task's entries in `busy` and `timeouts`. Call it whenever they may have changed.
     fn schedule(&mut self, key: TaskKey) {
         let Some(running) = self.tasks.get_mut(&key) else { return };
-        if running.replica.has_input() || !running.agents.is_empty() {
+        if running.replica.has_input() || !running.agents.is_empty() || !running.readers.is_empty()
+        {
             self.busy.insert(key);
         } else {
             self.busy.remove(&key);

@@ -6,14 +6,14 @@ use axum::Extension;
 use client::task::EventTime;
 use engine::NodeOutline;
 use maud::{Markup, html};
-use model::{ByteSize, Duration, Time};
+use model::{Duration, Time};
 use regex::Regex;
 use serde_json::Value as Json;
 
 use super::filter::AlertFilter;
 use super::graph::graph;
 use super::layout::{self, Tab, card};
-use super::tasks_view::{pending_count, runs_on, source, state_badge};
+use super::tasks_view::{pending_count, runs_on, source, state_badge, usage_text};
 use super::text::{LINE, NAME, PARAGRAPH, cut, moment, number};
 use super::{PageResult, inspect_task};
 use crate::access::auth::permissions::{Caller, Needs};
@@ -71,7 +71,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
                         @if !task.template_id.is_empty() { ", template " (cut(&task.template_id, NAME)) }
                         @if !task.modified_by.is_empty() { ", changed by " (cut(&task.modified_by, NAME)) }
                         (runs_on(&inspection))
-                        @if let Some(bytes) = inspection.memory { ", takes " (ByteSize(bytes)) " of memory" }
+                        @if let Some(usage) = inspection.usage { ", takes " (usage_text(usage)) }
                     }
                 }
                 h1 { (cut(id, LINE)) }

@@ -1,5 +1,6 @@
 //! `/ui/tasks`: all tasks, failing ones first.
 
+use client::task::Usage;
 use engine::NodeOutline;
 use futures::future::join_all;
 use maud::{Markup, html};
@@ -63,6 +64,7 @@ async fn row(app: &App, id: &str) -> Option<Markup> {
                         @if let Some(error) = &inspection.error { span .sentence { (cut(error, LINE)) } }
                         @else { (source(&task)) @if app.config.cluster.task_members > 0 { (runs_on(&inspection)) } }
                     }
+                    @if let Some(usage) = inspection.usage { span .meta { (usage_text(usage)) } }
                 }
                 span .age {
                     @if !inspection.nodes.is_empty() { (count(received as usize, unit)) }
@@ -94,6 +96,12 @@ pub(super) fn source(task: &TaskDefinition) -> String {
     let kind = if task.kind == TaskKind::Stream { "Stream" } else { "Batch" };
     let dbrps: Vec<_> = task.dbrps.iter().map(|it| format!("{}.{}", it.db, it.rp)).collect();
     format!("{kind} from {}", cut(&dbrps.join(", "), NAME))
+}
+
+/// `1.5% of a core, 12 MiB of memory, delay 0.0s`
+pub(super) fn usage_text(usage: Usage) -> String {
+    let [cpu, memory, delay] = usage.describe();
+    format!("{cpu} of a core, {memory} of memory, delay {delay}")
 }
 
 /// `, runs on host-a:9092, host-b:9092`

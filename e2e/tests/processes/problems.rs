@@ -44,6 +44,7 @@ pub(crate) const HISTORY: [&str; 1] = ["no-history"];
 const ABSENCE: [&str; 2] = ["member-away", "task-missing"];
 const SOURCES: [&str; 1] = ["two-sources"];
 const MISSED_WRITES: [&str; 1] = ["behind"];
+const SLOW_TASK: [&str; 1] = ["cpu"];
 const JOINING: [&str; 1] = ["member-not-ready"];
 const CRASHES: [&str; 2] = ["member-crashed", "task-crashed"];
 pub(crate) const ROUTES: [&str; 2] = ["no-handler", "shared-id"];
@@ -116,6 +117,7 @@ fn these_tests_cause_every_kind() {
         &HISTORY,
         &ABSENCE,
         &SOURCES,
+        &SLOW_TASK,
         &JOINING,
         &MISSED_WRITES,
         &CRASHES,
@@ -318,6 +320,38 @@ fn crashed_members_and_tasks_are_reported_by_every_member() {
     members[0].define("t", &format!("{CPU}|alert().crit(lambda: TRUE).topic('cpu')"));
     members[0].arm("panic task");
     reported(&members, &CRASHES, || drop(members[0].write("cpu,host=a value=1")));
+}
+
+#[test]
+fn a_task_that_takes_all_of_its_thread_is_named_and_its_usage_is_shown() {
+    let Some(_) = need("kapacitor") else { return };
+    let Some(member) = Member::start() else { return };
+    let medians = "all|median('value')\n".repeat(200);
+    member.define("slow", &format!("var all = {CPU}|window().period(1h)\n{medians}"));
+    member.define("cheap", &format!("{CPU}|httpOut('last')"));
+    let lines: Vec<_> = (1..=10_000).map(|n| format!("cpu,host=a value={} {n}", n % 97)).collect();
+    member.write(&lines.join("\n")).expect("written");
+    reported(std::slice::from_ref(&member), &SLOW_TASK, || ());
+    let all = json!(problems(&member).expect("served")).to_string();
+    assert!(all.contains("task slow takes the most") && !all.contains("were lost"), "{all}");
+
+    let list = member.json("/tasks?usage=true&fields=id").expect("served");
+    for field in ["cpu-cores", "delay-seconds"] {
+        let [cheap, slow] = [0, 1].map(|n| list["tasks"][n]["usage"][field].as_f64());
+        assert!(cheap.is_some() && cheap < slow, "{list}");
+    }
+    let table = member.cli(&["list", "tasks"]).out;
+    let lines: Vec<Vec<_>> = table.lines().map(|line| line.split_whitespace().collect()).collect();
+    assert!(lines[0].ends_with(&["CPU", "Memory", "Delay"]), "{table}");
+    assert!(lines[1][5].ends_with('%') && lines[1].ends_with(&["0.0s"]), "{table}");
+    for (path, expected) in [
+        ("/metrics", "kapacitor_task_cpu_seconds_total{task=\"slow\"}"),
+        ("/metrics", "kapacitor_task_delay_seconds{task=\"cheap\"} 0\n"),
+        ("/ui/tasks", "of memory, delay 0.0s"),
+    ] {
+        let text = member.get(path).expect("served").text();
+        assert!(text.contains(expected), "{expected}: {text}");
+    }
 }
 
 /// Runs for `MINUTES` (60). `UPGRADE_FROM` names the `kapacitord` to begin with; members are upgraded halfway.

@@ -1,7 +1,8 @@
 //! `kapacitor list KIND [PATTERN…]`. The columns and their widths are those of the original.
+//! If any of the tasks runs, their usage follows in three more.
 
 use client::recording::{Recording, Replay};
-use client::task::{Task, Template};
+use client::task::{Task, Template, Usage};
 use client::{Client, Level};
 
 use super::dbrp;
@@ -59,20 +60,29 @@ async fn find_all<T>(
 async fn tasks(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult {
     let of_table = ["type", "status", "executing", "dbrps", "link"];
     let fields = if call.is_json() { &[][..] } else { &of_table };
-    let mut found = find_all(patterns, async |p| client.tasks(p, fields).await).await?;
+    let find = async |pattern: &str| {
+        client.list_with("tasks", pattern, fields, &[("usage", "true")]).await
+    };
+    let mut found: Vec<Task> = find_all(patterns, find).await?;
     found.sort_by(|a, b| a.id.cmp(&b.id));
     found.dedup_by(|a, b| a.id == b.id);
-    let dbrps = left("Databases and Retention Policies", 0);
-    let columns =
-        [left("ID", 3), left("Type", 10), left("Status", 10), left("Executing", 10), dbrps];
-    Ok(call.show_list(
-        "tasks",
-        found,
-        columns,
-        |Task { id, kind, status, executing, dbrps, .. }| {
-            [id, kind, status, executing.to_string(), dbrp::show(&dbrps)]
-        },
-    ))
+    let has_usage = found.iter().any(|task| task.usage.is_some());
+    let of_usage = |title| right(if has_usage { title } else { "" }, 7).gap(2);
+    let columns = [
+        left("ID", 3),
+        left("Type", 10),
+        left("Status", 10),
+        left("Executing", 10),
+        left("Databases and Retention Policies", 0),
+        of_usage("CPU"),
+        of_usage("Memory"),
+        of_usage("Delay"),
+    ];
+    let row = |Task { id, kind, status, executing, dbrps, usage, .. }| {
+        let [cpu, memory, delay] = usage.map(Usage::describe).unwrap_or_default();
+        [id, kind, status, executing.to_string(), dbrp::show(&dbrps), cpu, memory, delay]
+    };
+    Ok(call.show_list("tasks", found, columns, row))
 }
 
 async fn templates(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult {

@@ -6,13 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::{Body, Event, Level};
+use member::Member;
 use notify::Outcome;
 use receiver::Action;
 use serde_json::Map;
 
-use super::ClusterProblem;
 use super::kinds::RECEIVER;
+use super::{ClusterProblem, Problems};
 use crate::app::App;
+use crate::cluster::member_handle::Gone;
 use crate::system::clock;
 
 const INTERVAL: Duration = Duration::from_mins(1);
@@ -26,16 +28,14 @@ pub(super) struct Heartbeat {
 }
 
 impl Heartbeat {
-    /// Sends the request in the background, if it is due. `members` is the number of members that are up.
-    pub(super) fn beat(&mut self, app: &Arc<App>, problems: &[ClusterProblem], members: usize) {
-        let Some(url) = &app.config.alert.heartbeat_url else { return };
-        // A receiver is no problem as long as any member can deliver to it.
-        let is_fatal = |ClusterProblem { problem, members: affected }: &ClusterProblem| {
-            problem.kind == RECEIVER
-                || (FATAL_EVERYWHERE.contains(&&*problem.kind) && affected.len() >= members)
-        };
-        if clock::elapsed() < self.next || problems.iter().any(is_fatal) {
-            return;
+    /// Sends the request in the background, if it is due.
+    pub(super) async fn beat(&mut self, app: &App, problems: &Problems) -> Result<(), Gone> {
+        let Some(url) = &app.config.alert.heartbeat_url else { return Ok(()) };
+        if clock::elapsed() < self.next
+            || has_fatal(problems)
+            || has_halted_task(app, problems).await?
+        {
+            return Ok(());
         }
         self.next = clock::elapsed() + INTERVAL;
         let url = url.expose().to_owned();
@@ -54,5 +54,24 @@ impl Heartbeat {
                 tracing::error!(service = "alert", error = text, "failed to send the heartbeat");
             }
         });
+        Ok(())
     }
+}
+
+fn has_fatal(problems: &Problems) -> bool {
+    let list = problems.lock();
+    // A receiver is no problem as long as any member can deliver to it.
+    list.all().iter().any(|ClusterProblem { problem, members }| {
+        problem.kind == RECEIVER
+            || (FATAL_EVERYWHERE.contains(&&*problem.kind) && members.len() >= list.members.len())
+    })
+}
+
+/// True if an enabled task is halted on all members that have started it.
+async fn has_halted_task(app: &App, problems: &Problems) -> Result<bool, Gone> {
+    let halted = problems.lock().halted_on();
+    let look = move |member: &Member| {
+        halted.iter().any(|(task, members)| member.addresses_running(task).is_subset(members))
+    };
+    app.member.look(look).await
 }

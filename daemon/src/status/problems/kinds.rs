@@ -10,6 +10,7 @@ use model::{Str, Time};
 use replica::{Cause, Gap};
 
 use super::REMEMBERED;
+use super::cpu::Limit;
 use super::observer::Observation;
 use crate::tasks::crashes::TaskCrashes;
 use crate::tasks::findings::FindingKind;
@@ -57,7 +58,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 32] = [
+pub(super) const KINDS: [ProblemKind; 33] = [
     kind(RECEIVER, RETRY, receivers),
     kind("crash", Duration::ZERO, crashes),
     kind("member-crashed", Duration::ZERO, crashed_member),
@@ -73,6 +74,7 @@ pub(super) const KINDS: [ProblemKind; 32] = [
     kind("task-missing", RESTART, missing_tasks),
     kind("lost", Duration::ZERO, losses),
     kind("invalid-lines", Duration::ZERO, invalid_lines),
+    kind("cpu", Duration::ZERO, cpu),
     kind("no-handler", RETRY, unrouted_alerts),
     kind("shared-id", Duration::ZERO, shared_ids),
     kind("no-history", Duration::ZERO, lacking_history),
@@ -271,6 +273,17 @@ fn invalid_lines(seen: &Observation<'_>) -> Vec<Symptom> {
         Symptom { count: it.total, ..symptom("invalid lines", text, remedy) }
     });
     found.into_iter().collect()
+}
+
+fn cpu(seen: &Observation<'_>) -> Vec<Symptom> {
+    let found = seen.cpu.iter().map(|shortage| {
+        let remedy = match shortage.limit {
+            Limit::Process(_) => "give it more CPU, or simplify the tasks that take the most in kapacitor list tasks",
+            Limit::Thread => "simplify or split the task, which cannot use more than one core, and check the load of the host",
+        };
+        symptom("CPU", shortage.to_string(), remedy)
+    });
+    found.collect()
 }
 
 fn lacking_history(seen: &Observation<'_>) -> Vec<Symptom> {

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use super::Problems;
 use super::alerts::{self, ProblemAlerts};
+use super::cpu::{CpuWatch, Shortage};
 use super::heartbeat::Heartbeat;
 use super::kinds::KINDS;
 use super::losses::Losses;
@@ -62,6 +63,7 @@ pub(super) struct Observation<'a> {
     pub(super) skews: Vec<(Str, Str, u64)>,
     /// Pairs of members with different time zones.
     pub(super) zones: Vec<[(Str, String); 2]>,
+    pub(super) cpu: Option<Shortage>,
     pub(super) audit: &'a Audit,
 }
 
@@ -86,6 +88,8 @@ pub(super) struct Audit {
 /// Facts from the workers.
 #[derive(Default)]
 struct TaskFacts {
+    /// The tasks that are starting, behind or catching up.
+    quiet: Vec<Str>,
     failing: Vec<(Str, engine::Failure)>,
     lagging: BTreeMap<replica::Cause, Vec<Str>>,
     gaps: Vec<(Str, replica::Gap)>,
@@ -204,6 +208,7 @@ pub(super) struct Observer {
     traffic: Traffic,
     alerts: ProblemAlerts,
     heartbeat: Heartbeat,
+    cpu: CpuWatch,
     audit: Arc<Audit>,
     /// The earliest time for the next audit, if a task has changed.
     earliest_audit: Instant,
@@ -224,6 +229,7 @@ impl Observer {
             traffic,
             alerts: ProblemAlerts::default(),
             heartbeat: Heartbeat::default(),
+            cpu: CpuWatch::default(),
             audit,
             earliest_audit: soon,
             next_audit: soon,
@@ -250,6 +256,7 @@ impl Observer {
         let mut member = self.app.member.look(facts).await?;
         let now = clock::now();
         let TaskFacts {
+            quiet,
             failing: failing_tasks,
             lagging: lagging_tasks,
             gaps,
@@ -258,6 +265,7 @@ impl Observer {
             mistimed,
         } = self.tasks(now).await;
         let losses = self.losses(member.overflowed, dropped, now);
+        let cpu = self.cpu.check(&self.app.tasks.runner.workers).await;
         let up = member.members.iter().filter(|member| member.status.is_active());
         let up = up.map(|member| (member.id, member.addresses.api.clone())).collect();
         let all: Vec<_> = member.members.iter().map(|member| member.id).collect();
@@ -285,6 +293,7 @@ impl Observer {
             mistimed,
             skews,
             zones,
+            cpu,
             audit,
         };
         let is_first = seen.member.is_first;
@@ -292,14 +301,15 @@ impl Observer {
         let found = found.into_iter().enumerate();
         let found = found.flat_map(|(kind, all)| all.into_iter().map(move |it| (kind, it)));
         self.problems.lock().update(now, found);
+        let stopped = app.tasks.stopped().into_iter().map(|(id, _)| id.into());
+        self.problems.lock().set_halted(stopped.chain(quiet));
         app.tasks.set_problems(self.problems.of_tasks());
         if !is_first {
             self.alerts = ProblemAlerts::default();
             return Ok(());
         }
-        let all = self.problems.all();
-        self.heartbeat.beat(&self.app, &all, self.problems.lock().members.len());
-        self.alerts.update(app, &all).await
+        self.heartbeat.beat(app, &self.problems).await?;
+        self.alerts.update(app, &self.problems.all()).await
     }
 
     async fn tasks(&self, now: Time) -> TaskFacts {
@@ -317,7 +327,8 @@ impl Observer {
                 && off.is_empty()
                 && gap.is_none()
                 && ready.is_none();
-            (!is_well).then(|| Box::new((failure, cause, dropped, off, gap, ready)))
+            let symptoms = (!is_well).then(|| Box::new((failure, cause, dropped, off, gap, ready)));
+            (running.replica.is_quiet(), symptoms)
         };
         let seen = tasks.look_at(&tasks.running(), look).await;
         let is_tasks_fault = |failure: &engine::Failure| {
@@ -327,7 +338,8 @@ impl Observer {
             is_certain && !(is_query && tasks.context.influxdbs.outage(failure.at).is_some())
         };
         let mut facts = TaskFacts::default();
-        for (id, symptoms) in seen {
+        for (id, (is_quiet, symptoms)) in seen {
+            facts.quiet.extend(is_quiet.then(|| id.clone()));
             let Some(symptoms) = symptoms else { continue };
             let (failure, cause, dropped, off, gap, ready) = *symptoms;
             facts.lacking_history.extend(ready.map(|until| (id.clone(), until)));

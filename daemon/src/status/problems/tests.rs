@@ -55,6 +55,30 @@ fn a_problem_keeps_its_time_while_it_lasts_and_short_ones_are_not_shown() {
 }
 
 #[test]
+fn a_task_is_halted_on_the_members_that_have_not_run_it_for_a_minute() {
+    let mut list = ProblemList::default();
+    list.set_members(id(1), up(&[1, 2]), &[id(1), id(2), id(3)]);
+    for other in [2, 3] {
+        list.receive(id(other), Report { halted: vec!["t".into()], ..Report::default() });
+    }
+    for (now, is_quiet, expect) in [
+        (0, true, "m2"),
+        (59, true, "m2"),
+        (60, true, "m1 m2"),
+        (61, false, "m2"),
+        (62, true, "m2"),
+    ] {
+        list.update(second(now), std::iter::empty());
+        list.set_halted(is_quiet.then(|| "t".into()).into_iter());
+        assert_eq!(
+            list.halted_on()["t"],
+            expect.split(' ').map(Str::from).collect(),
+            "second {now}"
+        );
+    }
+}
+
+#[test]
 fn a_lost_alert_is_shown_at_once() {
     let mut list = ProblemList::default();
     list.set_members(id(1), up(&[1]), &[id(1)]);

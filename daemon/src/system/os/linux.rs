@@ -27,19 +27,27 @@ pub(crate) fn open_directory(path: &Path) -> io::Result<(OwnedFd, PathBuf)> {
     Ok((directory, real))
 }
 
-/// The user and system time in `/proc/self/stat`, or 0 if it cannot be read.
-pub(crate) fn cpu_seconds() -> f64 {
-    // `USER_HZ` on amd64 and arm64. Asking rustix for it crashes under valgrind.
-    const TICKS_PER_SECOND: f64 = 100.0;
-    let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
-    let ticks: u64 = fields.skip(11).take(2).filter_map(|field| field.parse::<u64>().ok()).sum();
-    ticks as f64 / TICKS_PER_SECOND
+/// The cores that this process may run on, or the quota of a cgroup if that is lower.
+pub(crate) fn available_cores() -> f64 {
+    let cores = rustix::thread::sched_getaffinity(None).map_or(u32::MAX, |cores| cores.count());
+    cpu_quota(|path| std::fs::read_to_string(path).ok()).min(cores.into())
+}
+
+/// The lowest quota in cores, or infinity. `read` returns the text of a file.
+fn cpu_quota(read: impl Fn(&Path) -> Option<String>) -> f64 {
+    let quotas = cgroups("cpu", &read).into_iter().filter_map(|group| {
+        let file = |name| read(&group.join(name));
+        let of_version_1 = || Some(file("cpu.cfs_quota_us")? + &file("cpu.cfs_period_us")?);
+        let text = file("cpu.max").or_else(of_version_1)?;
+        // A group without a quota has `max` or `-1`.
+        let mut numbers = text.split_whitespace().map_while(|word| word.parse::<u32>().ok());
+        Some(f64::from(numbers.next()?) / f64::from(numbers.next()?))
+    });
+    quotas.fold(f64::INFINITY, f64::min)
 }
 
 /// Returns the resident memory of this process in bytes, or 0 if the system does not report it.
 pub(crate) fn resident_memory() -> usize {
-    // `statm` counts pages, and asking rustix for their size crashes under valgrind.
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let kilobytes = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     kilobytes.and_then(|text| text.trim_end_matches("kB").trim().parse().ok()).unwrap_or(0) << 10
@@ -56,21 +64,29 @@ fn system_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
         let total = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
         total.trim_end_matches("kB").trim().parse::<u64>().ok()
     });
-    let mut limits = Vec::from_iter(host.map(|kib| kib << 10));
+    let limits = cgroups("memory", &read).into_iter().filter_map(|group| {
+        let file = |name| read(&group.join(name));
+        file("memory.max").or_else(|| file("memory.limit_in_bytes"))?.trim().parse().ok()
+    });
+    limits.chain(host.map(|kib| kib << 10)).min()
+}
+
+/// The directories of the cgroups, of both versions, in which `controller` may limit this process.
+fn cgroups(controller: &str, read: impl Fn(&Path) -> Option<String>) -> Vec<PathBuf> {
+    let root = Path::new("/sys/fs/cgroup");
+    let mut directories = Vec::new();
     for line in read("/proc/self/cgroup".as_ref()).unwrap_or_default().lines() {
         let [_, controllers, group] = line.splitn(3, ':').collect::<Vec<_>>()[..] else { continue };
-        let (mount, file) = match controllers {
-            "" => ("/sys/fs/cgroup", "memory.max"),
-            "memory" => ("/sys/fs/cgroup/memory", "memory.limit_in_bytes"),
+        let mount = match controllers {
+            "" => root.to_owned(),
+            _ if controllers.split(',').any(|name| name == controller) => root.join(controller),
             _ => continue,
         };
         // The limits of its parents apply, too. A container sees its own cgroup as the root.
-        for group in Path::new(group.trim_start_matches('/')).ancestors() {
-            let text = read(&Path::new(mount).join(group).join(file));
-            limits.extend(text.and_then(|text| text.trim().parse::<u64>().ok()));
-        }
+        let groups = Path::new(group.trim_start_matches('/')).ancestors();
+        directories.extend(groups.map(|group| mount.join(group)));
     }
-    limits.into_iter().min()
+    directories
 }
 
 #[cfg(test)]
@@ -93,18 +109,34 @@ mod tests {
             (v1, &[("memory/docker/1/memory.limit_in_bytes", "9223372036854771712\n")], 8192),
         ];
         for (groups, files, expected) in cases {
-            let read = |path: &Path| match path.to_str()? {
-                "/proc/meminfo" => Some("MemTotal:       8 kB\nMemFree:   1 kB\n".to_owned()),
-                "/proc/self/cgroup" => Some(groups.to_owned()),
-                _ => {
-                    let path = path.strip_prefix("/sys/fs/cgroup").ok()?;
-                    files
-                        .iter()
-                        .find(|file| path == Path::new(file.0))
-                        .map(|file| file.1.to_owned())
-                }
-            };
-            assert_eq!(system_limit(read), Some(expected), "{groups:?} {files:?}");
+            assert_eq!(system_limit(reader(groups, files)), Some(expected), "{groups:?} {files:?}");
+        }
+    }
+
+    #[test]
+    fn the_lowest_quota_of_the_cgroups_applies() {
+        const PERIOD: (&str, &str) = ("cpu/a/cpu.cfs_period_us", "100000\n");
+        let v1 = "5:cpu,cpuacct:/a\n3:cpuset:/b\n0::/\n";
+        let cases: [(&str, Files, &str); 5] = [
+            ("0::/\n", &[("cpu.max", "max 100000\n")], "inf"),
+            ("0::/\n", &[("cpu.max", "150000 100000\n")], "1.5"),
+            ("0::/a\n", &[("a/cpu.max", "2000 1000\n"), ("cpu.max", "5000 10000\n")], "0.5"),
+            (v1, &[("cpu/a/cpu.cfs_quota_us", "5000\n"), PERIOD], "0.05"),
+            (v1, &[("cpu/a/cpu.cfs_quota_us", "-1\n"), PERIOD], "inf"),
+        ];
+        for (groups, files, expected) in cases {
+            assert_eq!(cpu_quota(reader(groups, files)).to_string(), expected, "{files:?}");
+        }
+    }
+
+    fn reader(groups: &str, files: Files) -> impl Fn(&Path) -> Option<String> {
+        move |path| match path.to_str()? {
+            "/proc/meminfo" => Some("MemTotal:       8 kB\nMemFree:   1 kB\n".to_owned()),
+            "/proc/self/cgroup" => Some(groups.to_owned()),
+            _ => {
+                let path = path.strip_prefix("/sys/fs/cgroup").ok()?;
+                files.iter().find(|file| path == Path::new(file.0)).map(|file| file.1.to_owned())
+            }
         }
     }
 }

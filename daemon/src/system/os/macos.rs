@@ -34,10 +34,9 @@ pub(crate) fn open_directory(path: &Path) -> io::Result<(OwnedFd, PathBuf)> {
     Ok((directory, real.into()))
 }
 
-/// The user and system time of this process, or 0 if the system does not report it.
-pub(crate) fn cpu_seconds() -> f64 {
-    let millis = measure(ProcessRefreshKind::nothing().with_cpu(), Process::accumulated_cpu_time);
-    Duration::from_millis(millis.unwrap_or(0)).as_secs_f64()
+/// The cores that the host has.
+pub(crate) fn available_cores() -> f64 {
+    std::thread::available_parallelism().map_or(1, usize::from) as f64
 }
 
 /// Returns the resident memory of this process in bytes, or 0 if the system does not report it.

@@ -29,10 +29,12 @@ impl Job {
             | Self::Stop { key, .. }
             | Self::Abort { key } => Some(*key),
             Self::Answer { request_id, .. } => Some(request_id.key),
-            Self::Look { after, .. } => *after,
+            Self::Look { key, .. } => *key,
             Self::Points { .. }
             | Self::Dropped { .. }
             | Self::LevelsChanged { .. }
+            | Self::Await { .. }
+            | Self::Load(_)
             | Self::Check
             | Self::Crash { .. }
             | Self::Forget { .. }

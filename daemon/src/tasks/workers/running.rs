@@ -11,6 +11,8 @@ use replica::{Ask, Gap, Read, Replica, Response, Slice, State, Stop};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
+use super::account::Account;
+use super::turns::Reader;
 use crate::cluster::member_handle::Backlog;
 use crate::input::feed::Feed;
 use crate::tasks::udf::Agent;
@@ -64,6 +66,8 @@ pub(crate) struct RunningTask {
     pub(crate) is_saved: Cell<bool>,
     /// The last time whose points it could not read from InfluxDB.
     pub(crate) gap: Option<Box<Gap>>,
+    pub(crate) account: Account,
+    pub(super) readers: Vec<Reader>,
     start_supplier: StartSupplier,
     /// It runs only while the task is quiet, to save memory.
     pub(super) supplier: Option<Box<Supplier>>,
@@ -92,6 +96,8 @@ impl RunningTask {
             writes_history: false,
             is_saved: Cell::new(true),
             gap: None,
+            account: Account::NEW,
+            readers: Vec::new(),
             start_supplier,
             supplier: None,
             run: 0,

@@ -4,8 +4,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use engine::Settings;
 use model::{Fields, Hashes, Point, Tags, Time, Value};
-use replica::{Logged, Replica, TaskSpec};
+use replica::{Replica, TaskSpec, WriteLog};
+use rpc::WriteKind;
 
+use super::account::MAX_SLICE;
 use super::*;
 use crate::cluster::member_handle::MemberHandle;
 use crate::tasks::script;
@@ -89,10 +91,49 @@ fn points(n: i64, bytes: usize, feed: &Feed) -> Points {
         hashes: Hashes::default(),
     };
     Points {
-        write: Logged::default(),
+        write: WriteLog::new(0).add(
+            clock::elapsed(),
+            &("d".into(), "r".into()),
+            WriteKind::Local,
+            0,
+        ),
         points: (1..=n).map(|at| Arc::new(point(at))).collect(),
         bytes,
     }
+}
+
+/// The number of points that a node has got when its task has done what it can.
+async fn collected(worker: &Worker, key: TaskKey, node: usize) -> usize {
+    worker.wait_for_points(key).await;
+    let look = move |running: &RunningTask| running.task().stats(Time(0)).nodes[node].collected;
+    worker.look(key, look).await.expect("it runs") as usize
+}
+
+#[tokio::test]
+async fn a_slow_task_holds_up_no_other_while_it_is_awaited_saved_and_stopped() {
+    let (member, _mailbox) = MemberHandle::mailbox();
+    let worker = Worker::start(0, StalledHost::new(member));
+    let (slow, feed, start) =
+        running(1, "slow", "stream|from()|window().periodCount(50000).everyCount(1)|median('v')");
+    worker.give(Job::Start(Box::new(start)));
+    let (cheap, of_cheap, start) = running(2, "cheap", "stream|from()|httpOut('o')");
+    worker.give(Job::Start(Box::new(start)));
+    // These take minutes.
+    worker.give(Job::Points { key: slow, points: points(100_000, 1, &feed) });
+    let others = async {
+        let snapshot = worker.look(slow, |running| running.replica.snapshot(clock::now()));
+        assert!(snapshot.await.flatten().is_some());
+        for _ in 0..100 {
+            worker.give(Job::Points { key: cheap, points: points(1, 1, &of_cheap) });
+        }
+        assert_eq!(collected(&worker, cheap, 1).await, 100);
+        let (done, stopped) = oneshot::channel();
+        worker.give(Job::Stop { key: slow, how: Stop::Restart, done });
+        assert!(matches!(stopped.await, Ok(Remains::State(_))));
+    };
+    tokio::join!(worker.wait_for_points(slow), others);
+    assert_eq!(feed.waiting(), 1, "its points are held for the next start");
+    worker.give(Job::End);
 }
 
 #[tokio::test]
@@ -109,10 +150,9 @@ async fn a_task_with_a_full_backlog_keeps_its_points_and_others_go_on() {
     for (key, feed) in [(alerting, &feed), (other, &of_other)] {
         worker.give(Job::Points { key, points: points(5000, bytes, feed) });
     }
-    let taken = |running: &RunningTask| running.task().stats(Time(0)).nodes[1].collected;
-    assert_eq!(worker.look(other, taken).await, Some(5000));
-    assert_eq!(worker.look(alerting, taken).await, Some(SLICE as u64));
-    assert_eq!(around.raised.load(Ordering::Relaxed), SLICE);
+    assert_eq!(collected(&worker, other, 1).await, 5000);
+    assert_eq!(collected(&worker, alerting, 1).await, MAX_SLICE);
+    assert_eq!(around.raised.load(Ordering::Relaxed), MAX_SLICE);
     assert_eq!((feed.waiting(), of_other.waiting()), (bytes, 0));
     worker.give(Job::End);
 }
@@ -132,7 +172,7 @@ async fn looking_at_many_tasks_waits_for_none_of_their_points() {
     ends.send(()).expect("the worker listens");
     assert_eq!(busy.await, Ok(vec![("t".into(), true)]));
     assert_eq!(seen.await, Ok(vec![("t".into(), (0, 1000))]));
-    assert_eq!(worker.look(key, taken).await, Some(5000));
+    assert_eq!(collected(&worker, key, 1).await, 5000);
     worker.give(Job::End);
 }
 
@@ -145,7 +185,7 @@ async fn a_panic_while_a_task_is_read_removes_only_that_task_and_frees_its_queue
             let (key, feed, mut start) = running(key, id, "stream|from()|httpOut('o')");
             // A task that is starting holds its points.
             let spec = start.replica.spec().clone();
-            let log = replica::WriteLog::new(0);
+            let log = WriteLog::new(0);
             let task = spec.start().expect("it starts");
             start.replica = Replica::starting(spec, task, clock::both(), &log);
             worker.give(Job::Start(Box::new(start)));
@@ -180,7 +220,7 @@ async fn a_task_whose_agent_is_full_keeps_its_points() {
     start.agents = functions.start(&"t".into(), vec![spec], &wake).into();
     worker.give(Job::Start(Box::new(start)));
     worker.give(Job::Points { key, points: points(20_000, 1, &feed) });
-    let taken = |running: &RunningTask| running.task().stats(Time(0)).nodes[2].collected;
-    assert_eq!(worker.look(key, taken).await, Some(10 * SLICE as u64), "5 000 and what is begun");
+    let taken = collected(&worker, key, 2).await;
+    assert!((5000..=5000 + MAX_SLICE).contains(&taken), "5 000 and what is begun: {taken}");
     worker.give(Job::End);
 }

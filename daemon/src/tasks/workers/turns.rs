@@ -1,0 +1,132 @@
+//! The loop of a worker: it takes jobs, and gives each busy task its turn.
+//!
+//! No job waits for a queue to drain. A reader that needs its own writes waits outside the thread.
+
+use std::sync::mpsc::Receiver;
+use std::time::Duration;
+
+use engine::TaskKey;
+use model::Str;
+use tokio::sync::oneshot;
+
+use super::{Job, Loop};
+use crate::system::clock;
+
+/// No reader waits for a task whose oldest write has waited for this long.
+const MAX_AWAITED_DELAY: Duration = Duration::from_secs(10);
+
+/// A reader that waits for the writes that arrived before `since`.
+pub(crate) struct Reader {
+    pub(super) since: Duration,
+    pub(super) ready: oneshot::Sender<()>,
+}
+
+/// How much a worker has to do.
+#[derive(Debug, Default)]
+pub(crate) struct Load {
+    /// The total time for which it has waited for work.
+    pub(crate) idle: Duration,
+    /// The task that has recently used the most CPU, and its part of a core.
+    pub(crate) heaviest: Option<(Str, f64)>,
+}
+
+/// The reason why a turn has ended.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum TurnEnd {
+    /// The task has nothing that it can do now, or it is gone.
+    #[default]
+    Waiting,
+    OutOfTime,
+}
+
+impl Loop {
+    pub(super) fn run(mut self, inbox: &Receiver<Job>) {
+        while !self.ended {
+            self.follow_clock();
+            self.round = self.round.next();
+            let mut has_work = false;
+            for key in self.busy.iter().copied().collect::<Vec<_>>() {
+                let end = self.guard(key, |this| this.run_turn(key));
+                self.release_readers(key, end);
+                if end == TurnEnd::OutOfTime {
+                    has_work = true;
+                    self.take_jobs(inbox);
+                }
+            }
+            if !has_work {
+                self.wait_for_job(inbox);
+            }
+            self.take_jobs(inbox);
+            self.wake_tasks();
+        }
+    }
+
+    fn run_turn(&mut self, key: TaskKey) -> TurnEnd {
+        while let Some(running) = self.tasks.get(&key) {
+            let is_due = |timeout| timeout <= clock::elapsed();
+            if !self.busy.contains(&key) && !running.timeout.is_some_and(is_due) {
+                break;
+            }
+            if !running.account.has_time(self.round) {
+                return TurnEnd::OutOfTime;
+            }
+            if !self.run_slice(key) {
+                break;
+            }
+        }
+        TurnEnd::Waiting
+    }
+
+    /// Releases a reader when the task has handled its writes, cannot go on, or is too late.
+    fn release_readers(&mut self, key: TaskKey, end: TurnEnd) {
+        let Some(running) = self.tasks.get_mut(&key) else { return };
+        let is_ready = |reader: &mut Reader| {
+            let now = clock::elapsed();
+            let awaited = now.saturating_sub(reader.since)..MAX_AWAITED_DELAY;
+            end == TurnEnd::Waiting || !awaited.contains(&running.replica.delay(now))
+        };
+        for reader in running.readers.extract_if(.., is_ready) {
+            let _ = reader.ready.send(());
+        }
+    }
+
+    /// Takes the next job, unless a timeout comes first.
+    fn wait_for_job(&mut self, inbox: &Receiver<Job>) {
+        let began = clock::elapsed();
+        let wait =
+            self.timeouts.first().map_or(Duration::MAX, |(due, _)| due.saturating_sub(began));
+        let job = inbox.recv_timeout(wait);
+        self.idle += clock::elapsed().saturating_sub(began);
+        if let Ok(job) = job {
+            self.take_guarded(job);
+        }
+    }
+
+    fn take_jobs(&mut self, inbox: &Receiver<Job>) {
+        for job in inbox.try_iter() {
+            self.take_guarded(job);
+        }
+    }
+
+    /// Gives the tasks whose timeouts are due a turn in the next round.
+    fn wake_tasks(&mut self) {
+        if self.timeouts.is_empty() {
+            return;
+        }
+        for (_, key) in self.timeouts.extract_if(..(clock::elapsed(), TaskKey(u64::MAX)), |_| true)
+        {
+            if let Some(running) = self.tasks.get_mut(&key) {
+                running.timeout = None;
+                self.busy.insert(key);
+            }
+        }
+    }
+
+    pub(super) fn load(&self) -> Load {
+        let now = clock::elapsed();
+        let tasks = self.tasks.values().map(|running| (running, running.account.cores(now)));
+        let heaviest = tasks.max_by(|a, b| a.1.total_cmp(&b.1));
+        let heaviest = heaviest.map(|(running, cores)| (running.id().clone(), cores));
+        Load { idle: self.idle, heaviest }
+    }
+}
