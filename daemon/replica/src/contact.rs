@@ -260,6 +260,14 @@ impl Contact {
         self.cut_off == Some(CutOff::MayBeOffline)
     }
 
+    /// True if a member that gossip has down is still worth sending a write to. After this member
+    /// has been without a network, gossip takes seconds to find the others.
+    pub fn may_be_up(&self, id: MemberId) -> bool {
+        self.is_cut_off()
+            || self.is_reconnecting(self.running.unwrap_or_default())
+            || self.answering().contains(&id)
+    }
+
     /// True if some other member answers comparisons, even if gossip has it down.
     pub fn is_answered(&self) -> bool {
         !self.answering().is_empty()

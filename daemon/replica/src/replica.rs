@@ -24,7 +24,7 @@ use crate::inbox::{Inbox, Points};
 use crate::lag::{Cause, Lag};
 use crate::search::{Ask, Response, Search};
 use crate::state::{State, TaskSpec};
-use crate::timing::HELD_UP;
+use crate::timing::{HELD_UP, NO_ANSWER};
 use crate::write_log::Trust;
 use crate::{Instant, WriteLog};
 
@@ -182,9 +182,9 @@ impl Replica {
         matches!(self.phase, Phase::CatchingUp(_))
     }
 
-    /// True if its points have to wait for something other than the task itself.
+    /// True if the task has to wait for something other than itself for longer than is usual.
     pub fn is_held(&self, now: Instant) -> bool {
-        self.cleared_until <= now
+        self.is_quiet() || self.cleared_until + NO_ANSWER <= now
     }
 
     /// The age of the oldest write that waits for the task.

@@ -32,6 +32,34 @@ pub(crate) struct Measurements {
 #[derive(Default)]
 pub(crate) struct IntegerFields(BTreeMap<String, BTreeSet<String>>);
 
+impl IntegerFields {
+    /// False if InfluxDB knows none of the measurements.
+    pub(crate) fn has_measurements(&self) -> bool {
+        !self.0.is_empty()
+    }
+}
+
+/// The time of the newest point in a range, for each of the measurements that has one.
+pub(crate) async fn newest_of_each(
+    all: &[Measurements],
+    client: &Client,
+    times: &Range<Time>,
+) -> Result<BTreeMap<String, Time>, String> {
+    let statement = select("*", all, times, "ORDER BY time DESC LIMIT 1");
+    let found = within(QUICK_LIMIT, client.select::<Vec<Series>>(&statement)).await?;
+    let newest =
+        |series: Series| Some((series.name, Time(series.values.first()?.first()?.as_i64()?)));
+    Ok(found.into_iter().flat_map(|(all, _)| all).filter_map(newest).collect())
+}
+
+fn select(fields: &str, from: &[Measurements], times: &Range<Time>, clauses: &str) -> String {
+    let name =
+        |source: &Measurements| format!("{}.{}", ident(&source.dbrp.0), source.in_database());
+    let from = from.iter().map(name).collect::<Vec<_>>().join(", ");
+    let Range { start: Time(start), end: Time(end) } = times;
+    format!("SELECT {fields} FROM {from} WHERE time >= {start} AND time < {end} {clauses}")
+}
+
 impl Measurements {
     /// `"autogen"."cpu"`
     fn in_database(&self) -> String {
@@ -43,13 +71,7 @@ impl Measurements {
     }
 
     fn select(&self, fields: &str, times: &Range<Time>, clauses: &str) -> String {
-        let database = ident(&self.dbrp.0);
-        let Range { start, end } = times;
-        let from = self.in_database();
-        format!(
-            "SELECT {fields} FROM {database}.{from} WHERE time >= {} AND time < {} {clauses}",
-            start.0, end.0
-        )
+        select(fields, std::slice::from_ref(self), times, clauses)
     }
 
     pub(crate) async fn integer_fields(&self, client: &Client) -> Result<IntegerFields, String> {
@@ -81,10 +103,7 @@ impl Measurements {
         client: &Client,
         times: &Range<Time>,
     ) -> Result<Option<Time>, String> {
-        let statement = self.select("*", times, "ORDER BY time DESC LIMIT 1");
-        let found = within(QUICK_LIMIT, client.select::<Vec<Series>>(&statement)).await?;
-        let rows = found.into_iter().flat_map(|(all, _)| all).flat_map(|series| series.values);
-        Ok(rows.filter_map(|row| row.first()?.as_i64()).max().map(Time))
+        Ok(newest_of_each(std::slice::from_ref(self), client, times).await?.into_values().max())
     }
 
     /// The number of points in a range, as far as the most frequent field tells.

@@ -1,6 +1,7 @@
 //! The member's [`WriteLog`], which writers, workers, deliveries and the comparison with other members share.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -8,17 +9,23 @@ use replica::{COMPARE_INTERVAL, Clearance, WriteLog};
 use tokio::sync::watch;
 
 use crate::system::clock;
+use crate::system::memory::Share;
 
 /// Hold its locks only briefly: every write needs them.
 pub(crate) struct SharedLog {
     log: RwLock<WriteLog>,
+    distributed: AtomicU64,
     compared: watch::Sender<()>,
 }
 
 impl Default for SharedLog {
     fn default() -> Self {
         let id = getrandom::u64().expect("the system provides random bytes");
-        Self { log: RwLock::new(WriteLog::new(id)), compared: watch::Sender::new(()) }
+        Self {
+            log: RwLock::new(WriteLog::new(id).within(Share::Caches.bytes())),
+            distributed: AtomicU64::new(0),
+            compared: watch::Sender::new(()),
+        }
     }
 }
 
@@ -49,6 +56,16 @@ impl SharedLog {
 
     pub(crate) fn write(&self) -> RwLockWriteGuard<'_, WriteLog> {
         self.log.write()
+    }
+
+    /// The number of the last write that has been sent to the workers.
+    pub(crate) fn distributed(&self) -> u64 {
+        self.distributed.load(Ordering::Acquire)
+    }
+
+    /// Notes that all writes in the log have been sent to the workers.
+    pub(super) fn note_distributed(&self) {
+        self.distributed.store(self.read().last().number, Ordering::Release);
     }
 
     /// Call this after each comparison.

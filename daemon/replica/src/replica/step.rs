@@ -27,7 +27,7 @@ impl Replica {
         if self.is_catching_up() {
             return self.catch_up(now, limit, world);
         }
-        if !self.is_quiet() {
+        if self.cleared_until > Instant::START {
             self.advance_clock(now);
         }
         if std::mem::take(&mut self.rechecks_levels) {
@@ -55,9 +55,7 @@ impl Replica {
             self.clock = now;
             return;
         }
-        if self.cleared_until == Instant::NEVER {
-            self.skip_overflow(now);
-        }
+        self.skip_overflow(now);
         let timer =
             self.next_timer(now).filter(|timer| self.inbox.is_empty() || self.is_trusted(*timer));
         let inputs = self.inbox.first_time().into_iter().chain(timer.map(|timer| timer.at));
@@ -115,7 +113,9 @@ impl Replica {
 
     /// True if the writes before a timer are done. Otherwise a `deadman` would not count them.
     fn is_next(&self, timer: Timer) -> bool {
-        timer.at < self.cleared_until && self.inbox.first_time().is_none_or(|time| timer.at <= time)
+        !self.inbox.has_begun()
+            && timer.at < self.cleared_until
+            && self.inbox.first_time().is_none_or(|time| timer.at <= time)
     }
 
     /// False if InfluxDB must first confirm that it has no writes from before the timer.
@@ -144,7 +144,8 @@ impl Replica {
             let waits = timer.due <= now.wall && !(self.is_next(timer) && self.is_trusted(timer));
             if waits { again() } else { timer.at }
         });
-        timer.into_iter().chain(self.is_held(now.into()).then(again)).min()
+        let is_waiting = self.cleared_until <= now.into();
+        timer.into_iter().chain(is_waiting.then(again)).min()
     }
 
     fn take_points(&mut self, limit: usize, world: &dyn World) -> bool {

@@ -66,10 +66,12 @@ impl World {
     /// Handles a request to `/cluster`.
     pub(super) fn forward(&mut self, n: usize, batch: Arc<Batch>) {
         let Some(member) = &self.nodes[n].member else { return };
-        let others = member.others();
+        let mut others = member.others();
+        let contact = &self.nodes[n].runner.log.contact;
+        others.retain(|callee| callee.is_up || contact.may_be_up(callee.member));
         self.network.counts.add("request-forwarded", 1);
         let write = self.accept(batch, WriteKind::Cluster);
-        for callee in others.iter().filter(|callee| callee.is_up) {
+        for callee in others {
             if let Some(other) = self.host_of(callee.member)
                 && self.network.connects(n, other)
                 && self.lists(other, n) == Some(true)

@@ -82,7 +82,7 @@ impl Reader {
     }
 }
 
-fn measurements(dbrps: &[Dbrp], wanted: &[Filter]) -> BTreeSet<Measurements> {
+pub(super) fn measurements(dbrps: &[Dbrp], wanted: &[Filter]) -> BTreeSet<Measurements> {
     let mut index = Index::default();
     index.insert(TaskKey(0), dbrps, wanted);
     let mut all = BTreeSet::new();

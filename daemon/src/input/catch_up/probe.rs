@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::READ_OVERLAP;
 use influx::Client;
 use model::{Str, Time};
 use replica::{COMPARE_INTERVAL, Dbrp, Probe};
@@ -12,7 +13,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 
 use super::Reader;
 use crate::input::ingest::Ingest;
-use crate::input::query_results::Measurements;
+use crate::input::query_results::{Measurements, newest_of_each};
 use crate::system::clock;
 
 /// A point that InfluxDB has stored reaches a healthy subscription within this time.
@@ -78,14 +79,33 @@ impl Prober {
     /// if a query fails.
     async fn find_newer(&self, dbrp: &Dbrp, since: Time) -> Option<Vec<(Option<Str>, Time)>> {
         let mut found = Vec::new();
-        for name in self.ingest.wanted_measurements(dbrp) {
-            let measurements = Measurements { dbrp: dbrp.clone(), name };
-            for client in self.reader.sources(dbrp) {
-                let newest = self.newest_unknown(&measurements, &client, since).await.ok()?;
-                found.extend(newest.map(|time| (measurements.name.clone(), time)));
+        let names = self.ingest.wanted_measurements(dbrp).into_iter();
+        let all: Vec<_> = names.map(|name| Measurements { dbrp: dbrp.clone(), name }).collect();
+        let Some(oldest) = all.iter().map(|wanted| self.known_until(wanted, since)).min() else {
+            return Some(found);
+        };
+        let times = oldest.max(clock::now().minus(READ_OVERLAP))..clock::now();
+        for client in self.reader.sources(dbrp) {
+            // Usually this one query shows that nothing is missing.
+            let stored = newest_of_each(&all, &client, &times).await.ok()?;
+            for wanted in &all {
+                let newest = match &wanted.name {
+                    Some(name) => stored.get(&**name),
+                    None => stored.values().max(),
+                };
+                if newest > Some(&self.known_until(wanted, since)) {
+                    let unknown = self.newest_unknown(wanted, &client, since).await.ok()?;
+                    found.extend(unknown.map(|time| (wanted.name.clone(), time)));
+                }
             }
         }
         Some(found)
+    }
+
+    /// The points up to this time came here, or are older than the tasks.
+    fn known_until(&self, measurements: &Measurements, since: Time) -> Time {
+        let newest = self.ingest.newest.get(&measurements.dbrp, measurements.name.as_ref());
+        newest.map_or(since, |time| time.max(since))
     }
 
     async fn newest_unknown(
@@ -97,7 +117,7 @@ impl Prober {
         let known = &self.ingest.newest;
         let dbrp = &measurements.dbrp;
         let name = measurements.name.as_ref();
-        let after = known.get(dbrp, name).map_or(since, |time| time.max(since));
+        let after = self.known_until(measurements, since);
         let mut times = after.plus(model::Duration(1))..clock::now();
         let mut early = None;
         for _ in 0..MAX_EARLY {

@@ -9,6 +9,7 @@ use engine::{Index, TaskKey};
 use futures::future::join_all;
 use model::{Duration, Point, Time};
 use replica::{Dbrp, Slice};
+use tokio::task::block_in_place;
 use tokio::time::Instant;
 
 use super::{Reader, Request};
@@ -29,8 +30,12 @@ const LAST_LENGTH: Duration = Duration::from_secs(120);
 /// A task that takes longer over a slice is left behind, because it holds up the others.
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
 
+/// The InfluxDBs that have not responded, with the error. Each is waited for only once.
+pub(super) type Hanging = BTreeMap<Vec<String>, String>;
+
 pub(super) struct Round<'a> {
     reader: &'a Reader,
+    hanging: &'a mut Hanging,
     /// The requests whose time has not come yet, the earliest last.
     later: Vec<(TaskKey, Request)>,
     active: BTreeMap<TaskKey, Request>,
@@ -44,11 +49,22 @@ pub(super) struct Round<'a> {
 type Found = BTreeMap<Dbrp, Result<Vec<Arc<Point>>, String>>;
 
 impl<'a> Round<'a> {
-    pub(super) fn new(reader: &'a Reader, requests: Vec<Request>) -> Self {
+    pub(super) fn new(
+        reader: &'a Reader,
+        mut requests: Vec<Request>,
+        hanging: &'a mut Hanging,
+    ) -> Self {
+        requests.retain(|request| !request.slices.is_closed());
         let mut later: Vec<_> = (0..).map(TaskKey).zip(requests).collect();
         later.sort_by_key(|(_, request)| std::cmp::Reverse(request.read.from));
-        let (active, index, integers) = Default::default();
-        Self { reader, later, active, index, integers }
+        Self {
+            reader,
+            hanging,
+            later,
+            active: BTreeMap::new(),
+            index: Index::default(),
+            integers: BTreeMap::new(),
+        }
     }
 
     pub(super) async fn run(mut self) {
@@ -57,6 +73,7 @@ impl<'a> Round<'a> {
         let mut end = self.later.iter().map(|(_, it)| it.read.until.plus(Duration(1))).max();
         let now = clock::now();
         let target = self.reader.slice_points;
+        let mut attempt = None;
         loop {
             if self.active.is_empty() {
                 let Some((_, next)) = self.later.last() else { return };
@@ -74,6 +91,9 @@ impl<'a> Round<'a> {
                 if times.end.since(start) > MIN_LENGTH { MAX_EXCESS * target } else { usize::MAX };
             let found = self.read(&times, limit).await;
             let count: usize = found.values().flatten().map(Vec::len).sum();
+            if count > target / 2 && attempt.is_none() {
+                attempt = Some(block_in_place(|| self.reader.attempts.begin(now)));
+            }
             if count <= limit {
                 self.distribute(found, times.end).await;
                 start = times.end;
@@ -87,17 +107,15 @@ impl<'a> Round<'a> {
 
     async fn read(&mut self, times: &Range<Time>, limit: usize) -> Found {
         let mut found = Found::new();
-        // An InfluxDB that hangs is waited for once, and not for each of its databases.
-        let mut hanging = BTreeMap::<Vec<String>, String>::new();
         for dbrp in self.index.pairs().cloned().collect::<BTreeSet<_>>() {
             let sources = self.reader.subscriptions.sources(&dbrp);
             let began = Instant::now();
-            let points = match hanging.get(&sources) {
+            let points = match self.hanging.get(&sources) {
                 Some(why) => Err(why.clone()),
                 None => self.read_database(&dbrp, times, limit).await,
             };
             if let Some(why) = points.as_ref().err().filter(|_| began.elapsed() >= QUICK_LIMIT) {
-                hanging.insert(sources, why.clone());
+                self.hanging.insert(sources, why.clone());
             }
             found.insert(dbrp, points);
         }
@@ -118,7 +136,9 @@ impl<'a> Round<'a> {
                     Entry::Occupied(known) => known.into_mut(),
                     Entry::Vacant(new) => new.insert(measurements.integer_fields(client).await?),
                 };
-                measurements.read(client, (times, integers), limit, &mut points).await?;
+                if integers.has_measurements() {
+                    measurements.read(client, (times, integers), limit, &mut points).await?;
+                }
             }
         }
         points.sort_by_key(|point| point.time);

@@ -47,7 +47,6 @@ impl Runner {
     pub(super) async fn interrupt(&self, id: &str) -> Option<PausedTask> {
         let handle = self.take_handle(id)?;
         let state = handle.end_for_restart().await;
-        handle.feed.widen();
         self.stopped(id).await;
         Some(PausedTask { handle, state, since: clock::now() })
     }

@@ -1,0 +1,110 @@
+//! Writes come late, because they are held up or because the process stalls.
+
+use super::*;
+
+impl Cluster {
+    /// Pauses the first host. Its writes arrive shortly after it has resumed, newest first.
+    fn pause(&mut self, seconds: u64) {
+        let first = self.written + 1;
+        self.hosts[0].is_paused = true;
+        self.write(seconds, &self.others(0).collect::<Vec<_>>());
+        self.hosts[0].is_paused = false;
+        self.run(2 * STEP);
+        for number in (first..=self.written).rev() {
+            self.deliver(0, number, WriteKind::Cluster);
+        }
+    }
+
+    fn write_to_all(&mut self, count: u64) {
+        self.write(count, &(0..self.hosts.len()).collect::<Vec<_>>());
+    }
+}
+
+#[test]
+fn a_pause_changes_no_result_and_only_a_long_one_needs_a_copy() {
+    for (hosts, seconds, copies) in [(2, 2, 0), (2, 20, 0), (3, 3, 0), (3, 25, 0), (3, 70, 1)] {
+        let mut cluster = Cluster::start(hosts);
+        cluster.pause(seconds);
+        cluster.write_to_all(5);
+        let case = format!("{hosts} hosts, {seconds} s");
+        assert_eq!(cluster.sums(), vec![cluster.written; hosts], "{case}");
+        assert_eq!((cluster.copies()[0], cluster.raised), (copies, vec![]), "{case}");
+    }
+}
+
+#[test]
+fn a_paused_member_raises_the_alerts_of_a_silence_during_its_pause() {
+    let mut cluster = Cluster::start(3);
+    cluster.hosts[0].is_paused = true;
+    cluster.run(7 * SECOND);
+    cluster.pause(5);
+    cluster.write_to_all(3);
+    let count = |n| cluster.raised.iter().filter(|(host, _)| *host == n).count();
+    assert!(count(1) > 2);
+    assert_eq!((count(0), cluster.copies()[0]), (count(1), 0));
+}
+
+#[test]
+fn a_member_that_gets_its_writes_later_and_later_needs_no_copy() {
+    let mut cluster = Cluster::start(3);
+    for number in 4..20 {
+        cluster.write(2, &[1, 2]);
+        cluster.deliver(0, number, WriteKind::Cluster);
+    }
+    for number in 20..=cluster.written {
+        cluster.deliver(0, number, WriteKind::Cluster);
+    }
+    cluster.write_to_all(2);
+    assert_eq!(cluster.sums(), [cluster.written; 3]);
+    assert_eq!((cluster.copies(), cluster.raised), (vec![0; 3], vec![]));
+}
+
+#[test]
+fn nobody_copies_if_each_member_gets_another_write_late() {
+    let mut cluster = Cluster::start(3);
+    for late in [0, 1, 2, 0, 1, 2] {
+        cluster.write(1, &cluster.others(late).collect::<Vec<_>>());
+        cluster.write_to_all(1);
+        cluster.deliver(late, cluster.written - 1, WriteKind::Cluster);
+    }
+    cluster.write_to_all(1);
+    assert_eq!(cluster.sums(), [cluster.written; 3]);
+    assert_eq!((cluster.copies(), cluster.raised), (vec![0; 3], vec![]));
+}
+
+#[test]
+fn a_stall_of_all_members_is_no_silence() {
+    for (hosts, seconds) in [(1, 10), (3, 10), (1, 100), (3, 100)] {
+        let mut cluster = Cluster::start(hosts);
+        cluster.now = cluster.now + seconds * SECOND;
+        cluster.run(2 * STEP);
+        cluster.write_to_all(8);
+        assert_eq!((cluster.sums(), &cluster.raised), (vec![11; hosts], &vec![]), "{seconds} s");
+        cluster.run(5 * SECOND);
+        assert!(cluster.raised.contains(&(0, "silent".into())));
+    }
+}
+
+#[test]
+fn a_task_starts_even_if_its_process_keeps_stalling() {
+    let mut cluster = Cluster::start(3);
+    cluster.hosts[1..].iter_mut().for_each(|host| host.replica.stop(Stop::Remove));
+    let Host { replica, log, .. } = &mut cluster.hosts[0];
+    *replica = Replica::starting(spec(0), spec(0).start().expect("valid"), at(cluster.now), log);
+    (0..3).for_each(|_| cluster.pause(2));
+    assert!(cluster.hosts[0].replica.has_state());
+}
+
+#[test]
+fn a_task_gets_its_copy_although_its_queue_overflows_until_then() {
+    let mut cluster = Cluster::start(2);
+    while cluster.copies()[0] == 0 {
+        cluster.written += 1;
+        assert!(cluster.written < 100, "it stays behind");
+        cluster.overflow(0, cluster.written);
+        cluster.deliver(1, cluster.written, WriteKind::Cluster);
+        cluster.run(STEP);
+    }
+    cluster.write_to_all(3);
+    assert_eq!((cluster.sums(), cluster.raised), (vec![cluster.written; 2], vec![]));
+}
