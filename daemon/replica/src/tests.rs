@@ -1,8 +1,8 @@
 //! A few replicas of one task, with calls that take no time. The simulator has a network with faults.
 
 mod catch_up;
+mod late;
 mod reconnect;
-mod stall;
 mod write_log;
 
 use std::collections::BTreeMap;
@@ -45,7 +45,7 @@ struct Host {
 
 impl Host {
     /// Host number `n`, on which the task is about to start.
-    fn starting(n: usize, now: Duration) -> Self {
+    fn starting(n: usize, now: Instant) -> Self {
         let log = WriteLog::new(n as u64);
         let spec = spec(n);
         let replica = Replica::starting(spec.clone(), spec.start().expect("valid"), at(now), &log);
@@ -56,7 +56,7 @@ impl Host {
 }
 
 struct Cluster {
-    now: Duration,
+    now: Instant,
     hosts: Vec<Host>,
     /// The pairs of hosts that cannot reach each other, the lower number first.
     cut: Vec<(usize, usize)>,
@@ -93,7 +93,8 @@ fn spec(n: usize) -> Arc<TaskSpec> {
     Arc::new(TaskSpec { key: 1, patience: 10 * SECOND, ..TaskSpec::new(plan, settings, id(n)) })
 }
 
-fn at(elapsed: Duration) -> Now {
+fn at(instant: Instant) -> Now {
+    let elapsed = instant.since(Instant::START);
     Now { elapsed, wall: Time(1_600_000_000_000_000_000 + elapsed.as_nanos() as i64) }
 }
 
@@ -108,7 +109,8 @@ impl Cluster {
     }
 
     /// The task is about to start on hosts that have been up for this long.
-    fn starting(hosts: usize, now: Duration) -> Self {
+    fn starting(hosts: usize, uptime: Duration) -> Self {
+        let now = Instant::START + uptime;
         let hosts = (0..hosts).map(|n| Host::starting(n, now)).collect();
         Self { now, hosts, cut: Vec::new(), written: 0, raised: Vec::new(), comparisons: 0 }
     }
@@ -137,6 +139,14 @@ impl Cluster {
         host.replica.handle_points(Points { write, points, bytes: 0 });
     }
 
+    /// The write reaches the host, but does not fit into the queue of its task.
+    fn overflow(&mut self, n: usize, number: u64) {
+        let Host { replica, log, .. } = &mut self.hosts[n];
+        let print = fingerprint(&dbrp(), 0, body(number).as_bytes());
+        log.add(self.now, &dbrp(), WriteKind::Cluster, print);
+        replica.handle_dropped(self.now, log);
+    }
+
     fn answers(&self, n: usize) -> bool {
         !self.hosts[n].is_paused && !self.hosts[n].is_dead
     }
@@ -153,11 +163,11 @@ impl Cluster {
         for _ in 0..time.as_millis() / STEP.as_millis() {
             for n in (0..self.hosts.len()).filter(|n| self.answers(*n)).collect::<Vec<_>>() {
                 self.work(n);
-                if self.now.as_millis().is_multiple_of(COMPARE_INTERVAL.as_millis()) {
+                if at(self.now).elapsed.as_millis().is_multiple_of(COMPARE_INTERVAL.as_millis()) {
                     self.compare(n);
                 }
             }
-            self.now += STEP;
+            self.now = self.now + STEP;
         }
     }
 
@@ -168,7 +178,7 @@ impl Cluster {
     fn compare(&mut self, n: usize) {
         let peer = |other: usize| Peer { id: id(other), is_up: self.is_up(other) };
         let (now, peers): (_, Vec<Peer>) = (self.now, self.others(n).map(peer).collect());
-        self.hosts[n].log.set_peers(now, &peers);
+        self.hosts[n].log.contact.set_peers(now, &peers);
         for (member, request) in self.hosts[n].log.tick(now) {
             let other = self.others(n).find(|other| id(*other) == member).expect("a peer");
             let page = self.reaches(n, other).then(|| self.hosts[other].log.serve(now, request));
@@ -189,7 +199,7 @@ impl Cluster {
                     Output::Effect(Effect::Raise { body, .. }) => {
                         self.raised.push((n, body.id.to_string()));
                     }
-                    Output::Load => self.hosts[n].replica.handle_loaded(self.now, None),
+                    Output::Load => self.hosts[n].replica.handle_loaded(at(self.now), None),
                     Output::Copied => self.hosts[n].copies += 1,
                     Output::Tell(Input::TaskConfirmed(_, it)) => {
                         self.hosts[n].confirmations.push(it);
@@ -264,23 +274,6 @@ fn a_member_that_misses_writes_raises_nothing_and_ends_with_the_state_of_the_oth
 }
 
 #[test]
-fn a_paused_member_does_not_compute_on_its_backlog() {
-    for (hosts, seconds) in [(2, 2), (2, 20), (3, 3)] {
-        let mut cluster = Cluster::start(hosts);
-        let all = (0..hosts).collect::<Vec<_>>();
-        cluster.hosts[0].is_paused = true;
-        cluster.write(seconds, &all[1..]);
-        cluster.hosts[0].is_paused = false;
-        (4..=cluster.written)
-            .rev()
-            .for_each(|number| cluster.deliver(0, number, WriteKind::Cluster));
-        cluster.write(3, &all);
-        assert_eq!((cluster.sums(), &cluster.raised[..]), (vec![cluster.written; hosts], &[][..]));
-        assert_eq!(cluster.copies()[..2], [1, 0]);
-    }
-}
-
-#[test]
 fn if_all_members_are_behind_the_one_that_missed_least_goes_on() {
     let mut cluster = Cluster::start(3);
     for (number, to) in [(4, [1, 2]), (5, [1, 2]), (6, [0, 1]), (7, [0, 2]), (8, [0, 2])] {
@@ -291,21 +284,6 @@ fn if_all_members_are_behind_the_one_that_missed_least_goes_on() {
     cluster.written = 8;
     cluster.write(5, &[0, 1, 2]);
     assert_eq!((cluster.sums(), cluster.copies()), (vec![12; 3], vec![1, 1, 0]));
-}
-
-#[test]
-fn if_all_members_stall_one_goes_on_and_the_others_copy_it() {
-    let mut cluster = Cluster::start(3);
-    cluster.now += 3 * SECOND;
-    cluster.written = 6;
-    for (n, backlog) in [[6, 4, 5], [5, 6, 4], [4, 6, 5]].into_iter().enumerate() {
-        for number in backlog {
-            cluster.deliver(n, number, WriteKind::Cluster);
-        }
-    }
-    cluster.write(3, &[0, 1, 2]);
-    assert_eq!((cluster.sums(), cluster.copies()), (vec![9; 3], vec![0, 1, 1]));
-    assert!(!cluster.raised.iter().any(|(_, id)| id == "skip"), "it has sorted its backlog");
 }
 
 #[test]
@@ -425,10 +403,7 @@ fn a_copy_includes_the_writes_that_were_dropped_during_the_search() {
     let mut cluster = Cluster::start(3);
     // Host 0 drops two writes. Host 1, which it asks first, never gets the second one.
     for (number, to) in [(4, [1, 2].as_slice()), (5, &[2])] {
-        let Host { replica, log, .. } = &mut cluster.hosts[0];
-        let print = fingerprint(&dbrp(), 0, body(number).as_bytes());
-        log.add(cluster.now, &dbrp(), WriteKind::Cluster, print);
-        replica.handle_dropped(cluster.now, log);
+        cluster.overflow(0, number);
         for n in to {
             cluster.deliver(*n, number, WriteKind::Cluster);
         }
@@ -464,8 +439,8 @@ fn a_stall_does_not_change_which_members_count_as_answering() {
         cluster.hosts[1].is_paused = !is_reachable;
         cluster.run(SECOND / 2);
         let log = &mut cluster.hosts[0].log;
-        log.note_running(cluster.now + 5 * SECOND);
-        assert_eq!(log.has_contact(), is_reachable);
+        log.contact.note_running(cluster.now + 5 * SECOND);
+        assert_eq!(log.contact.is_answered(), is_reachable);
     }
 }
 
@@ -475,7 +450,11 @@ fn a_member_that_is_cut_off_checks_its_connections_until_it_has_reached_a_receiv
     let mut cluster = Cluster::start(2);
     let ask = |cluster: &mut Cluster, at| {
         let log = &mut cluster.hosts[0].log;
-        (log.clear_retry(at), log.clear_connection(at, at), log.may_be_offline())
+        (
+            log.contact.clear_retry(at),
+            log.contact.clear_connection(at, at),
+            log.contact.may_be_offline(),
+        )
     };
     let connect = |cluster: &mut Cluster| (cluster.now, ask(cluster, cluster.now));
     assert_eq!(connect(&mut cluster).1, (Send, Send, false));

@@ -1,46 +1,83 @@
 //! Decides if a task is behind, or has to wait until that is known.
 
 use std::cmp::Reverse;
-use std::time::Duration;
+use std::ops::Range;
 
 use member::{Confirmation, Input};
-use model::{Str, Time};
-use rpc::{Standing, StateRequest};
+use model::Time;
+use rpc::{Standing, StateRequest, WriteKind};
 
-use super::{BACKLOG_TIME, Output, Phase, Replica};
+use super::{Event, Output, Phase, Replica};
+use crate::Instant;
 use crate::lag::Cause;
 use crate::search::{Ask, Search};
-use crate::write_log::{Dbrp, GRACE, WriteLog};
+use crate::timing::{GRACE, HELD_UP, MAX_WAIT, NO_ANSWER};
+use crate::write_log::{Dbrp, Overdue, Trust, WriteLog};
 
 impl Replica {
     /// Decides what the task may do next, by what its member knows about writes.
-    pub fn check(&mut self, now: Duration, log: &WriteLog) {
-        self.cleared_until = Duration::MAX;
-        self.trusted_until =
-            if self.fills_gaps() { log.trusted_until(self.dbrps()) } else { Duration::MAX };
-        if !self.is_quiet() && (self.is_compared(log) || self.has_gap(log)) {
-            match (self.cause(now, log), &self.phase) {
-                (Some(_), Phase::Stopping { how, .. }) => self.give_up(*how),
-                (Some(cause), _) => self.fall_behind(now, cause, log),
-                (None, _) => self.wait_for_comparison(log),
+    pub fn check(&mut self, now: Instant, log: &WriteLog) {
+        if log.contact.is_stalling(now) && !self.is_quiet() {
+            self.cleared_until = Instant::START;
+            return;
+        }
+        self.cleared_until = Instant::NEVER;
+        self.trust = if self.fills_gaps() { log.trust(self.dbrps()) } else { Trust::FULL };
+        self.blind = self.blind_time(log);
+        self.inbox.sort(log);
+        while let Some(next) =
+            self.inbox.first().filter(|_| !self.is_quiet() && !self.inbox.has_begun())
+            && log.known.is_before(next.fingerprint, &self.state.includes)
+        {
+            self.inbox.pop();
+        }
+        if !self.is_quiet() && (self.is_compared(log) || self.has_gap(log) || self.reads_overflow())
+        {
+            match self.cause(now, log) {
+                Some(cause) => self.transition(Event::FellBehind(now, cause, log)),
+                None => self.wait_for_comparison(log),
             }
         }
-        if log.is_cut_off() && self.needs_confirmation() && !self.is_unconfirmed {
+        if log.contact.is_cut_off() && self.needs_confirmation() && !self.is_unconfirmed {
             self.is_unconfirmed = true;
             self.tell(|id| Input::TaskConfirmed(id, Confirmation::Pending));
         }
         if self.is_quiet() {
-            self.cleared_until = Duration::ZERO;
+            self.cleared_until = Instant::START;
             return self.ask(now, log);
         }
-        if !log.is_cut_off() {
+        if !log.contact.is_cut_off() {
             self.confirm(Confirmation::Confirmed);
         }
-        while let Some(next) = self.inbox.front().filter(|_| self.done == 0)
-            && log.is_before(next.write.fingerprint, &self.state.includes)
-        {
-            self.pop_points();
+    }
+
+    /// For a driver that logs writes on another thread. Call it after [`Replica::check`], with the
+    /// number of the last write that has certainly been passed on.
+    pub fn wait_for_writes_after(&mut self, number: u64, log: &WriteLog) {
+        for (write, _) in log.own.after(number.max(self.inbox.last_write)) {
+            if write.kind != WriteKind::Gap {
+                self.cleared_until = self.cleared_until.min(log.known.first_seen(*write));
+            }
         }
+    }
+
+    fn blind_time(&self, log: &WriteLog) -> Option<Range<Instant>> {
+        let stall = log.contact.stall.as_ref()?;
+        let is_blind = Instant::from(self.clock) < stall.times.end
+            && stall.length() >= NO_ANSWER
+            && !(stall.is_witnessed && self.is_compared(log));
+        is_blind.then(|| stall.times.clone())
+    }
+
+    /// True if the task cannot make up for the last stall: InfluxDB has given up on the writes of
+    /// that time, or queries were due in it.
+    fn has_stalled(&self, log: &WriteLog) -> bool {
+        let recent = log.contact.stall.as_ref().filter(|stall| stall.times.end > self.settled);
+        recent.is_some_and(|stall| self.spec.is_batch() || stall.length() > MAX_WAIT)
+    }
+
+    fn reads_overflow(&self) -> bool {
+        self.inbox.reached_overflow().is_some() && self.fills_gaps()
     }
 
     pub(super) fn dbrps(&self) -> &[Dbrp] {
@@ -49,7 +86,7 @@ impl Replica {
 
     /// False if no other member is known to have the same input.
     fn is_compared(&self, log: &WriteLog) -> bool {
-        let is_shared = self.is_fed_locally != Some(true) && log.is_shared(self.dbrps());
+        let is_shared = !self.inbox.is_fed_locally() && log.is_shared(self.dbrps());
         log.contact.has_peers() && (self.spec.is_batch() || is_shared)
     }
 
@@ -59,62 +96,67 @@ impl Replica {
     }
 
     fn has_gap(&self, log: &WriteLog) -> bool {
-        self.lacking(log).flat_map(|(_, all)| all).any(|(_, it)| log.is_gap(it))
+        self.lacking(log).any(|write| log.known.is_gap(write.fingerprint))
     }
 
-    /// The writes that other members got, and that this task lacks, with the time since when.
-    pub(super) fn lacking<'a>(
-        &'a self,
-        log: &'a WriteLog,
-    ) -> impl Iterator<Item = (&'a Str, impl Iterator<Item = (Duration, u64)>)> {
-        let fills_gaps = self.fills_gaps();
-        let lacks = move |(_, write): &(Duration, u64)| {
-            !log.is_before(*write, &self.state.includes) && (fills_gaps || !log.is_gap(*write))
-        };
-        // The writes that were still under way when the task settled count: other members will handle them.
-        let overdue = log.overdue(self.dbrps(), self.settled.saturating_sub(GRACE));
-        overdue.map(move |((database, _), writes)| (database, writes.filter(lacks)))
+    /// The writes that other members got, and that this task lacks.
+    pub(super) fn lacking(&self, log: &WriteLog) -> impl Iterator<Item = Overdue> {
+        self.dbrps().iter().flat_map(|dbrp| self.lacking_of(dbrp, log))
     }
 
-    fn cause(&self, now: Duration, log: &WriteLog) -> Option<Cause> {
-        let is_recent = |at: Option<Duration>| at.is_some_and(|at| at > self.settled);
-        let missed = || {
-            let mut oldest = self.lacking(log).filter_map(|(db, mut all)| Some((db, all.next()?)));
-            let (db, (_, write)) = oldest.find(|(_, (since, _))| *since + GRACE < now)?;
-            Some(if log.is_gap(write) { Cause::Gap } else { Cause::MissedWrite }(db.clone()))
-        };
-        if !log.contact.has_peers() {
-            return missed();
-        }
+    /// The same for one database, oldest first.
+    fn lacking_of(&self, dbrp: &Dbrp, log: &WriteLog) -> impl Iterator<Item = Overdue> {
+        // Writes that were under way when the task settled count: other members will handle them.
+        log.overdue(dbrp, self.settled - GRACE).filter(|write| {
+            !log.known.is_before(write.fingerprint, &self.state.includes)
+                && (self.fills_gaps() || !log.known.is_gap(write.fingerprint))
+        })
+    }
+
+    fn cause(&self, now: Instant, log: &WriteLog) -> Option<Cause> {
         let is_back = |member| log.contact.answering().contains(&member);
         let has_returned =
-            is_recent(log.contact.returned) || self.better_source.is_some_and(is_back);
-        (is_recent(log.contact.stalled).then_some(Cause::Stall))
-            .or_else(|| has_returned.then_some(Cause::CutOff))
-            .or_else(|| is_recent(self.dropped).then_some(Cause::DroppedPoints))
-            .or_else(missed)
+            log.contact.returned > Some(self.settled) || self.better_source.is_some_and(is_back);
+        if log.contact.has_peers() && self.has_stalled(log) {
+            Some(Cause::Stall)
+        } else if log.contact.has_peers() && has_returned {
+            Some(Cause::CutOff)
+        } else if self.inbox.reached_overflow().is_some() {
+            Some(Cause::DroppedPoints)
+        } else {
+            self.dbrps().iter().find_map(|dbrp| self.missed_write(now, dbrp, log))
+        }
     }
 
-    fn fall_behind(&mut self, now: Duration, cause: Cause, log: &WriteLog) {
-        let has_backlog = matches!(cause, Cause::Stall | Cause::CutOff);
-        self.has_awaited_backlog = cause == Cause::Stall;
-        let begin = if has_backlog { now + BACKLOG_TIME } else { now };
-        self.phase = Phase::Behind(Search::new(begin, log.last_shared(self.dbrps())).into());
-        self.gap_began = log.gap_began(self.dbrps()).filter(|_| self.has_gap(log));
+    fn missed_write(&self, now: Instant, dbrp: &Dbrp, log: &WriteLog) -> Option<Cause> {
+        let oldest =
+            self.lacking_of(dbrp, log).next().filter(|write| log.is_missed(now, *write))?;
+        let cause =
+            if log.known.is_gap(oldest.fingerprint) { Cause::Gap } else { Cause::MissedWrite };
+        Some(cause(dbrp.0.clone()))
+    }
+
+    pub(super) fn fall_behind(&mut self, now: Instant, cause: Cause, log: &WriteLog) -> Phase {
+        let are_writes_held_up = matches!(cause, Cause::Stall | Cause::CutOff);
+        let begin = if are_writes_held_up { now + HELD_UP } else { now };
         // Members start a task at different moments, so the first one may lack a write that another one has.
         let is_part_of_start = matches!(cause, Cause::MissedWrite(_))
-            && self.loaded.is_some_and(|at| now <= at + 2 * GRACE);
+            && self.loaded.is_some_and(|at| now <= at + GRACE + NO_ANSWER);
         if !is_part_of_start {
             self.lag.fell_behind(now, cause.clone());
             self.outputs.push_back(Output::FellBehind(cause));
         }
-        self.report_progress();
+        Phase::Behind {
+            search: Search::new(begin, log.last_shared(self.dbrps())).into(),
+            gap_began: log.gap_began(self.dbrps()).filter(|_| self.has_gap(log)),
+        }
     }
 
     /// Holds whatever came after a write that is overdue, or after the last comparison has expired.
     fn wait_for_comparison(&mut self, log: &WriteLog) {
-        let overdue = self.lacking(log).filter_map(|(_, mut all)| Some(all.next()?.0));
-        self.cleared_until = overdue.fold(log.contact.cleared_until(), Duration::min);
+        let overdue =
+            self.dbrps().iter().filter_map(|dbrp| Some(self.lacking_of(dbrp, log).next()?.since));
+        self.cleared_until = overdue.fold(log.contact.cleared_until(), Instant::min);
     }
 
     /// True if the events that the task raises now may be false, should its member be cut off. Those from a gap come
@@ -133,26 +175,8 @@ impl Replica {
         }
     }
 
-    /// Begins the search again if the process has stalled during it, so that it waits for the writes that were held up.
-    /// This happens only once, because a process that keeps stalling must go on, too. No ask may be open.
-    pub(super) fn restart_after_stall(&mut self, now: Duration, log: &WriteLog) -> bool {
-        let has_stalled = log.contact.stalled > Some(self.settled) && self.is_compared(log);
-        let (Phase::Starting(search) | Phase::Behind(search)) = &mut self.phase else {
-            return false;
-        };
-        if !has_stalled || self.has_awaited_backlog {
-            return false;
-        }
-        **search = Search::new(now + BACKLOG_TIME, log.last_shared(&self.spec.settings.dbrps));
-        self.has_awaited_backlog = true;
-        true
-    }
-
-    fn ask(&mut self, now: Duration, log: &WriteLog) {
-        if matches!(&self.phase, Phase::Starting(it) | Phase::Behind(it) if it.next.is_some()) {
-            self.restart_after_stall(now, log);
-        }
-        let (Phase::Starting(search) | Phase::Behind(search)) = &mut self.phase else { return };
+    fn ask(&mut self, now: Instant, log: &WriteLog) {
+        let Some(search) = self.phase.search() else { return };
         let Some(asked) = search.ask(now) else { return };
         if log.contact.is_reconnecting(now) {
             search.expect_more_members();
@@ -160,7 +184,7 @@ impl Replica {
         let needs = (self.lag.copy_after <= now).then_some(search.needs);
         let own = self.standing(now, log);
         let is_whole =
-            (self.is_behind() || self.has_inherited) && own.missed == 0 && !own.has_stalled;
+            (self.is_behind() || self.phase.has_inherited()) && own.missed == 0 && !own.has_stalled;
         let request = StateRequest {
             task: self.spec.settings.task_id.clone(),
             key: self.spec.key,
@@ -171,19 +195,18 @@ impl Replica {
         self.outputs.push_back(Output::Ask(Ask { request, asked }));
     }
 
-    pub(super) fn standing(&self, now: Duration, log: &WriteLog) -> Standing {
-        let lacking = self.lacking(log).flat_map(|(_, all)| all);
-        let is_recent = |at: Option<Duration>| at.is_some_and(|at| at > self.settled);
-        let is_starting = matches!(self.phase, Phase::Starting(_));
-        let was_cut_off = self.is_behind() && is_recent(log.contact.returned);
-        let missed = lacking.filter(|(since, _)| self.is_behind() && *since + GRACE < now).count();
+    pub(super) fn standing(&self, now: Instant, log: &WriteLog) -> Standing {
+        let lacking = self.lacking(log);
+        let is_starting = matches!(self.phase, Phase::Starting { .. });
+        let was_cut_off = self.is_behind() && log.contact.returned > Some(self.settled);
+        let missed = lacking.filter(|write| self.is_behind() && write.since + GRACE < now).count();
         Standing {
             is_starting,
             missed: missed as u64
-                + u64::from(self.state.was_behind || self.is_behind() && is_recent(self.dropped)),
-            has_stalled: self.is_behind() && is_recent(log.contact.stalled),
+                + u64::from(self.state.was_behind || self.inbox.overflow.is_some()),
+            has_stalled: self.is_behind() && self.has_stalled(log),
             got_apart: Reverse(if was_cut_off { log.got_while_cut_off(self.dbrps()) } else { 0 }),
-            since: if self.has_state() || self.has_inherited {
+            since: if self.has_state() || self.phase.has_inherited() {
                 self.state.gap.1
             } else {
                 Time(i64::MAX)

@@ -31,6 +31,8 @@ enum Fault {
     Block,
     /// InfluxDB cannot be reached at all.
     Cut,
+    /// The writes arrive, but the queue of the task is full.
+    Overflow,
 }
 
 /// The last event of each id.
@@ -56,6 +58,9 @@ struct Lab {
     /// The number of stored points that the member knows of.
     known: usize,
     is_reading: bool,
+    /// InfluxDB answers no read.
+    is_slow: bool,
+    probes: usize,
     topic: Topic,
     sent: Vec<String>,
     gaps: Vec<Gap>,
@@ -77,29 +82,26 @@ fn spec(rule: &str, has_run: bool) -> Arc<TaskSpec> {
 
 impl Lab {
     fn new(rule: &str) -> Self {
-        let (second, replica, fault, stored, known, is_reading, topic, sent, gaps) =
-            Default::default();
-        let spec = spec(rule, false);
-        let log = WriteLog::new(0);
-        let skew = model::Duration(0);
         Self {
-            spec,
-            second,
-            skew,
-            log,
-            replica,
-            fault,
-            stored,
-            known,
-            is_reading,
-            topic,
-            sent,
-            gaps,
+            spec: spec(rule, false),
+            second: 0,
+            skew: model::Duration(0),
+            log: WriteLog::new(0),
+            replica: None,
+            fault: None,
+            stored: Vec::new(),
+            known: 0,
+            is_reading: false,
+            is_slow: false,
+            probes: 0,
+            topic: Topic::default(),
+            sent: Vec::new(),
+            gaps: Vec::new(),
         }
     }
 
     fn now(&self) -> member::Now {
-        at(Duration::from_secs(self.second))
+        at(Instant::START + Duration::from_secs(self.second))
     }
 
     fn start(&mut self, state: Option<State>) {
@@ -112,7 +114,7 @@ impl Lab {
     fn write(&self) -> String {
         let line = |host: &str, second: u64| {
             let skew = if host == "a" { self.skew.0 } else { 0 };
-            let time = at(Duration::from_secs(second)).wall.0 + skew;
+            let time = at(Instant::START + Duration::from_secs(second)).wall.0 + skew;
             format!("m,host={host} v={}i,n={second}i {time}\n", second / 23 % 2)
         };
         let is_due = self.second.is_multiple_of(50);
@@ -136,21 +138,26 @@ impl Lab {
             );
             let points: Arc<[_]> = points.expect("valid").into();
             self.stored.extend(points.iter().cloned());
-            let now = at(self.now().elapsed + Duration::from_millis(100));
-            if let Some(replica) = self.replica.as_mut().filter(|_| self.fault.is_none()) {
+            let now = at(Instant::from(self.now()) + Duration::from_millis(100));
+            if let Some(replica) =
+                self.replica.as_mut().filter(|_| matches!(self.fault, None | Some(Fault::Overflow)))
+            {
                 let print = fingerprint(&dbrp, 0, body.as_bytes());
-                let write = self.log.add(now.elapsed, &dbrp, WriteKind::Subscription, print);
-                replica.handle_points(Points { write, points, bytes: 0 });
+                let write = self.log.add(Instant::from(now), &dbrp, WriteKind::Subscription, print);
+                match self.fault {
+                    Some(_) => replica.handle_dropped(now.into(), &self.log),
+                    None => replica.handle_points(Points { write, points, bytes: 0 }),
+                }
                 self.known = self.stored.len();
             }
             for quarter in 0..4 {
-                self.probe(now.elapsed + quarter * COMPARE_INTERVAL);
-                self.work(at(now.elapsed + quarter * COMPARE_INTERVAL));
+                self.probe(Instant::from(now) + quarter * COMPARE_INTERVAL);
+                self.work(at(Instant::from(now) + quarter * COMPARE_INTERVAL));
             }
         }
     }
 
-    fn probe(&mut self, now: Duration) {
+    fn probe(&mut self, now: Instant) {
         for dbrp in self.log.watch(now, &[dbrp()]) {
             let probe = match self.fault {
                 Some(Fault::Cut) => Probe::Unreachable,
@@ -159,6 +166,7 @@ impl Lab {
                 }
                 _ => Probe::Nothing,
             };
+            self.probes += 1;
             self.log.handle_probe(now, &dbrp, probe);
         }
     }
@@ -167,18 +175,19 @@ impl Lab {
         let Some(mut replica) = self.replica.take() else { return };
         let mut is_busy = true;
         while is_busy {
-            replica.check(now.elapsed, &self.log);
+            replica.check(Instant::from(now), &self.log);
             is_busy = replica.step(now, 7, &self.topic);
             while let Some(output) = replica.poll_output() {
                 is_busy = true;
                 match output {
                     Output::Effect(Effect::Raise { body, .. }) => {
-                        let second = body.time.since(at(Duration::ZERO).wall).0 / 1_000_000_000;
+                        let second = body.time.since(at(Instant::START).wall).0 / 1_000_000_000;
                         self.sent.push(format!("{} {second:03} {}", body.id, body.level));
                         self.topic.0.borrow_mut().insert(body.id.to_string(), body.state());
                     }
                     Output::Ask(_) => replica.handle_response(now, Response::Nobody, &self.log),
-                    Output::Read(_) => replica.handle_slice(self.read()),
+                    Output::Read(_) if !self.is_slow => replica.handle_slice(self.read()),
+                    Output::Probe => self.log.request_probe(&[dbrp()]),
                     Output::Gap(gap) => self.gaps.push(gap),
                     _ => {}
                 }
@@ -221,7 +230,7 @@ impl Lab {
         let stored = match fault {
             Fault::Stop => Some(self.snapshot(SnapshotOrigin::Stop)),
             Fault::Crash => Some(periodic),
-            Fault::Block | Fault::Cut => None,
+            Fault::Block | Fault::Cut | Fault::Overflow => None,
         };
         self.replica.take_if(|_| stored.is_some());
         self.fault = Some(fault);
@@ -248,7 +257,7 @@ fn undisturbed(rule: &str) -> Vec<String> {
 #[test]
 fn a_gap_changes_no_alert() {
     for rule in RULES {
-        for fault in [Fault::Stop, Fault::Crash, Fault::Block, Fault::Cut] {
+        for fault in [Fault::Stop, Fault::Crash, Fault::Block, Fault::Cut, Fault::Overflow] {
             // While InfluxDB is unreachable, a `deadman` relies on `World::outage`.
             if rule.contains("deadman") && matches!(fault, Fault::Cut) {
                 continue;
@@ -375,7 +384,7 @@ fn a_task_that_is_restarted_while_it_is_behind_reads_what_it_lacks() {
     // This write ends the gap, so the task falls behind a second later.
     lab.run_until(71);
     let mut old = lab.replica.take().expect("it runs");
-    old.check(lab.now().elapsed + Duration::from_millis(1900), &lab.log);
+    old.check(Instant::from(lab.now()) + Duration::from_millis(1900), &lab.log);
     assert!(old.is_behind());
     old.stop(Stop::Restart);
     let (state, _) = old.into_parts();
@@ -383,4 +392,48 @@ fn a_task_that_is_restarted_while_it_is_behind_reads_what_it_lacks() {
     lab.log = WriteLog::new(1);
     lab.start(Some(State::inherit(task, &state.expect("it has one"), lab.now().wall)));
     assert_eq!(lab.finish(), undisturbed(RULES[2]));
+}
+
+#[test]
+fn a_read_ends_when_its_time_or_the_memory_for_live_points_is_spent() {
+    for (is_full, ends) in [(false, 211), (true, 196)] {
+        let mut lab = Lab::new("|where(lambda: \"host\" == 'a')|deadman(0.0, 5s)");
+        lab.start(None);
+        lab.is_slow = true;
+        lab.suffer(Fault::Stop);
+        lab.run_until(195);
+        let replica = lab.replica.as_mut().expect("it runs");
+        assert!(replica.is_catching_up());
+        if is_full {
+            replica.handle_full();
+        }
+        lab.run_until(ends);
+        assert!(lab.replica.as_ref().is_some_and(|replica| !replica.has_input()));
+        lab.run_until(250);
+        assert_eq!((lab.gaps.len(), lab.sent), (1, vec![]), "a gap is no silence");
+    }
+}
+
+#[test]
+fn only_a_deadman_that_may_fire_causes_a_probe_while_writes_keep_their_pace() {
+    for (dies, probes) in [(false, 0), (true, 1)] {
+        let mut lab = Lab::new("|deadman(0.0, 10s)");
+        lab.start(None);
+        lab.run_until(1);
+        for second in 2..200 {
+            let now = Instant::START + Duration::from_secs(second);
+            if second % 10 == 3 {
+                let write = lab.log.add(now, &dbrp(), WriteKind::Subscription, second);
+                let count = usize::from(!dies || second < 150);
+                let points = Points { write, points: lab.stored[..count].into(), bytes: 0 };
+                lab.replica.as_mut().expect("it runs").handle_points(points);
+            }
+            if second == 100 {
+                lab.probes = 0;
+            }
+            lab.probe(now);
+            lab.work(at(now));
+        }
+        assert_eq!((lab.probes, lab.sent.len()), (probes, probes));
+    }
 }

@@ -71,10 +71,10 @@ impl World {
         let runner = &mut self.nodes[n].runner;
         if runner.tasks.is_empty() || !self.settings.has_influxdb() {
             runner.newest = wall;
-            runner.log.watch(now.elapsed, &[]);
+            runner.log.watch(now.into(), &[]);
             return;
         }
-        let due = runner.log.watch(now.elapsed, std::slice::from_ref(&DBRP));
+        let due = runner.log.watch(now.into(), std::slice::from_ref(&DBRP));
         if due.is_empty() || runner.is_probing {
             return;
         }
@@ -87,7 +87,7 @@ impl World {
     }
 
     pub(super) fn handle_probed(&mut self, n: usize, found: Option<Duration>) {
-        let now = self.moment(n).elapsed;
+        let now = self.moment(n).into();
         let runner = &mut self.nodes[n].runner;
         let probe = match found {
             None => Probe::Unreachable,

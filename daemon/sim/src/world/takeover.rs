@@ -7,10 +7,9 @@ use std::time::Duration;
 use engine::{SnapshotOrigin, SnapshotTimes};
 use member::{Callee, Input, NextSource};
 use model::{MemberId, Str, wire};
-use replica::{Ask, Response, State, StateOffer, StoredSnapshot, TaskSpec};
+use replica::{Ask, Instant, Response, State, StateOffer, StoredSnapshot, TaskSpec};
 use rpc::{Call, Header, Request, StateReply, StateRequest, TaskState};
 
-use super::tasks::Topics;
 use super::{Happening, World, node_of};
 use crate::rules::{self, MEMORY};
 use crate::runner::{Job, Supply, Unanswered};
@@ -60,7 +59,7 @@ impl World {
         let is_authorized = member.is_some_and(|it| it.roster().live(&header.from).is_some());
         let is_removed = member.is_some_and(|it| it.roster().removed(&header.from).is_some());
         let id = self.nodes[callee].id;
-        let now = self.moment(callee).elapsed;
+        let now = Instant::from(self.moment(callee));
         let job = match (request, failure) {
             (Request::Compare(request), _) if is_authorized => {
                 Job::Page(id, Some(self.nodes[callee].runner.log.serve(now, request)))
@@ -85,7 +84,6 @@ impl World {
             return StateReply::Absent;
         };
         let log = &node.runner.log;
-        task.replica.finish_write(now, &Topics(member));
         let offer = task.replica.serve(now, (from, request), log.last(), log);
         let encode = |offer: StateOffer| {
             let waiting = member.waiting_offers(&request.task);
@@ -115,10 +113,10 @@ impl World {
                 return self.later(n, Duration::ZERO, unanswered(Unanswered::Nobody));
             }
         };
-        if node.runner.log.is_silent(source.member) {
+        if node.runner.log.contact.is_silent(source.member) {
             return self.later(n, Duration::ZERO, failure);
         }
-        request.read = node.runner.log.read(source.member);
+        request.read = node.runner.log.contact.read(source.member);
         self.call_daemon(n, &source, Request::State(request), deadline, failure);
     }
 
@@ -126,13 +124,13 @@ impl World {
         if self.nodes[n].runner.tasks.get(id).is_none_or(|task| task.start != start) {
             return;
         }
-        let now = self.moment(n).elapsed;
+        let now = Instant::from(self.moment(n));
         let response = match supply {
             Supply::Load => return self.load(n, id),
             Supply::Slice(read) => return self.supply_slice(n, id, read),
             Supply::Response(unanswered) => {
                 if matches!(unanswered, Unanswered::Absent(_) | Unanswered::Failed(_)) {
-                    self.nodes[n].runner.log.compare_soon(now);
+                    self.nodes[n].runner.log.contact.compare_soon(now);
                 }
                 unanswered.into()
             }
@@ -155,7 +153,7 @@ impl World {
     fn adopt(&mut self, n: usize, id: &Str, from: MemberId, copy: &TaskState) -> Option<State> {
         let now = self.moment(n);
         let node = &mut self.nodes[n];
-        node.runner.log.merge(now.elapsed, from, &copy.page, |_| true);
+        node.runner.log.merge(now.into(), from, &copy.page, |_| true);
         let task = node.runner.tasks.get_mut(id)?;
         let is_starting = !task.replica.has_state();
         if node.is_upgraded && self.now < node.since + MEMORY {
@@ -178,7 +176,7 @@ impl World {
         self.say(|| format!("m{n} loads task {id} from its disk"));
         let task = &self.nodes[n].runner.tasks[id];
         let stored = self.restore_or_recover(n, task.replica.spec(), task.is_boot);
-        self.task_mut(n, id).replica.handle_loaded(now.elapsed, stored);
+        self.task_mut(n, id).replica.handle_loaded(now, stored);
         self.run_task(n, id);
     }
 

@@ -218,7 +218,7 @@ impl World {
         let version = spec.key;
         let log = &node.runner.log;
         let is_alone =
-            matches!(member.next_source(&id, &[]), NextSource::Nobody) && !log.has_contact();
+            matches!(member.next_source(&id, &[]), NextSource::Nobody) && !log.contact.is_answered();
         let is_boot = node.since == self.now;
         let task = rules::start(&spec);
         let inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
@@ -281,10 +281,10 @@ impl World {
             let (Some(member), Some(task)) = (&node.member, node.runner.tasks.get_mut(id)) else {
                 return;
             };
-            task.replica.check(now.elapsed, &node.runner.log);
+            task.replica.check(now.into(), &node.runner.log);
             let has_stepped = task.replica.step(now, usize::MAX, &Topics(member));
             let outputs: Vec<_> = std::iter::from_fn(|| task.replica.poll_output()).collect();
-            let wake = task.replica.poll_timeout(now).map(|at| (node.since + at).max(self.now));
+            let wake = task.replica.poll_timeout(now).map(|at| (node.since + at.since(replica::Instant::START)).max(self.now));
             if let Some(at) = wake.filter(|at| task.wake.is_none_or(|wake| *at < wake)) {
                 task.wake = Some(at);
                 self.agenda.add(at, Happening::Job(n, node.life, Job::Wake(id.clone())));
@@ -319,6 +319,7 @@ impl World {
                 self.later(n, Duration::ZERO, Job::Supply(task.clone(), start, Supply::Load));
             }
             Output::Read(read) => self.request_slice(n, task, read),
+            Output::Probe => self.nodes[n].runner.log.request_probe(std::slice::from_ref(&rules::DBRP)),
             Output::Gap(gap) => {
                 let [from, until] = [gap.from, gap.until].map(|time| since_start(time.0));
                 self.say(|| {

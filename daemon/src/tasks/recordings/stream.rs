@@ -83,7 +83,7 @@ mod tests {
 
     use super::super::points::PointReader;
     use super::*;
-    use crate::input::feed::QUEUE_BYTES;
+    use crate::input::feed::{MAX_FULL, QUEUE_BYTES};
 
     fn points(lines: &str) -> Points {
         let name = "x".into();
@@ -132,8 +132,8 @@ mod tests {
     fn a_recording_with_a_hole_has_failed() {
         let dir = tempfile::tempdir().expect("a directory");
         let feed = Feed::default();
-        for second in 0..3 {
-            feed.admit(QUEUE_BYTES, 7, std::time::Duration::from_secs(second));
+        for n in 0..3 {
+            feed.admit(QUEUE_BYTES, 7, n * MAX_FULL);
         }
         let (_sender, inbox) = channel();
         let path = dir.path().join("r.srpl");

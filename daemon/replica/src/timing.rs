@@ -1,0 +1,58 @@
+//! The timings of the protocol, and the relations between them on which it relies.
+
+use std::time::Duration;
+
+// Comparing writes
+
+/// Call [`crate::WriteLog::tick`] at this interval. A write that comes later than this after its
+/// arrival at another member is *late*.
+pub const COMPARE_INTERVAL: Duration = Duration::from_millis(250);
+/// A comparison is good for this long, and a write is under way for no longer among healthy
+/// members. A process that does not run for longer has stalled.
+pub(crate) const GRACE: Duration = Duration::from_secs(1);
+/// The patience with silence: a write is missed if neither it nor another late one comes for this
+/// long, and a member is cut off if no other one answers for this long.
+pub(crate) const NO_ANSWER: Duration = Duration::from_secs(3);
+/// A task waits no longer for a late write, or for the state of a member that answers. It is also
+/// the time for which InfluxDB tries to send a write.
+pub(crate) const MAX_WAIT: Duration = Duration::from_secs(30);
+/// Writes are remembered for this long. Members go on comparing for as long after their last one.
+pub const RETENTION: Duration = Duration::from_mins(1);
+/// After a stall or an absence, the writes that were held up arrive within this time.
+pub(crate) const HELD_UP: Duration = Duration::from_millis(500);
+
+// Copying
+
+/// The pause between two rounds of a search doubles from this to [`COMPARE_INTERVAL`].
+pub(crate) const MIN_ROUND_PAUSE: Duration = Duration::from_millis(10);
+/// While a task keeps falling behind, the pause between its copies doubles from [`GRACE`] to this.
+pub(crate) const MAX_COPY_PAUSE: Duration = Duration::from_secs(16);
+
+// Reading from InfluxDB
+
+/// The bounds of the time between a write or a probe and the next probe.
+pub(crate) const MIN_PROBE_PAUSE: Duration = Duration::from_millis(1500);
+pub(crate) const MAX_PROBE_PAUSE: Duration = Duration::from_mins(1);
+/// Live points wait no longer than this for the points of a gap.
+pub(crate) const GAP_BUDGET: Duration = Duration::from_secs(20);
+/// The same for the history of new nodes, which cannot alert without it.
+pub(crate) const HISTORY_BUDGET: Duration = Duration::from_mins(2);
+/// After a restart, a task that reads the results of another one lets that catch up for this long.
+pub(crate) const HEAD_START: Duration = Duration::from_secs(10);
+
+const _: () = {
+    let compare = COMPARE_INTERVAL.as_millis();
+    assert!(2 * compare < GRACE.as_millis(), "one slow comparison must not hold up tasks");
+    assert!(
+        2 * rpc::Call::Compare.deadline().as_millis() < NO_ANSWER.as_millis(),
+        "one lost call must not cut a member off"
+    );
+    assert!(
+        MAX_COPY_PAUSE.as_millis() + MAX_WAIT.as_millis() < RETENTION.as_millis(),
+        "the log must still know the writes that have waited for a copy"
+    );
+    assert!(
+        GAP_BUDGET.as_millis() < MAX_WAIT.as_millis(),
+        "members must outwait the one that reads a gap, or they would all read it"
+    );
+};
