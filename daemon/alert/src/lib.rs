@@ -47,5 +47,6 @@ pub use row_template::RowTemplate;
 pub use series::{RowValues, Series, SeriesRow};
 pub use source::{AnonymousTopic, Source};
 pub use topics::{
-    Collected, CurrentAlert, EventState, SharedTopics, TopicReader, TopicStatus, Topics,
+    Collected, Correction, CurrentAlert, EventState, SharedTopics, TopicLevel, TopicLevels,
+    TopicReader, TopicStatus, Topics,
 };

@@ -4,6 +4,7 @@
 //! *closed* while its task is stopped. Lists are sorted by id.
 
 mod current;
+mod levels;
 mod shared;
 
 use std::collections::BTreeMap;
@@ -15,6 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{AnonymousTopic, Body, Event, EventOrigin, Glob, Level, Position};
 pub use current::CurrentAlert;
+pub use levels::{Correction, TopicLevel, TopicLevels};
 pub use shared::{SharedTopics, TopicReader};
 
 /// Maximum number of OK states per topic. Beyond it, the older half is forgotten.

@@ -35,6 +35,8 @@ pub enum Effect {
     /// An alert node raised an event: `Event::new(topic, body)`. The topic is either the node's anonymous
     /// topic (`main:TASK:alert2`) or its named one.
     Raise { topic: Str, body: Arc<alert::Body> },
+    /// A topic has the wrong level: see [`crate::Task::compare_levels`].
+    Correct(alert::Correction),
     /// An alert fired but was inhibited. `topic` would have received it.
     Inhibited { topic: Str, body: Arc<alert::Body> },
     /// Set the state of event `id` in a topic, so that it matches the node's other topic.

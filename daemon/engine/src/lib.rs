@@ -56,9 +56,9 @@ pub use size::Measurement;
 pub use snapshot::{Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
 pub use tag_filter::TagFilter;
 pub use task::{
-    ClockStep, DropReason, Dropped, DroppedSeries, EdgeStats, Failure, NoSideloads, NodeActivity,
-    NodeOutline, NodeStats, Outage, Settings, Sideload, Sideloads, Task, TaskInput, TaskStats,
-    World,
+    Agreement, ClockStep, DropReason, Dropped, DroppedSeries, EdgeStats, Failure, NoSideloads,
+    NodeActivity, NodeOutline, NodeStats, Outage, Settings, Sideload, Sideloads, Task, TaskInput,
+    TaskStats, World,
 };
 pub use task_index::{Filter, Index, Matches, TaskKey};
 pub use udf::{

@@ -370,8 +370,8 @@ pub(crate) trait RunningNode: Send {
     /// See [`crate::Task::set_sending`].
     fn sending_changed(&mut self, _out: &mut Out<'_>) {}
 
-    /// See [`crate::Task::recheck_levels`].
-    fn recheck_levels(&mut self) {}
+    /// See [`crate::Task::compare_levels`].
+    fn compare_levels(&mut self, _: &::alert::TopicLevels, _: crate::Agreement, _: &mut Out<'_>) {}
 
     /// See [`crate::Task::forget_group`].
     fn forget_group(&mut self, _id: &str, _out: &mut Out<'_>) {}

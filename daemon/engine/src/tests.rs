@@ -16,6 +16,7 @@ mod index;
 mod influxdb_out;
 mod inputs;
 mod k8s_autoscale;
+mod levels;
 mod memory;
 mod mistakes;
 mod nodes;
@@ -53,6 +54,7 @@ impl World for Nowhere {}
 #[derive(Default)]
 struct Topics {
     raised: Vec<(Str, Arc<alert::Body>)>,
+    corrections: Vec<Arc<alert::Body>>,
     /// The first so many are visible to the task, as after a restart.
     stored: usize,
 }
@@ -323,6 +325,7 @@ impl Bench {
                 Effect::CreateDatabase(to) => {
                     let _ = writeln!(self.log, "create {}.{}", to.database, to.retention_policy);
                 }
+                Effect::Correct(correction) => self.topics.corrections.push(correction.body),
                 Effect::Inhibited { .. } => {}
                 Effect::Restore { topic, id, state } => {
                     let _ = writeln!(self.log, "restore {topic} {id} {}", state.level);

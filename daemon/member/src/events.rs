@@ -3,6 +3,7 @@
 //! [`Events`] is a state machine inside the member. After each change, call [`Events::pump`], then [`Events::poll`] for
 //! the effects. It knows nothing about gossip, calls or disks.
 
+mod corrections;
 mod deliver;
 mod delivery_order;
 mod edit;
@@ -21,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use alert::{Event, GroupKey, SharedTopics, Topics};
-use dedup::{Cluster as _, Dedup, Message, PendingEvent};
+use dedup::{Cluster as _, Dedup, Message, PendingEvent, QueueId};
 use model::{MemberId, Str};
 use notify::{Acknowledgements, Delivery, DeliveryLimits, Handlers, Publisher, Reporter, Silence};
 use rpc::RowKey;
@@ -31,8 +32,9 @@ use crate::counters::EventCounters;
 use crate::input::Now;
 use crate::output::Output;
 use crate::persist::Record;
+use corrections::Corrections;
 use delivery_order::DeliveryOrder;
-use late::LateDeliveries;
+use late::RecentDelivery;
 use reports::DueMessages;
 use shared_ids::SharedIds;
 use states::States;
@@ -81,7 +83,9 @@ pub(crate) struct Events {
     pub(crate) order: DeliveryOrder,
     pub(crate) dedup: Dedup,
     pub(crate) delivery: Delivery,
-    late: LateDeliveries,
+    /// The deliveries that some member may not know of.
+    recent: BTreeMap<QueueId, RecentDelivery>,
+    pub(crate) corrections: Option<Corrections>,
     publisher: Publisher,
     pub(crate) reporter: Reporter,
     pub(crate) acknowledgements: Acknowledgements,
@@ -116,7 +120,8 @@ impl Events {
             order: DeliveryOrder::new(me, config.deduplicate_inline, now),
             dedup: new_dedup(me, config),
             delivery: new_delivery(config),
-            late: LateDeliveries::default(),
+            recent: BTreeMap::new(),
+            corrections: None,
             publisher: Publisher::default(),
             reporter: Reporter::default(),
             acknowledgements: Acknowledgements::default(),
@@ -173,8 +178,15 @@ impl Events {
         // Retries wait for this time, too.
         let held =
             Some(self.order.not_before).filter(|at| self.now.elapsed < *at && *at < Duration::MAX);
-        let timeouts =
-            [self.dedup.poll_timeout(), self.delivery.poll_timeout(), window, report, held];
+        let corrections = self.corrections.as_ref().map(|corrections| corrections.due);
+        let timeouts = [
+            self.dedup.poll_timeout(),
+            self.delivery.poll_timeout(),
+            window,
+            report,
+            held,
+            corrections,
+        ];
         timeouts.into_iter().flatten().min()
     }
 
@@ -184,6 +196,7 @@ impl Events {
             self.delivery.handle_timeout(now);
         }
         self.drop_outdated_shared_ids();
+        self.send_due_corrections();
         self.dedup.handle_timeout(now, &self.order);
         self.publisher.handle_timeout(&mut self.handlers, self.now.wall);
         if self.order.may_report() {
@@ -274,6 +287,7 @@ impl Events {
         let local: Vec<PendingEvent> = old.waiting().filter(stays).collect();
         self.delivery = new_delivery(config);
         self.forget_due_messages();
+        self.recent.clear();
         for handler in self.handlers.iter() {
             self.delivery.set_parallel(&handler.name(), handler.parallel());
         }

@@ -65,6 +65,8 @@ pub enum Input {
     Command { ticket: Ticket, command: Command },
     /// A local task raised an event. The member fills in `previous`.
     Raise(alert::Event),
+    /// A local task has found that a topic has the wrong level.
+    Correct(alert::Correction),
     /// A local task has copied the state of this member, where these events of it were waiting.
     Offers(MemberId, Vec<dedup::Offer>),
     /// Sets an event state, so that the topics of an alert node agree with each other.

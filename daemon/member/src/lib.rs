@@ -23,6 +23,7 @@ mod view;
 #[cfg(test)]
 mod tests;
 
+pub use alert::TopicLevels;
 pub use config::{Config, Identity, NewCluster, Stored};
 pub use counters::{Counters, EventCounters};
 pub use error::CommandError;

@@ -83,6 +83,7 @@ impl Member {
         let now = self.now.elapsed;
         match input {
             Input::Raise(event) => self.events.raise(event),
+            Input::Correct(correction) => self.handle_correction(correction),
             Input::Committed(number) => self.committed(number),
             Input::Attempted { token, outcome } => {
                 self.events.delivery.handle_outcome(now, token, outcome);

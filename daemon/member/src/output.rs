@@ -43,9 +43,9 @@ pub enum Output {
     DefinitionChanged(SpecKey),
     /// [`crate::Member::placement`] may have changed. It also changes with time, without this output.
     PlacementChanged,
-    /// Another member has raised a level for an alert of this local task that the task has not raised. If that level
-    /// is false, the member that raised it may never correct it, so the task should check its levels.
-    LevelsChanged(Str),
+    /// Let all local tasks compare their levels with these. They report a difference that lasts
+    /// with [`crate::Input::Correct`].
+    CompareLevels(Arc<alert::TopicLevels>),
     /// This member was removed: save the cluster's shared definitions in the data directory. Send
     /// [`crate::Input::SharedTasksStopped`] once the earlier [`Output::DefinitionChanged`] have been applied.
     SaveSpecs(Vec<(SpecKey, Str)>),

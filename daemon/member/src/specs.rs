@@ -164,6 +164,12 @@ impl Specs {
         self.state(&SpecKey::Deletion { topic: topic.clone() }).map(|state| state.stamp)
     }
 
+    /// The time of that deletion, by the clock of the member that made it.
+    pub(crate) fn deleted_at(&self, topic: &Str) -> Option<Time> {
+        let deletion = self.state(&SpecKey::Deletion { topic: topic.clone() })?;
+        Some(Time(deletion.written))
+    }
+
     pub(crate) fn conflicts(&self) -> impl Iterator<Item = Conflict> {
         self.slots.keys().filter_map(|key| self.conflict(key))
     }

@@ -1,5 +1,6 @@
 //! Tests of complete members on an in-memory network.
 
+mod corrections;
 mod cut_off;
 mod direct_probe;
 mod ending;

@@ -10,6 +10,7 @@
 
 mod catching_up;
 mod check;
+mod levels;
 mod serve;
 mod step;
 
@@ -130,8 +131,6 @@ pub struct Replica {
     dropped: Option<Duration>,
     /// It has run while its member was cut off, and has not compared its writes since.
     is_unconfirmed: bool,
-    /// The topics may have levels that the state does not know. This takes time, so it is left to the next step.
-    rechecks_levels: bool,
     reported: TaskProgress,
     lag: Lag,
     backlog: Backlog,
@@ -189,7 +188,6 @@ impl Replica {
             loaded: None,
             dropped: None,
             is_unconfirmed: false,
-            rechecks_levels: false,
             reported: TaskProgress::READY,
             lag: Lag::default(),
             backlog: Backlog::default(),
@@ -243,7 +241,7 @@ impl Replica {
             Phase::CatchingUp(phase) => phase.stage.as_ref().is_none_or(CatchUp::is_busy),
             _ => false,
         };
-        is_busy || self.rechecks_levels || !self.inbox.is_empty() || !self.answers.is_empty()
+        is_busy || !self.inbox.is_empty() || !self.answers.is_empty()
     }
 
     /// True if it has stopped, and can be dropped.
@@ -300,11 +298,6 @@ impl Replica {
     /// The wall clock was set.
     pub fn handle_clock_step(&mut self, step: ClockStep) {
         self.state.task.handle_clock_step(step);
-    }
-
-    /// See [`member::Output::LevelsChanged`].
-    pub fn handle_levels_changed(&mut self) {
-        self.rechecks_levels = true;
     }
 
     /// See [`Task::forget_group`].
@@ -411,7 +404,6 @@ impl Replica {
         self.phase = Phase::Running;
         self.settled = settled;
         self.state.was_behind = false;
-        self.rechecks_levels = true;
         self.report_progress();
     }
 

@@ -47,6 +47,8 @@ impl Runner {
 /// Something for a process to do.
 #[derive(Debug)]
 pub(crate) enum Job {
+    /// See [`member::Output::CompareLevels`].
+    CompareLevels(Arc<alert::TopicLevels>),
     Write(Write),
     /// A request to `/cluster`.
     Forward(Arc<Batch>),

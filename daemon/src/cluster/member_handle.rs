@@ -71,6 +71,10 @@ enum Message {
 pub(crate) struct Backlog(AtomicUsize);
 
 impl Backlog {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.load(Ordering::Relaxed) == 0
+    }
+
     /// True if the task may raise more events.
     pub(crate) fn has_room(&self) -> bool {
         self.0.load(Ordering::Relaxed) < RAISED_LIMIT

@@ -46,7 +46,7 @@ impl MemberNotices {
                     self.save(&specs);
                     follower.spawn(self.app.tasks.clone().stop_shared());
                 }
-                Notice::LevelsChanged(task) => self.app.tasks.runner.recheck_levels(&task),
+                Notice::CompareLevels(levels) => self.app.tasks.runner.compare_levels(&levels),
                 Notice::NeedCluster => {
                     self.app.member.tell(member::Input::NextCluster(new_cluster()));
                 }

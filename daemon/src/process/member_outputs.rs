@@ -24,8 +24,8 @@ pub(crate) enum Notice {
     ClusterChanged(ClusterId, ClusterState, Key),
     /// The member was removed from its cluster, which shared these definitions.
     SaveSpecs(Vec<(SpecKey, Str)>),
-    /// See [`Output::LevelsChanged`].
-    LevelsChanged(Str),
+    /// See [`Output::CompareLevels`].
+    CompareLevels(Arc<alert::TopicLevels>),
     /// The member has used its spare cluster id and needs a new one.
     NeedCluster,
     /// Nothing is in flight any more.
@@ -99,7 +99,7 @@ impl Executor for OutputExecutor {
                 }
             }
             Output::PlacementChanged => self.shared.iter().for_each(|it| it.placement.notify_one()),
-            Output::LevelsChanged(task) => self.notice(Notice::LevelsChanged(task)),
+            Output::CompareLevels(levels) => self.notice(Notice::CompareLevels(levels)),
             Output::SaveSpecs(specs) => self.notice(Notice::SaveSpecs(specs)),
             Output::ClusterKey(key) => {
                 // The next calls must already use this key.

@@ -200,11 +200,9 @@ impl Runner {
         self.handles.lock().remove(id)
     }
 
-    /// See [`member::Output::LevelsChanged`].
-    pub(crate) fn recheck_levels(&self, id: &str) {
-        if let Some(handle) = self.handle(id) {
-            handle.worker.give(Job::LevelsChanged { key: handle.key });
-        }
+    /// See [`member::Output::CompareLevels`].
+    pub(crate) fn compare_levels(&self, levels: &Arc<alert::TopicLevels>) {
+        self.workers.iter().for_each(|worker| worker.give(Job::CompareLevels(Arc::clone(levels))));
     }
 
     fn worker_index(&self, key: TaskKey) -> usize {

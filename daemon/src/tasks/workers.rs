@@ -5,6 +5,7 @@
 //! tasks cost nothing.
 
 mod crash;
+mod levels;
 mod log;
 mod running;
 
@@ -68,8 +69,8 @@ pub(crate) enum Job {
     Points { key: TaskKey, points: Points },
     /// The feed of a task has dropped points.
     Dropped { key: TaskKey },
-    /// See [`member::Output::LevelsChanged`].
-    LevelsChanged { key: TaskKey },
+    /// See [`member::Output::CompareLevels`].
+    CompareLevels(Arc<alert::TopicLevels>),
     /// See [`engine::Task::forget_group`].
     ForgetGroup { key: TaskKey, node: Str, group: Str },
     /// The result of a request, and the memory reserved for it.
@@ -324,11 +325,7 @@ impl Loop {
                     running.replica.handle_dropped(clock::elapsed(), &self.host.log().read());
                 }
             }
-            Job::LevelsChanged { key } => {
-                if let Some(running) = self.tasks.get_mut(&key) {
-                    running.replica.handle_levels_changed();
-                }
-            }
+            Job::CompareLevels(levels) => self.compare_levels(&levels),
             Job::ForgetGroup { key, node, group } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
                     running.replica.forget_group(clock::now(), &node, &group, &*self.host);
@@ -440,6 +437,7 @@ impl Loop {
                 Effect::Raise { topic, body } => {
                     raised.push(Event { version: running.version, ..Event::new(topic, body) });
                 }
+                Effect::Correct(correction) => self.host.tell(Input::Correct(correction)),
                 Effect::Inhibited { topic, body } => self.host.inhibited(&topic, body),
                 Effect::Loopback { database, retention_policy, points } => {
                     LoopbackPoints { database, retention_policy, points }.add_to(&mut written);

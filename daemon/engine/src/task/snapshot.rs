@@ -51,10 +51,4 @@ impl Task {
         let resumption = Resumption { origin, taken, now, groups: &[] };
         self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));
     }
-
-    /// Makes the next point of each alert send its level, if the topic has another one from this task.
-    /// The state may not know all that was sent, because it is a copy, or because it has missed points.
-    pub fn recheck_levels(&mut self) {
-        self.graph.slots.iter_mut().for_each(|slot| slot.node.recheck_levels());
-    }
 }

@@ -170,50 +170,6 @@ fn the_latest_query_that_a_planned_restart_missed_is_made_up() {
     }
 }
 
-#[test]
-fn after_a_copy_the_next_point_corrects_a_level_that_this_member_sent() {
-    type Lines = &'static [&'static str];
-    // Points of the copied task; points that only this member saw; points after the copy; the levels that these send.
-    let cases: [(Lines, Lines, Lines, &str); 7] = [
-        (&["m v=1 1"], &["m v=9 2"], &["m v=1 3", "m v=1 4"], "OK"),
-        (&["m v=9 1"], &["m v=1 2"], &["m v=9 3", "m v=9 4"], "CRITICAL"),
-        (&["m v=1 1"], &["m v=9 2", "m v=1 3"], &["m v=1 4"], ""),
-        // An earlier event had a time in the future.
-        (&["m v=9 50", "m v=1 1"], &["m v=9 2"], &["m v=1 3"], "OK"),
-        // The alert does not take over the wrong level, so it does not wait for its reset.
-        (&["m v=1 1"], &["m v=9 2"], &["m v=4 3"], "OK"),
-        // The topic is ahead, because another member has already handled these points.
-        (&["m v=1 1"], &["m v=9 3"], &["m v=1 2", "m v=9 3", "m v=9 4"], "CRITICAL"),
-        (&["m v=1 1"], &["m v=9 3"], &["m v=1 2", "m v=1 3", "m v=1 4"], "OK"),
-    ];
-    for (copied, own, after, expect) in cases {
-        let mut bench = start(
-            "stream|from()|alert().crit(lambda: \"v\" > 5).critReset(lambda: \"v\" < 3).stateChangesOnly().topic('t')",
-        );
-        bench.write(copied);
-        let snapshot = bench.snapshot();
-        bench.write(own);
-        bench.restore(&snapshot, SnapshotOrigin::Peer);
-        bench.task.recheck_levels();
-        bench.write(after);
-        let sent = bench.topics.raised[bench.topics.stored..].iter();
-        let sent: String = sent.map(|(_, body)| body.level.to_string()).collect();
-        assert_eq!(sent, expect, "{copied:?} {own:?} {after:?}");
-    }
-}
-
-#[test]
-fn groups_that_share_an_id_do_not_correct_each_other() {
-    let mut bench = start(
-        "stream|from().groupBy('k')|alert().id('all').crit(lambda: \"v\" > 5).stateChangesOnly().topic('t')",
-    );
-    bench.write(&["m,k=a v=9 1", "m,k=b v=1 1"]);
-    bench.restore(&bench.snapshot(), SnapshotOrigin::Peer);
-    bench.task.recheck_levels();
-    bench.write(&["m,k=b v=1 2", "m,k=a v=9 2"]);
-    assert_eq!(bench.topics.raised.len(), 1);
-}
-
 /// Uses every node that saves something.
 const ALL_NODES: &str = "
     var a = stream|from().measurement('m').where(lambda: count() > 0).groupBy('k')

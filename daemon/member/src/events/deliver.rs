@@ -55,11 +55,11 @@ impl Events {
         }
         if *end == End::Delivered {
             self.confirm_delivered(event);
-            self.restore_if_withdrawn(event);
-            self.note_if_late(event, &handler.handler);
+            self.restore_if_withdrawn(event, &handler.handler);
+            self.note_delivery(event, &handler.handler);
         }
         self.dedup.ended(self.now.elapsed, QueueId(*key), *end != End::Cancelled, &self.order);
-        self.resend_if_overtaken(&event.topic, &event.body.id);
+        self.resend_overtaken(QueueId(*key)..=QueueId(*key));
     }
 
     /// Returns false if the attempt is no longer needed.

@@ -162,7 +162,7 @@ impl DeliveryOrder {
     }
 
     /// False if each member that raises the event also sends it.
-    fn is_deduplicated(&self, event: &Event) -> bool {
+    pub(super) fn is_deduplicated(&self, event: &Event) -> bool {
         let is_replayed = event.body.source.is_replay() && event.forced.is_none();
         !is_replayed && (self.deduplicate_inline || !AnonymousTopic::is(&event.topic))
     }

@@ -10,11 +10,20 @@ use alert::{
     AnonymousTopic, Body, CurrentAlert, Data, Details, Event, EventOrigin, Forced, HandlerSpec,
     Level, Series, Source,
 };
-use model::{Fields, Str};
+use model::{Fields, Str, Time};
 
 use super::Events;
 use super::states::row_key;
 use crate::input::Ending;
+
+/// Stands between the id and the reason in the message of such a recovery.
+const HAS_ENDED: &str = " has ended: ";
+
+/// The time at which an alert was ended, if that is its last event.
+pub(super) fn ended_at(alert: &CurrentAlert) -> Option<Time> {
+    let rest = alert.message.strip_prefix(&*alert.id)?;
+    (alert.level == Level::Ok && rest.starts_with(HAS_ENDED)).then_some(alert.time)
+}
 
 impl Events {
     /// The alerts that are on and match, ordered by topic and id. An imported alert in an anonymous topic belongs to
@@ -77,7 +86,7 @@ impl Events {
         } = alert.origin.clone();
         let last = self.states.position(&alert.topic, &alert.id);
         let time = self.now.wall;
-        let message = format!("{} has ended: {reason}", alert.id);
+        let message = format!("{}{HAS_ENDED}{reason}", alert.id);
         let category = Str::default();
         let fields = Fields::default();
         let recoverable = !no_recoveries;

@@ -8,7 +8,7 @@ use dedup::{Message, Offer, Offerer, QueueId};
 use model::{MemberId, Str};
 use notify::{DeliveryRecord, DeliveryState, Route, Unpublished, Verdict};
 
-use super::states::{ok_without_texts, row_key};
+use super::states::row_key;
 use super::{Effect, Events};
 use crate::output::{Output, Severity};
 use crate::persist::Record;
@@ -29,9 +29,8 @@ impl Events {
         self.counters.cut += u64::from(event.cut());
         self.place(&mut event);
         self.note_if_unconfirmed(&event);
-        self.note_if_outdated(&event);
         self.note_if_shared(&event);
-        self.forget_late_before(&event);
+        self.drop_outdated_correction(&event);
         let event = self.collect(event);
         let handlers = if event.body.quiet { Vec::new() } else { self.match_handlers(&event) };
         self.enqueue(&event, handlers, None);
@@ -69,9 +68,7 @@ impl Events {
     /// Puts an event into the current round of its id. Its timestamp may belong to an event that is already done, after
     /// a restart or when data is written again. Only in a cluster does that mean that another member has sent it.
     fn place(&self, event: &mut Event) {
-        let handlers = self.handlers.external(&event.topic);
-        let done = handlers.map(|(id, _)| self.dedup.done(QueueId::of(event, id)));
-        let last = done.fold(self.states.position(&event.topic, &event.body.id), Position::max);
+        let last = self.last_position(event);
         let mut position = event.body.position.in_round(last, self.now.wall);
         if position <= last && self.alone_from.is_some_and(|from| from <= self.now.elapsed) {
             position = last.next(event.body.time);
@@ -81,21 +78,14 @@ impl Events {
         }
     }
 
-    /// An event that is not newer than the state of its id is not sent, although its task believes so. That matters if
-    /// the levels differ, as when a task goes on from an old snapshot.
-    fn note_if_outdated(&mut self, event: &Event) {
-        let topic = &event.topic;
-        let body = &event.body;
-        let Some((position, level)) = self.states.version(topic, &body.id) else { return };
-        if position < body.position || level == body.level || !self.is_running(&body.data.task) {
-            return;
-        }
-        if self.topics.read().stored(topic, &body.id).is_none() {
-            // The task reads the topics, which keep no OK state over a restart.
-            let state = ok_without_texts(position, event.origin());
-            self.topics.write().restore(topic, body.id.clone(), state);
-        }
-        self.output(Output::LevelsChanged(body.data.task.clone()));
+    /// The latest position of an event's id that is stored or done.
+    pub(super) fn last_position(&self, event: &Event) -> Position {
+        let done = self.queues_of(event).map(|queue| self.dedup.done(queue));
+        done.fold(self.states.position(&event.topic, &event.body.id), Position::max)
+    }
+
+    pub(super) fn queues_of(&self, event: &Event) -> impl Iterator<Item = QueueId> {
+        self.handlers.external(&event.topic).map(|(handler, _)| QueueId::of(event, handler))
     }
 
     pub(crate) fn handle_message(&mut self, from: MemberId, message: Message) {

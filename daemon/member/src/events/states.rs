@@ -8,13 +8,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use alert::{EventOrigin, EventState, Level, Position};
+use alert::{Event, EventOrigin, EventState, Level, Position};
 use model::Str;
 use rpc::{RowKey, StateVersion, TopicState};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
+use super::ending::ended_at;
 use super::{Effect, Events};
-use crate::output::Output;
 use crate::persist::Record;
 
 /// Maximum number of OK states. Above it, the older half is dropped.
@@ -164,27 +164,29 @@ impl Events {
         self.order.unconfirmed.confirmed(key, TopicState::new(topic, id, position, state))
     }
 
-    /// Merges the states of a peer, and tells the local tasks whose levels they change.
-    pub(crate) fn merge_states(&mut self, states: impl Iterator<Item = TopicState>) {
-        let mut tasks = BTreeSet::new();
-        for mut theirs in states {
-            // An OK state without texts has no origin either.
-            if theirs.state.origin.task.is_empty()
-                && let Some(own) = self.topics.read().stored(&theirs.topic, &theirs.id)
-            {
-                theirs.state.origin = own.origin;
-            }
-            let own = self.states.version(&theirs.topic, &theirs.id);
-            let task = &theirs.state.origin.task;
-            let is_change = own < Some(theirs.version())
-                && own.map_or(Level::Ok, |(_, level)| level) != theirs.state.level;
-            if is_change && self.is_running(task) {
-                tasks.insert(task.clone());
-            }
-            self.merge_state(theirs);
+    /// Merges the state of a peer.
+    pub(crate) fn merge_peer_state(&mut self, mut theirs: TopicState) {
+        let Some(own) = self.topics.read().alert(&theirs.topic, &theirs.id) else {
+            return self.merge_state(theirs);
+        };
+        let origin = &mut theirs.state.origin;
+        // An OK state without texts has no origin either.
+        if origin.task.is_empty() {
+            *origin = own.origin.clone();
         }
-        for task in tasks {
-            self.output(Output::LevelsChanged(task));
+        let is_same_alert = origin.source == own.origin.source
+            && origin.group == own.origin.group
+            && origin.version == own.origin.version;
+        let position = self.states.position(&own.topic, &own.id);
+        if is_same_alert
+            && position == theirs.position
+            && ended_at(&own).is_none()
+            && own.level < theirs.state.level
+        {
+            // Members have raised different levels for the same data. Receivers may have either.
+            self.send_as_latest(Event::of_state(own.topic, own.id, position, theirs.state));
+        } else {
+            self.merge_state(theirs);
         }
     }
 
@@ -206,7 +208,6 @@ impl Events {
         }
         self.states.put(topic, id, version);
         self.state_changed(topic, id);
-        self.resend_if_overtaken(topic, id);
         // If only the texts were missing, the journal already has this state.
         if self.persist_topics && own != Some((version, false)) {
             self.effects.push_back(Effect::Write(Record::EventState(theirs)));

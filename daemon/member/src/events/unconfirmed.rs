@@ -4,7 +4,7 @@
 //! then they are false. So they stay on this member. When contact returns, they wait until their task has compared its
 //! writes, and are then confirmed or withdrawn.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use alert::{Event, Position};
 use dedup::{Offer, PendingEvent};
@@ -22,8 +22,6 @@ const MAX_IDS: usize = 100_000;
 #[derive(Debug, Default)]
 pub(crate) struct Unconfirmed {
     is_cut_off: bool,
-    /// The events that were withdrawn since the member was last cut off.
-    withdrawn: BTreeSet<(RowKey, Position)>,
     /// The tasks whose events are unconfirmed.
     tasks: BTreeMap<Str, BTreeMap<RowKey, Span>>,
 }
@@ -62,10 +60,6 @@ impl Unconfirmed {
         !self.is_cut_off && self.tasks.values().any(|ids| !ids.is_empty())
     }
 
-    pub(super) fn is_cut_off(&self) -> bool {
-        self.is_cut_off
-    }
-
     /// The state that other members may see in place of this one.
     pub(super) fn confirmed(&self, key: RowKey, state: TopicState) -> Option<TopicState> {
         match self.span(&state.state.origin.task, key) {
@@ -81,11 +75,8 @@ impl Events {
         if std::mem::replace(&mut self.order.unconfirmed.is_cut_off, is_cut_off) == is_cut_off {
             return false;
         }
-        if is_cut_off {
-            self.order.unconfirmed.withdrawn.clear();
-        } else {
+        if !is_cut_off {
             self.dedup.stop_all();
-            self.late.keep_until_synced(self.now.elapsed);
         }
         self.cluster_changed();
         true
@@ -141,14 +132,11 @@ impl Events {
         }
     }
 
-    /// An attempt may succeed after its event was withdrawn. The task has to know that, to send the right level.
-    pub(super) fn restore_if_withdrawn(&mut self, event: &Event) {
-        let Unconfirmed { withdrawn, .. } = &mut self.order.unconfirmed;
-        let topic = &event.topic;
-        let body = &event.body;
-        if withdrawn.remove(&(row_key(topic, &body.id), body.position)) {
-            let state = TopicState::new(topic, &body.id, body.position, event.state());
-            self.merge_states(std::iter::once(state));
+    /// An attempt may succeed after its event was withdrawn. Only a level in the topic is corrected.
+    pub(super) fn restore_if_withdrawn(&mut self, event: &Event, handler: &str) {
+        if !self.dedup.is_waiting(event, handler) {
+            let body = &event.body;
+            self.merge_state(TopicState::new(&event.topic, &body.id, body.position, event.state()));
         }
     }
 
@@ -170,8 +158,6 @@ impl Events {
         let pending = self.dedup.withdraw(self.now.elapsed, matches, &self.order);
         for PendingEvent { event, handler, .. } in pending {
             self.counters.withdrawn += 1;
-            let key = row_key(&event.topic, &event.body.id);
-            self.order.unconfirmed.withdrawn.insert((key, event.body.position));
             let record = self.new_record(&event, handler, DeliveryState::Filtered);
             self.record(
                 &event,

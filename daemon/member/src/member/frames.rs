@@ -9,6 +9,7 @@ use rpc::{Frame, Request};
 
 use super::Member;
 use super::calls::Purpose;
+use super::peers::Peer;
 
 /// Maximum number of messages queued for one peer.
 const MAX_QUEUED: usize = 100_000;
@@ -91,6 +92,25 @@ impl Member {
     pub(super) fn frame_ended(&mut self, to: MemberId, arrived: bool) {
         if let Some(peer) = self.peers.get_mut(&to) {
             peer.outbox.frame_ended(self.now.elapsed, arrived);
+        }
+        self.forget_known_deliveries();
+    }
+
+    pub(super) fn handle_message(&mut self, from: MemberId, message: Message) {
+        if let Message::Progress(progress) = &message
+            && self.peers.get(&from).is_some_and(Peer::is_in_contact)
+        {
+            self.events.forget_delivery_before(progress);
+        }
+        self.events.handle_message(from, message);
+    }
+
+    /// Forgets the deliveries whose reports have reached all other members.
+    pub(super) fn forget_known_deliveries(&mut self) {
+        if self.peers.values().all(Peer::is_in_contact) {
+            let unsent = self.peers.values().filter_map(|peer| peer.outbox.messages.front());
+            let oldest = unsent.map(|(queued, _)| *queued).min();
+            self.events.forget_deliveries_until(oldest.unwrap_or(Duration::MAX));
         }
     }
 

@@ -74,7 +74,7 @@ impl Member {
             Request::Roster(entries) => self.serve_roster(header, entries),
             Request::Drain => return self.serve_drain(id),
             Request::Frame(frame) => {
-                frame.messages.into_iter().for_each(|m| self.events.handle_message(from, m));
+                frame.messages.into_iter().for_each(|m| self.handle_message(from, m));
                 Ok(Reply::Ok)
             }
             Request::Sync { digests, pull_back } => Ok(self.serve_sync(from, digests, pull_back)),

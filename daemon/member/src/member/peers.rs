@@ -41,6 +41,11 @@ pub(super) struct Peer {
 }
 
 impl Peer {
+    /// True if this member has no reason to think that it lacks any of the peer's reports.
+    pub(super) fn is_in_contact(&self) -> bool {
+        self.positions_synced && self.responded.is_some()
+    }
+
     /// The time of the next frame or push.
     pub(super) fn due(&self) -> Option<Duration> {
         self.outbox.due().into_iter().chain(self.changes.due()).min()

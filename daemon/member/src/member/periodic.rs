@@ -7,7 +7,7 @@ use rand::seq::IndexedRandom as _;
 
 use super::Member;
 
-/// Time between pings to the members that gossip does not hear.
+/// Time between pings to the members that gossip does not hear, and between comparisons of levels.
 const PING_INTERVAL: Duration = Duration::from_secs(5);
 /// Time between reminders to removed members that may not know of their removal.
 const REMIND_INTERVAL: Duration = Duration::from_mins(1);
@@ -37,6 +37,8 @@ impl Member {
             self.periodic.ping = now + PING_INTERVAL;
             self.ping_silent();
             self.events.drop_retired();
+            self.events.compare_levels();
+            self.events.resend_overtaken(..);
             self.collect_acknowledgements();
             if std::mem::take(&mut self.periodic.repeat_ready) && self.membership.is_ready() {
                 self.broadcast_ready();

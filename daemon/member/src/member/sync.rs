@@ -169,7 +169,8 @@ impl Member {
         if let Some(peer) = self.peers.get_mut(&job.peer) {
             peer.sync.succeeded(self.now.elapsed, job.difference);
         }
-        self.events.sync_succeeded();
+        self.events.resend_overtaken(..);
+        self.forget_known_deliveries();
         self.become_ready(true);
         self.start_next_sync();
     }

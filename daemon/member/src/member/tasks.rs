@@ -1,5 +1,6 @@
-//! Starts and stops of local tasks, which also affect shared handlers and topics.
+//! Starts, stops and corrections of local tasks, which also affect shared handlers and topics.
 
+use alert::Correction;
 use model::Str;
 use rpc::SpecKey;
 
@@ -28,6 +29,21 @@ impl Member {
             // The other members have the states that the withdrawn events had overridden.
             Confirmation::Replaced if self.events.withdraw(&id) => self.sync_with_all(),
             Confirmation::Replaced => {}
+        }
+    }
+
+    /// A sync comes first: this member's topic may be out of date, and the member that has to send
+    /// the correction may not know of the wrong level.
+    pub(super) fn handle_correction(&mut self, correction: Correction) {
+        let deleted = self.specs.deleted_at(&correction.topic);
+        let had_corrections = self.events.corrections.is_some();
+        self.events.hold_correction(correction, deleted);
+        if self.events.corrections.is_some() && !had_corrections {
+            for peer in self.peer_ids() {
+                if self.is_up(peer) {
+                    self.queue_sync(peer, true);
+                }
+            }
         }
     }
 

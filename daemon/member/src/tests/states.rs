@@ -276,38 +276,3 @@ fn a_recovery_that_a_member_hears_of_first_arrives_and_its_alert_outlives_a_rest
     assert_eq!(states[0].first().map(|state| state.2), Some(Level::Critical));
     assert_eq!(states[0], states[1]);
 }
-
-#[test]
-fn a_task_checks_its_levels_when_a_sync_brings_one_that_it_has_not_raised() {
-    for (level, is_told) in [(Level::Critical, true), (Level::Warning, false)] {
-        let mut world = World::cluster(2);
-        (0..2).for_each(|n| world.input(n, task("main:t:alert1")));
-        raise(&mut world, &[0, 1], "cpu", "a", (1, Level::Warning));
-        world.run(5 * SECOND);
-        raise(&mut world, &[0], "cpu", "a", (2, level));
-        world.run(400 * SECOND);
-        assert_eq!([0, 1].map(|n| world.nodes[n].rechecked.len()), [0, usize::from(is_told)]);
-    }
-}
-
-#[test]
-fn a_task_that_goes_on_from_an_old_snapshot_finds_the_level_that_was_sent() {
-    for stale in [1, 2] {
-        let mut world = World::cluster(2);
-        world.put_handler(0, "cpu", "h", "post");
-        raise(&mut world, &[0, 1], "cpu", "a", (1, Level::Critical));
-        raise(&mut world, &[0, 1], "cpu", "a", (2, Level::Ok));
-        world.run(SECOND);
-        (0..2).for_each(|n| world.kill(n));
-        (0..2).for_each(|n| world.start(n));
-        world.input(0, task("main:t:alert1"));
-        world.run(5 * SECOND);
-        raise(&mut world, &[0], "cpu", "a", (stale, Level::Critical));
-        world.run(SECOND);
-        let level = world.member(0).topics().stored("cpu", "a").map(|state| state.level);
-        assert_eq!(
-            (level, world.nodes[0].rechecked.len(), world.sent.len()),
-            (Some(Level::Ok), 1, 2)
-        );
-    }
-}

@@ -63,8 +63,6 @@ pub(super) struct Node {
     pub(super) log: Vec<LogLine>,
     pub(super) history: Vec<AlertUpdate>,
     pub(super) saved: Vec<(SpecKey, Str)>,
-    /// The tasks that were told to check their levels.
-    pub(super) rechecked: Vec<Str>,
     pub(super) stopped: bool,
     pub(super) disk_full: bool,
 }
@@ -149,7 +147,6 @@ impl World {
                 log: Vec::new(),
                 history: Vec::new(),
                 saved: Vec::new(),
-                rechecked: Vec::new(),
                 stopped: false,
                 disk_full: false,
             });
@@ -478,11 +475,11 @@ impl World {
                 self.schedule(Duration::ZERO, Happening::Input(n, life, input));
             }
             Output::SaveSpecs(specs) => self.nodes[n].saved = specs,
-            Output::LevelsChanged(task) => self.nodes[n].rechecked.push(task),
             Output::Stopped => self.nodes[n].stopped = true,
             Output::Log(line) => self.nodes[n].log.push(line),
             Output::Record(update) => self.nodes[n].history.push(update),
             Output::ClusterChanged { .. }
+            | Output::CompareLevels(_)
             | Output::ClusterKey(_)
             | Output::DefinitionChanged(_)
             | Output::PlacementChanged => {}

@@ -19,9 +19,6 @@ impl Replica {
         if !self.is_held(now.elapsed) {
             self.ran_until = now.wall;
         }
-        if std::mem::take(&mut self.rechecks_levels) {
-            self.state.task.recheck_levels();
-        }
         let has_stepped = self.answer(now, world)
             || self.time_out(now, world)
             || (self.state.task.wants_points() && self.take_points(now, limit, world));

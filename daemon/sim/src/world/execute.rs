@@ -124,10 +124,8 @@ impl World {
             Output::PlacementChanged | Output::DefinitionChanged(SpecKey::Task { .. }) => {
                 self.later(n, super::tasks::PAUSE, Job::Place(false));
             }
-            Output::LevelsChanged(id) => {
-                if let Some(task) = self.nodes[n].runner.tasks.get_mut(&id) {
-                    task.replica.handle_levels_changed();
-                }
+            Output::CompareLevels(levels) => {
+                self.later(n, Duration::ZERO, Job::CompareLevels(levels));
             }
             Output::SaveSpecs(_) => self.later(n, super::tasks::PAUSE, Job::StopShared),
             Output::ClusterKey(_) | Output::DefinitionChanged(_) => {}

@@ -232,6 +232,17 @@ impl World {
         self.waiting.push((n, node.life, member.last_write(), name));
     }
 
+    /// A correction need not arrive, but is judged like any event if it does.
+    pub(super) fn propose_correction(&mut self, n: usize, correction: alert::Correction) {
+        let name = EventName::from(&Event::new(correction.topic.clone(), correction.body.clone()));
+        self.say(|| format!("m{n} proposes the correction {name}"));
+        let seen = self.observed.event(&name);
+        seen.raised_by.entry(n).or_insert(self.now);
+        seen.raised.get_or_insert((self.now, n));
+        seen.task = correction.body.data.task.clone();
+        self.input(n, Input::Correct(correction));
+    }
+
     /// True if a host has a network, but cannot compare its writes with any member on which a task is complete.
     pub(super) fn is_apart(&self, n: usize, task: &Str) -> bool {
         let is_source = |other: usize| {

@@ -117,6 +117,7 @@ impl World {
                 self.run_tasks(n);
             }
             Job::Compare => self.compare(n),
+            Job::CompareLevels(levels) => self.compare_levels(n, &levels),
             Job::Page(from, page) => self.handle_page(n, from, page),
             Job::Removal(from) => self.handle_removal(n, from),
             Job::Place(repeats) => {
@@ -244,6 +245,17 @@ impl World {
         }
     }
 
+    fn compare_levels(&mut self, n: usize, levels: &alert::TopicLevels) {
+        let now = self.moment(n);
+        let node = &mut self.nodes[n];
+        let Some(member) = &node.member else { return };
+        for task in node.runner.tasks.values_mut() {
+            task.replica.check(now.elapsed, &node.runner.log);
+            task.replica.compare_levels(now, levels, &Topics(member));
+        }
+        self.run_tasks(n);
+    }
+
     pub(super) fn run_tasks(&mut self, n: usize) {
         self.task_ids(n).iter().for_each(|id| self.run_task(n, id));
     }
@@ -283,6 +295,7 @@ impl World {
             Output::Effect(Effect::Raise { topic, body }) => {
                 self.raise_event(n, Event { version: VERSION, ..Event::new(topic, body) });
             }
+            Output::Effect(Effect::Correct(correction)) => self.propose_correction(n, correction),
             Output::Effect(Effect::Restore { topic, id, state }) => {
                 self.input(n, Input::RestoreState { topic, id, state });
             }

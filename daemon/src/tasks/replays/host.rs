@@ -69,7 +69,7 @@ impl Host for ReplayHost<'_> {
                 log_entry(self.job.id, &self.job.task.id, &node, level, &prefix, &entry);
             }
             // A replay keeps no state for the next one, and no history of inhibited alerts.
-            Effect::Inhibited { .. } => {}
+            Effect::Correct(_) | Effect::Inhibited { .. } => {}
         }
         None
     }

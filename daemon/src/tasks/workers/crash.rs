@@ -32,7 +32,7 @@ impl Job {
             Self::Look { after, .. } => *after,
             Self::Points { .. }
             | Self::Dropped { .. }
-            | Self::LevelsChanged { .. }
+            | Self::CompareLevels(_)
             | Self::Check
             | Self::Crash { .. }
             | Self::Forget { .. }

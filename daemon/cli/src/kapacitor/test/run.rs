@@ -223,7 +223,10 @@ impl Host for TestHost {
                 self.log(at, &node, level, format!("{node}: {prefix}{entry}"));
             }
             // Scripts with UDFs are rejected, and the other effects matter only to a member.
-            Effect::Agent { .. } | Effect::Inhibited { .. } | Effect::CreateDatabase(_) => {}
+            Effect::Agent { .. }
+            | Effect::Correct(_)
+            | Effect::Inhibited { .. }
+            | Effect::CreateDatabase(_) => {}
         }
         None
     }

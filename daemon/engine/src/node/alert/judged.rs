@@ -78,6 +78,11 @@ impl ValueLog {
         }
     }
 
+    /// The id of the alert, while it is on.
+    pub(super) fn id(&self) -> Option<&Str> {
+        self.id.as_ref()
+    }
+
     pub(super) fn is_of(&self, id: &str) -> bool {
         self.id.as_deref() == Some(id)
     }

@@ -167,9 +167,9 @@ impl LevelHistory {
         self.published
     }
 
-    /// Records that topics and receivers got this level from somewhere else.
-    pub(super) fn set_published(&mut self, level: Level) {
-        self.published = level;
+    /// The level, unless events are being held back.
+    pub(super) fn sent_level(&self) -> Option<Level> {
+        (self.level == self.published && !self.is_unsent && !self.flapping).then_some(self.level)
     }
 
     /// Records that the topics have the current level and, if `sent`, that the receivers do too.

@@ -1,6 +1,7 @@
 //! The running alert node: keeps the level of each alert id and raises events.
 
 mod barrier;
+mod compare;
 mod topics;
 
 use std::collections::BTreeMap;
@@ -8,9 +9,11 @@ use std::sync::Arc;
 
 use alert::{
     Body, Data, HandlerSpec, Level, Position, Positions, Series, SeriesRow, ServerInfo, Source,
+    TopicLevels,
 };
 use model::{Batch, Duration, Group, Str, Time};
 
+use self::compare::Differences;
 use super::forward::Additions;
 use super::inhibition::Inhibition;
 use super::judged::{JudgedValues, ValueLog};
@@ -18,10 +21,9 @@ use super::level_history::{LevelHistory, Rules};
 use super::levels::{ConditionState, Conditions, Judgement};
 use super::outage::OutageWatch;
 use super::pending::{Delay, PendingAlert};
-use super::states::{AlertState, Check, StateSlot, States};
+use super::states::{AlertState, StateSlot, States};
 use super::text::{EventData, GroupTexts, TemplateData, Templates};
 use super::{Alert, handlers};
-use crate::Inhibitors;
 use crate::effect::Effect;
 use crate::graph::{Doubt, Out, Sending};
 use crate::message::{GroupedPoint, PointView, views};
@@ -30,12 +32,15 @@ use crate::order::Timing;
 use crate::size::{self, Measurement};
 use crate::snapshot::codec::{Codec as _, Decoded, Decoder, plain_codec};
 use crate::snapshot::{Resumption, SavedFields, SnapshotOrigin};
+use crate::{Agreement, Inhibitors};
 
 /// The maximum `history`. Flapping detection walks it for every point.
 const MAX_HISTORY: i64 = 100_000;
 
 pub(super) struct AlertNode {
     states: States,
+    /// `None` while the topics have the same levels. It concerns only this member, and is not saved.
+    differences: Option<Box<Differences>>,
     outage: Option<Box<OutageWatch>>,
     /// It belongs to a `deadman`, and its next count has to look for an alert that there is no data at all.
     checks_no_data: bool,
@@ -119,6 +124,7 @@ impl AlertNode {
         };
         Ok(Self {
             states: States::default(),
+            differences: None,
             checks_no_data: outage.is_some(),
             follows_barriers: evaluator.delay.is_some()
                 && start.plan.gets_lasting_barriers(start.name),
@@ -158,7 +164,7 @@ impl RunningNode for AlertNode {
         self.outage.iter_mut().for_each(|outage| outage.alert.resume(resumption));
         // The topics are newer than a snapshot on disk, but may lag behind another member's task.
         if resumption.origin != SnapshotOrigin::Peer {
-            self.states.iter_mut().for_each(|tracked| tracked.unchecked = Some(Check::Level));
+            self.states.iter_mut().for_each(|tracked| tracked.has_level = false);
         }
         self.register_inhibitions();
     }
@@ -188,16 +194,12 @@ impl RunningNode for AlertNode {
         }
     }
 
-    fn recheck_levels(&mut self) {
-        self.outage.iter_mut().for_each(|outage| outage.alert.recheck_levels());
-        self.checks_no_data = self.outage.is_some();
-        for tracked in self.states.iter_mut() {
-            tracked.unchecked.get_or_insert(Check::Sent);
-        }
+    fn compare_levels(&mut self, levels: &TopicLevels, agreement: Agreement, out: &mut Out<'_>) {
+        self.compare(levels, agreement, out);
     }
 
     fn point(&mut self, grouped: &GroupedPoint, out: &mut Out<'_>) {
-        let Self { states, outage, checks_no_data, follows_barriers, evaluator } = self;
+        let Self { states, outage, checks_no_data, follows_barriers, evaluator, .. } = self;
         if outage.as_mut().is_some_and(|outage| !outage.admits(grouped, out)) {
             // Another member may have evaluated this count, so restore the level from the topics later.
             states.remove(&grouped.group);
@@ -218,6 +220,7 @@ impl RunningNode for AlertNode {
         if *follows_barriers && !is_late {
             barrier::remember(slot, grouped, judgement);
         }
+        self.correct_with(subject, out);
     }
 
     fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
@@ -258,8 +261,10 @@ impl RunningNode for AlertNode {
         let point = PointView { fields: worst.fields, time, ..whole };
         let judgement = Judgement { level, undecided };
         let subject = Subject { point, batch: Some(batch), is_late: out.timing().is_late() };
-        let Some(event) = evaluator.advance(slot, judgement, subject, out) else { return };
-        match evaluator.additions() {
+        let event = evaluator.advance(slot, judgement, subject, out);
+        self.correct_with(subject, out);
+        let Some(event) = event else { return };
+        match self.evaluator.additions() {
             Some(additions) => out.batch(&additions.to_batch(batch, &event)),
             None => out.batch(batch),
         }
@@ -468,7 +473,7 @@ impl Evaluator {
         self.inhibitors.is_inhibited(&self.alert.category, subject.point.tags)
     }
 
-    /// Renders the templates and assembles the event for the current level.
+    /// The event for the current level. Errors in its templates are reported.
     fn body(
         &self,
         state: &mut AlertState,
@@ -476,6 +481,21 @@ impl Evaluator {
         of: Subject<'_>,
         out: &mut Out<'_>,
     ) -> Body {
+        let (body, errors) = self.render(state, duration, of, out);
+        for error in errors {
+            out.error(error);
+        }
+        body
+    }
+
+    /// Renders the templates and assembles the event.
+    fn render(
+        &self,
+        state: &mut AlertState,
+        duration: Duration,
+        of: Subject<'_>,
+        out: &Out<'_>,
+    ) -> (Body, Vec<String>) {
         let PointView { name, tags, fields, time, .. } = of.point;
         let level = state.history.level();
         let group = state.texts.group.clone();
@@ -488,9 +508,6 @@ impl Evaluator {
         data.message = Some(&message);
         let details = self.templates.details(&data, &mut errors);
         let annotations = self.templates.annotations(&data, &mut errors);
-        for error in errors {
-            out.error(error);
-        }
         let data = Data {
             name: name.clone(),
             task: self.task.clone(),
@@ -507,7 +524,11 @@ impl Evaluator {
         };
         let source = self.source.clone();
         let position = Position::default();
-        Body { id, message, details, time, duration, level, data, quiet: false, source, position }
+        let quiet = false;
+        (
+            Body { id, message, details, time, duration, level, data, quiet, source, position },
+            errors,
+        )
     }
 
     /// Sends an event to the node's topics.

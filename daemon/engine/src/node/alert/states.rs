@@ -1,5 +1,6 @@
 //! The state of each alert id of a node.
 
+use alert::Level;
 use model::{Group, Str};
 use rustc_hash::FxHashMap;
 
@@ -14,7 +15,7 @@ use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::PointView;
 use crate::order::Timing;
-use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder, codec};
+use crate::snapshot::codec::codec;
 
 /// Alert ids kept per group. One more clears them all; their levels are then restored from the topics.
 const MAX_IDS: usize = 100_000;
@@ -36,50 +37,29 @@ codec!(AlertState { conditions, pending, history, texts, inhibition, values });
 /// `None` while the alert is OK and its conditions have no state, which saves memory.
 pub(super) type StateSlot = Option<Box<AlertState>>;
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Tracked {
     pub(super) slot: StateSlot,
-    pub(super) unchecked: Option<Check>,
+    /// False while the state is new or comes from the disk. The topics have its level then.
+    pub(super) has_level: bool,
     presence: Presence,
 }
 
-/// [`Check::Sent`] is not saved, because it concerns only this member.
-impl Codec for Tracked {
-    fn encode(&self, to: &mut Encoder) {
-        self.slot.encode(to);
-        (self.unchecked != Some(Check::Level)).encode(to);
-        self.presence.encode(to);
-    }
+codec!(Tracked { slot, has_level, presence });
 
-    fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
-        let (slot, has_level): (_, bool) = from.read()?;
-        Ok(Self { slot, unchecked: (!has_level).then_some(Check::Level), presence: from.read()? })
+impl Tracked {
+    /// The level that topics and receivers should have. `None` while that is unknown, or while
+    /// flapping or an inhibitor holds events back.
+    pub(super) fn sent_level(&self) -> Option<Level> {
+        let level = self.slot.as_ref().map_or(Some(Level::Ok), |state| state.history.sent_level());
+        level.filter(|_| self.has_level)
     }
-
-    fn heap_bytes(&self) -> usize {
-        self.slot.heap_bytes()
-    }
-}
-
-impl Default for Tracked {
-    fn default() -> Self {
-        Self { slot: None, unchecked: Some(Check::Level), presence: Presence::default() }
-    }
-}
-
-/// The comparison with the topics that a state still needs.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Check {
-    /// The state is new or comes from the disk, so the topics have its level.
-    Level,
-    /// Its level counts, but the cluster may have sent another one: see [`crate::Task::recheck_levels`].
-    Sent,
 }
 
 #[derive(Clone, Default)]
 pub(super) struct States {
     /// The measurement of the first data.
-    name: Option<Str>,
+    pub(super) name: Option<Str>,
     groups: Groups<Tracked>,
     /// By alert id, for data whose id is not determined by its group.
     ids: Option<Box<Groups<StatesById>>>,
@@ -108,10 +88,9 @@ impl States {
             }
             ids.entry(id).or_default()
         };
-        match tracked.unchecked.take() {
-            None => {}
-            Some(Check::Level) => node.read_topics(&mut tracked.slot, point, out),
-            Some(Check::Sent) => tracked.unchecked = node.read_sent(&mut tracked.slot, point, out),
+        if !tracked.has_level {
+            tracked.has_level = true;
+            node.read_topics(&mut tracked.slot, point, out);
         }
         if let Some(delay) = &node.delay
             && delay.is_interrupted(&mut tracked.presence, out.plausible(point.time))
@@ -120,6 +99,15 @@ impl States {
             state.pending = None;
         }
         &mut tracked.slot
+    }
+
+    /// The state for the alert id of this data, if there is one.
+    pub(super) fn get(&self, point: PointView<'_>, node: &Evaluator) -> Option<&Tracked> {
+        if node.templates.group_determines_id(point, self.name.as_ref()?) {
+            self.groups.get(point.group)
+        } else {
+            self.ids.as_ref()?.get(point.group)?.get(&node.id(point))
+        }
     }
 
     /// True if the alert of this point has had newer data. Other alerts of its group do not count.
@@ -168,9 +156,12 @@ impl States {
     }
 
     pub(super) fn pending(&self) -> impl Iterator<Item = &Pending> {
-        let by_id = self.ids().flat_map(|(_, ids)| ids.values());
-        let all = self.groups.iter().map(|(_, tracked)| tracked).chain(by_id);
-        all.filter_map(|tracked| tracked.slot.as_ref()?.pending.as_deref())
+        self.iter().filter_map(|(_, tracked)| tracked.slot.as_ref()?.pending.as_deref())
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&Group, &Tracked)> {
+        let by_id = self.ids().flat_map(|(group, ids)| std::iter::repeat(group).zip(ids.values()));
+        self.groups.iter().chain(by_id)
     }
 
     pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Tracked> {

@@ -118,7 +118,9 @@ impl Member {
             self.events.merge_report(report);
         }
         let is_current = |it: &TopicState| it.after_deletion >= self.specs.deletion(&it.topic);
-        self.events.merge_states(rows.states.into_iter().filter(is_current));
+        for state in rows.states.into_iter().filter(is_current) {
+            self.events.merge_peer_state(state);
+        }
     }
 
     /// Merges the response to a pull.

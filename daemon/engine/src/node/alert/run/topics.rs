@@ -1,4 +1,4 @@
-//! Compares the state of an alert with what its topics remember.
+//! Reads the level of an alert from what its topics remember.
 
 use alert::{Annotations, EventOrigin, EventState, Level};
 use model::{Group, Str, Tags};
@@ -8,7 +8,7 @@ use crate::effect::Effect;
 use crate::graph::Out;
 use crate::message::PointView;
 use crate::node::alert::levels::Judgement;
-use crate::node::alert::states::{Check, StateSlot};
+use crate::node::alert::states::StateSlot;
 use crate::node::alert::text::GroupTexts;
 
 impl Evaluator {
@@ -77,38 +77,6 @@ impl Evaluator {
             });
         }
         Some(state)
-    }
-
-    /// Looks for an event in the topics that the state does not know. If its level is wrong, the next data sends
-    /// the right one. Returns the check that remains if the data is not yet past that event, and may still raise it.
-    pub(in crate::node::alert) fn read_sent(
-        &self,
-        slot: &mut StateSlot,
-        point: PointView<'_>,
-        out: &mut Out<'_>,
-    ) -> Option<Check> {
-        let topic = self.topics().next()?;
-        let id = self.id(point);
-        // Several groups may share an id.
-        let has = |tags: &Tags, name: &Str, value: &Str| {
-            tags.get(name).map_or(value.is_empty(), |it| it == value)
-        };
-        let is_own = |origin: &EventOrigin| {
-            origin.source == self.source
-                && point.group.tags().iter().all(|(name, value)| has(&origin.tags, name, value))
-        };
-        let sent = out.topic_state(topic, &id).filter(|it| is_own(&it.origin))?;
-        let published = slot.as_ref().map_or(Level::Ok, |state| state.history.published());
-        // A position from a clock that was ahead does not tell which event came last.
-        let last = self.last_position(&id).filter(|last| last.time <= point.time.max(out.now()));
-        if sent.level == published || last.is_some_and(|last| sent.time < last.time) {
-            return None;
-        }
-        if point.time <= sent.time {
-            return Some(Check::Sent);
-        }
-        slot.get_or_insert_with(|| self.new_state(point)).history.set_published(sent.level);
-        None
     }
 
     /// Until a `deadman` gets its first point, it raises an alert without tags. Only the state that raised it knows of

@@ -1,0 +1,195 @@
+//! Finds the alerts whose topics have another level than the node, and proposes corrections.
+//!
+//! A correction changes no saved state and is not passed to child nodes, so the task stays the same
+//! on all members. The member decides if it is sent.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use alert::{Body, Correction, Details, Level, TopicLevel, TopicLevels};
+use model::{Fields, Group, Str};
+use rustc_hash::FxHashMap;
+
+use super::{AlertNode, Subject};
+use crate::Agreement;
+use crate::effect::Effect;
+use crate::graph::{Doubt, Out, Sending};
+use crate::message::PointView;
+
+/// After this many comparisons, a difference is not due to an event that is under way.
+const LASTING: u8 = 2;
+/// After this many, its correction no longer waits for data.
+const OVERDUE: u8 = 4;
+/// Maximum number of differences per node and topic. The rest wait until these are corrected.
+const MAX_DIFFERENCES: usize = 10_000;
+
+/// The result of a node's last comparison.
+pub(super) struct Differences {
+    agreement: Agreement,
+    /// By topic and alert id.
+    alerts: BTreeMap<(Str, Str), Difference>,
+}
+
+struct Difference {
+    group: Group,
+    /// The level in the topic.
+    level: Level,
+    /// The number of comparisons in a row that have found it.
+    count: u8,
+}
+
+impl AlertNode {
+    pub(super) fn compare(
+        &mut self,
+        levels: &TopicLevels,
+        agreement: Agreement,
+        out: &mut Out<'_>,
+    ) {
+        let mut agreement = agreement;
+        if let Some(outage) = &mut self.outage {
+            // Members may count the same write in different intervals.
+            if agreement == Agreement::Always {
+                agreement = Agreement::AfterData;
+            }
+            outage.alert.compare(levels, agreement, out);
+            self.checks_no_data = true;
+        }
+        let before = self.differences.take().map(|before| before.alerts).unwrap_or_default();
+        let mut alerts = BTreeMap::new();
+        for topic in self.evaluator.topics() {
+            let on = levels.of(&self.evaluator.source).iter().filter(|on| on.topic == *topic);
+            for (id, group, level) in self.differing(on).into_iter().take(MAX_DIFFERENCES) {
+                let key = (topic.clone(), id.clone());
+                let same = before.get(&key).filter(|before| before.level == level);
+                let count = same.map_or(1, |before| before.count.saturating_add(1));
+                let difference = Difference { group: group.clone(), level, count };
+                if count >= OVERDUE && agreement == Agreement::Always {
+                    self.correct_without_data(topic, id, &difference, out);
+                } else {
+                    alerts.insert(key, difference);
+                }
+            }
+        }
+        self.differences =
+            (!alerts.is_empty()).then(|| Box::new(Differences { agreement, alerts }));
+    }
+
+    /// Compares the node with its alerts that are `on` in one topic. Returns the id, the group and
+    /// the topic's level of those that may differ. Groups that the node does not know are left out.
+    fn differing<'a>(
+        &'a self,
+        on: impl Iterator<Item = &'a TopicLevel>,
+    ) -> Vec<(&'a Str, &'a Group, Level)> {
+        let mut unmatched: FxHashMap<_, _> = on.map(|on| ((&on.group, &on.id), on.level)).collect();
+        let mut differing = Vec::new();
+        for (group, tracked) in self.states.iter() {
+            let Some(state) = &tracked.slot else { continue };
+            let Some(id) = state.values.id() else { continue };
+            let level = unmatched.remove(&(&state.texts.group, id)).unwrap_or(Level::Ok);
+            if tracked.sent_level().is_some_and(|own| own != level) {
+                differing.push((id, group, level));
+            }
+        }
+        // The state of an alert that is OK does not have its id.
+        let mut by_group: FxHashMap<&str, Vec<_>> = FxHashMap::default();
+        for ((group, id), level) in BTreeMap::from_iter(unmatched) {
+            by_group.entry(group).or_default().push((id, level));
+        }
+        for (group, _) in self.states.iter() {
+            if by_group.is_empty() {
+                break;
+            }
+            let alerts = by_group.remove(group.id().as_str()).unwrap_or_default();
+            differing.extend(alerts.into_iter().map(|(id, level)| (id, group, level)));
+        }
+        differing
+    }
+
+    /// Corrects a lasting difference with the data that the node has just evaluated.
+    pub(super) fn correct_with(&mut self, subject: Subject<'_>, out: &mut Out<'_>) {
+        let Some(mut differences) = self.differences.take() else { return };
+        let is_fed_locally = differences.agreement == Agreement::FedLocally;
+        let is_current = !subject.is_late && out.sending() == Sending::All;
+        let id = self.evaluator.id(subject.point);
+        for topic in self.evaluator.topics().filter(|_| is_current) {
+            let key = (topic.clone(), id.clone());
+            let Some(difference) = differences.alerts.get(&key) else { continue };
+            if difference.count < LASTING || difference.group != *subject.point.group {
+                continue;
+            }
+            // A host that is silent here may be writing to another member.
+            let only_recovers = is_fed_locally && self.outage.is_some();
+            let is_certain = |body: &Body| match out.doubt() {
+                Doubt::None => body.level == Level::Ok || !only_recovers,
+                Doubt::LowerBound => body.level > difference.level,
+                Doubt::Incomplete => false,
+            };
+            if let Some(body) = self.correction(difference, subject, out).filter(is_certain) {
+                let body = Arc::new(body);
+                out.effect(Effect::Correct(Correction {
+                    topic: topic.clone(),
+                    body,
+                    is_fed_locally,
+                }));
+            }
+            differences.alerts.remove(&key);
+        }
+        self.differences = Some(differences);
+    }
+
+    /// The event has no fields, so it gets the default message.
+    fn correct_without_data(
+        &self,
+        topic: &Str,
+        id: &Str,
+        difference: &Difference,
+        out: &mut Out<'_>,
+    ) {
+        let group = &difference.group;
+        let origin = out.topic_state(topic, id).map(|state| state.origin);
+        let origin = origin.filter(|origin| origin.source == self.evaluator.source);
+        let (name, tags) = match (&origin, &self.states.name) {
+            (Some(origin), _) => (&origin.name, &origin.tags),
+            (None, Some(name)) => (name, group.tags()),
+            (None, None) => return,
+        };
+        let point = PointView { name, group, tags, fields: &Fields::empty(), time: out.now() };
+        let subject = Subject { point, batch: None, is_late: false };
+        let body = self.correction(difference, subject, out);
+        let Some(mut body) = body.filter(|body| body.id == *id) else { return };
+        body.message = format!("{id} is {}", body.level).into();
+        body.details = Details::of_plain(&body.message);
+        if let Some(origin) = origin {
+            body.data.annotations = origin.annotations;
+            body.data.window_tags = origin.window_tags;
+        }
+        let body = Arc::new(body);
+        out.effect(Effect::Correct(Correction {
+            topic: topic.clone(),
+            body,
+            is_fed_locally: false,
+        }));
+    }
+
+    /// The event with the node's level, if that still differs and may be sent.
+    fn correction(
+        &self,
+        difference: &Difference,
+        subject: Subject<'_>,
+        out: &Out<'_>,
+    ) -> Option<Body> {
+        let evaluator = &self.evaluator;
+        let tracked = self.states.get(subject.point, evaluator)?;
+        let level = tracked.sent_level()?;
+        if level == difference.level || evaluator.is_inhibited(subject) {
+            return None;
+        }
+        let mut state = evaluator.new_state(subject.point);
+        if let Some(own) = tracked.slot.as_ref().filter(|_| level != Level::Ok) {
+            state.history = own.history.clone();
+        }
+        let duration = state.history.duration(out.plausible(subject.point.time));
+        let (body, _) = evaluator.render(&mut state, duration, subject, out);
+        Some(Body { quiet: level == Level::Ok && evaluator.alert.no_recoveries, ..body })
+    }
+}

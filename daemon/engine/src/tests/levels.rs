@@ -1,0 +1,74 @@
+//! A task compares its levels with those of its topics.
+
+use super::{Bench, settings};
+use crate::Agreement::{self, AfterData, Always, FedLocally};
+use crate::SnapshotOrigin;
+
+/// Runs the steps, and checks the messages of the corrections. A step is `?` for a comparison, or a
+/// group and a value. With `!`, only another member gets that point, and sends its event.
+#[track_caller]
+fn check(options: &str, agreement: Agreement, steps: &str, expect: &[&str]) {
+    let script = format!(
+        r#"stream|from().groupBy('k')|alert().crit(lambda: "v" > 5).stateChangesOnly().topic('t')
+            .message('{{{{ .Level }}}} at {{{{ index .Fields "v" }}}}'){options}"#
+    );
+    let mut bench = Bench::start(&script, &settings()).unwrap();
+    for (time, step) in steps.split(' ').enumerate() {
+        if step == "?" {
+            let mut topics = alert::Topics::new(true);
+            for (topic, body) in &bench.topics.raised {
+                topics.collect(alert::Event::new(topic.clone(), body.clone()));
+            }
+            bench.task.compare_levels(bench.clock, &topics.levels(), agreement, &bench.topics);
+            bench.drain();
+            continue;
+        }
+        let before = bench.snapshot();
+        bench.write(&[&format!("m,k={} v={} {time}", &step[..1], &step[1..2])]);
+        if step.ends_with('!') {
+            bench.restore(&before, SnapshotOrigin::Peer);
+        }
+    }
+    let messages = bench.topics.corrections.iter();
+    let messages = messages.map(|body| if body.quiet { "quiet" } else { &body.message });
+    assert_eq!(messages.collect::<Vec<_>>(), expect);
+}
+
+#[test]
+fn the_next_point_corrects_a_difference_that_lasts() {
+    for agreement in [Always, AfterData, FedLocally] {
+        check("", agreement, "a1 a9! ? a2 ? b1 a3 a4", &["OK at 3"]);
+        check("", agreement, "a9 a1! ? a8 ? a7 a6", &["CRITICAL at 7"]);
+    }
+    check(".critReset(lambda: \"v\" < 3)", Always, "a1 a9! ? ? a4", &["OK at 4"]);
+    check(".noRecoveries()", Always, "a1 a9! ? ? a1", &["quiet"]);
+}
+
+#[test]
+fn levels_that_agree_are_not_corrected() {
+    check("", Always, "a9 b1 ? ? ? ? a9 b1", &[]);
+    check("", Always, "a1 a9! ? ? a9 ? ? ? ?", &[]);
+    check(".noRecoveries()", Always, "a9 a1 ? ? ? ? a1", &[]);
+}
+
+#[test]
+fn a_level_is_corrected_without_data_only_if_no_member_can_know_better() {
+    check("", Always, "a1 a9! ? ? ? ?", &["m:k=a is OK"]);
+    check("", Always, "a9 a1! ? ? ? ?", &["m:k=a is CRITICAL"]);
+    check("", Always, "b1 a9! ? ? ? ?", &[]);
+    check("", AfterData, "a1 a9! ? ? ? ?", &[]);
+    check("", FedLocally, "a1 a9! ? ? ? ?", &[]);
+}
+
+#[test]
+fn groups_that_share_an_id_do_not_correct_each_other() {
+    check(".id('all')", Always, "b1 a9 ? ? b1 a9 ? ? ? ?", &[]);
+}
+
+#[test]
+fn a_level_that_is_held_back_is_not_sent_as_a_correction() {
+    check(".flapping(0.1, 0.2)", Always, "a9 a1 a9 a1 a9 a1 a9 ? ? a9 ? ? ? ?", &[]);
+    let inhibited = ".category('c')
+        stream|from().groupBy('k')|alert().crit(lambda: \"v\" == 8).inhibit('c', 'k')";
+    check(inhibited, Always, "a9 a1! a8 ? ? a8 ? ? ? ?", &[]);
+}
