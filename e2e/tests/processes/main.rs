@@ -15,6 +15,7 @@ mod input;
 mod isolation;
 mod kafka;
 mod later_release;
+mod levels;
 mod library;
 mod logins;
 mod member;

@@ -18,7 +18,7 @@ impl Loop {
         let running = self.tasks.get_mut(&key).filter(|running| running.backlog.is_empty());
         let Some(running) = running else { return };
         let now = clock::both();
-        running.replica.check(now.elapsed, &self.host.log().read());
+        running.replica.check(now.into(), &self.host.log().read());
         running.replica.compare_levels(now, levels, &*self.host);
         self.settle(key);
     }
