@@ -2,6 +2,7 @@
 
 mod catching_up;
 mod check;
+mod levels;
 mod phase;
 mod serve;
 mod step;
@@ -87,8 +88,6 @@ pub struct Replica {
     loaded: Option<Instant>,
     /// It has run while its member was cut off, and has not compared its writes since.
     is_unconfirmed: bool,
-    /// The topics may have levels that the state does not know. This takes time, so it is left to the next step.
-    rechecks_levels: bool,
     reported: TaskProgress,
     lag: Lag,
     backlog: Backlog,
@@ -143,7 +142,6 @@ impl Replica {
             better_source: None,
             loaded: None,
             is_unconfirmed: false,
-            rechecks_levels: false,
             reported: TaskProgress::READY,
             lag: Lag::default(),
             backlog: Backlog::default(),
@@ -198,7 +196,7 @@ impl Replica {
             Phase::CatchingUp(phase) => phase.stage.as_ref().is_none_or(CatchUp::is_busy),
             _ => false,
         };
-        is_busy || self.rechecks_levels || !self.inbox.is_empty() || !self.answers.is_empty()
+        is_busy || !self.inbox.is_empty() || !self.answers.is_empty()
     }
 
     /// True if it has stopped, and can be dropped.
@@ -246,11 +244,6 @@ impl Replica {
     pub fn handle_clock_step(&mut self, step: ClockStep) {
         self.clock.wall = self.clock.wall.plus(step.by);
         self.state.task.handle_clock_step(step);
-    }
-
-    /// See [`member::Output::LevelsChanged`].
-    pub fn handle_levels_changed(&mut self) {
-        self.rechecks_levels = true;
     }
 
     /// See [`Task::forget_group`].

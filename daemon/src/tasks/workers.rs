@@ -6,6 +6,7 @@
 
 mod account;
 mod crash;
+mod levels;
 mod log;
 mod running;
 mod turns;
@@ -76,8 +77,8 @@ pub(crate) enum Job {
     Points { key: TaskKey, points: Points },
     /// The feed of a task has dropped points.
     Dropped { key: TaskKey },
-    /// See [`member::Output::LevelsChanged`].
-    LevelsChanged { key: TaskKey },
+    /// See [`member::Output::CompareLevels`].
+    CompareLevels(Arc<alert::TopicLevels>),
     /// See [`engine::Task::forget_group`].
     ForgetGroup { key: TaskKey, node: Str, group: Str },
     /// The result of a request, and the memory reserved for it.
@@ -338,11 +339,7 @@ impl Loop {
                     self.busy.insert(key);
                 }
             }
-            Job::LevelsChanged { key } => {
-                if let Some(running) = self.tasks.get_mut(&key) {
-                    running.replica.handle_levels_changed();
-                }
-            }
+            Job::CompareLevels(levels) => self.compare_levels(&levels),
             Job::ForgetGroup { key, node, group } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
                     running.replica.forget_group(clock::now(), &node, &group, &*self.host);
@@ -447,6 +444,7 @@ impl Loop {
                 Effect::Raise { topic, body } => {
                     raised.push(Event { version: running.version, ..Event::new(topic, body) });
                 }
+                Effect::Correct(correction) => self.host.tell(Input::Correct(correction)),
                 Effect::Inhibited { topic, body } => self.host.inhibited(&topic, body),
                 Effect::Loopback { database, retention_policy, points } => {
                     LoopbackPoints { database, retention_policy, points }.add_to(&mut written);

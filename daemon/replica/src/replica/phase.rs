@@ -139,7 +139,6 @@ impl Replica {
     pub(super) fn run_from(&mut self, settled: Instant) -> Phase {
         self.settled = settled;
         self.state.was_behind = false;
-        self.rechecks_levels = true;
         Phase::Running
     }
 

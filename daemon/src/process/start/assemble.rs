@@ -273,7 +273,7 @@ impl Base {
             forwarder: Forwarder::new(
                 member.clone(),
                 dialer.caller.clone(),
-                self.ingest.write_log.clone(),
+                ingest.write_log.clone(),
             ),
             loader: Arc::new(Loader::new(&config, tasks.clone(), member.clone())),
             overrides: services.overrides.clone(),

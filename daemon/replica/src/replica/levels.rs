@@ -1,0 +1,33 @@
+//! Decides if a task is fit to compare its levels with those of its topics.
+
+use engine::{Agreement, World};
+use member::{Now, TopicLevels};
+
+use super::{Phase, Replica};
+use crate::timing::GRACE;
+
+impl Replica {
+    /// Handles [`member::Output::CompareLevels`]. Call [`Replica::check`] first.
+    pub fn compare_levels(&mut self, now: Now, levels: &TopicLevels, world: &dyn World) {
+        let is_delayed = self.delay(now.into()) > GRACE;
+        let is_running = matches!(self.phase, Phase::Running) && !self.is_held(now.into());
+        if is_running && !is_delayed && self.progress().is_warm {
+            let agreement = self.agreement();
+            self.state.task.compare_levels(now.wall, levels, agreement, world);
+        }
+    }
+
+    fn agreement(&self) -> Agreement {
+        let has_own_pace = self.spec.is_batch()
+            || !self.spec.settings.align_windows
+            || self.task().is_waiting()
+            || !self.spec.plan.agents().is_empty();
+        if !self.spec.is_batch() && !self.inbox.has_had_shared() {
+            Agreement::FedLocally
+        } else if has_own_pace {
+            Agreement::AfterData
+        } else {
+            Agreement::Always
+        }
+    }
+}
