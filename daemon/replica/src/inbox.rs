@@ -105,6 +105,11 @@ impl Inbox {
         self.is_local == Some(true)
     }
 
+    /// True if it has had a write that was meant for all members.
+    pub(crate) fn has_had_shared(&self) -> bool {
+        self.is_local == Some(false)
+    }
+
     /// True if a part of the first write is done.
     pub(crate) fn has_begun(&self) -> bool {
         self.done > 0

@@ -30,9 +30,6 @@ impl Replica {
         if self.cleared_until > Instant::START {
             self.advance_clock(now);
         }
-        if std::mem::take(&mut self.rechecks_levels) {
-            self.state.task.recheck_levels();
-        }
         let has_stepped = self.answer(world)
             || self.time_out(now, world)
             || (self.state.task.wants_points() && self.take_points(limit, world));

@@ -79,7 +79,7 @@ const EXCUSES: &[Excuse] = &[
     // Without InfluxDB, no member may have all points, or the state that they led to (faults.md).
     Excuse {
         name: "no-influxdb",
-        faults: &[Power, Overflow, Partition, Tcp, Offline, Upgrade],
+        faults: &[Power, Overflow, Partition, Tcp, Upgrade],
         applies: |_, _, world| !world.settings.has_influxdb(),
     },
     // A new window has no history without InfluxDB, or for a host that sends its buffer later

@@ -194,6 +194,14 @@ impl World {
         self.waiting.push((n, node.life, member.last_write(), name));
     }
 
+    /// A correction need not arrive, but is judged like any event if it does.
+    pub(super) fn propose_correction(&mut self, n: usize, correction: alert::Correction) {
+        let name = EventName::from(&Event::new(correction.topic.clone(), correction.body.clone()));
+        self.say(|| format!("m{n} proposes the correction {name}"));
+        self.observed.event(&name).raised.get_or_insert((self.now, n));
+        self.input(n, Input::Correct(correction));
+    }
+
     /// Sends forged messages in the name of another member, and ignores the response.
     pub fn make_up(&mut self, from: usize, to: usize, messages: Vec<dedup::Message>) {
         let Some(member) = &self.nodes[from].member else { return };

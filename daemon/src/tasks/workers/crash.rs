@@ -32,7 +32,7 @@ impl Job {
             Self::Look { key, .. } => *key,
             Self::Points { .. }
             | Self::Dropped { .. }
-            | Self::LevelsChanged { .. }
+            | Self::CompareLevels(_)
             | Self::Await { .. }
             | Self::Load(_)
             | Self::Check
