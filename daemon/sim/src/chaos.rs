@@ -14,13 +14,13 @@ use rand::{Rng, RngExt, SeedableRng};
 pub(crate) use fault::FaultKind;
 
 use crate::agenda::Agenda;
-use crate::check::{Campaign, RECOVERY};
+use crate::check::{Campaign, PROMPT, RECOVERY};
 use crate::counts::Counts;
 use crate::network::random_below;
 use crate::node::running;
 use crate::rules::{DELETED_TOPIC, TOPICS};
 use crate::world::{COMES_AND_GOES, Settings, World, handler};
-use crate::write::{Destination, SPREAD};
+use crate::write::{Destination, SPREADS};
 use fault::Undo;
 
 /// The number of tasks if they are spread. Otherwise there is one.
@@ -132,6 +132,7 @@ impl<'a> ChaosRun<'a> {
             task_members: plan.task_members,
             zones: plan.zones,
             destination: plan.destination(seed),
+            spread: SPREADS[(seed % 2) as usize],
             narrate: plan.story,
         };
         let mut world = World::formed(seed, plan.members, settings);
@@ -289,7 +290,7 @@ impl<'a> ChaosRun<'a> {
         world.check_levels();
         world.check_states();
         let last_due = world.observed.expected.values().max().copied().unwrap_or_default();
-        world.run((last_due + 2 * SPREAD).saturating_sub(world.now));
+        world.run((last_due + PROMPT).saturating_sub(world.now));
         world.calm(&main, FULL_SYNC + Duration::from_secs(self.plan.delay * main.len() as u64));
         world.check_events();
         if self.plan.campaign == Campaign::Single {

@@ -36,6 +36,9 @@ use crate::counts::Counts;
 use crate::host::HOSTS;
 use crate::world::World;
 
+/// An event arrives within this time after it is due. Its write may be slow, and then wait for
+/// another one that is overdue.
+pub(crate) const PROMPT: Duration = Duration::from_secs(3);
 /// All is normal this long after the end of a fault.
 pub(crate) const RECOVERY: Duration = Duration::from_mins(1);
 /// Invariants that a campaign with all faults must have checked at least once, if it requires them.

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use engine::{Definition, Functions, Plan, Settings, Task};
-use model::Str;
+use model::{Str, Time};
 use replica::{Dbrp, TaskSpec};
 use serde_json::Value;
 use tick::TaskType;
@@ -76,12 +76,14 @@ pub(crate) fn start(spec: &TaskSpec) -> Task {
     spec.start().expect("the script needs no configuration")
 }
 
-/// The sum of all points that a task has handled, by host.
-pub(crate) fn totals(task: &Task) -> BTreeMap<String, u64> {
+/// The sum of all points that a task has handled, and the time of the last one, by host.
+pub(crate) fn totals(task: &Task) -> BTreeMap<String, (u64, Time)> {
     let served = task.http_out("total").expect("the script has this endpoint");
     let served: Value = serde_json::from_str(&served).expect("the endpoint serves JSON");
     let total = |series: &Value| {
-        Some((series["tags"]["host"].as_str()?.to_owned(), series["values"][0][1].as_u64()?))
+        let row = &series["values"][0];
+        let time = row[0].as_str()?.parse().ok()?;
+        Some((series["tags"]["host"].as_str()?.to_owned(), (row[1].as_u64()?, time)))
     };
     let all = served["series"].as_array().into_iter().flatten();
     all.map(|series| total(series).expect("each series has a host and a sum")).collect()

@@ -1,14 +1,14 @@
 //! The events that follow from the data. This computes the rules of `rules.rs` without the engine,
 //! from each sample once, in the order of its time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use alert::Level;
 use model::Str;
 
 use crate::fleet::Batch;
-use crate::host::{HOSTS, Sample, rack_of};
+use crate::host::{COLLECT_INTERVAL, HOSTS, Sample, rack_of};
 use crate::node::true_time;
 use crate::observed::EventName;
 use crate::rules::{DEADMAN_TOPIC, DELETED_TOPIC, EDITED_TOPIC, RACK_TOPIC};
@@ -24,6 +24,8 @@ pub(crate) struct Truth {
     hosts: [History; HOSTS],
     /// By topic and id.
     levels: BTreeMap<(Str, Str), Level>,
+    /// The ids and the ends of the intervals in which a `deadman` has counted only repeated points.
+    pub(crate) only_repeats: BTreeSet<(Str, Duration)>,
     /// The events that the caller has yet to take, and when each is due.
     pub(crate) events: Vec<(EventName, Duration)>,
 }
@@ -39,6 +41,8 @@ struct History {
     beats: usize,
     /// The beats at the end of the last interval of the `deadman`.
     counted: usize,
+    /// A beat has come since then that was no repeat.
+    has_new_beat: bool,
 }
 
 impl History {
@@ -59,7 +63,14 @@ impl Truth {
     pub(crate) fn new(task: Str, inline_topic: Option<Str>) -> Self {
         let cpu_topics = inline_topic.into_iter().chain(["cpu".into()]).collect();
         let hosts = std::array::from_fn(|_| History::default());
-        Self { task, cpu_topics, hosts, levels: BTreeMap::new(), events: Vec::new() }
+        Self {
+            task,
+            cpu_topics,
+            hosts,
+            levels: BTreeMap::new(),
+            only_repeats: BTreeSet::new(),
+            events: Vec::new(),
+        }
     }
 
     /// InfluxDB or a member has accepted a batch. It begins at or before the host's next sample.
@@ -71,6 +82,7 @@ impl Truth {
             history.beats += usize::from(sample.has_beat);
             if history.newest < collection.time {
                 history.newest = collection.time;
+                history.has_new_beat |= sample.has_beat;
                 history.samples.push(sample);
                 history.accepted.push(now);
                 self.judge_host(now, batch.host);
@@ -84,8 +96,12 @@ impl Truth {
         for host in 0..HOSTS {
             let history = &mut self.hosts[host];
             let is_silent = history.counted > 0 && history.counted == history.beats;
+            let id: Str = format!("{}-h{host}", self.task).into();
+            if history.counted < history.beats && !history.has_new_beat {
+                self.only_repeats.insert((id.clone(), now));
+            }
             history.counted = history.beats;
-            let id = format!("{}-h{host}", self.task).into();
+            history.has_new_beat = false;
             self.set_level(DEADMAN_TOPIC, &Subject { id, time: now, due: now }, is_silent);
         }
     }
@@ -147,8 +163,10 @@ impl Truth {
     }
 
     /// See [`crate::rules::totals`].
-    pub(crate) fn total(&self, host: usize) -> u64 {
-        self.hosts[host].samples.iter().map(|sample| sample.written).sum()
+    pub(crate) fn total(&self, host: usize, until: Duration) -> u64 {
+        let history = &self.hosts[host];
+        let later = history.newest.saturating_sub(until).as_secs() / COLLECT_INTERVAL.as_secs();
+        history.samples.iter().rev().skip(later as usize).map(|sample| sample.written).sum()
     }
 
     /// The time of the last sample of each host.

@@ -39,7 +39,7 @@ use crate::node::Node;
 use crate::observed::{EventName, Observed};
 use crate::receiver::Receiver;
 use crate::runner::{Job, Runner};
-use crate::write::{Destination, Write};
+use crate::write::{Destination, SPREADS, Write};
 pub(crate) use operate::{COMES_AND_GOES, handler};
 use takeover::DaemonCall;
 use tasks::Data;
@@ -61,6 +61,8 @@ pub struct Settings {
     /// The number of zones, which the hosts are in by turns.
     pub zones: usize,
     pub destination: Destination,
+    /// A write normally reaches each member at some moment within this time.
+    pub spread: Duration,
     /// Keep a readable log of the run.
     pub narrate: bool,
 }
@@ -73,6 +75,7 @@ impl Default for Settings {
             task_members: 0,
             zones: 1,
             destination: Destination::default(),
+            spread: SPREADS[0],
             narrate: false,
         }
     }

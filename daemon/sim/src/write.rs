@@ -7,9 +7,9 @@ use rpc::WriteKind;
 
 use crate::fleet::Batch;
 
-/// A write normally reaches each member at some moment within this time, so all members get their
-/// writes in different orders.
-pub(crate) const SPREAD: Duration = Duration::from_millis(900);
+/// The values of [`crate::Settings::spread`]. With the second, members get their writes in different
+/// orders, and take many for late.
+pub(crate) const SPREADS: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(900)];
 
 /// Where the writers send their points.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]

@@ -5,20 +5,17 @@ use std::time::Duration;
 
 use alert::Level;
 
-use super::RECOVERY;
 use super::case::{Case, Deviation};
+use super::{PROMPT, RECOVERY};
 use crate::host::HOSTS;
-use crate::node::{true_time, until_multiple};
+use crate::node::{since_start, true_time};
 use crate::observed::{EventName, Observed};
-use crate::rules::{self, DEADMAN_INTERVAL, DELETED_TOPIC};
+use crate::rules::{self, DELETED_TOPIC};
 use crate::truth::Truth;
 use crate::world::{COMES_AND_GOES, World};
 
-/// An event arrives within this time after it is due. Its write may be slow, and then wait for
-/// another one that is overdue.
-const PROMPT: Duration = Duration::from_secs(3);
-/// The same during a fault and the recovery from it: the longest search for a state, and the time
-/// to notice.
+/// Replaces [`PROMPT`] during a fault and the recovery from it: the longest search for a state,
+/// and the time to notice.
 const PROMPT_IN_FAULT: Duration = Duration::from_secs(35);
 /// A handler with `notify` reports a change within this time.
 const REPORTED: Duration = Duration::from_secs(35);
@@ -116,10 +113,6 @@ impl World {
 
     /// Checks that each task runs, and has handled each point since the last call exactly once.
     pub(crate) fn check_states(&mut self) {
-        // No write is under way just before the end of an interval of the `deadman`.
-        self.run(
-            until_multiple(self.now, DEADMAN_INTERVAL).saturating_sub(Duration::from_nanos(1)),
-        );
         let truths = &self.data.as_ref().expect("tasks are defined").truths;
         let mut cases = Vec::new();
         let mut errors = BTreeSet::new();
@@ -130,8 +123,8 @@ impl World {
                 });
                 let totals = rules::totals(task.replica.task());
                 for host in 0..HOSTS {
-                    let total = totals.get(&format!("h{host}")).copied().unwrap_or(0);
-                    let error = total as i64 - truths[id].total(host) as i64;
+                    let Some(&(total, time)) = totals.get(&format!("h{host}")) else { continue };
+                    let error = total as i64 - truths[id].total(host, since_start(time.0)) as i64;
                     let key = (format!("{id}-h{host}"), error);
                     if error != 0 && !self.checks.total_errors.contains(&key) {
                         let since = true_time(self.checks.totals_checked[host]);

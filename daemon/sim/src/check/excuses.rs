@@ -10,7 +10,7 @@ use super::case::Deviation::{
 };
 use crate::chaos::FaultKind::{self, *};
 use crate::observed::Fault;
-use crate::rules::{DEADMAN_TOPIC, EDITED_TOPIC, RACK_TOPIC};
+use crate::rules::{DEADMAN_INTERVAL, DEADMAN_TOPIC, EDITED_TOPIC, RACK_TOPIC};
 use crate::world::World;
 
 /// An event is delivered and reported to the other members within this time after it is due.
@@ -30,7 +30,7 @@ const EXCUSES: &[Excuse] = &[
     // Members that cannot reach each other both send (faults.md).
     Excuse {
         name: "both-sides-send",
-        faults: &[Partition, Tcp],
+        faults: &[Partition, Tcp, Offline],
         applies: |case, _, _| matches!(case.deviation, Twice | Order),
     },
     // A member fails after the receiver has an event, and before the others know (faults.md).
@@ -41,6 +41,12 @@ const EXCUSES: &[Excuse] = &[
             matches!(case.deviation, Twice | Order)
                 && case.arrivals[0].0.abs_diff(fault.from) < IN_FLIGHT
         },
+    },
+    // The old and the new version of a task both raise an event (faults.md).
+    Excuse {
+        name: "both-versions-send",
+        faults: &[Edit],
+        applies: |case, fault, _| case.deviation == Twice && case.at < fault.from + 2 * IN_FLIGHT,
     },
     // Events wait while no member can compute or deliver them (faults.md).
     Excuse {
@@ -92,6 +98,12 @@ const EXCUSES: &[Excuse] = &[
             &*case.name.topic == EDITED_TOPIC && (is_buffered || !world.settings.has_influxdb())
         },
     },
+    // A task that can read no state starts its totals over (faults.md).
+    Excuse {
+        name: "new-totals",
+        faults: &[Upgrade],
+        applies: |case, _, _| case.deviation == Total,
+    },
     // Points that are over ten minutes ahead of the clock are not ordered, and windows drop them
     // (time.md).
     Excuse { name: "points-ahead", faults: &[ClockFarBehind], applies: |_, _, _| true },
@@ -102,6 +114,8 @@ pub(super) fn excuse(world: &World, case: &Case) -> Option<&'static str> {
     match case.deviation {
         Lost => excuse_loss(world, case),
         Level | Report => excuse_level(world, case),
+        // After a copy or a read, a task skips a write that its state includes (faults.md).
+        _ if counts_only_repeats(world, case) => Some("deadman-by-repeat"),
         _ => {
             let mut faults = world.observed.faults.iter().filter(|fault| affects(fault, case));
             let excuse = faults.find_map(|fault| {
@@ -117,6 +131,16 @@ pub(super) fn excuse(world: &World, case: &Case) -> Option<&'static str> {
 fn affects(fault: &Fault, case: &Case) -> bool {
     let began = case.name.time().min(case.at);
     fault.from <= case.at + IN_FLIGHT && began.saturating_sub(fault.to) <= AFTERMATH
+}
+
+/// True if a repeated write was the only sign of life in this interval or the one before.
+fn counts_only_repeats(world: &World, case: &Case) -> bool {
+    let name = &case.name;
+    let ends = (name.id.clone(), name.time().saturating_sub(DEADMAN_INTERVAL))
+        ..=(name.id.clone(), name.time());
+    let mut truths = world.data.iter().flat_map(|data| data.truths.values());
+    &*name.topic == DEADMAN_TOPIC
+        && truths.any(|truth| truth.only_repeats.range(ends.clone()).next().is_some())
 }
 
 fn excuse_loss(world: &World, case: &Case) -> Option<&'static str> {

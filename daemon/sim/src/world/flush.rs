@@ -17,7 +17,7 @@ use crate::node::until_multiple;
 use crate::rules::DEADMAN_INTERVAL;
 use crate::runner::Job;
 use crate::truth::Truth;
-use crate::write::{Inflow, SPREAD, Write};
+use crate::write::{Inflow, Write};
 
 /// A write is repeated within this time.
 const REPEAT_TIME: Duration = Duration::from_secs(10);
@@ -113,7 +113,7 @@ impl World {
 
     fn send_write(&mut self, n: usize, write: &Write) {
         // A `deadman` counts by arrival, so its truth needs each write to fall into one interval.
-        let spread = SPREAD.min(until_multiple(self.now, DEADMAN_INTERVAL));
+        let spread = self.settings.spread.min(until_multiple(self.now, DEADMAN_INTERVAL));
         let mut delay = random_below(&mut self.rng, spread);
         let mut count = |name| self.network.counts.add(name, 1);
         match self.nodes[n].inflow {
@@ -122,7 +122,7 @@ impl World {
             }
             Inflow::Repeated if self.rng.random() => {
                 count("data-twice");
-                let again = SPREAD + random_below(&mut self.rng, REPEAT_TIME);
+                let again = self.settings.spread + random_below(&mut self.rng, REPEAT_TIME);
                 self.schedule(again, Happening::Write(n, write.clone()));
             }
             Inflow::Late(lag) => {

@@ -12,7 +12,6 @@ use crate::influxdb::InfluxDb;
 use crate::node::since_start;
 use crate::rules::DBRP;
 use crate::runner::{Job, Supply};
-use crate::write::SPREAD;
 
 /// The daemon gathers the requests of tasks for this long before it reads.
 const GATHERING: Duration = Duration::from_millis(300);
@@ -20,6 +19,8 @@ const GATHERING: Duration = Duration::from_millis(300);
 const QUERY_TIME: Duration = Duration::from_millis(5);
 /// A query from a host without a network fails after this time.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
+/// A probe waits at least this long for the points that it has found.
+const IN_TRANSIT: Duration = Duration::from_millis(300);
 const SLICE_POINTS: usize = 1000;
 
 impl World {
@@ -82,7 +83,8 @@ impl World {
         let known = runner.newest;
         let found = self.reach_influxdb(n).map(|influxdb| influxdb.newest(wall).unwrap_or(known));
         // Newer points may only be on their way.
-        let wait = if found > Some(known) { SPREAD } else { Duration::ZERO };
+        let wait =
+            if found > Some(known) { IN_TRANSIT.max(self.settings.spread) } else { Duration::ZERO };
         self.later(n, self.query_time(n) + wait, Job::Probed(found));
     }
 

@@ -218,8 +218,8 @@ impl World {
         let id = spec.settings.task_id.clone();
         let version = spec.key;
         let log = &node.runner.log;
-        let is_alone =
-            matches!(member.next_source(&id, &[]), NextSource::Nobody) && !log.contact.is_answered();
+        let is_alone = matches!(member.next_source(&id, &[]), NextSource::Nobody)
+            && !log.contact.is_answered();
         let is_boot = node.since == self.now;
         let task = rules::start(&spec);
         let inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
@@ -296,7 +296,10 @@ impl World {
             task.replica.check(now.into(), &node.runner.log);
             let has_stepped = task.replica.step(now, usize::MAX, &Topics(member));
             let outputs: Vec<_> = std::iter::from_fn(|| task.replica.poll_output()).collect();
-            let wake = task.replica.poll_timeout(now).map(|at| (node.since + at.since(replica::Instant::START)).max(self.now));
+            let wake = task
+                .replica
+                .poll_timeout(now)
+                .map(|at| (node.since + at.since(replica::Instant::START)).max(self.now));
             if let Some(at) = wake.filter(|at| task.wake.is_none_or(|wake| *at < wake)) {
                 task.wake = Some(at);
                 self.agenda.add(at, Happening::Job(n, node.life, Job::Wake(id.clone())));
@@ -332,7 +335,9 @@ impl World {
                 self.later(n, Duration::ZERO, Job::Supply(task.clone(), start, Supply::Load));
             }
             Output::Read(read) => self.request_slice(n, task, read),
-            Output::Probe => self.nodes[n].runner.log.request_probe(std::slice::from_ref(&rules::DBRP)),
+            Output::Probe => {
+                self.nodes[n].runner.log.request_probe(std::slice::from_ref(&rules::DBRP))
+            }
             Output::Gap(gap) => {
                 let [from, until] = [gap.from, gap.until].map(|time| since_start(time.0));
                 self.say(|| {
