@@ -60,6 +60,9 @@ impl Events {
         }
         self.dedup.ended(self.now.elapsed, QueueId(*key), *end != End::Cancelled, &self.order);
         self.resend_overtaken(QueueId(*key)..=QueueId(*key));
+        if *end == End::Delivered {
+            self.resend_other_version(event, &handler.handler);
+        }
     }
 
     /// Returns false if the attempt is no longer needed.

@@ -76,6 +76,31 @@ impl Events {
         }
     }
 
+    /// Each version of a task has its own queue, so the last event of one can arrive after a newer
+    /// event of the next. Call this when an event has been delivered, and has left its queue.
+    pub(super) fn resend_other_version(&mut self, old: &Event, handler: &Str) {
+        let id = &old.body.id;
+        let Some((position, level)) = self.states.version(&old.topic, id) else { return };
+        if position <= old.body.position || level == old.body.level {
+            return;
+        }
+        let Some(state) = self.topics.read().stored(&old.topic, id) else { return };
+        let origin = &state.origin;
+        let is_quiet = level == Level::Ok && origin.no_recoveries;
+        if origin.source != old.body.source || origin.version == old.version || is_quiet {
+            return;
+        }
+        let mut repeat = Event::of_state(old.topic.clone(), id.clone(), position, state);
+        let queues = [old, &repeat].map(|event| QueueId::of(event, handler));
+        let is_last = queues.iter().all(|queue| self.dedup.waiting_in(*queue).next().is_none());
+        let done = self.dedup.done(queues[1]);
+        if is_last && position <= done {
+            repeat.previous = old.body.level;
+            Arc::make_mut(&mut repeat.body).position = done.next(done.time);
+            self.enqueue(&Arc::new(repeat), vec![handler.clone()], None);
+        }
+    }
+
     /// The state of an alert as an event, unless it has the level of the `old` one.
     fn repeat_after(&self, old: &Event, handler: &str) -> Option<Event> {
         let id = &old.body.id;

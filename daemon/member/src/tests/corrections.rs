@@ -153,6 +153,14 @@ fn the_newest_level_is_repeated_if_either_side_of_a_partition_sent_an_older_one_
 }
 
 #[test]
+fn the_newest_level_is_repeated_if_an_older_one_of_another_version_arrives_after_it() {
+    let mut world = cluster();
+    raise(&mut world, &ALL, &Event { version: 2, ..alert(2, Critical) });
+    raise(&mut world, &ALL, &Event { version: 1, ..alert(1, Warning) });
+    assert_eq!(sent(&mut world), [Critical, Warning, Critical]);
+}
+
+#[test]
 fn receivers_get_the_level_that_wins_if_members_raise_different_ones_for_the_same_time() {
     for odd in ALL {
         let mut world = cluster();
