@@ -14,7 +14,7 @@ use rand::{Rng, RngExt, SeedableRng};
 pub(crate) use fault::FaultKind;
 
 use crate::agenda::Agenda;
-use crate::check::{Campaign, PROMPT, RECOVERY};
+use crate::check::{Campaign, RECOVERY};
 use crate::counts::Counts;
 use crate::network::random_below;
 use crate::node::running;
@@ -289,8 +289,7 @@ impl<'a> ChaosRun<'a> {
         world.run(RECOVERY);
         world.check_levels();
         world.check_states();
-        let last_due = world.observed.expected.values().max().copied().unwrap_or_default();
-        world.run((last_due + PROMPT).saturating_sub(world.now));
+        world.check_reports();
         world.calm(&main, FULL_SYNC + Duration::from_secs(self.plan.delay * main.len() as u64));
         world.check_events();
         if self.plan.campaign == Campaign::Single {

@@ -33,12 +33,11 @@ use std::time::Duration;
 use self::case::Case;
 use self::excuses::excuse;
 use crate::counts::Counts;
-use crate::host::HOSTS;
 use crate::world::World;
 
 /// An event arrives within this time after it is due. Its write may be slow, and then wait for
 /// another one that is overdue.
-pub(crate) const PROMPT: Duration = Duration::from_secs(3);
+const PROMPT: Duration = Duration::from_secs(3);
 /// All is normal this long after the end of a fault.
 pub(crate) const RECOVERY: Duration = Duration::from_mins(1);
 /// Invariants that a campaign with all faults must have checked at least once, if it requires them.
@@ -89,8 +88,6 @@ pub(crate) struct Checks {
     pub(crate) excused: Counts,
     /// The differences between a total and its true value that have been judged, by series.
     total_errors: BTreeSet<(String, i64)>,
-    /// The time of the newest sample of each host when the totals were last checked.
-    totals_checked: [Duration; HOSTS],
     /// Members that were ready at the last check, by (host, life, roster epoch), and since when.
     ready: BTreeMap<(usize, u64, u32), Duration>,
     /// The spec writes that each process held durably at the last check, by (host, life).

@@ -1,8 +1,8 @@
 //! The writers, one for each host, with the habits of Telegraf.
 //!
 //! Each flushes at its own moments, in batches. A request that fails is tried again at the next
-//! flush, with the points that were collected meanwhile, although it may still arrive. Now and then
-//! a rack loses its uplink, and its writers send their buffers minutes later.
+//! flush, with the points that were collected meanwhile, although it may still arrive. If a rack
+//! loses its uplink, its writers send their buffers when that is back.
 //!
 //! Invariant: none of this makes a rule inexact. The hosts of a rack lag behind each other by less
 //! than `[task] lateness`, and the first three points of each series arrive in order.
@@ -35,9 +35,6 @@ const MAX_FAILURES: u32 = 2;
 const ABANDONED_TIMES: [Duration; 2] = [FLUSH_INTERVAL.start, Duration::from_secs(45)];
 /// Nothing fails for this long after the first collection.
 const SMOOTH_START: Duration = Duration::from_secs(20);
-/// The time between two outages of a rack, and the length of one.
-const UPTIME: Range<Duration> = Duration::from_secs(30)..Duration::from_mins(20);
-const DOWNTIME: Range<Duration> = Duration::from_mins(1)..Duration::from_mins(3);
 
 /// What a writer has collected at one time. Each task reads data of its own.
 #[derive(Debug)]
@@ -58,11 +55,6 @@ pub(crate) struct Batch {
 impl Batch {
     pub(crate) fn points(&self, task: &str) -> Arc<[Arc<Point>]> {
         self.collections.iter().flat_map(|collection| &collection.points[task]).cloned().collect()
-    }
-
-    /// True if it has waited in the buffer for as long as an outage lasts.
-    pub(crate) fn was_buffered(&self, now: Duration) -> bool {
-        self.collections[0].time + DOWNTIME.start <= now
     }
 }
 
@@ -86,20 +78,20 @@ struct Writer {
 
 pub(crate) struct Fleet {
     /// The mean time between two changes of any host. With `None`, all levels stay as they are, and
-    /// no request or uplink fails.
+    /// no request fails.
     pub(crate) every: Option<Duration>,
     /// The time of the first collection.
     start: Duration,
     writers: Vec<Writer>,
-    /// The present or next outage of each rack. What is collected during it is sent after its end.
-    outages: [Range<Duration>; RACKS],
+    /// When each rack has lost its uplink. What is collected from then on waits in the buffers.
+    pub(crate) outages: [Option<Duration>; RACKS],
     interner: Interner,
     rng: StdRng,
 }
 
 impl Fleet {
     pub(crate) fn new(seed: u64, tasks: &[Str], start: Duration) -> Self {
-        let mut rng = StdRng::seed_from_u64(seed);
+        let rng = StdRng::seed_from_u64(seed);
         let writer = |_| Writer {
             hosts: tasks.iter().map(|task| (task.clone(), Host::default())).collect(),
             next_collection: start,
@@ -107,7 +99,7 @@ impl Fleet {
             failures: 0,
         };
         let writers = (0..HOSTS).map(writer).collect();
-        let outages = std::array::from_fn(|_| plan_outage(start, &mut rng));
+        let outages = [None; RACKS];
         Self { every: None, start, writers, outages, interner: Interner::new(), rng }
     }
 
@@ -115,10 +107,6 @@ impl Fleet {
     pub(crate) fn begin_flush(&mut self, host: usize, now: Duration) -> Duration {
         while self.writers[host].next_collection <= now {
             self.collect(host);
-        }
-        let outage = &mut self.outages[rack_of(host)];
-        if outage.end <= now || self.every.is_none() {
-            *outage = plan_outage(now, &mut self.rng);
         }
         self.rng.random_range(FLUSH_INTERVAL)
     }
@@ -149,8 +137,8 @@ impl Fleet {
     /// Returns the next request of a flush. Its points stay until [`Fleet::handle_accepted`].
     pub(crate) fn next_request(&mut self, host: usize, now: Duration) -> Option<(Batch, Fate)> {
         let writer = &mut self.writers[host];
-        let outage = &self.outages[rack_of(host)];
-        let ready = writer.buffer.iter().take_while(|collection| collection.time < outage.start);
+        let outage = self.outages[rack_of(host)].unwrap_or(Duration::MAX);
+        let ready = writer.buffer.iter().take_while(|collection| collection.time < outage);
         let collections: Vec<_> = ready.take(BATCH_SIZE).cloned().collect();
         let Some(first) = collections.first() else {
             writer.failures = 0;
@@ -176,9 +164,4 @@ impl Fleet {
     pub(crate) fn handle_accepted(&mut self, batch: &Batch) {
         self.writers[batch.host].buffer.drain(..batch.collections.len());
     }
-}
-
-fn plan_outage(now: Duration, rng: &mut StdRng) -> Range<Duration> {
-    let start = now + rng.random_range(UPTIME);
-    start..start + rng.random_range(DOWNTIME)
 }

@@ -121,10 +121,24 @@ impl Observed {
         self.events.entry(name.clone()).or_default()
     }
 
+    /// All events with the id of this one, by time.
+    pub(crate) fn of_id(
+        &self,
+        name: &EventName,
+    ) -> impl Iterator<Item = (&EventName, &EventHistory)> {
+        let first = EventName { at: i64::MIN, ..name.clone() };
+        self.events.range(first..).take_while(|(other, _)| other.has_id_of(name))
+    }
+
+    /// The last event that the data gives for the id of this one, up to its time.
+    pub(crate) fn last_expected(&self, name: &EventName) -> Option<&EventName> {
+        let end = EventName { occurrence: u32::MAX, ..name.clone() };
+        let (last, _) = self.expected.range(..end).next_back()?;
+        last.has_id_of(name).then_some(last)
+    }
+
     /// True if the data gives another level at the time of an event.
     pub(crate) fn is_false(&self, name: &EventName) -> bool {
-        let end = EventName { occurrence: u32::MAX, ..name.clone() };
-        let last = self.expected.range(..end).next_back().filter(|it| it.0.has_id_of(name));
-        name.level != last.map_or(Level::Ok, |(last, _)| last.level)
+        name.level != self.last_expected(name).map_or(Level::Ok, |last| last.level)
     }
 }

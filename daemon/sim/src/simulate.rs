@@ -23,7 +23,7 @@ use crate::scenario;
 /// With this many seeds and all faults, every fault must happen and every invariant be checked.
 const CAMPAIGN_SEEDS: u64 = 100;
 /// Irregularities in data, packets, requests and the receiver that must also happen in a campaign.
-const SIDE_EFFECTS: [&str; 15] = [
+const SIDE_EFFECTS: [&str; 14] = [
     "data-late",
     "data-missing",
     "data-twice",
@@ -36,7 +36,6 @@ const SIDE_EFFECTS: [&str; 15] = [
     "receiver-refusing",
     "receiver-slow",
     "request-abandoned",
-    "request-buffered",
     "request-forwarded",
     "request-lost",
 ];

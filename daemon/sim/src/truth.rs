@@ -168,9 +168,4 @@ impl Truth {
         let later = history.newest.saturating_sub(until).as_secs() / COLLECT_INTERVAL.as_secs();
         history.samples.iter().rev().skip(later as usize).map(|sample| sample.written).sum()
     }
-
-    /// The time of the last sample of each host.
-    pub(crate) fn newest(&self) -> [Duration; HOSTS] {
-        self.hosts.each_ref().map(|history| history.newest)
-    }
 }

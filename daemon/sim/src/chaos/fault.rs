@@ -9,6 +9,7 @@ use model::MemberId;
 use rand::{Rng, RngExt};
 
 use super::{Action, ChaosRun};
+use crate::host::RACKS;
 use crate::network::{LinkQuality, random_below};
 use crate::node::FSYNC;
 use crate::observed::Fault;
@@ -84,12 +85,24 @@ pub(crate) enum FaultKind {
     Subscriptions,
     /// InfluxDB is down, so the writers keep their points.
     Influxdb,
+    /// A rack loses its uplink for minutes, and its writers then send their buffers.
+    Uplink,
     /// All tasks get a new version.
     Edit,
     /// The receiver is slow, failing, hanging or refusing.
     Receiver,
     /// A member is removed and added again later.
     Remove,
+}
+
+impl FaultKind {
+    fn mean_length(self) -> Duration {
+        Duration::from_secs(match self {
+            Self::Edit => 1,
+            Self::Uplink => 90,
+            _ => 25,
+        })
+    }
 }
 
 impl fmt::Display for FaultKind {
@@ -134,10 +147,7 @@ impl ChaosRun<'_> {
             world.say(|| format!("fault: {kind} at m{host}"));
             world.observed.faults.push(Fault { kind, host, from: world.now, to: Duration::MAX });
             self.counts.add(&kind.to_string(), 1);
-            self.undo_later(
-                Duration::from_secs(if kind == FaultKind::Edit { 1 } else { 25 }),
-                undo,
-            );
+            self.undo_later(kind.mean_length(), undo);
         }
     }
 
@@ -241,6 +251,10 @@ impl ChaosRun<'_> {
             FaultKind::Overflow => set_inflows(world, Inflow::Dropped),
             FaultKind::Subscriptions => set_inflows(world, Inflow::Lost(100)),
             FaultKind::Influxdb => world.influxdb.is_down = true,
+            FaultKind::Uplink => {
+                let now = world.now;
+                world.data_mut().fleet.outages[n % RACKS].get_or_insert(now);
+            }
             FaultKind::Edit => {
                 let edit = world.next_version();
                 world.command(n, edit);
@@ -339,6 +353,7 @@ impl ChaosRun<'_> {
             | FaultKind::DroppedData => world.nodes[n].inflow = Inflow::Well,
             FaultKind::Overflow | FaultKind::Subscriptions => set_inflows(world, Inflow::Well),
             FaultKind::Influxdb => world.influxdb.is_down = false,
+            FaultKind::Uplink => world.data_mut().fleet.outages[n % RACKS] = None,
             FaultKind::Edit => {}
             FaultKind::Receiver => world.receiver = Receiver::Well,
             _ => unreachable!("{kind} has a different Undo"),

@@ -11,14 +11,11 @@ use crate::host::HOSTS;
 use crate::node::{since_start, true_time};
 use crate::observed::{EventName, Observed};
 use crate::rules::{self, DELETED_TOPIC};
-use crate::truth::Truth;
 use crate::world::{COMES_AND_GOES, World};
 
 /// Replaces [`PROMPT`] during a fault and the recovery from it: the longest search for a state,
 /// and the time to notice.
 const PROMPT_IN_FAULT: Duration = Duration::from_secs(35);
-/// A handler with `notify` reports a change within this time.
-const REPORTED: Duration = Duration::from_secs(35);
 
 /// Finds the events that are false, missed or late. All must have had time to arrive.
 pub(super) fn cases(observed: &Observed) -> Vec<Case> {
@@ -76,38 +73,41 @@ fn arrival_of(
 }
 
 impl World {
+    /// Returns an event with the right level for each id that has had it for this long.
+    pub(super) fn right_levels(&self, unchanged_for: Duration) -> Vec<EventName> {
+        let Observed { events, expected, .. } = &self.observed;
+        let seen = events.keys().map(|name| (name, Level::Ok, Duration::ZERO));
+        let given = expected.iter().map(|(name, due)| (name, name.level, *due));
+        let mut last = BTreeMap::new();
+        for (name, level, due) in seen.chain(given) {
+            last.insert((&name.topic, &name.id), (EventName { level, ..name.clone() }, due));
+        }
+        last.retain(|_, (name, due)| {
+            &*name.topic != DELETED_TOPIC && *due + unchanged_for < self.now
+        });
+        last.into_values().map(|(name, _)| name).collect()
+    }
+
     /// Checks that the last level that each handler got is the one that follows from the data.
     pub(crate) fn check_levels(&mut self) {
-        let Observed { events, expected, .. } = &self.observed;
-        let mut right = BTreeMap::new();
-        let mut got: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
-        for (name, event) in events {
-            let id = (&name.topic, &name.id);
-            right.insert(id, (EventName { level: Level::Ok, ..name.clone() }, Duration::ZERO));
-            for (handler, arrivals) in &event.arrivals {
-                if &**handler != COMES_AND_GOES {
+        let mut cases = Vec::new();
+        for right in self.right_levels(PROMPT) {
+            let mut last = BTreeMap::new();
+            for (name, event) in self.observed.of_id(&right) {
+                for (handler, arrivals) in &event.arrivals {
                     let arrival = (arrivals[arrivals.len() - 1], name.level);
-                    let last = got.entry(id).or_default().entry(handler).or_insert(arrival);
-                    *last = arrival.max(*last);
+                    let latest = last.entry(&**handler).or_insert(arrival);
+                    *latest = arrival.max(*latest);
                 }
             }
-        }
-        right.extend(
-            expected.iter().map(|(name, due)| ((&name.topic, &name.id), (name.clone(), *due))),
-        );
-        right.retain(|_, (name, due)| &*name.topic != DELETED_TOPIC && *due + PROMPT < self.now);
-        let mut cases = Vec::new();
-        for (id, (name, due)) in &right {
-            let last = got.remove(id).unwrap_or_default();
-            let wrong = last.values().filter(|(_, level)| *level != name.level);
+            last.remove(COMES_AND_GOES);
+            let wrong = last.values().filter(|(_, level)| *level != right.level);
             let arrivals: Vec<_> = wrong.map(|(arrival, _)| *arrival).collect();
-            if !arrivals.is_empty() || (last.is_empty() && name.level != Level::Ok) {
-                cases.push(Case { arrivals, ..Case::new(Deviation::Level, name, self.now) });
-            } else if *due + REPORTED < self.now {
-                cases.extend(self.misreport(name));
+            if !arrivals.is_empty() || (last.is_empty() && right.level != Level::Ok) {
+                cases.push(Case { arrivals, ..Case::new(Deviation::Level, &right, self.now) });
             }
+            self.checks.checked.add("level", 1);
         }
-        self.checks.checked.add("level", right.len() as u64);
         self.judge(cases);
     }
 
@@ -127,7 +127,7 @@ impl World {
                     let error = total as i64 - truths[id].total(host, since_start(time.0)) as i64;
                     let key = (format!("{id}-h{host}"), error);
                     if error != 0 && !self.checks.total_errors.contains(&key) {
-                        let since = true_time(self.checks.totals_checked[host]);
+                        let since = true_time(self.now.saturating_sub(RECOVERY));
                         let name = EventName::critical("total", &key.0, since.0);
                         cases.push(Case::new(Deviation::Total, &name, self.now));
                     }
@@ -135,7 +135,6 @@ impl World {
                 }
             }
         }
-        self.checks.totals_checked = truths.values().next().map(Truth::newest).unwrap_or_default();
         self.checks.total_errors.append(&mut errors);
         self.judge(cases);
     }

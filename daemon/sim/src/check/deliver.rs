@@ -40,7 +40,10 @@ pub(super) fn cases(observed: &Observed) -> Vec<Case> {
 
 fn lost(observed: &Observed, name: &EventName, event: &EventHistory) -> Option<Case> {
     let (stored, _) = event.accepted.filter(|_| !observed.is_false(name))?;
-    let from_here = observed.events.range(name..).take_while(|(other, _)| other.has_id_of(name));
-    let has_got = |handler| from_here.clone().any(|(_, other)| other.is_settled(handler));
+    let has_got = |handler| {
+        let mut settled = observed.of_id(name).filter(|(_, other)| other.is_settled(handler));
+        // The time of an event may come from a wrong clock.
+        settled.any(|(other, history)| other >= name || history.raised > event.raised)
+    };
     (!event.handlers.iter().all(has_got)).then(|| Case::new(Deviation::Lost, name, stored))
 }

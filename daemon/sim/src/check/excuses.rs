@@ -5,11 +5,11 @@
 use std::time::Duration;
 
 use super::case::Case;
-use super::case::Deviation::{
-    False, Late, Level, Lost, Missed, Order, Report, Total, Twice, Unrepeated,
-};
+use super::case::Deviation::{False, Late, Level, Lost, Order, Report, Total, Twice, Unrepeated};
 use crate::chaos::FaultKind::{self, *};
-use crate::observed::Fault;
+use crate::host::COLLECT_INTERVAL;
+use crate::node::true_time;
+use crate::observed::{EventName, Fault};
 use crate::rules::{DEADMAN_INTERVAL, DEADMAN_TOPIC, EDITED_TOPIC, RACK_TOPIC};
 use crate::world::World;
 
@@ -88,15 +88,19 @@ const EXCUSES: &[Excuse] = &[
         faults: &[Power, Overflow, Partition, Tcp, Upgrade],
         applies: |_, _, world| !world.settings.has_influxdb(),
     },
-    // A new window has no history without InfluxDB, or for a host that sends its buffer later
-    // (changes-and-gaps.md).
+    // Without InfluxDB, a window that an edit replaces has to fill anew (changes-and-gaps.md).
     Excuse {
         name: "no-history",
         faults: &[Edit],
-        applies: |case, fault, world| {
-            let is_buffered = case.name.time() < fault.from && fault.from < case.at;
-            &*case.name.topic == EDITED_TOPIC && (is_buffered || !world.settings.has_influxdb())
+        applies: |case, _, world| {
+            &*case.name.topic == EDITED_TOPIC && !world.settings.has_influxdb()
         },
+    },
+    // A gap shows only if the writers collect newer points during it (changes-and-gaps.md).
+    Excuse {
+        name: "brief-gap",
+        faults: &[Subscriptions],
+        applies: |_, fault, _| fault.to < fault.from + COLLECT_INTERVAL + IN_FLIGHT,
     },
     // A task that can read no state starts its totals over (faults.md).
     Excuse {
@@ -116,8 +120,12 @@ pub(super) fn excuse(world: &World, case: &Case) -> Option<&'static str> {
         Level | Report => excuse_level(world, case),
         // After a copy or a read, a task skips a write that its state includes (faults.md).
         _ if counts_only_repeats(world, case) => Some("deadman-by-repeat"),
+        // The same alert has come from a clock that was ahead, and that time has yet to come
+        // (limits.md).
+        Twice if follows_the_future(world, case) => Some("time-ahead"),
         _ => {
-            let mut faults = world.observed.faults.iter().filter(|fault| affects(fault, case));
+            let mut faults =
+                world.observed.faults.iter().filter(|fault| affects(world, fault, case));
             let excuse = faults.find_map(|fault| {
                 let mut of_kind =
                     EXCUSES.iter().filter(|excuse| excuse.faults.contains(&fault.kind));
@@ -128,8 +136,20 @@ pub(super) fn excuse(world: &World, case: &Case) -> Option<&'static str> {
     }
 }
 
-fn affects(fault: &Fault, case: &Case) -> bool {
-    let began = case.name.time().min(case.at);
+fn follows_the_future(world: &World, case: &Case) -> bool {
+    world.observed.of_id(&case.name).any(|(other, event)| {
+        case.name.at < other.at && event.raised.is_some_and(|(raised, _)| raised < case.name.time())
+    })
+}
+
+fn affects(world: &World, fault: &Fault, case: &Case) -> bool {
+    let mut began = case.name.time().min(case.at);
+    if &*case.name.topic == DEADMAN_TOPIC {
+        // A `deadman` that loses its state knows a silent host again only after two counts.
+        let at = true_time(began.saturating_sub(DEADMAN_INTERVAL)).0 - 1;
+        let last = world.observed.last_expected(&EventName { at, ..case.name.clone() });
+        began = last.filter(|last| last.level != alert::Level::Ok).map_or(began, EventName::time);
+    }
     fault.from <= case.at + IN_FLIGHT && began.saturating_sub(fault.to) <= AFTERMATH
 }
 

@@ -16,6 +16,9 @@ use crate::world::World;
 /// The id of these handlers. No other one has `notify`.
 const REPORTING: &str = "notify";
 
+/// They report a change within this time, by their `wait` and `interval`.
+const REPORT_TIME: Duration = Duration::from_secs(35);
+
 /// The topic of each, and its `notify` block.
 const HANDLERS: [(&str, &str); 3] = [
     ("cpu", r#"{"group-by": [], "wait": "4s", "interval": "20s"}"#),
@@ -75,8 +78,15 @@ impl World {
         }
     }
 
+    /// Lets these handlers report the present levels, and checks what the receiver has then.
+    pub(crate) fn check_reports(&mut self) {
+        self.run(REPORT_TIME);
+        let levels = self.right_levels(REPORT_TIME);
+        self.judge(levels.iter().filter_map(|right| self.misreport(right)).collect());
+    }
+
     /// Returns a case if the last message about an alert contradicts its `right` level.
-    pub(super) fn misreport(&self, right: &EventName) -> Option<Case> {
+    fn misreport(&self, right: &EventName) -> Option<Case> {
         HANDLERS.iter().find(|(topic, _)| **topic == *right.topic)?;
         let groups =
             self.observed.told.iter().filter(|((handler, _), _)| handler.topic == right.topic);

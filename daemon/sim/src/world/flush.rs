@@ -38,7 +38,6 @@ impl World {
                     return self.schedule(delay, Happening::Abandoned(batch));
                 }
             }
-            self.network.counts.add("request-buffered", batch.was_buffered(now).into());
         }
     }
 

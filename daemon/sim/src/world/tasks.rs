@@ -90,7 +90,7 @@ impl World {
         self.data_mut().fleet.every = every;
     }
 
-    pub(super) fn data_mut(&mut self) -> &mut Data {
+    pub(crate) fn data_mut(&mut self) -> &mut Data {
         self.data.as_mut().expect("tasks are defined")
     }
 
