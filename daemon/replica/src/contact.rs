@@ -135,6 +135,7 @@ impl Contact {
         if let Some(ran) = self.running.filter(|_| self.is_stalling(now)) {
             self.stall = Some(Stall { times: ran..now, is_witnessed: false });
             self.be_strict_until(now + GRACE);
+            self.compare_soon(now);
             for peer in self.peers.values_mut() {
                 peer.answered = peer.answers(ran).then_some(now);
                 peer.failed = None;

@@ -288,7 +288,7 @@ fn if_all_members_are_behind_the_one_that_missed_least_goes_on() {
 
 #[test]
 fn a_member_that_is_behind_goes_on_when_the_complete_one_dies_or_hangs() {
-    for (is_dead, within) in [(true, 2), (false, 12)] {
+    for (is_dead, within) in [(true, 4), (false, 14)] {
         let mut cluster = Cluster::start(2);
         cluster.write(40, &[1]);
         cluster.hosts[1].is_dead = is_dead;

@@ -84,9 +84,10 @@ pub enum StateReply {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Standing {
     pub is_starting: bool,
-    /// The writes that it got late or not at all.
-    pub missed: u64,
+    /// Its process has stalled for so long that the logs cannot say what it has missed.
     pub has_stalled: bool,
+    /// The writes that it has not got.
+    pub missed: u64,
     /// The writes that it got while its member was cut off. After a minute, the logs no longer say who missed them.
     pub got_apart: Reverse<u64>,
     /// When its state was last started from a disk, or from nothing. Copies inherit this time.

@@ -57,11 +57,13 @@ impl Replica {
             self.next_timer(now).filter(|timer| self.inbox.is_empty() || self.is_trusted(*timer));
         let inputs = self.inbox.first_time().into_iter().chain(timer.map(|timer| timer.at));
         let next = inputs.fold(self.cleared_until, Instant::min);
-        if let Some(blind) =
-            self.blind.take_if(|blind| blind.start < next && blind.end < self.cleared_until)
-        {
+        if let Some(blind) = self.blind.take_if(|blind| blind.start < next) {
             self.move_clock(blind.start, now);
-            self.skip_to(blind.end, SnapshotOrigin::Stall, now);
+            if blind.end < self.cleared_until {
+                self.skip_to(blind.end, SnapshotOrigin::Stall, now);
+            } else {
+                self.cleared_until = blind.start;
+            }
             return self.advance_clock(now);
         }
         self.move_clock(next, now);

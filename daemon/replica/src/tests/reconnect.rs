@@ -94,7 +94,7 @@ fn a_backlog_from_before_the_restart_of_the_source_is_not_handled_again() {
         let mut cluster = Cluster::start(3);
         cluster.hosts[0].is_paused = is_paused;
         cluster.cut = vec![(0, 1), (0, 2)];
-        cluster.write(3, &[1, 2]);
+        cluster.write(30, &[1, 2]);
         cluster.hosts[2] = Host { log: WriteLog::new(10), ..Host::starting(2, cluster.now) };
         cluster.write(3, &[1, 2]);
         cluster.hosts[1].is_dead = true;

@@ -68,7 +68,7 @@ fn the_first_write_of_a_subscription_waits_for_those_that_only_the_others_got() 
         cluster.deliver(1, 4, WriteKind::Subscription);
         cluster.run(gap);
         (0..2).for_each(|n| cluster.deliver(n, 5, WriteKind::Subscription));
-        cluster.run(3 * SECOND / 2);
+        cluster.run(timing::NO_ANSWER + SECOND / 2);
         assert_eq!((cluster.sums(), cluster.copies()), (vec![5; 2], vec![1, 0]), "{gap:?}");
         assert!(!cluster.raised.iter().any(|(_, id)| id == "skip"), "{gap:?}");
     }
@@ -92,7 +92,7 @@ fn idle_members_exchange_nothing() {
     cluster.comparisons = 0;
     cluster.run(60 * SECOND);
     assert_eq!(cluster.comparisons, 0);
-    cluster.write(2, &[1, 2]);
+    cluster.write(4, &[1, 2]);
     assert_eq!(cluster.copies(), [1, 0, 0], "the others have woken it up");
 }
 
