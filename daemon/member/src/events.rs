@@ -38,7 +38,6 @@ use late::RecentDelivery;
 use reports::DueMessages;
 use shared_ids::SharedIds;
 use states::States;
-use tasks::LocalTask;
 
 /// The longest time by which another member may be ahead in receiving the same points.
 const DATA_LAG: Duration = Duration::from_secs(10);
@@ -66,7 +65,8 @@ pub(crate) struct Events {
     pub(crate) topics: SharedTopics,
     pub(crate) states: States,
     pub(crate) handlers: Handlers,
-    tasks: BTreeMap<Str, LocalTask>,
+    /// The local tasks, each with the topics of its inline handlers.
+    tasks: BTreeMap<Str, Vec<Str>>,
     /// Those that were stopped but still have pending events. Until these are done, other members see them as running.
     stopped_tasks: BTreeSet<Str>,
     /// The shared tasks of the cluster that this member has left, until the daemon has stopped them. Their events are
@@ -216,6 +216,7 @@ impl Events {
 
     /// Sets the members that are up, including this one, and which of them are ready. Returns true if this is a change.
     pub(crate) fn set_members(&mut self, members: BTreeMap<MemberId, bool>) -> bool {
+        assert!(members.contains_key(&self.me), "a member is in its own delivery order");
         if members == self.order.members {
             return false;
         }

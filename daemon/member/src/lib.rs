@@ -18,6 +18,7 @@ mod member;
 mod output;
 mod persist;
 pub mod specs;
+mod stall;
 mod view;
 
 #[cfg(test)]
@@ -37,6 +38,7 @@ pub use persist::{
     Damaged, StoreKey, TABLES, Write, WriteNumber, peer_digests, stored_boot, stored_cluster,
     stored_key, stored_member, stored_specs,
 };
+pub use stall::is_stall;
 pub use view::{
     Callee, ClusterView, Cut, MemberView, NextSource, PeerSync, Readiness, ReplicationView,
     SharedId, TaskRun, TaskView, TopicView,

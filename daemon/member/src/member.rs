@@ -79,7 +79,7 @@ impl Member {
         let before = self.now.elapsed;
         self.now = Now { elapsed: before.max(now.elapsed), ..now };
         self.events.set_now(self.now);
-        self.detect_pause(before);
+        self.sync_if_stalled(before);
         let now = self.now.elapsed;
         match input {
             Input::Raise(event) => self.events.raise(event),

@@ -145,7 +145,7 @@ impl Contact {
 
     /// True if the process has stalled, and [`Contact::note_running`] has yet to notice.
     pub(crate) fn is_stalling(&self, now: Instant) -> bool {
-        self.running.is_some_and(|ran| ran + GRACE < now)
+        self.running.is_some_and(|ran| member::is_stall(now.since(ran)))
     }
 
     /// The end of the last stall, or the start of the process.

@@ -8,7 +8,7 @@ use std::time::Duration;
 /// arrival at another member is *late*.
 pub const COMPARE_INTERVAL: Duration = Duration::from_millis(250);
 /// A comparison is good for this long, and a write is under way for no longer among healthy
-/// members. A process that does not run for longer has stalled.
+/// members.
 pub(crate) const GRACE: Duration = Duration::from_secs(1);
 /// The patience with silence: a write is missed if neither it nor another late one comes for this
 /// long, and a member is cut off if no other one answers for this long.

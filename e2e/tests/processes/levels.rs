@@ -39,9 +39,7 @@ fn the_wrong_levels_of_a_member_that_is_gone_are_corrected() {
     });
     members[2].kill();
     until(SOON, "the receiver has the true levels", || {
-        if std::env::var_os("NODATA").is_none() {
-            send_true_points(&members[..2]);
-        } // TEMP
+        send_true_points(&members[..2]);
         let alerts = receiver.alerts();
         let last = ["cold", "hot"].map(|id| alerts.iter().rfind(|alert| alert.id == id));
         let levels = last.map(|alert| alert.map(|alert| alert.level.as_str()));

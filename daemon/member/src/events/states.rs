@@ -83,7 +83,8 @@ impl States {
         let hash = if slot.has_texts { slot.hash(key) } else { 0 };
         if slot.is_ok() {
             self.ok_digest ^= hash;
-            self.ok_count = self.ok_count.saturating_add_signed(change);
+            self.ok_count =
+                self.ok_count.checked_add_signed(change).expect("every OK state was counted");
         } else {
             self.digest ^= hash;
         }

@@ -16,12 +16,6 @@ use crate::output::{Output, Severity};
 /// and it has their reports of the alerts that they were sending.
 const SPREAD_TIME: Duration = Duration::from_secs(1);
 
-#[derive(Debug)]
-pub(super) struct LocalTask {
-    /// The topics of its inline handlers.
-    inline: Vec<Str>,
-}
-
 impl Events {
     pub(crate) fn start_task(&mut self, task: TaskStarted) {
         let TaskStarted { id, inline, version, progress } = task;
@@ -51,7 +45,7 @@ impl Events {
         self.failed.entry(self.me).or_default().remove(&id);
         self.order.put_task(self.me, &id, instance);
         self.stopped_tasks.remove(&id);
-        self.tasks.insert(id.clone(), LocalTask { inline: topics });
+        self.tasks.insert(id.clone(), topics);
         self.drop_retired();
         self.tasks_changed([id]);
     }
@@ -117,14 +111,13 @@ impl Events {
         if self.failed.entry(self.me).or_default().remove(id) {
             self.tasks_changed([]);
         }
-        let Some((id, task)) = self.tasks.get_key_value(id) else { return Vec::new() };
+        let Some((id, topics)) = self.tasks.get_key_value(id) else { return Vec::new() };
         self.stopped_tasks.insert(id.clone());
-        let topics = task.inline.clone();
-        if let Some(mut instance) = self.order.task(self.me, id) {
-            instance.progress.is_stopped = true;
-            self.order.put_task(self.me, id, instance);
-            self.effects.push_back(Effect::TasksChanged);
-        }
+        let topics = topics.clone();
+        let mut instance = self.order.task(self.me, id).expect("each local task is in the order");
+        instance.progress.is_stopped = true;
+        self.order.put_task(self.me, id, instance);
+        self.effects.push_back(Effect::TasksChanged);
         for topic in &topics {
             self.handlers.retire(topic);
             self.hide_unless_running(topic);
@@ -141,7 +134,7 @@ impl Events {
     /// If tasks are spread, it is enough that the task runs anywhere.
     pub(super) fn hide_unless_running(&mut self, topic: &Str) {
         let is_running = |task: &str| match self.tasks.get(task).filter(|_| self.is_running(task)) {
-            Some(local) => local.inline.contains(topic),
+            Some(inline) => inline.contains(topic),
             None => {
                 let mut members = self.order.tasks.get(task).into_iter().flatten();
                 self.spreads_tasks && members.any(|(id, _)| *id != self.me)
@@ -158,7 +151,7 @@ impl Events {
             self.remove_handler(&name);
         }
         let is_retiring = |topic: &Str| self.handlers.has_retired(topic);
-        let is_done = |id: &Str| !self.tasks[id].inline.iter().any(is_retiring);
+        let is_done = |id: &Str| !self.tasks[id].iter().any(is_retiring);
         let done: Vec<Str> = self.stopped_tasks.extract_if(.., is_done).collect();
         for id in &done {
             self.tasks.remove(id);

@@ -12,15 +12,14 @@ use crate::member::{Member, Syncs};
 use crate::output::Severity::{Error, Info, Warn};
 use crate::output::{Done, Output};
 use crate::persist::WriteNumber;
+use crate::stall::is_stall;
 
 /// A member becomes ready after this time even if no sync has succeeded.
 const READY_WAIT: Duration = Duration::from_secs(10);
 /// After a start or a pause, a member sends no alerts until it has synced positions, but waits no longer than this.
 const POSITIONS_WAIT: Duration = Duration::from_secs(2);
-/// A gap of `delay-per-member` between two inputs means that the process was paused, within these limits. An idle
-/// member gets an input every second.
-const MIN_PAUSE: Duration = Duration::from_secs(2);
-const MAX_PAUSE: Duration = Duration::from_secs(3);
+/// Gossip takes no member for down that has stalled for less than this.
+const HARMLESS_STALL: Duration = Duration::from_secs(3);
 /// A drained member resumes work if it is not removed within this time.
 pub(super) const RESUME_AFTER: Duration = Duration::from_mins(1);
 /// A removed member tries for this long to hand over its events, and then drops them.
@@ -94,10 +93,12 @@ impl Member {
         self.sync_with_all();
     }
 
-    /// After a pause, other members may already have sent the alerts that this one is about to send.
-    pub(in crate::member) fn detect_pause(&mut self, last_input: Duration) {
-        let pause = self.config.delay_per_member.clamp(MIN_PAUSE, MAX_PAUSE);
-        if self.now.elapsed >= last_input + pause && !self.peer_ids().is_empty() {
+    /// After a long stall, other members may have sent the alerts that this one is about to send.
+    pub(in crate::member) fn sync_if_stalled(&mut self, last_input: Duration) {
+        let now = self.now.elapsed;
+        let may_be_replaced = now >= last_input + self.config.delay_per_member.min(HARMLESS_STALL);
+        let is_late = |due: Duration| is_stall(now.saturating_sub(due));
+        if may_be_replaced && self.next_timeout().is_some_and(is_late) && !self.peers.is_empty() {
             self.log(Warn, "this member was paused", &[]);
             self.sync_after_absence();
         }
