@@ -101,7 +101,7 @@ async fn tasks(out: &mut Families, app: &App) {
             nodes: task.stats(clock::now()).nodes,
             feed: feed.clone(),
             cpu_seconds: account.total.as_secs_f64(),
-            delay_seconds: replica.delay(clock::elapsed()).as_secs_f64(),
+            delay_seconds: replica.delay(clock::instant()).as_secs_f64(),
             is_behind: replica.is_behind(),
             is_warming_up: task.is_warming_up(),
             left_out: task.dropped().counts().collect(),

@@ -17,8 +17,8 @@ impl Tasks {
         let new: Vec<String> = ids.iter().filter(|id| bytes(id) == 0).cloned().collect();
         self.measure(&new).await;
         let look = |running: &RunningTask| {
-            let now = clock::elapsed();
-            (running.account.cores(now), running.replica.delay(now).as_secs_f64())
+            let now = clock::both();
+            (running.account.cores(now.elapsed), running.replica.delay(now.into()).as_secs_f64())
         };
         let seen = self.runner.look_at(ids, look).await;
         let usages = seen.into_iter().map(|(id, (cpu_cores, delay_seconds))| {

@@ -170,7 +170,7 @@ impl Worker {
     /// Waits until a task has handled the points that are queued now, unless it is held up or late.
     pub(crate) async fn wait_for_points(&self, key: TaskKey) {
         let (ready, released) = oneshot::channel();
-        self.give(Job::Await { key, reader: Reader { since: clock::elapsed(), ready } });
+        self.give(Job::Await { key, reader: Reader { since: clock::instant(), ready } });
         // This fails if the task is gone.
         let _ = released.await;
     }
@@ -286,7 +286,7 @@ impl Loop {
                     running.agents = agents;
                     running.is_saved.set(false);
                 }
-                let now = clock::elapsed();
+                let now = clock::instant();
                 let replica = &mut running.replica;
                 match *supply {
                     Supply::Response(it) => {
@@ -325,7 +325,7 @@ impl Loop {
             }
             Job::Dropped { key } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
-                    running.replica.handle_dropped(clock::elapsed(), &self.host.log().read());
+                    running.replica.handle_dropped(clock::instant(), &self.host.log().read());
                 }
             }
             Job::LevelsChanged { key } => {
@@ -346,7 +346,7 @@ impl Loop {
                 reservation: _reservation,
             } => {
                 if let Some(running) = self.tasks.get_mut(&key).filter(|r| r.run == run) {
-                    running.replica.handle_answer(clock::elapsed(), token, answer);
+                    running.replica.handle_answer(clock::instant(), token, answer);
                     self.run_slice(key);
                 }
             }
@@ -384,12 +384,12 @@ impl Loop {
         let now = clock::both();
         self.stopwatch.start(now.elapsed);
         let host = &*self.host;
-        running.replica.check(now.elapsed, &host.log().read());
+        running.replica.check(now.into(), &host.log().read());
         let has_room = host.has_room(running);
         let takes_points = has_room && running.agents.iter().all(Agent::has_room);
         let limit = if takes_points { running.account.slice } else { 0 };
         let mut has_run = running.replica.step(now, limit, host);
-        let is_held = running.replica.is_held(now.elapsed);
+        let is_held = running.replica.is_held(now.into());
         if is_held {
             running.feed.widen();
         }
@@ -476,7 +476,8 @@ impl Loop {
         } else {
             self.busy.remove(&key);
         }
-        let timeout = running.replica.poll_timeout(clock::both());
+        let timeout =
+            running.replica.poll_timeout(clock::both()).map(|at| at.since(replica::Instant::START));
         if timeout
             .zip(running.timeout)
             .is_none_or(|(new, old)| new.abs_diff(old) > TIMEOUT_PRECISION)

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use e2e::cluster::{all_received, cluster_of, everyone_lists};
 use e2e::program::need;
-use e2e::{Behaviour, Member, Receiver, holds, until};
+use e2e::{Behaviour, Influxd, Member, Receiver, holds, until};
 use serde_json::{Value as Json, json};
 
-use crate::problems::{ROUTES, problems, reported};
+use crate::problems::{ROUTES, follow, problems, put, reported};
 use crate::state::all_warm;
 
 const SOON: Duration = Duration::from_mins(1);
@@ -189,4 +189,29 @@ fn a_broken_receiver_of_problems_causes_no_loop_but_stops_the_heartbeat() {
     });
     // Each of the two members tries each message once a minute, and this has taken less than three.
     assert!(broken.count() <= 2 * 2 * 3, "{} requests", broken.count());
+}
+
+#[test]
+fn a_task_that_has_run_on_no_member_for_a_minute_stops_the_heartbeat() {
+    let Some(influxd) = Influxd::start() else { return };
+    let Some(mut member) = Member::prepare() else { return };
+    let Some(member) = member.set_faulty() else { return };
+    follow(member, &influxd);
+    member.set("[[influxdb]]", "name", "\"old\"").run();
+    member.define("t", "stream|from()|influxDBOut().database('results').cluster('old')");
+    member.stop(SOON);
+
+    let switch = Receiver::start();
+    let clock = put(member, "clock", "0").display().to_string();
+    member.set("[alert]", "heartbeat-url", &format!("{:?}", switch.url("/")));
+    member.set_variable("KAPACITOR_FAULT_CLOCK", &clock);
+    member.set("[[influxdb]]", "name", "\"new\"").run();
+    switch.wait_for(1, SOON);
+    reported(std::slice::from_ref(member), &["task-stopped"], || ());
+    put(member, "clock", "60");
+    holds(Duration::from_mins(1), "no more heartbeat comes", || {
+        if switch.count() == 1 { Ok(()) } else { Err(switch.count().to_string()) }
+    });
+    member.send("PATCH", "/tasks/t", &json!({"status": "disabled"})).expect("disabled");
+    switch.wait_for(2, SOON);
 }

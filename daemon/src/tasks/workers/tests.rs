@@ -92,7 +92,7 @@ fn points(n: i64, bytes: usize, feed: &Feed) -> Points {
     };
     Points {
         write: WriteLog::new(0).add(
-            clock::elapsed(),
+            clock::instant(),
             &("d".into(), "r".into()),
             WriteKind::Local,
             0,

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use engine::TaskKey;
 use model::Str;
+use replica::Instant;
 use tokio::sync::oneshot;
 
 use super::{Job, Loop};
@@ -17,7 +18,7 @@ const MAX_AWAITED_DELAY: Duration = Duration::from_secs(10);
 
 /// A reader that waits for the writes that arrived before `since`.
 pub(crate) struct Reader {
-    pub(super) since: Duration,
+    pub(super) since: Instant,
     pub(super) ready: oneshot::Sender<()>,
 }
 
@@ -81,8 +82,8 @@ impl Loop {
     fn release_readers(&mut self, key: TaskKey, end: TurnEnd) {
         let Some(running) = self.tasks.get_mut(&key) else { return };
         let is_ready = |reader: &mut Reader| {
-            let now = clock::elapsed();
-            let awaited = now.saturating_sub(reader.since)..MAX_AWAITED_DELAY;
+            let now = clock::instant();
+            let awaited = now.since(reader.since)..MAX_AWAITED_DELAY;
             end == TurnEnd::Waiting || !awaited.contains(&running.replica.delay(now))
         };
         for reader in running.readers.extract_if(.., is_ready) {
