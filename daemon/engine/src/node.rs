@@ -370,8 +370,8 @@ pub(crate) trait RunningNode: Send {
     /// See [`crate::Task::set_sending`].
     fn sending_changed(&mut self, _out: &mut Out<'_>) {}
 
-    /// See [`crate::Task::recheck_levels`].
-    fn recheck_levels(&mut self) {}
+    /// See [`crate::Task::compare_levels`].
+    fn compare_levels(&mut self, _: &::alert::TopicLevels, _: crate::Agreement, _: &mut Out<'_>) {}
 
     /// See [`crate::Task::forget_group`].
     fn forget_group(&mut self, _id: &str, _out: &mut Out<'_>) {}
@@ -394,6 +394,11 @@ pub(crate) trait RunningNode: Send {
     /// For `influxDBOut`, which is called `node`: a failure that only the host can see.
     fn failure(&self, _node: &Str) -> Option<Failure> {
         None
+    }
+
+    /// See [`crate::Task::counts_fewer`].
+    fn counts_fewer(&self) -> bool {
+        false
     }
 
     /// True for a window that has not emitted a full period yet.

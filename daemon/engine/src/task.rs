@@ -11,6 +11,7 @@ mod dropped;
 mod failure;
 mod forget;
 mod history;
+mod levels;
 mod outline;
 mod snapshot;
 mod stats;
@@ -28,6 +29,7 @@ pub use self::clock_step::ClockStep;
 pub use self::dropped::{DropReason, Dropped, DroppedSeries};
 pub(crate) use self::failure::FailedMessages;
 pub use self::failure::Failure;
+pub use self::levels::Agreement;
 pub use self::outline::{NodeActivity, NodeOutline};
 use self::stats::Throughput;
 pub use self::stats::{EdgeStats, NodeStats, TaskStats};
@@ -356,6 +358,13 @@ impl Task {
     pub fn poll_timeout(&self) -> Option<Time> {
         let timers = self.graph.slots.iter().filter_map(|slot| slot.node.wakes_at());
         timers.chain(self.next_release()).min()
+    }
+
+    /// True if a `stats` node that is due at this time has counted fewer points than in its last
+    /// interval, so that a `deadman` may be about to fire.
+    pub fn counts_fewer(&self, time: Time) -> bool {
+        let mut nodes = self.graph.slots.iter().map(|slot| &slot.node);
+        nodes.any(|node| node.counts_fewer() && node.wakes_at().is_some_and(|due| due <= time))
     }
 
     /// The wall-clock time at which the next held points go on, if there are any.

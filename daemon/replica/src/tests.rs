@@ -1,8 +1,8 @@
 //! A few replicas of one task, with calls that take no time. The simulator has a network with faults.
 
 mod catch_up;
+mod late;
 mod reconnect;
-mod stall;
 mod write_log;
 
 use std::collections::BTreeMap;
@@ -139,6 +139,14 @@ impl Cluster {
         host.replica.handle_points(Points { write, points, bytes: 0 });
     }
 
+    /// The write reaches the host, but does not fit into the queue of its task.
+    fn overflow(&mut self, n: usize, number: u64) {
+        let Host { replica, log, .. } = &mut self.hosts[n];
+        let print = fingerprint(&dbrp(), 0, body(number).as_bytes());
+        log.add(self.now, &dbrp(), WriteKind::Cluster, print);
+        replica.handle_dropped(self.now, log);
+    }
+
     fn answers(&self, n: usize) -> bool {
         !self.hosts[n].is_paused && !self.hosts[n].is_dead
     }
@@ -191,7 +199,7 @@ impl Cluster {
                     Output::Effect(Effect::Raise { body, .. }) => {
                         self.raised.push((n, body.id.to_string()));
                     }
-                    Output::Load => self.hosts[n].replica.handle_loaded(self.now, None),
+                    Output::Load => self.hosts[n].replica.handle_loaded(at(self.now), None),
                     Output::Copied => self.hosts[n].copies += 1,
                     Output::Tell(Input::TaskConfirmed(_, it)) => {
                         self.hosts[n].confirmations.push(it);
@@ -266,23 +274,6 @@ fn a_member_that_misses_writes_raises_nothing_and_ends_with_the_state_of_the_oth
 }
 
 #[test]
-fn a_paused_member_does_not_compute_on_its_backlog() {
-    for (hosts, seconds) in [(2, 2), (2, 20), (3, 3)] {
-        let mut cluster = Cluster::start(hosts);
-        let all = (0..hosts).collect::<Vec<_>>();
-        cluster.hosts[0].is_paused = true;
-        cluster.write(seconds, &all[1..]);
-        cluster.hosts[0].is_paused = false;
-        (4..=cluster.written)
-            .rev()
-            .for_each(|number| cluster.deliver(0, number, WriteKind::Cluster));
-        cluster.write(3, &all);
-        assert_eq!((cluster.sums(), &cluster.raised[..]), (vec![cluster.written; hosts], &[][..]));
-        assert_eq!(cluster.copies()[..2], [1, 0]);
-    }
-}
-
-#[test]
 fn if_all_members_are_behind_the_one_that_missed_least_goes_on() {
     let mut cluster = Cluster::start(3);
     for (number, to) in [(4, [1, 2]), (5, [1, 2]), (6, [0, 1]), (7, [0, 2]), (8, [0, 2])] {
@@ -293,21 +284,6 @@ fn if_all_members_are_behind_the_one_that_missed_least_goes_on() {
     cluster.written = 8;
     cluster.write(5, &[0, 1, 2]);
     assert_eq!((cluster.sums(), cluster.copies()), (vec![12; 3], vec![1, 1, 0]));
-}
-
-#[test]
-fn if_all_members_stall_one_goes_on_and_the_others_copy_it() {
-    let mut cluster = Cluster::start(3);
-    cluster.now = cluster.now + 3 * SECOND;
-    cluster.written = 6;
-    for (n, backlog) in [[6, 4, 5], [5, 6, 4], [4, 6, 5]].into_iter().enumerate() {
-        for number in backlog {
-            cluster.deliver(n, number, WriteKind::Cluster);
-        }
-    }
-    cluster.write(3, &[0, 1, 2]);
-    assert_eq!((cluster.sums(), cluster.copies()), (vec![9; 3], vec![0, 1, 1]));
-    assert!(!cluster.raised.iter().any(|(_, id)| id == "skip"), "it has sorted its backlog");
 }
 
 #[test]
@@ -427,10 +403,7 @@ fn a_copy_includes_the_writes_that_were_dropped_during_the_search() {
     let mut cluster = Cluster::start(3);
     // Host 0 drops two writes. Host 1, which it asks first, never gets the second one.
     for (number, to) in [(4, [1, 2].as_slice()), (5, &[2])] {
-        let Host { replica, log, .. } = &mut cluster.hosts[0];
-        let print = fingerprint(&dbrp(), 0, body(number).as_bytes());
-        log.add(cluster.now, &dbrp(), WriteKind::Cluster, print);
-        replica.handle_dropped(cluster.now, log);
+        cluster.overflow(0, number);
         for n in to {
             cluster.deliver(*n, number, WriteKind::Cluster);
         }

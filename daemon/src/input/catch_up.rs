@@ -1,12 +1,14 @@
 //! Reads the points that tasks lack from InfluxDB. [`replica::Replica`] decides which those are.
 //!
-//! Requests that come close together are served in one [`round`], which reads each measurement once. [`probe`] finds
-//! the gaps of running tasks.
+//! Requests for the same measurements that come close together are served in one [`round`].
+//! [`probe`] finds the gaps of running tasks.
 
+pub(crate) mod attempt;
 mod budget;
 pub(crate) mod probe;
 mod round;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,7 +20,8 @@ use replica::{Dbrp, Read, Slice, TaskSpec};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep};
 
-use self::round::Round;
+use self::attempt::Attempts;
+use self::round::{Hanging, Round};
 use super::subscriptions::Subscriptions;
 use crate::influxdb::InfluxDbs;
 use crate::system::clock;
@@ -37,6 +40,7 @@ pub(crate) struct Reader {
     subscriptions: Arc<Subscriptions>,
     /// Slices grow or shrink to about this many points.
     slice_points: usize,
+    attempts: Attempts,
     short: Lane,
     long: Lane,
 }
@@ -68,11 +72,18 @@ impl Reader {
         influxdbs: Arc<InfluxDbs>,
         subscriptions: Arc<Subscriptions>,
         memory_limit: usize,
+        attempts: Attempts,
     ) -> Self {
         let slice_points =
             (memory_limit / BYTES_PER_SLICE_POINT).clamp(SLICE_POINTS.0, SLICE_POINTS.1);
-        let (short, long) = Default::default();
-        Self { influxdbs, subscriptions, slice_points, short, long }
+        Self {
+            influxdbs,
+            subscriptions,
+            slice_points,
+            attempts,
+            short: Lane::default(),
+            long: Lane::default(),
+        }
     }
 
     /// The InfluxDBs whose subscriptions bring the points of this database.
@@ -89,6 +100,9 @@ impl Reader {
         read: Read,
         open: &mut Option<Reading>,
     ) -> Slice {
+        if self.attempts.is_suspect(read.from, clock::now()) {
+            return Slice::Failed("the member crashed while it was reading them".to_owned());
+        }
         let mut reading = open.take().filter(|it| it.read == read).unwrap_or_else(|| {
             let (sender, slices) = mpsc::channel(1);
             let dbrps = spec.settings.dbrps.clone();
@@ -122,7 +136,25 @@ impl Reader {
             }
             let mut requests = std::mem::take(&mut *lane.waiting.lock());
             self.shorten(&mut requests).await;
-            Round::new(self, requests).run().await;
+            let mut hanging = Hanging::new();
+            for requests in into_rounds(requests) {
+                Round::new(self, requests, &mut hanging).run().await;
+            }
         }
     }
+}
+
+/// Groups requests by their measurements, earliest first. Tasks with few series read furthest
+/// back, so they do not wait for large ones.
+fn into_rounds(requests: Vec<Request>) -> Vec<Vec<Request>> {
+    let mut groups = BTreeMap::<_, Vec<Request>>::new();
+    for request in requests {
+        groups
+            .entry(budget::measurements(&request.dbrps, &request.wanted))
+            .or_default()
+            .push(request);
+    }
+    let mut rounds: Vec<_> = groups.into_values().collect();
+    rounds.sort_by_key(|round| round.iter().map(|request| request.read.from).min());
+    rounds
 }

@@ -1,19 +1,25 @@
-//! The queue in front of one task, bounded in bytes.
+//! The queue in front of one task. All queues share one budget of memory.
 //!
-//! Points are queued at once, so that all tasks get writes in the same order. Their writer then waits for full queues,
-//! at most one second in total. A queue that has been full for that long drops points until it is half empty. Dropped
-//! points are counted and logged. A slow task never blocks the others.
+//! Points are queued at once, so that all tasks get writes in the same order. When a queue gets
+//! full, its writers wait, but only for a second, so a slow task never blocks the others. It may
+//! then grow until it takes as much as the budget has left, which keeps room for shorter queues
+//! (Choudhury and Hahne, "Dynamic queue length thresholds"). Beyond that it drops points until its
+//! task has nearly drained it. The task then repairs one gap, and has room for live points.
 
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// Bytes of points that may wait for one task.
+use crate::system::memory::Share;
+
+/// A queue with more bytes than this is full, however much memory there is.
 pub(crate) const QUEUE_BYTES: usize = 8 << 20;
 
-/// Bytes of points that may wait while a task is held, for example to copy its state.
-const HELD_BYTES: usize = 16 * QUEUE_BYTES;
+/// A queue that has been full for this long drops points, so that its task returns to the present.
+pub(crate) const MAX_FULL: Duration = Duration::from_mins(2);
 
 /// How long a writer waits for full queues.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -26,9 +32,27 @@ pub(crate) enum Admission {
     Dropped,
 }
 
+/// The memory of all queues. A point counts once for each task that waits for it.
+#[derive(Debug)]
+struct Budget {
+    limit: usize,
+    used: AtomicUsize,
+}
+
+impl Budget {
+    const fn new(limit: usize) -> Self {
+        Self { limit, used: AtomicUsize::new(0) }
+    }
+
+    fn left(&self) -> usize {
+        self.limit.saturating_sub(self.used.load(Ordering::Relaxed))
+    }
+}
+
 /// The queue accounting that writers and the worker share.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Feed {
+    budget: &'static Budget,
     queue: Mutex<Queue>,
     drained: Notify,
 }
@@ -38,26 +62,44 @@ struct Queue {
     bytes: usize,
     /// The size of the last write. One write always fits.
     last: usize,
-    is_widened: bool,
     full_since: Option<Duration>,
     is_dropping: bool,
     dropped: u64,
     released_bytes: u64,
 }
 
-impl Queue {
-    fn is_full(&self) -> bool {
-        self.bytes > self.last.max(if self.is_widened { HELD_BYTES } else { QUEUE_BYTES })
+impl Default for Feed {
+    fn default() -> Self {
+        static BUDGET: LazyLock<Budget> =
+            LazyLock::new(|| Budget::new(Share::WaitingPoints.bytes()));
+        Self::within(&BUDGET)
+    }
+}
+
+impl Drop for Feed {
+    fn drop(&mut self) {
+        self.release(self.waiting());
     }
 }
 
 impl Feed {
+    fn within(budget: &'static Budget) -> Self {
+        Self { budget, queue: Mutex::default(), drained: Notify::new() }
+    }
+
+    /// The bytes above which the queue is full.
+    fn capacity(&self) -> usize {
+        QUEUE_BYTES.min(self.budget.left())
+    }
+
     /// Reserves `bytes` for this many points, unless they must be dropped. `now` is monotonic.
     pub(crate) fn admit(&self, bytes: usize, points: usize, now: Duration) -> Admission {
         let mut queue = self.queue.lock();
-        if !queue.is_dropping && queue.full_since.is_some_and(|at| at + WRITE_TIMEOUT <= now) {
+        let full_for = now.saturating_sub(queue.full_since.unwrap_or(now));
+        let patience = if queue.bytes > self.budget.left() { WRITE_TIMEOUT } else { MAX_FULL };
+        if !queue.is_dropping && full_for >= patience {
             queue.is_dropping = true;
-            let text = "queue of the task is full, dropping points until it is half empty";
+            let text = "the queue of a task is full: dropping its points until it has drained";
             tracing::warn!(service = "tasks", waiting = queue.bytes, "{text}");
         }
         if queue.is_dropping {
@@ -66,8 +108,12 @@ impl Feed {
         }
         queue.bytes += bytes;
         queue.last = bytes;
-        queue.full_since = queue.full_since.or(Some(now)).filter(|_| queue.is_full());
-        if queue.is_full() { Admission::Full } else { Admission::Queued }
+        self.budget.used.fetch_add(bytes, Ordering::Relaxed);
+        if queue.bytes <= queue.last.max(self.capacity()) {
+            return Admission::Queued;
+        }
+        queue.full_since.get_or_insert(now);
+        if full_for < WRITE_TIMEOUT { Admission::Full } else { Admission::Queued }
     }
 
     /// Waits until the queue is no longer full.
@@ -81,27 +127,21 @@ impl Feed {
         }
     }
 
-    /// Lets more points wait, until the task has caught up with them.
-    pub(crate) fn widen(&self) {
-        self.update(|queue| queue.is_widened = true);
+    /// True if the queue is about to drop points for lack of memory.
+    pub(crate) fn is_running_out(&self) -> bool {
+        self.waiting() > self.budget.left() / 4 * 3
     }
 
     /// Releases a reservation after the task has processed the points.
     pub(crate) fn release(&self, bytes: usize) {
-        self.update(|queue| {
-            queue.bytes -= bytes;
-            queue.released_bytes += bytes as u64;
-            if queue.bytes <= QUEUE_BYTES / 2 {
-                queue.is_dropping = false;
-                queue.is_widened = false;
-            }
-        });
-    }
-
-    fn update(&self, change: impl FnOnce(&mut Queue)) {
         let mut queue = self.queue.lock();
-        change(&mut queue);
-        if !queue.is_full() && queue.full_since.take().is_some() {
+        queue.bytes -= bytes;
+        queue.released_bytes += bytes as u64;
+        self.budget.used.fetch_sub(bytes, Ordering::Relaxed);
+        if queue.bytes <= self.capacity() / 8 {
+            queue.is_dropping = false;
+        }
+        if queue.bytes <= queue.last.max(self.capacity()) && queue.full_since.take().is_some() {
             self.drained.notify_waiters();
         }
     }
@@ -130,18 +170,38 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_queue_that_stays_full_drops_until_it_has_drained_to_half() {
-        let feed = Feed::default();
+    fn a_queue_that_stays_full_lets_its_writers_go_and_later_drops_until_it_has_drained() {
+        static BUDGET: Budget = Budget::new(usize::MAX);
+        let feed = Feed::within(&BUDGET);
         let at = Duration::from_millis;
         assert_eq!(feed.admit(QUEUE_BYTES - 2, 1, at(0)), Queued);
         assert_eq!([feed.admit(3, 1, at(0)), feed.admit(1, 1, at(999))], [Full, Full]);
         assert_eq!(feed.room().now_or_never(), None);
-        assert_eq!(feed.admit(2, 7, at(1000)), Dropped);
-        feed.release(QUEUE_BYTES / 4);
-        assert_eq!(feed.admit(2, 3, at(1001)), Dropped, "still more than half");
-        feed.release(QUEUE_BYTES / 4 + 2);
-        assert_eq!((feed.admit(2, 1, at(1002)), feed.dropped()), (Queued, 10));
-        assert_eq!(feed.released(), QUEUE_BYTES as u64 / 2 + 2, "dropped points do not count");
+        assert_eq!(feed.admit(2, 1, at(1000)), Queued);
+        assert_eq!(feed.admit(2, 7, MAX_FULL), Dropped);
+        feed.release(QUEUE_BYTES / 2);
+        assert_eq!(feed.admit(2, 3, MAX_FULL), Dropped);
+        feed.release(QUEUE_BYTES / 2);
+        assert_eq!((feed.admit(2, 1, MAX_FULL), feed.dropped()), (Queued, 10));
+        assert_eq!(feed.released(), QUEUE_BYTES as u64, "dropped points do not count");
+    }
+
+    #[test]
+    fn stuck_tasks_stay_within_the_budget_and_leave_room_for_one_that_keeps_up() {
+        static BUDGET: Budget = Budget::new(10_000);
+        for count in [1, 3, 20] {
+            let stuck: Vec<_> = (0..count).map(|_| Feed::within(&BUDGET)).collect();
+            let quick = Feed::within(&BUDGET);
+            for now in (0..100).map(Duration::from_secs) {
+                for feed in &stuck {
+                    feed.admit(100 / count, 1, now);
+                }
+                assert_eq!([quick.admit(50, 1, now), quick.admit(50, 1, now)], [Queued; 2]);
+                quick.release(100);
+            }
+            assert!(stuck.iter().all(|feed| feed.dropped() > 0), "{count}");
+        }
+        assert_eq!(BUDGET.left(), 10_000);
     }
 
     #[test]

@@ -6,6 +6,7 @@
 
 mod account;
 mod crash;
+mod levels;
 mod log;
 mod running;
 mod turns;
@@ -40,6 +41,12 @@ use crate::input::write_log::SharedLog;
 use crate::system::clock;
 use crate::system::panics::{self, Panic};
 
+/// A task may run out of turn for this long to finish a write, so that it can be copied.
+const FINISH_WRITE: Duration = Duration::from_millis(10);
+
+/// Gaps of a task that are closer to each other than this are reported as one.
+const SAME_GAP: model::Duration = model::Duration::from_secs(300);
+
 /// A wake-up time that moves by less than this stays as it is.
 const TIMEOUT_PRECISION: Duration = Duration::from_millis(1);
 
@@ -70,8 +77,8 @@ pub(crate) enum Job {
     Points { key: TaskKey, points: Points },
     /// The feed of a task has dropped points.
     Dropped { key: TaskKey },
-    /// See [`member::Output::LevelsChanged`].
-    LevelsChanged { key: TaskKey },
+    /// See [`member::Output::CompareLevels`].
+    CompareLevels(Arc<alert::TopicLevels>),
     /// See [`engine::Task::forget_group`].
     ForgetGroup { key: TaskKey, node: Str, group: Str },
     /// The result of a request, and the memory reserved for it.
@@ -221,6 +228,8 @@ struct Loop {
     /// The tasks that get a turn in the next round.
     busy: BTreeSet<TaskKey>,
     round: Round,
+    /// The tasks have been given all writes up to this number.
+    distributed: u64,
     stopwatch: Stopwatch,
     /// See [`Load::idle`].
     idle: Duration,
@@ -242,6 +251,7 @@ impl Loop {
             tasks: RunningTasks::new(),
             busy: BTreeSet::new(),
             round: Round::default(),
+            distributed: 0,
             stopwatch: Stopwatch::default(),
             idle: Duration::ZERO,
             timeouts: BTreeSet::new(),
@@ -286,11 +296,11 @@ impl Loop {
                     running.agents = agents;
                     running.is_saved.set(false);
                 }
-                let now = clock::instant();
+                let now = clock::both();
                 let replica = &mut running.replica;
                 match *supply {
                     Supply::Response(it) => {
-                        replica.handle_response(clock::both(), it, &self.host.log().read());
+                        replica.handle_response(now, it, &self.host.log().read());
                     }
                     Supply::Loaded(state) => replica.handle_loaded(now, state.map(|it| *it)),
                     Supply::Slice(slice) => replica.handle_slice(slice),
@@ -298,11 +308,11 @@ impl Loop {
                 self.run_slice(key);
             }
             Job::Serve { key, from, request, last, served } => {
-                while self.run_slice(key) && request.needs.is_some() {}
-                if let Some(running) = self.tasks.get_mut(&key).filter(|_| request.needs.is_some())
+                let deadline = clock::elapsed() + FINISH_WRITE;
+                while self.run_slice(key)
+                    && clock::elapsed() < deadline
+                    && self.tasks.get(&key).is_some_and(|running| running.replica.is_within_write())
                 {
-                    running.replica.finish_write(clock::both(), &*self.host);
-                    self.settle(key);
                 }
                 let Some(running) = self.tasks.get_mut(&key) else {
                     return served(Err(StateReply::Absent));
@@ -326,13 +336,10 @@ impl Loop {
             Job::Dropped { key } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
                     running.replica.handle_dropped(clock::instant(), &self.host.log().read());
+                    self.busy.insert(key);
                 }
             }
-            Job::LevelsChanged { key } => {
-                if let Some(running) = self.tasks.get_mut(&key) {
-                    running.replica.handle_levels_changed();
-                }
-            }
+            Job::CompareLevels(levels) => self.compare_levels(&levels),
             Job::ForgetGroup { key, node, group } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
                     running.replica.forget_group(clock::now(), &node, &group, &*self.host);
@@ -384,22 +391,25 @@ impl Loop {
         let now = clock::both();
         self.stopwatch.start(now.elapsed);
         let host = &*self.host;
-        running.replica.check(now.into(), &host.log().read());
+        {
+            let log = host.log().read();
+            running.replica.check(now.into(), &log);
+            running.replica.wait_for_writes_after(self.distributed, &log);
+        }
+        if running.replica.is_catching_up() && running.feed.is_running_out() {
+            running.replica.handle_full();
+        }
         let has_room = host.has_room(running);
         let takes_points = has_room && running.agents.iter().all(Agent::has_room);
         let limit = if takes_points { running.account.slice } else { 0 };
         let mut has_run = running.replica.step(now, limit, host);
-        let is_held = running.replica.is_held(now.into());
-        if is_held {
-            running.feed.widen();
-        }
-        let may_compute = !is_held || running.replica.is_catching_up();
+        let may_compute = !running.replica.is_quiet() || running.replica.is_catching_up();
         if may_compute && has_room && !running.agents.is_empty() && running.task().has_room() {
             for agent in &mut running.agents {
                 let said = agent.take();
                 if !said.is_empty() {
                     has_run = true;
-                    running.replica.handle_agent(now.wall, &agent.node, said, host);
+                    running.replica.handle_agent(&agent.node, said, host);
                 }
             }
         }
@@ -434,6 +444,7 @@ impl Loop {
                 Effect::Raise { topic, body } => {
                     raised.push(Event { version: running.version, ..Event::new(topic, body) });
                 }
+                Effect::Correct(correction) => self.host.tell(Input::Correct(correction)),
                 Effect::Inhibited { topic, body } => self.host.inhibited(&topic, body),
                 Effect::Loopback { database, retention_policy, points } => {
                     LoopbackPoints { database, retention_policy, points }.add_to(&mut written);
@@ -520,12 +531,16 @@ impl RunningTask {
             Output::Ask(ask) => self.need(Need::Ask(ask)),
             Output::Load => self.need(Need::Load),
             Output::Read(read) => self.need(Need::Read(read)),
+            Output::Probe => host.log().write().request_probe(&self.replica.spec().settings.dbrps),
             Output::Gap(gap) => {
                 let from = gap.from;
                 let until = gap.until;
                 let why = &gap.why;
-                tracing::warn!(service = "tasks", task = %self.id(), %from, %until, why, "failed to read missed points from InfluxDB");
-                self.gap = Some(Box::new(gap));
+                tracing::warn!(service = "tasks", task = %self.id(), %from, %until, why, "the task goes on without some points");
+                let earlier =
+                    self.gap.take().filter(|earlier| from.since(earlier.until) < SAME_GAP);
+                let from = earlier.map_or(from, |earlier| earlier.from.min(from));
+                self.gap = Some(Box::new(replica::Gap { from, ..gap }));
             }
             Output::Tell(input) => host.tell(input),
             Output::Copied => host.copied(self),

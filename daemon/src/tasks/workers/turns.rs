@@ -104,9 +104,11 @@ impl Loop {
     }
 
     fn take_jobs(&mut self, inbox: &Receiver<Job>) {
+        let distributed = self.host.log().distributed();
         for job in inbox.try_iter() {
             self.take_guarded(job);
         }
+        self.distributed = distributed;
     }
 
     /// Gives the tasks whose timeouts are due a turn in the next round.
