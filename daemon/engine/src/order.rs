@@ -6,6 +6,7 @@
 
 mod cadence;
 mod holding;
+mod output;
 mod recent;
 mod series;
 mod stamp;
@@ -19,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use self::cadence::NEVER;
 pub(crate) use self::holding::Held;
 use self::holding::{Holding, Lane};
+pub(crate) use self::output::Output;
 pub(crate) use self::series::Lag;
 use self::stamp::Occurrences;
 pub(crate) use self::stamp::Stamp;
@@ -79,14 +81,6 @@ pub(crate) struct Policy {
     pub(crate) max_bytes: usize,
 }
 
-/// What a stage has for its node.
-pub(crate) enum Output {
-    Message(Message, Marks),
-    Dropped(Message, DropReason),
-    /// The clock of this group's writer was set back by so much.
-    Rewind(Group, Duration),
-}
-
 /// The part of a stage that a snapshot contains.
 #[derive(Clone, Default)]
 pub(crate) struct StageState {
@@ -94,19 +88,22 @@ pub(crate) struct StageState {
     /// Points that are too far ahead of the clock are compared only with each other.
     ahead: Groups<Timeline>,
     holding: Holding,
+    outputs: VecDeque<Output>,
+    /// When the outputs were due that the node has left for its next time slice.
+    outputs_due: Time,
 }
 
-codec!(StageState { timelines, ahead, holding });
+codec!(StageState { timelines, ahead, holding, outputs, outputs_due });
 
 /// Orders the messages of one edge.
 ///
 /// After [`Stage::handle_data`], [`Stage::handle_signal`] and [`Stage::handle_timeout`], call
-/// [`Stage::poll_output`] until it returns `None`. Times are those of the wall clock.
+/// [`Stage::poll_output`] until it returns `None`. After a timeout, that may wait until the next
+/// message comes. Times are those of the wall clock.
 pub(crate) struct Stage {
     pub(crate) policy: Policy,
     pub(crate) state: StageState,
     occurrences: Occurrences,
-    outputs: VecDeque<Output>,
     /// It has delayed points in order to combine series.
     has_waited: bool,
     /// The current minute of the wall clock, and the bytes of its stale points.
@@ -136,7 +133,6 @@ impl Stage {
             policy,
             state: StageState::default(),
             occurrences: Occurrences::default(),
-            outputs: VecDeque::new(),
             has_waited: false,
             stale_minute: Time(0),
             stale_bytes: 0,
@@ -152,9 +148,10 @@ impl Stage {
     /// returns false, call [`Stage::handle_data`].
     #[inline]
     pub(crate) fn admit_next(&mut self, now: Time, group: &Group, stamp: Stamp) -> bool {
-        let Self { policy, state: StageState { timelines, holding, .. }, .. } = self;
+        let Self { policy, state: StageState { timelines, holding, outputs, .. }, .. } = self;
         let is_admitted = stamp.time <= now.plus(policy.max_ahead)
             && !holding.has(group)
+            && outputs.is_empty()
             && timelines
                 .entry(group, || Timeline::new(stamp.series))
                 .admit_next(now, stamp, policy);
@@ -166,7 +163,7 @@ impl Stage {
 
     /// Returns true if the data is in order, and goes on at once. There is no output then.
     pub(crate) fn handle_data(&mut self, now: Time, mut arrival: Arrival<'_>) -> bool {
-        let Self { policy, state: StageState { timelines, ahead, holding }, .. } = self;
+        let Self { policy, state: StageState { timelines, ahead, holding, .. }, .. } = self;
         let Arrival { group, stamp: Stamp { series, time, .. }, .. } = arrival;
         if policy.role.is_first {
             self.occurrences.number(&mut arrival.stamp);
@@ -221,12 +218,14 @@ impl Stage {
 
     /// When the next points are due.
     pub(crate) fn poll_timeout(&self) -> Option<Time> {
-        self.state.holding.next_due()
+        let StageState { holding, outputs, outputs_due, .. } = &self.state;
+        if outputs.is_empty() { holding.next_due() } else { Some(*outputs_due) }
     }
 
     /// Releases the points of one lane that are due at [`Stage::poll_timeout`], even if it is
     /// earlier than that.
     pub(crate) fn handle_timeout(&mut self, now: Time) {
+        self.state.outputs_due = self.poll_timeout().unwrap_or(now);
         let Some((group, lane, mut up_to)) = self.state.holding.pop_deadline() else { return };
         loop {
             self.release(now, &group, lane, up_to);
@@ -239,16 +238,21 @@ impl Stage {
         }
     }
 
+    pub(crate) fn has_output(&self) -> bool {
+        !self.state.outputs.is_empty()
+    }
+
     pub(crate) fn poll_output(&mut self) -> Option<Output> {
-        let output = self.outputs.pop_front();
+        let output = self.state.outputs.pop_front();
         if output.is_none() {
-            self.outputs.shrink_to_fit();
+            self.state.outputs.shrink_to_fit();
         }
         output
     }
 
     /// Moves all deadlines, after a downtime or a step of the clock.
     pub(crate) fn postpone(&mut self, by: Duration) {
+        self.state.outputs_due = self.state.outputs_due.plus(by);
         self.state.holding.postpone(by);
     }
 
@@ -302,7 +306,7 @@ impl Stage {
         {
             self.forget(group);
         }
-        self.outputs.push_back(Output::Message(message, Marks::default()));
+        self.state.outputs.push_back(Output::Message(message, Marks::default()));
     }
 
     fn admit(&mut self, now: Time, group: &Group, held: Held) {
@@ -322,12 +326,12 @@ impl Stage {
                 Output::Dropped(held.message, DropReason::Stale)
             }
             Verdict::Restart { rewind, mut kept } => {
-                self.outputs.extend(rewind.map(|by| Output::Rewind(group.clone(), by)));
+                self.state.outputs.extend(rewind.map(|by| Output::Rewind(group.clone(), by)));
                 kept.push(held);
                 return self.restart(now, group, kept);
             }
         };
-        self.outputs.push_back(output);
+        self.state.outputs.push_back(output);
     }
 
     /// Keeps a point in case its series begins anew with it, unless a large import is under way.

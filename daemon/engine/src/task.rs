@@ -16,6 +16,7 @@ mod outline;
 mod snapshot;
 mod stats;
 mod succession;
+mod time_slice;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -33,6 +34,7 @@ pub use self::levels::Agreement;
 pub use self::outline::{NodeActivity, NodeOutline};
 use self::stats::Throughput;
 pub use self::stats::{EdgeStats, NodeStats, TaskStats};
+pub(crate) use self::time_slice::TimeSlice;
 use crate::effect::{Answer, Effect, Token};
 use crate::graph::{Graph, Slot};
 use crate::message::GroupedPoint;
@@ -45,9 +47,6 @@ use crate::udf::FromAgent;
 
 /// One in this many points is timed through all nodes, for `avg_exec_time_ns`.
 const TIMED_EVERY: u64 = 256;
-
-/// How long a task may process points before it yields to other tasks.
-const TIME_SLICE: Elapsed = Elapsed::from_millis(100);
 
 /// Messages that may wait in a task's inboxes before it stops accepting points. The original's edges
 /// hold as many.
@@ -269,10 +268,10 @@ impl Task {
         self.graph.begin_call(now);
         self.first_input.get_or_insert(now);
         self.preview(now, points);
-        let until = world.clock() + TIME_SLICE;
+        let mut slice = TimeSlice::begin(world);
         let mut done = 0;
         for point in points {
-            if done % 8 == 7 && world.clock() > until {
+            if slice.is_over(world) {
                 break;
             }
             done += 1;
@@ -336,7 +335,8 @@ impl Task {
         self.continue_finishing(world);
     }
 
-    /// Call this when the time from [`Task::poll_timeout`] has passed.
+    /// Call this when the time from [`Task::poll_timeout`] has passed. That time stays the same if
+    /// the task yields before it is done.
     pub fn handle_timeout(&mut self, now: Time, world: &dyn World) {
         self.handle_timeouts_until(now, now, world);
     }
@@ -346,7 +346,9 @@ impl Task {
     pub fn handle_timeouts_until(&mut self, until: Time, now: Time, world: &dyn World) {
         self.graph.begin_call(now);
         for id in 0..self.graph.slots.len() {
-            self.graph.release(id, until, world);
+            if !self.graph.release(id, until, world) {
+                return;
+            }
             let (node, mut out) = self.graph.node(id, world);
             if node.wakes_at().is_some_and(|at| at <= until) {
                 node.wake(&mut out);
@@ -376,8 +378,23 @@ impl Task {
     pub fn release_held(&mut self, now: Time, world: &dyn World) {
         self.graph.begin_call(now);
         for id in 0..self.graph.slots.len() {
-            self.graph.release(id, now, world);
+            if !self.graph.release(id, now, world) {
+                return;
+            }
         }
+    }
+
+    /// Passes on held input for one time slice, even if it is not due. [`Task::stop`] would
+    /// pass on all of it at once.
+    pub fn release_early(&mut self, now: Time, world: &dyn World) {
+        let Some(id) = self.graph.slots.iter().position(Slot::holds_input) else { return };
+        self.graph.begin_call(now);
+        self.graph.release(id, Time(i64::MAX), world);
+    }
+
+    /// True if [`Task::release_early`] has work to do.
+    pub fn holds_input(&self) -> bool {
+        self.graph.slots.iter().any(Slot::holds_input)
     }
 
     pub fn poll_effect(&mut self) -> Option<Effect> {

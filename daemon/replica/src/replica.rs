@@ -194,6 +194,7 @@ impl Replica {
     pub fn has_input(&self) -> bool {
         let is_busy = match &self.phase {
             Phase::CatchingUp(phase) => phase.stage.as_ref().is_none_or(CatchUp::is_busy),
+            Phase::Stopping(Stop::Remove) => true,
             _ => false,
         };
         is_busy || !self.inbox.is_empty() || !self.answers.is_empty()

@@ -536,7 +536,7 @@ impl TaskHandle {
             return remains.unwrap_or(Remains::Nothing);
         }
         let task = &self.spec.settings.task_id;
-        tracing::warn!(service = "tasks", %task, "aborting the task: its requests did not finish");
+        tracing::warn!(service = "tasks", %task, "aborting the task: it did not finish in time");
         self.worker.give(Job::Abort { key: self.key });
         timeout(STOP_TIMEOUT, ended).await.ok().and_then(Result::ok).unwrap_or(Remains::Nothing)
     }

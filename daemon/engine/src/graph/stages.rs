@@ -11,7 +11,7 @@ use crate::message::{GroupedPoint, Message, MessageRef, PointView};
 use crate::order::{Arrival, Output, Stage, StageState, Stamp, Timing};
 use crate::snapshot::codec::{Decoded, Decoder, plain_codec};
 use crate::snapshot::{Resumption, SavedFields};
-use crate::task::{DropReason, DroppedSeries, World};
+use crate::task::{DropReason, DroppedSeries, TimeSlice, World};
 
 /// What earlier nodes have noted about a message. It keeps these while a stage holds it.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
@@ -66,19 +66,36 @@ impl Slot {
         stages.filter_map(|(input, stage)| Some((stage.as_ref()?.poll_timeout()?, input))).min()
     }
 
+    /// True if it holds points, and no node before it can hold older ones.
+    pub(crate) fn holds_input(&self) -> bool {
+        self.next_release().is_some() && self.stages().all(|stage| stage.policy.role.is_first)
+    }
+
     fn stage(&mut self, input: usize) -> &mut Stage {
         self.stages[input].as_mut().expect("this input has a stage")
     }
 }
 
 impl Graph {
-    /// Gives a node the held points that are due by `until`.
-    pub(crate) fn release(&mut self, id: usize, until: Time, world: &dyn World) {
+    /// Gives a node the held points that are due by `until`. Returns false if its time slice has
+    /// ended first: thousands of points can be due at once.
+    pub(crate) fn release(&mut self, id: usize, until: Time, world: &dyn World) -> bool {
+        let mut slice = None;
         while let Some((_, input)) = self.slots[id].next_release().filter(|(due, _)| *due <= until)
         {
-            self.slots[id].stage(input).handle_timeout(self.context.now);
-            drain(&mut self.slots[id..], input, &mut self.context, world);
+            let slice = slice.get_or_insert_with(|| TimeSlice::begin(world));
+            let slots = &mut self.slots[id..];
+            if !slots[0].stage(input).has_output() {
+                slots[0].stage(input).handle_timeout(self.context.now);
+            }
+            while let Some(output) = slots[0].stage(input).poll_output() {
+                carry_out(slots, input, output, &mut self.context, world);
+                if slice.is_over(world) {
+                    return false;
+                }
+            }
         }
+        true
     }
 }
 
@@ -120,6 +137,9 @@ fn offer_any(
     world: &dyn World,
 ) -> bool {
     let Context { now, input, marks, .. } = *context;
+    // A release that was interrupted comes first.
+    drain(slots, input, context, world);
+    context.input = input;
     let shift = slots[0].info.shift;
     let stage = slots[0].stage(input);
     let (group, stamp) = match message {
@@ -143,22 +163,32 @@ fn offer_any(
 /// Carries out the outputs of a stage before the first node of `slots`.
 fn drain(slots: &mut [Slot], input: usize, context: &mut Context, world: &dyn World) {
     while let Some(output) = slots[0].stage(input).poll_output() {
-        match output {
-            Output::Message(message, marks) => {
-                context.input = input;
-                let outer = std::mem::replace(&mut context.marks, marks);
-                enter(slots, message.borrowed(), context, world);
-                context.marks = outer;
-            }
-            Output::Dropped(Message::Point(grouped), reason) => {
-                let point = grouped.view();
-                let (_, mut out) = first(slots, context, world);
-                out.report_dropped(reason, point.name, point.tags, point.time);
-            }
-            // Each input of a `join` or `union` notices the same step, and it must count once.
-            Output::Rewind(group, by) if input == 0 => rewind(slots, &group, by),
-            Output::Dropped(..) | Output::Rewind(..) => {}
+        carry_out(slots, input, output, context, world);
+    }
+}
+
+fn carry_out(
+    slots: &mut [Slot],
+    input: usize,
+    output: Output,
+    context: &mut Context,
+    world: &dyn World,
+) {
+    match output {
+        Output::Message(message, marks) => {
+            context.input = input;
+            let outer = std::mem::replace(&mut context.marks, marks);
+            enter(slots, message.borrowed(), context, world);
+            context.marks = outer;
         }
+        Output::Dropped(Message::Point(grouped), reason) => {
+            let point = grouped.view();
+            let (_, mut out) = first(slots, context, world);
+            out.report_dropped(reason, point.name, point.tags, point.time);
+        }
+        // Each input of a `join` or `union` notices the same step, and it must count once.
+        Output::Rewind(group, by) if input == 0 => rewind(slots, &group, by),
+        Output::Dropped(..) | Output::Rewind(..) => {}
     }
 }
 

@@ -18,7 +18,7 @@ const LASTING_MINUTES: u32 = 3;
 const NAMED_FOR: Duration = Duration::from_secs(600);
 
 /// Why a point is left out.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum DropReason {
     /// An earlier write had the same point.
     Repeated,

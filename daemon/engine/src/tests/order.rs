@@ -3,13 +3,14 @@
 //! A write is `ARRIVAL: HOST=VALUE@TIME …`, and writes are separated by `;`. Times are in seconds.
 //! A result is `VALUE@TIME`, followed by `+DELAY` if it came after its own time.
 
+use std::cell::Cell;
 use std::ops::Range;
 
 use model::{Duration, Time};
 use serde_json::Value as Json;
 
 use super::{Bench, ordered_settings};
-use crate::Settings;
+use crate::{Settings, SnapshotOrigin, World};
 
 const START: Time = Time(1_800_000_000_000_000_000);
 const BY_HOST: &str = "stream|from().groupBy('host')";
@@ -85,6 +86,55 @@ fn a_point_waits_only_for_a_hole_in_a_regular_series() {
     ] {
         assert_eq!(play(&script, &format!("{before}{then}")), expect, "{then}");
     }
+}
+
+/// Its clock advances by a second with each reading, so a task yields as soon as it can.
+#[derive(Default)]
+struct SlowMachine(Cell<u64>);
+
+impl World for SlowMachine {
+    fn clock(&self) -> std::time::Duration {
+        std::time::Duration::from_secs(self.0.replace(self.0.get() + 1))
+    }
+}
+
+#[test]
+fn a_slow_release_yields_and_changes_no_result() {
+    let results = |interrupt: &dyn Fn(&mut Bench)| {
+        let script =
+            format!("{ALL}|window().periodCount(2).everyCount(1)|sum('v')|httpPost('x/o')");
+        let mut bench = Bench::start(&script, &ordered_settings()).expect("it starts");
+        for second in [0, 10] {
+            let lines = (0..50).map(|n| line(&format!("h{n}={n}@{second}")));
+            bench.write_at(at(second), &lines.collect::<Vec<_>>());
+        }
+        interrupt(&mut bench);
+        bench.write(&[&line("late=1000@10")]);
+        bench.pass_until(at(99));
+        bench.posts.into_iter().map(|(_, body)| body).collect::<Vec<_>>()
+    };
+    let begin = |bench: &mut Bench| {
+        bench.clock = at(40);
+        bench.task.handle_timeout(at(40), &SlowMachine::default());
+        bench.drain();
+        assert!((51..100).contains(&bench.posts.len()), "{}", bench.posts.len());
+        assert_eq!(bench.task.poll_timeout(), Some(at(40)));
+    };
+    let copy = |bench: &mut Bench| {
+        begin(bench);
+        bench.restore(&bench.snapshot(), SnapshotOrigin::Peer);
+        bench.pass_until(at(40));
+    };
+    let early = |bench: &mut Bench| {
+        while bench.task.holds_input() {
+            bench.task.release_early(at(10), &SlowMachine::default());
+        }
+    };
+    let expected = results(&|bench| bench.pass_until(at(40)));
+    assert_eq!(expected.len(), 101);
+    assert_eq!(results(&begin), expected);
+    assert_eq!(results(&copy), expected);
+    assert_eq!(results(&early), expected);
 }
 
 #[test]

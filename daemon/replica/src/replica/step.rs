@@ -37,6 +37,10 @@ impl Replica {
             Phase::Cancelled { .. } => {}
             Phase::Stopping(Stop::Restart) => self.state.task.suspend(now.wall, world),
             _ if !self.inbox.is_empty() => {}
+            Phase::Stopping(Stop::Remove) if self.state.task.holds_input() => {
+                self.state.task.release_early(now.wall, world);
+                return true;
+            }
             Phase::Stopping(Stop::Remove) => self.state.task.stop(now.wall, world),
             Phase::Stopping(Stop::Suspend) => self.state.task.suspend(now.wall, world),
             _ => {}

@@ -1,9 +1,11 @@
 //! Tasks on the same worker must not block each other.
 
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use engine::Settings;
 use model::{Fields, Hashes, Point, Tags, Time, Value};
+use parking_lot::Mutex;
 use replica::{Replica, TaskSpec, WriteLog};
 use rpc::WriteKind;
 
@@ -80,6 +82,7 @@ fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask
 
 /// Admits `n` points to a feed.
 fn points(n: i64, bytes: usize, feed: &Feed) -> Points {
+    static LOG: LazyLock<Mutex<WriteLog>> = LazyLock::new(|| Mutex::new(WriteLog::new(0)));
     feed.admit(bytes, 1, clock::elapsed());
     let point = |at| Point {
         database: "d".into(),
@@ -90,13 +93,10 @@ fn points(n: i64, bytes: usize, feed: &Feed) -> Points {
         time: Time(at),
         hashes: Hashes::default(),
     };
+    let fingerprint = getrandom::u64().expect("random bytes");
+    let dbrp = ("d".into(), "r".into());
     Points {
-        write: WriteLog::new(0).add(
-            clock::instant(),
-            &("d".into(), "r".into()),
-            WriteKind::Local,
-            0,
-        ),
+        write: LOG.lock().add(clock::instant(), &dbrp, WriteKind::Local, fingerprint),
         points: (1..=n).map(|at| Arc::new(point(at))).collect(),
         bytes,
     }
