@@ -45,7 +45,7 @@ use tower_http::compression::predicate::{Predicate as _, SizeAbove};
 
 use self::response::{ApiError, Streamed};
 use self::routes::{Route, RouteNeeds};
-use crate::access::listener::{BODY_LIMIT, bodies};
+use crate::access::listener::{BODY_LIMIT, bodies, unread};
 use crate::app::App;
 use crate::status::problems::Problems;
 
@@ -75,6 +75,7 @@ pub(crate) fn router(
         .layer(Extension(problems))
         .layer(DefaultBodyLimit::max(BODY_LIMIT))
         .layer(from_fn_with_state(app.bodies.clone(), bodies::measure))
+        .layer(from_fn_with_state(app.unread.clone(), unread::limit))
         .layer(from_fn_with_state((app.clone(), needs), login::authorize))
         .layer(from_fn_with_state((app.clone(), error_page), frame::frame))
         .layer(gzip.compress_when(SizeAbove::new(0).and(is_buffered)))

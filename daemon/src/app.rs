@@ -9,6 +9,7 @@ use crate::access::auth::origin::Origins;
 use crate::access::listener::ClosedConnections;
 use crate::access::listener::bodies::Bodies;
 use crate::access::listener::rejections::{Rejections, Tally};
+use crate::access::listener::unread::UnreadResponses;
 use crate::cluster::credentials::Credentials;
 use crate::cluster::forward::Forwarder;
 use crate::cluster::keys::Keys;
@@ -55,6 +56,7 @@ pub(crate) struct App {
     pub(crate) http_rejections: Arc<Rejections>,
     pub(crate) dialer: Dialer,
     pub(crate) bodies: Arc<Bodies>,
+    pub(crate) unread: Arc<UnreadResponses>,
     pub(crate) forwarder: Forwarder,
     pub(crate) responses: Tally<u16>,
     pub(crate) origins: Origins,

@@ -21,6 +21,7 @@ use tokio::sync::Semaphore;
 
 use crate::access::tls::read_pem;
 use crate::config::InfluxDb;
+use crate::system::memory::Share;
 
 /// Clients of all enabled `[[influxdb]]`.
 #[derive(Clone, Debug, Default)]
@@ -105,6 +106,7 @@ impl InfluxDbs {
 
 fn client(config: &InfluxDb) -> Result<Client, anyhow::Error> {
     Client::new(Settings {
+        result_memory: Some(Share::State.bytes()),
         urls: config.urls.clone(),
         login: login(config),
         tls: tls(config)?,

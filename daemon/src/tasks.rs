@@ -19,7 +19,7 @@ pub(crate) mod live;
 pub(crate) mod load;
 pub(crate) mod loaded;
 pub(crate) mod managed;
-mod memory_limit;
+pub(crate) mod memory_limit;
 mod put;
 mod ready;
 pub(crate) mod recordings;
@@ -119,6 +119,10 @@ pub(crate) struct RunState {
     crashes: Option<Box<TaskCrashes>>,
     /// The size of its state when it was last measured.
     bytes: usize,
+    /// How often it was stopped for its memory.
+    memory_stops: crate::store::crashes::Crashes,
+    /// When it last refused a group, or had to forget groups that were not idle.
+    shed_at: Option<model::Time>,
 }
 
 impl RunState {

@@ -4,6 +4,7 @@
 //! continues. Children always have higher ids than their parents, so the slots after a node can be
 //! borrowed while it runs. A node that waits for a response queues later messages in its inbox.
 
+mod admission;
 mod stages;
 
 use std::collections::VecDeque;
@@ -14,6 +15,7 @@ use std::time::Duration as Elapsed;
 use model::{Batch, BatchPoint, Duration, Group, Hashes, Point, Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
+use self::admission::Activity;
 pub(crate) use self::stages::Marks;
 use crate::column::ColumnBatch;
 use crate::effect::{Answer, Effect, LogEntry, LogLevel, NodeRequest, Token};
@@ -109,6 +111,10 @@ pub(crate) struct Context {
     pub(crate) effects: VecDeque<Effect>,
     pub(crate) dropped: Option<Box<Dropped>>,
     pub(crate) split: SplitPoints,
+    /// `None` while the task has plenty of memory.
+    pub(crate) activity: Option<Box<Activity>>,
+    /// A rough size of all groups that were ever created.
+    pub(crate) created_bytes: usize,
     /// Measure the execution time of nodes. Costs two clock reads per message and node.
     pub(crate) timed: bool,
     pub(crate) sending: Sending,
@@ -435,6 +441,9 @@ impl Out<'_> {
 
     #[inline]
     fn emit(&mut self, message: MessageRef<'_>) {
+        if self.context.activity.is_some() && !self.admit_message(&message) {
+            return;
+        }
         self.info.emitted += 1;
         let base = self.info.id + 1;
         for Link { node, input } in &*self.info.children {

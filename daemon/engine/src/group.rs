@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use hashbrown::HashTable;
-use model::{Dimensions, Group, Str, Tags};
+use model::{Dimensions, Group, Point, Str, Tags};
 use rustc_hash::FxBuildHasher;
 
 use crate::graph::Out;
@@ -60,23 +60,46 @@ impl Grouper {
     }
 
     /// Returns the group of data with this measurement and these tags.
-    #[inline]
     pub(crate) fn group_of(&mut self, by_name: bool, name: &Str, tags: &Tags) -> Group {
+        self.group_if(by_name, name, tags, |_| true).expect("every group is admitted")
+    }
+
+    /// Returns the group of a point, unless it is new and the task has no memory for it.
+    #[inline]
+    pub(crate) fn admit(
+        &mut self,
+        by_name: bool,
+        point: &Point,
+        out: &mut Out<'_>,
+    ) -> Option<Group> {
+        let Point { name, tags, time, .. } = point;
+        self.group_if(by_name, name, tags, |group| out.admit_group(group, name, *time))
+    }
+
+    /// `admit` decides about a group that is not cached.
+    #[inline]
+    fn group_if(
+        &mut self,
+        by_name: bool,
+        name: &Str,
+        tags: &Tags,
+        admit: impl FnOnce(&Group) -> bool,
+    ) -> Option<Group> {
         if !by_name && matches!(&self.by, Grouping::Tags(names) if names.is_empty()) {
-            return self.none.clone();
+            return Some(self.none.clone());
         }
         let hash = address_hash(tags);
         let matches =
             |(seen, group): &(Tags, Group)| seen.is_same(tags) && is_named(group, by_name, name);
         if let Some((_, group)) = self.recent.find(hash, matches) {
-            return group.clone();
+            return Some(group.clone());
         }
-        let group = self.find(by_name, name, tags);
+        let group = self.find(by_name, name, tags, admit)?;
         if self.recent.len() >= MAX_RECENT.min(RECENT_PER_GROUP * self.known.len()) {
             self.recent.clear();
         }
         self.recent.insert_unique(hash, (tags.clone(), group.clone()), |it| address_hash(&it.0));
-        group
+        Some(group)
     }
 
     /// Hands out the restored groups from now on, because nodes find those faster than equal copies.
@@ -99,19 +122,25 @@ impl Grouper {
         });
     }
 
-    fn find(&mut self, by_name: bool, name: &Str, tags: &Tags) -> Group {
+    fn find(
+        &mut self,
+        by_name: bool,
+        name: &Str,
+        tags: &Tags,
+        admit: impl FnOnce(&Group) -> bool,
+    ) -> Option<Group> {
         let hash = self.hash(by_name, name, tags);
         let known = self.known.find(hash, |group| self.is(group, by_name, name, tags));
         if let Some(group) = known {
-            return group.clone();
+            return Some(group.clone());
         }
         if self.known.len() >= self.limit {
             self.forget_unused();
         }
-        let group = self.make(by_name, name, tags);
+        let group = Some(self.make(by_name, name, tags)).filter(admit)?;
         self.known.insert_unique(hash, group.clone(), Group::key_hash);
         self.last = group.clone();
-        group
+        Some(group)
     }
 
     fn make(&self, by_name: bool, name: &Str, tags: &Tags) -> Group {
@@ -131,7 +160,7 @@ impl Grouper {
     }
 
     /// Drops groups for which no node keeps state.
-    fn forget_unused(&mut self) {
+    pub(crate) fn forget_unused(&mut self) {
         self.recent.clear();
         self.known.retain(|group| group.owners() > 1);
         self.limit = REMEMBERED.max(2 * self.known.len());
@@ -337,6 +366,10 @@ impl<S: Codec + Clone> Codec for Groups<S> {
 
     fn measure(&self, measurement: &mut Measurement) {
         measurement.add_groups(self.places, |places| self.bytes_at(places));
+    }
+
+    fn visit_groups(&self, visit: &mut dyn FnMut(&Group)) {
+        self.iter().for_each(|(group, _)| visit(group));
     }
 }
 

@@ -13,6 +13,7 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod advice;
+mod budget;
 mod column;
 mod effect;
 mod graph;
@@ -38,6 +39,7 @@ mod udf;
 #[cfg(test)]
 mod tests;
 
+pub use budget::Budget;
 pub use effect::{
     Answer, Destination, Effect, HttpPost, LogEntry, LogLevel, NodeRequest, Query, Resource, Scale,
     Token, Write, WriteCounters,
@@ -57,8 +59,8 @@ pub use snapshot::{Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
 pub use tag_filter::TagFilter;
 pub use task::{
     ClockStep, DropReason, Dropped, DroppedSeries, EdgeStats, Failure, NoSideloads, NodeActivity,
-    NodeOutline, NodeStats, Outage, Settings, Sideload, Sideloads, Task, TaskInput, TaskStats,
-    World,
+    NodeOutline, NodeStats, Outage, Settings, Shed, Sideload, Sideloads, Task, TaskInput,
+    TaskStats, World,
 };
 pub use task_index::{Filter, Index, Matches, TaskKey};
 pub use udf::{

@@ -38,7 +38,7 @@ mod sample;
 mod shift;
 pub(crate) mod sideload;
 mod state;
-mod stats;
+pub(crate) mod stats;
 pub(crate) mod stream;
 mod transform;
 mod trickle;
@@ -360,6 +360,19 @@ pub(crate) trait RunningNode: Send {
 
     /// Adds the memory of the node's state.
     fn measure(&self, _measurement: &mut Measurement) {}
+
+    /// The bytes that its groups are about to take, beyond those that are measured.
+    fn reserved(&self) -> usize {
+        0
+    }
+
+    /// True if the task must not forget this group, even when memory is short.
+    fn needs_group(&self, _group: &Group) -> bool {
+        false
+    }
+
+    /// Memory is short: drops what the node can find out again.
+    fn drop_caches(&mut self) {}
 
     /// Adapts the restored state to the time that has passed.
     fn resume(&mut self, _resumption: &Resumption<'_>) {}

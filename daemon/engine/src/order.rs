@@ -26,7 +26,7 @@ use self::timeline::{Timeline, Verdict};
 use crate::graph::Marks;
 use crate::group::Groups;
 use crate::message::{Message, MessageRef};
-use crate::snapshot::codec::codec;
+use crate::snapshot::codec::{Codec as _, codec};
 use crate::task::DropReason;
 
 /// The default of `[task] lateness`.
@@ -77,6 +77,8 @@ pub(crate) struct Policy {
     pub(crate) max_ahead: Duration,
     /// Bounds the held points, the stale points of a minute, and the series of each group.
     pub(crate) max_bytes: usize,
+    /// False while memory is short. Further series of a group then pass without being remembered.
+    pub(crate) takes_series: bool,
 }
 
 /// What a stage has for its node.
@@ -112,6 +114,8 @@ pub(crate) struct Stage {
     /// The current minute of the wall clock, and the bytes of its stale points.
     stale_minute: Time,
     stale_bytes: usize,
+    /// A rough size of all series that were ever added to a known group.
+    series_bytes: usize,
 }
 
 /// A point or batch that reaches a stage.
@@ -140,6 +144,7 @@ impl Stage {
             has_waited: false,
             stale_minute: Time(0),
             stale_bytes: 0,
+            series_bytes: 0,
         }
     }
 
@@ -186,6 +191,7 @@ impl Stage {
             return false;
         }
         timeline.include(series, now);
+        self.series_bytes += timeline.bytes_to_add(series, policy);
         timeline.note_arrival(arrival.stamp, policy);
         let lane = timeline.lane(series, policy);
         let is_queued = holding.oldest(group, lane).is_some();
@@ -252,10 +258,29 @@ impl Stage {
         self.state.holding.postpone(by);
     }
 
-    /// Lets a group begin anew, because an earlier stage has rewound it.
+    /// Lets a group begin anew, because it was rewound or forgotten.
     pub(crate) fn forget(&mut self, group: &Group) {
         self.state.timelines.remove(group);
         self.state.ahead.remove(group);
+    }
+
+    pub(crate) fn forget_idle_series(&mut self) {
+        for (_, timeline) in self.state.timelines.iter_mut() {
+            timeline.forget_idle_series(&self.policy);
+        }
+    }
+
+    pub(crate) fn visit_groups(&self, visit: &mut dyn FnMut(&Group)) {
+        self.state.visit_groups(visit);
+    }
+
+    pub(crate) fn held_bytes(&self) -> usize {
+        self.state.holding.bytes()
+    }
+
+    /// A number that rises with each held or stale point, and each further series of a group.
+    pub(crate) fn rough_bytes(&self) -> usize {
+        self.held_bytes() + self.stale_bytes.min(self.policy.max_bytes) + self.series_bytes
     }
 
     /// The time by which it delays results that combine series.

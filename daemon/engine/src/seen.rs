@@ -24,6 +24,9 @@ const USUAL_AGE: Duration = Duration::from_secs(30);
 /// A skew is steady once it has varied by less than half of this time, for this time.
 const STEADY: Duration = Duration::from_secs(40);
 
+/// The memory of a series, with the spare room of its tables.
+const SERIES_BYTES: usize = 48;
+
 /// Identifies the database, measurement and tags of a point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct SeriesKey(NonZeroU64);
@@ -52,9 +55,11 @@ pub struct Seen {
     read: Option<Box<ReadPoints>>,
     /// The series whose last point arrived before its time, or long after it.
     skews: FxHashMap<SeriesKey, Skew>,
+    /// Memory is short, so new series are not recorded.
+    is_full: bool,
 }
 
-codec!(Seen { is_fed_directly, last, kept, read, skews });
+codec!(Seen { is_fed_directly, last, kept, read, skews; ..Self::default() });
 
 #[derive(Clone, Copy)]
 struct Skew {
@@ -119,23 +124,45 @@ impl Seen {
 
     /// Returns true if this is the newest point of its series.
     fn advance(&mut self, series: SeriesKey, time: Time, now: Time) -> bool {
-        if time > now.plus(MAX_AHEAD) {
+        if time > now.plus(MAX_AHEAD) || !self.has_room_for(series) {
             return false;
         }
         let last = self.last.entry(series).or_insert(time);
         *last = time.max(*last);
         let is_newest = *last == time;
         if self.last.len() > 2 * self.kept {
-            let oldest = now.minus(READ_OVERLAP).minus(READ_OVERLAP);
-            self.last.retain(|_, last| *last >= oldest);
-            self.skews.retain(|series, _| self.last.contains_key(series));
-            self.kept = self.last.len();
+            self.forget_old(now);
         }
         is_newest
     }
 
+    fn has_room_for(&self, series: SeriesKey) -> bool {
+        !self.is_full || self.last.contains_key(&series)
+    }
+
+    pub(crate) fn set_full(&mut self, is_full: bool) {
+        self.is_full = is_full;
+    }
+
+    pub(crate) fn rough_bytes(&self) -> usize {
+        (self.last.len() + self.skews.len()) * SERIES_BYTES
+    }
+
+    /// Forgets the series whose last point no read can return any more.
+    pub(crate) fn forget_old(&mut self, now: Time) {
+        let oldest = now.minus(READ_OVERLAP).minus(READ_OVERLAP);
+        self.last.retain(|_, last| *last >= oldest);
+        self.skews.retain(|series, _| self.last.contains_key(series));
+        self.kept = self.last.len();
+        self.last.shrink_to(2 * self.kept + 1);
+        self.skews.shrink_to(2 * self.kept + 1);
+    }
+
     /// Records a point that was read from InfluxDB.
     pub fn add_read(&mut self, series: SeriesKey, time: Time, now: Time) {
+        if !self.has_room_for(series) {
+            return;
+        }
         self.advance(series, time, now);
         let read = self.read.get_or_insert_default();
         let (_, last) = read.times.entry(series).or_insert((time, time));

@@ -80,8 +80,11 @@ pub(crate) fn share(bytes: usize, owners: usize) -> usize {
 pub(crate) fn text_bytes(tags: &Tags, fields: &Fields) -> usize {
     const NUMBER: usize = 24;
     let value = |value: &Value| if let Value::Str(text) = value { text.len() } else { NUMBER };
-    let tags: usize = tags.iter().map(|(name, text)| name.len() + text.len()).sum();
-    tags + fields.iter().map(|(name, it)| name.len() + value(it)).sum::<usize>() + NUMBER
+    tag_bytes(tags) + fields.iter().map(|(name, it)| name.len() + value(it)).sum::<usize>() + NUMBER
+}
+
+pub(crate) fn tag_bytes(tags: &Tags) -> usize {
+    tags.iter().map(|(name, text)| name.len() + text.len()).sum()
 }
 
 pub(crate) fn batch_text_bytes(batch: &Batch) -> usize {

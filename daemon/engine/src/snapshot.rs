@@ -17,6 +17,7 @@ use model::{Duration, Group, Str, Time};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
 use self::codec::{Codec, Decoder, Encoder};
+use crate::budget::Sharing;
 use crate::seen::Seen;
 use crate::split::Parts;
 
@@ -63,6 +64,7 @@ pub struct Snapshot {
     pub(crate) parts: Parts,
     pub(crate) input_since: BTreeMap<usize, Time>,
     pub(crate) nodes: Vec<(Str, SavedFields)>,
+    pub(crate) _sharing: Sharing,
 }
 
 impl Snapshot {

@@ -11,7 +11,8 @@ use model::{Duration, Point, Str, Time};
 
 use crate::Plan;
 use crate::message::PointView;
-use crate::snapshot::codec::codec;
+use crate::size::Measurement;
+use crate::snapshot::codec::{Codec as _, codec};
 
 /// A field that has not come for this long is missing again.
 const REMEMBERED: Duration = Duration::from_secs(3600);
@@ -52,6 +53,10 @@ impl SplitPoints {
 
     pub(crate) fn parts(&self) -> Parts {
         self.parts.clone()
+    }
+
+    pub(crate) fn measure(&self, measurement: &mut Measurement) {
+        self.parts.measure(measurement);
     }
 
     /// Looks for parts among the next points of the task.

@@ -12,6 +12,7 @@ mod failure;
 mod forget;
 mod history;
 mod outline;
+mod shedding;
 mod snapshot;
 mod stats;
 mod succession;
@@ -29,8 +30,10 @@ pub use self::dropped::{DropReason, Dropped, DroppedSeries};
 pub(crate) use self::failure::FailedMessages;
 pub use self::failure::Failure;
 pub use self::outline::{NodeActivity, NodeOutline};
+pub use self::shedding::Shed;
 use self::stats::Throughput;
 pub use self::stats::{EdgeStats, NodeStats, TaskStats};
+use crate::budget::{Account, Budget};
 use crate::effect::{Answer, Effect, Token};
 use crate::graph::{Graph, Slot};
 use crate::message::GroupedPoint;
@@ -109,8 +112,8 @@ pub struct Settings {
     pub zone: TimeZone,
     /// The seed of `rand()`.
     pub seed: u64,
-    /// Bytes that a node may allocate for its result of one message.
-    pub max_result_bytes: usize,
+    /// The memory for its state, which all tasks of the member share.
+    pub budget: Arc<Budget>,
 }
 
 impl Settings {
@@ -132,8 +135,13 @@ impl Settings {
             disabled_handlers: Arc::default(),
             zone: TimeZone::UTC,
             seed: 1,
-            max_result_bytes: usize::MAX,
+            budget: Budget::new(usize::MAX),
         }
+    }
+
+    /// Bytes that a node may allocate for its result of one message.
+    pub(crate) fn max_result_bytes(&self) -> usize {
+        self.budget.limit() / 4
     }
 
     /// Checks that this `[[influxdb]]` is enabled. `if_none` is the error if there is none at all.
@@ -194,6 +202,7 @@ pub struct Task {
     plan: Plan,
     dbrps: Arc<[(Str, Str)]>,
     graph: Graph,
+    account: Account,
     pub seen: Seen,
     /// The group of points before `from` has grouped them.
     ungrouped: Group,
@@ -234,7 +243,8 @@ impl Task {
             plan: plan.clone(),
             dbrps: settings.dbrps.clone(),
             seen: Seen::default(),
-            graph: Graph::new(slots, settings.max_result_bytes),
+            graph: Graph::new(slots, settings.max_result_bytes()),
+            account: Account::open(settings.budget.clone()),
             ungrouped: Group::none(),
             throughput: Throughput::default(),
             points: 0,
@@ -265,6 +275,7 @@ impl Task {
             return points.len();
         }
         self.graph.begin_call(now);
+        self.mind_budget(now, world);
         self.first_input.get_or_insert(now);
         self.preview(now, points);
         let until = world.clock() + TIME_SLICE;
@@ -313,6 +324,7 @@ impl Task {
     /// Passes the result of a request to the node that waits for it. Unknown tokens are ignored.
     pub fn handle_answer(&mut self, now: Time, token: Token, answer: Answer, world: &dyn World) {
         self.graph.begin_call(now);
+        self.mind_budget(now, world);
         self.graph.answer(token, answer, world);
         self.continue_finishing(world);
     }
@@ -443,7 +455,8 @@ impl Task {
     }
 }
 
-/// The stages on the inputs of each node. Together they may hold half of what one result may take.
+/// The stages on the inputs of each node. What they hold is charged to the budget, of which one
+/// task may take an eighth for this.
 fn start_stages(
     plan: &Plan,
     settings: &Settings,
@@ -452,10 +465,10 @@ fn start_stages(
     let lateness = plan.lateness(settings);
     let roles = plan.stages();
     let count = roles.iter().flatten().flatten().count();
-    let max_bytes = settings.max_result_bytes / 2 / count.max(1);
+    let max_bytes = settings.budget.limit() / 8 / count.max(1);
     let start = |role: Option<_>| {
         let role = role.filter(|_| lateness.0 > 0)?;
-        Some(Stage::new(Policy { role, lateness, max_ahead, max_bytes }))
+        Some(Stage::new(Policy { role, lateness, max_ahead, max_bytes, takes_series: true }))
     };
     roles.into_iter().map(|inputs| inputs.into_iter().map(start).collect()).collect()
 }

@@ -25,6 +25,7 @@ mod pace;
 mod pending;
 mod query;
 mod recorded;
+mod shedding;
 mod silence;
 mod snapshots;
 mod split;

@@ -45,6 +45,8 @@ pub struct Settings {
     pub gzip: bool,
     /// Networks that the client must not connect to.
     pub guard: Guard,
+    /// Bytes of memory that the result of [`Client::select`] may take, if less than the usual.
+    pub result_memory: Option<usize>,
 }
 
 /// Credentials. `Debug` hides them.
@@ -234,7 +236,8 @@ impl Client {
         let query = [("q", statement), ("epoch", "ns")];
         let limit = self.settings.timeout.unwrap_or(SELECT_LIMIT);
         let response = self.start_query(&query, limit).await?;
-        let (series, reservation) = read(response, LARGEST).await?.parse(first_result).await;
+        let memory = self.settings.result_memory.unwrap_or(LARGEST).min(LARGEST);
+        let (series, reservation) = read(response, memory).await?.parse(first_result).await;
         Ok((series?, reservation))
     }
 

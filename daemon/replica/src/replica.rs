@@ -253,6 +253,11 @@ impl Replica {
         self.state.task.forget_group(now, node, group, world);
     }
 
+    /// See [`Task::shed`].
+    pub fn shed(&mut self, now: Time, shed: engine::Shed, world: &dyn World) -> bool {
+        self.state.task.shed(now, shed, world)
+    }
+
     /// Passes an agent's messages to its node. Leave them with the agent while the task [`Replica::is_held`].
     pub fn handle_agent(&mut self, now: Time, node: &str, said: Vec<FromAgent>, world: &dyn World) {
         self.state.task.handle_agent(now, node, said, world);

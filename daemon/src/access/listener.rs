@@ -7,6 +7,7 @@ pub(crate) mod bodies;
 mod limiter;
 pub(crate) mod rejections;
 mod timeouts;
+pub(crate) mod unread;
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -33,11 +34,15 @@ pub(crate) use self::limiter::{ConnectionLimiter, network};
 use self::rejections::Rejections;
 use self::timeouts::TimedStream;
 use super::tls::{Acceptor, ClientCertificates, is_about_certificates};
+use crate::system::memory::Share;
 use crate::system::os;
 use crate::system::panics::{self, Panic};
 
 /// Maximum size of a request body, also after decompression. InfluxDB sends at most 25 MB at once.
 pub(crate) const BODY_LIMIT: usize = 32 << 20;
+
+/// The usual memory of a connection.
+const CONNECTION_BYTES: usize = 32 << 10;
 
 /// Counts the connections that were closed because of a limit.
 #[derive(Debug, Default)]
@@ -84,7 +89,7 @@ pub(crate) struct ListenerLimits {
 impl Default for ListenerLimits {
     fn default() -> Self {
         Self {
-            connections: 4096,
+            connections: (Share::Connections.bytes() / CONNECTION_BYTES).min(4096),
             header_time: Duration::from_secs(10),
             idle_time: Duration::from_hours(1),
             header_bytes: 64 << 10,

@@ -13,15 +13,22 @@ use super::AppState;
 use super::login::about;
 use super::request::read;
 use super::response::{ApiError, ApiResult, no_content, ok};
-use crate::access::auth::permissions::Caller;
+use crate::access::auth::permissions::{Caller, Needs};
 use crate::app::App;
 use crate::system::clock;
 
 /// Maximum size of the author and of the comment, in bytes.
 const MAX_TEXT: usize = 250;
 
-/// Acknowledgements share their room with tasks and handlers, and by default anyone may create them.
-const MAX_ACKNOWLEDGEMENTS: usize = 2_000;
+/// Acknowledgements share their room with tasks and handlers, and by default anyone may create
+/// them. This bounds all of them, with those that were withdrawn or ended in the last day.
+const MAX_TOTAL_BYTES: usize = 2 << 20;
+
+/// For callers with the permission `api`, so that others cannot lock them out.
+const MAX_TOTAL_BYTES_WITH_API: usize = 3 << 20;
+
+/// What an entry counts as without its id and its value.
+const ENTRY_BYTES: usize = 128;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -65,12 +72,9 @@ pub(crate) async fn add(
     }
     let id = new.alert.clone();
     let look = move |member: &Member| {
-        (
-            Acknowledgement::of(&member.topics(), &id, clock::now()),
-            member.acknowledgements().iter().count(),
-        )
+        (Acknowledgement::of(&member.topics(), &id, clock::now()), total_bytes(member))
     };
-    let (found, count) = app.member.look(look).await?;
+    let (found, total) = app.member.look(look).await?;
     let not_on = || {
         format!(
             "no alert with the ID {:?} is on: `kapacitor show-topic TOPIC` lists the IDs",
@@ -78,10 +82,10 @@ pub(crate) async fn add(
         )
     };
     let found = found.ok_or_else(|| ApiError::missing(not_on()))?;
-    if count >= MAX_ACKNOWLEDGEMENTS {
-        return Err(ApiError::bad(format!(
-            "{MAX_ACKNOWLEDGEMENTS} alerts are acknowledged already: use a silence for a flood"
-        )));
+    if total >= if caller.has(Needs::Api) { MAX_TOTAL_BYTES_WITH_API } else { MAX_TOTAL_BYTES } {
+        return Err(ApiError::bad(
+            "too many alerts were acknowledged in the last day: use a silence for a flood",
+        ));
     }
     let author = caller.author_claiming(&new.author).into();
     let acknowledgement = Acknowledgement { author, comment: new.comment.into(), ..found };
@@ -90,6 +94,16 @@ pub(crate) async fn add(
         .command(Command::Share(vec![(SpecKey::Acknowledgement { alert: new.alert }, Some(value))]))
         .await?;
     Ok(acknowledgement)
+}
+
+fn total_bytes(member: &Member) -> usize {
+    let sizes = member.specs().iter().map(|(key, state)| match key {
+        SpecKey::Acknowledgement { alert } => {
+            ENTRY_BYTES + alert.len() + state.value.as_deref().map_or(0, str::len)
+        }
+        _ => 0,
+    });
+    sizes.sum()
 }
 
 pub(crate) async fn remove(app: &App, alert: Str) -> ApiResult<()> {

@@ -12,7 +12,7 @@ use axum::response::{IntoResponse as _, Response};
 use super::ErrorPage;
 use super::response::{ApiError, ApiResult, raw};
 use super::routes::is_page;
-use crate::access::listener::{BODY_LIMIT, bodies};
+use crate::access::listener::bodies;
 use crate::app::App;
 use crate::system::{clock, fault};
 
@@ -46,6 +46,7 @@ pub(super) async fn frame(
     let text_of = |name| headers.get(name).and_then(|value| value.to_str().ok());
     let host = text_of(header::HOST).or(uri.authority().map(Authority::as_str)).unwrap_or("");
     let length = text_of(header::CONTENT_LENGTH).and_then(|length| length.parse::<u64>().ok());
+    let largest = app.bodies.largest();
     let refuse =
         |error| if is_page(uri.path()) { error_page(error) } else { error_for(&uri, error) };
     let mut response = if method == Method::OPTIONS && origin.is_some() {
@@ -55,8 +56,8 @@ pub(super) async fn frame(
         let text = "web pages from other addresses may not make changes: to allow this one, add its address to \
                     allowed-origins in [http] of this member's configuration";
         refuse(ApiError::new(StatusCode::FORBIDDEN, text))
-    } else if length > Some(BODY_LIMIT as u64) && !bodies::goes_to_disk(&uri) {
-        let text = format!("the body is larger than {BODY_LIMIT} bytes; send less at once");
+    } else if length > Some(largest as u64) && !bodies::goes_to_disk(&uri) {
+        let text = format!("the body is larger than {largest} bytes; send less at once");
         refuse(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text))
     } else {
         without_rejection(next.run(request).await).await.unwrap_or_else(refuse)

@@ -114,7 +114,7 @@ async fn tasks(out: &mut Families, app: &App) {
         });
         out.counter(
             "kapacitor_task_points_left_out_total",
-            "Points dropped for their times, or as repeats.",
+            "Points dropped for their times, as repeats, or for lack of memory.",
         )
         .series(["reason", "task"], left_out);
         out.gauge("kapacitor_task_queue_bytes", "Bytes of points in the task's queue.")
@@ -348,6 +348,7 @@ fn limits(out: &mut Families, app: &App, counters: &Counters) {
         ("packets-received", load.packets_dropped.load(Relaxed)),
         ("packets-sent", load.packets_unsent.load(Relaxed)),
         ("records", app.tasks.store().journal().refused()),
+        ("responses", app.unread.refused()),
         ("roster-entries", gossip.dropped_entries),
         ("silent-clients", app.closed_connections.timed_out.load(Relaxed)),
         ("summary-rows", counters.events.omitted),

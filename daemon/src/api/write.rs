@@ -88,7 +88,7 @@ impl From<WriteError> for ApiError {
     fn from(error: WriteError) -> Self {
         match error {
             WriteError::Overloaded => Self::unavailable(OVERLOADED),
-            WriteError::TooManyLines | WriteError::Gzip(GzipError::TooLarge) => {
+            WriteError::TooManyLines | WriteError::Gzip(GzipError::TooLarge(_)) => {
                 Self::new(StatusCode::PAYLOAD_TOO_LARGE, error.to_string())
             }
             WriteError::Gzip(_) | WriteError::Lines(_) | WriteError::NoDatabase => Self::bad(error),

@@ -23,6 +23,7 @@ use tokio::sync::oneshot;
 pub(crate) use disk::{Disk, RECORD_KIND};
 
 use self::in_transit::{Affected, InTransit};
+use crate::system::memory::Share;
 use crate::system::{clock, fault};
 
 /// Maximum number of messages to handle before dispatching outputs.
@@ -39,7 +40,9 @@ const PACKETS: usize = 4_096;
 
 /// Frames from peers are rejected while this many bytes of writes are pending. The limit for local events is
 /// much lower, because messages from peers matter more.
-const WRITES_FOR_PEERS: usize = 64 << 20;
+fn writes_for_peers() -> usize {
+    Share::Requests.bytes().min(64 << 20)
+}
 
 /// Carries out the outputs of the member, on its thread. None of the methods may block.
 pub(crate) trait Executor: Send + 'static {
@@ -114,7 +117,7 @@ impl MemberHandle {
 
     /// False while the disk is so far behind that peers must retry later.
     pub(crate) fn hears_peers(&self) -> bool {
-        self.load.writes.load(Ordering::Relaxed) < WRITES_FOR_PEERS
+        self.load.writes.load(Ordering::Relaxed) < writes_for_peers()
     }
 
     /// Queues a gossip packet, or drops it if the queue is full.

@@ -15,13 +15,16 @@ use tokio::time::{Instant, interval};
 
 use super::write::Writer;
 use crate::cluster::member_handle::MemberHandle;
+use crate::system::memory::Share;
 
 /// How long a standby member buffers points. To avoid loss, it must cover the time to detect a failed member
 /// plus the node's `flushInterval`.
 const BUFFER_TIME: Duration = Duration::from_mins(1);
 
 /// Buffer limit for all tasks together, in bytes. Beyond it the oldest points are dropped.
-const MAX_BUFFERED: usize = 64 << 20;
+fn max_buffered() -> usize {
+    Share::Output.bytes().min(64 << 20)
+}
 
 /// How often to check if this member has become the writer.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -157,7 +160,7 @@ impl WriteGate {
         let Self { buffered, bytes, .. } = self;
         for writes in buffered.values_mut() {
             while let Some((_, write)) =
-                writes.pop_front_if(|(at, _)| *bytes > MAX_BUFFERED || now - *at > BUFFER_TIME)
+                writes.pop_front_if(|(at, _)| *bytes > max_buffered() || now - *at > BUFFER_TIME)
             {
                 *bytes -= write.lines.len();
             }

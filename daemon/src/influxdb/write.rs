@@ -1,7 +1,7 @@
 //! Writes the points of `influxDBOut` nodes to InfluxDB.
 //!
 //! Each database has a queue that is written in order. After a transient failure, points stay queued and are
-//! retried. Beyond [`MAX_WAITING`] the oldest are dropped. Points that InfluxDB rejects permanently are
+//! retried. Beyond [`max_waiting()`] the oldest are dropped. Points that InfluxDB rejects permanently are
 //! dropped and logged.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -21,9 +21,12 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::InfluxDbs;
 use crate::system::clock;
+use crate::system::memory::Share;
 
 /// Limit for all queues together, in bytes.
-pub(crate) const MAX_WAITING: usize = 64 << 20;
+pub(crate) fn max_waiting() -> usize {
+    Share::Output.bytes().min(64 << 20)
+}
 
 /// Size limit for a request that combines several writes to catch up after a failure.
 const MAX_REQUEST: usize = 1 << 20;
@@ -117,7 +120,7 @@ impl Writer {
 
     /// False while the queues are more than half full.
     pub(crate) fn has_room(&self) -> bool {
-        self.state().bytes < MAX_WAITING / 2
+        self.state().bytes < max_waiting() / 2
     }
 
     pub(crate) fn write(self: &Arc<Self>, task: &Str, write: Write) {
@@ -145,7 +148,7 @@ impl Writer {
             queue.task = Some(self.runtime.spawn(Arc::clone(self).work(database)));
         }
         // Drop from the longest queue, so that an unreachable database does not affect the others.
-        while *bytes > MAX_WAITING
+        while *bytes > max_waiting()
             && let waiting = queues.iter_mut().filter(|(_, queue)| !queue.waiting.is_empty())
             && let Some((database, queue)) = waiting.max_by_key(|(_, it)| it.status.waiting)
             && let Some(oldest) = queue.waiting.pop_front()
@@ -438,7 +441,7 @@ mod tests {
         let writer = Writer::new(influxdbs, Handle::current());
         let to = place();
         let counters = Arc::<engine::WriteCounters>::default();
-        let size = MAX_WAITING / 8;
+        let size = max_waiting() / 8;
         for points in 1..=10 {
             let to = to.clone();
             let counters = counters.clone();

@@ -1,11 +1,12 @@
 //! Logs writes, and routes their points to the tasks that want them.
 
 mod invalid_lines;
+mod name_quota;
 mod newest;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash as _, Hasher as _};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use engine::{Index, TaskKey};
 use model::line_protocol::{self, Interner, LineErrors, Precision, Selection, Wanted};
@@ -17,6 +18,7 @@ use rustc_hash::FxHasher;
 use tokio::time::timeout;
 
 use self::invalid_lines::InvalidLines;
+use self::name_quota::NameQuota;
 use self::newest::NewestPoints;
 use super::feed::{Admission, Feed, WRITE_TIMEOUT};
 use super::loopback::quota::LoopbackQuota;
@@ -25,10 +27,11 @@ use super::write_log::SharedLog;
 use crate::system::clock;
 
 /// Size of the interner pool: one for each write that is likely to run concurrently.
-const INTERNERS: usize = 8;
+static INTERNERS: LazyLock<usize> =
+    LazyLock::new(|| std::thread::available_parallelism().map_or(8, |cores| cores.get().min(8)));
 
-/// Maximum number of (database, retention policy, measurement) counters. Further measurements count under `""`.
-const COUNTED: usize = 10_000;
+/// Numbers of points by database, retention policy and measurement.
+type PointCounts = BTreeMap<(Str, Str, Str), u64>;
 
 /// Takes the points of tasks: a worker, or a recording. Its methods must not block.
 pub(crate) trait Inbox: Send + Sync {
@@ -53,7 +56,7 @@ pub(crate) struct Ingest {
     interners: Mutex<Vec<Interner>>,
     /// The memory that each interner may take.
     interner_bytes: Option<usize>,
-    received: Mutex<BTreeMap<(Str, Str, Str), u64>>,
+    received: Mutex<(PointCounts, NameQuota)>,
     pub(crate) newest: NewestPoints,
     pub(crate) invalid_lines: InvalidLines,
     /// Databases for which the warning about a missing retention policy has been logged.
@@ -90,7 +93,7 @@ impl Ingest {
 
     /// Bounds the memory of the parser's caches.
     pub(crate) fn with_cache_bytes(self, bytes: usize) -> Self {
-        Self { interner_bytes: Some(bytes / INTERNERS), ..self }
+        Self { interner_bytes: Some(bytes / *INTERNERS), ..self }
     }
 
     /// Waits until the writes that are under way are logged, and holds up new ones while the guard lives. A task that
@@ -194,8 +197,7 @@ impl Ingest {
         }
         let wanted: Vec<&str> = routes.index.policies(database).into_iter().map(|p| &**p).collect();
         let one = wanted.first()?;
-        let mut logged = self.logged.lock();
-        if logged.len() >= COUNTED || !logged.insert(database.clone()) {
+        if !self.logged.lock().insert(database.clone()) {
             return None;
         }
         Some(format!(
@@ -227,7 +229,7 @@ impl Ingest {
             line_protocol::select(body, now, precision, &mut interner, database, policy, wanted);
         drop(routes);
         let mut kept = self.interners.lock();
-        if kept.len() < INTERNERS {
+        if kept.len() < *INTERNERS {
             kept.push(interner);
         }
         selection
@@ -324,26 +326,29 @@ impl Ingest {
         full
     }
 
-    /// Counts points by measurement.
+    /// Counts points by measurement. Names that do not fit count as empty, except for those of a
+    /// database that a task reads.
     fn count<'a>(
         &self,
         database: &Str,
         policy: &Str,
         points: impl Iterator<Item = (&'a Str, usize)>,
     ) {
-        let mut received = self.received.lock();
+        let is_wanted = self.is_wanted(database, policy);
+        let (received, quota) = &mut *self.received.lock();
         for (measurement, number) in points {
             let mut key = (database.clone(), policy.clone(), measurement.clone());
-            if received.len() >= COUNTED && !received.contains_key(&key) {
-                key.2 = "".into();
+            if !received.contains_key(&key) && !quota.admit([database, policy, measurement]) {
+                let kept = |name: &Str| if is_wanted { name.clone() } else { Str::default() };
+                key = (kept(database), kept(policy), Str::default());
             }
             *received.entry(key).or_default() += number as u64;
         }
     }
 
     /// Points received by (database, retention policy, measurement).
-    pub(crate) fn received(&self) -> BTreeMap<(Str, Str, Str), u64> {
-        self.received.lock().clone()
+    pub(crate) fn received(&self) -> PointCounts {
+        self.received.lock().0.clone()
     }
 }
 
@@ -441,15 +446,23 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn points_of_further_measurements_are_counted_together() {
-        let ingest = Ingest::new("autogen", Arc::default());
-        let lines: Vec<String> = (0..COUNTED + 5).map(|n| format!("m{n} v=1 1\n")).collect();
-        ingest
-            .write(WriteKind::Local, "d", "r", Precision::default(), Time(0), lines.concat())
-            .await;
+    #[test]
+    fn names_that_writers_choose_take_bounded_memory() {
+        let ingest = Ingest::new("", Arc::default());
+        let dbrps = [("read".into(), "r".into())];
+        ingest.routes.write().index.insert(TaskKey(1), &dbrps, &[engine::Filter::default()]);
+        let write = |database: &str, name: &str| {
+            let line = format!("{name} v=1 0");
+            ingest.route(WriteKind::Subscription, database, "r", Precision::Nanos, Time(0), line);
+            ingest.newest.get(&(database.into(), "r".into()), Some(&name.into())).is_some()
+        };
+        assert!(!write("d", &"m".repeat(60_000)));
+        let remembered = (0..20_000).filter(|n| write(&format!("d{n}"), "m")).count();
+        assert!((5_000..10_000).contains(&remembered), "{remembered}");
+        write("read", "memory");
         let received = ingest.received();
-        assert_eq!(received.len(), COUNTED + 1);
-        assert_eq!(received[&("d".into(), "r".into(), "".into())], 5);
+        assert_eq!(received.len(), remembered + 2);
+        assert_eq!(received.values().sum::<u64>(), 20_002);
+        assert_eq!(received[&("read".into(), "r".into(), "".into())], 1);
     }
 }

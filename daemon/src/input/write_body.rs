@@ -14,7 +14,7 @@ use crate::access::listener::bodies::{Bodies, MAX_LINES, OVERLOADED};
 pub(crate) enum WriteError {
     #[error("{OVERLOADED}")]
     Overloaded,
-    #[error("more than {MAX_LINES} lines; send less at once")]
+    #[error("more than {MAX_LINES} lines, or too many for the memory; send less at once")]
     TooManyLines,
     #[error(transparent)]
     Gzip(#[from] GzipError),
@@ -34,7 +34,7 @@ pub(crate) async fn take(
     let Write { database, retention_policy, precision, time, packed, mut lines } = write;
     let mut _reserved = None;
     if packed {
-        lines = gzip::decompress(&lines)?.into();
+        lines = gzip::decompress(&lines, bodies.largest())?.into();
         _reserved = Some(bodies.reserve(lines.len()).ok_or(WriteError::Overloaded)?);
     }
     let _permit = bodies.admit_lines(&lines).await.ok_or(WriteError::TooManyLines)?;

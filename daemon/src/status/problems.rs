@@ -9,6 +9,7 @@ mod clocks;
 mod heartbeat;
 mod kinds;
 mod losses;
+mod memory;
 mod observer;
 mod share;
 mod traffic;

@@ -1,5 +1,7 @@
 //! The memory that this process uses, and the memory that it may use.
 
+use std::sync::LazyLock;
+
 use rustix::process::{Resource, getrlimit};
 
 use super::os;
@@ -18,30 +20,53 @@ pub(crate) enum Share {
     WaitingPoints,
     /// The parser's caches of names and series.
     Caches,
+    /// The buffers of the connections to the HTTP API.
+    Connections,
+    /// The bodies of requests, and the points that are being parsed from them.
+    Requests,
+    /// The responses that clients have not read yet.
+    Responses,
+    /// The points that wait to be written to InfluxDB.
+    Output,
 }
 
 impl Share {
     pub(crate) fn bytes(self) -> usize {
-        let allowed = allowed();
+        self.of(allowed())
+    }
+
+    fn of(self, allowed: usize) -> usize {
         let divisor = match self {
-            Self::State if allowed < SMALL_BYTES => 4,
+            Self::State | Self::Requests if allowed < SMALL_BYTES => 4,
             Self::State => 2,
-            Self::WaitingPoints => 8,
-            Self::Caches => 6,
+            Self::WaitingPoints | Self::Requests => 8,
+            Self::Caches | Self::Connections => 16,
+            Self::Responses | Self::Output => 32,
         };
         allowed / divisor
     }
 }
 
-/// True if the process has used two thirds of the memory that it may.
-pub(crate) fn is_running_out() -> bool {
-    resident() > allowed() / 3 * 2
+/// The bytes that the host, the cgroups and the resource limits all allowed at the start.
+pub(crate) fn allowed() -> usize {
+    static ALLOWED: LazyLock<usize> = LazyLock::new(|| {
+        let of_process = [Resource::Data, Resource::As].map(|limit| getrlimit(limit).current);
+        let least = of_process.into_iter().chain([os::available_memory()]).flatten().min();
+        least.map_or(usize::MAX, |bytes| bytes as usize)
+    });
+    *ALLOWED
 }
 
-/// Returns the bytes that the host, the cgroups and the resource limits of this process all allow.
-fn allowed() -> usize {
-    let of_process = [Resource::Data, Resource::As].map(|it| getrlimit(it).current);
-    let of_system = os::available_memory();
-    let least = of_process.into_iter().chain([of_system]).flatten().min();
-    least.map_or(usize::MAX, |bytes| bytes as usize)
+#[cfg(test)]
+mod tests {
+    use super::Share::*;
+
+    #[test]
+    fn the_shares_leave_room_for_the_program() {
+        let shares = [State, WaitingPoints, Caches, Connections, Requests, Responses, Output];
+        for allowed in [128 << 20, 511 << 20, 512 << 20, 8 << 30] {
+            let shared: usize = shares.iter().map(|share| share.of(allowed)).sum();
+            assert!(shared + (24 << 20) <= allowed, "{shared} of {allowed}");
+        }
+    }
 }

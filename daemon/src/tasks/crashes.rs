@@ -82,7 +82,7 @@ impl Tasks {
         pause
     }
 
-    async fn start_if_stopped(&self, id: &str) {
+    pub(super) async fn start_if_stopped(&self, id: &str) {
         let _changing = self.changing.lock().await;
         let Some((task, state)) = self.task(id) else { return };
         if task.status == TaskStatus::Enabled && !state.is_started() {
@@ -100,7 +100,7 @@ impl Tasks {
     }
 }
 
-fn backoff(crashes: u64) -> Duration {
+pub(super) fn backoff(crashes: u64) -> Duration {
     let doublings = u32::try_from(crashes.saturating_sub(1)).unwrap_or(u32::MAX);
     MIN_BACKOFF.saturating_mul(2_u32.saturating_pow(doublings)).min(MAX_BACKOFF)
 }

@@ -1,62 +1,170 @@
-//! Measures the state of tasks, and stops the largest while all together exceed `[task] memory-limit`.
+//! Measures the state of tasks, and acts when known groups outgrow `[task] memory-limit`.
 //!
-//! Measuring visits every group, so it is rare. In between, only the memory of the process is watched.
+//! Tasks refuse new groups by themselves ([`engine::Budget`]). Above the limit, the largest forgets
+//! its newest groups. Only if it cannot, it is stopped, and starts again with back-off.
+//!
+//! Measuring visits every group, so it is rare. In between, only totals are watched.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::Measurement;
+use engine::{Budget, Measurement, Shed};
 use member::Input;
-use model::{ByteSize, Str};
+use model::{ByteSize, Str, Time};
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::Tasks;
+use super::crashes::backoff;
 use super::runner::{INSPECT_CHUNK, StopReason};
-use super::workers::RunningTask;
-use crate::system::memory;
+use super::workers::{Job, RunningTask};
+use crate::system::{clock, memory};
 
 const WATCH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The longest time between two measurements.
 const MEASURE_INTERVAL: Duration = Duration::from_mins(1);
 
-/// A process above the limit measures its tasks whenever it has grown by the limit divided by this.
+/// The same while memory is short.
+const SHORT_INTERVAL: Duration = Duration::from_secs(10);
+
+/// While memory is short, tasks are measured after a growth by the limit divided by this.
 const GROWTH_DIVISOR: usize = 16;
 
 /// The time for which workers may measure before they process points again.
 const TIME_SLICE: Duration = Duration::from_millis(10);
 
+/// At these percentages of the member's memory, tasks refuse new groups, and give up known ones.
+const PROCESS_FULL: usize = 85;
+const PROCESS_EXHAUSTED: usize = 95;
+
+/// The memory that is in use, and the limit that applies to it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Usage {
+    bytes: usize,
+    limit: usize,
+    /// The name of the limit.
+    name: &'static str,
+}
+
+impl Usage {
+    fn of_tasks(bytes: usize, limit: usize) -> Self {
+        Self { bytes, limit, name: "[task] memory-limit" }
+    }
+
+    pub(crate) fn of_process() -> Self {
+        Self { bytes: memory::resident(), limit: memory::allowed(), name: "the member's memory" }
+    }
+
+    pub(crate) fn percent(self) -> usize {
+        self.bytes.saturating_mul(100) / self.limit
+    }
+}
+
+impl std::fmt::Display for Usage {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} % of {} ({})", self.percent(), self.name, ByteSize(self.limit))
+    }
+}
+
 impl Tasks {
     /// Runs until the member stops.
     pub(crate) async fn enforce_memory_limit(self: Arc<Self>) {
-        let limit = self.runner.context.memory_limit;
+        let budget = &self.runner.budget;
+        let mut restarts = JoinSet::new();
         loop {
-            while self.stop_largest_above(limit).await {}
-            wait_for_growth(limit).await;
+            self.shed_idle().await;
+            self.note_refusals().await;
+            while let Some((id, usage)) = self.largest_above_limit().await {
+                if let Some(pause) = self.shrink_or_stop(&id, usage).await {
+                    let tasks = self.clone();
+                    restarts.spawn(async move {
+                        sleep(pause).await;
+                        tasks.start_if_stopped(&id).await;
+                    });
+                }
+                // The allocator takes a moment to give memory back.
+                sleep(WATCH_INTERVAL).await;
+            }
+            while restarts.try_join_next().is_some() {}
+            wait_for_growth(budget).await;
         }
     }
 
-    /// Returns true if it has stopped a task.
-    async fn stop_largest_above(&self, limit: usize) -> bool {
-        let _changing = self.changing.lock().await;
+    /// A task that gets no new groups does not look for idle ones by itself.
+    async fn shed_idle(&self) {
+        if self.runner.budget.is_short() {
+            let ids = self.runner.running();
+            futures::future::join_all(ids.iter().map(|id| self.shed(id, Shed::Idle))).await;
+        }
+    }
+
+    async fn note_refusals(&self) {
+        let look = |running: &RunningTask| running.task().dropped().refused_at;
+        for (id, at) in self.runner.look_at(&self.runner.running(), look).await {
+            self.update_run_state(&id, |state| state.shed_at = state.shed_at.max(at));
+        }
+    }
+
+    /// See [`engine::Task::shed`]. Returns `None` if the task does not run.
+    async fn shed(&self, id: &str, shed: Shed) -> Option<bool> {
+        let handle = self.runner.handle(id)?;
+        let (has_freed, answer) = oneshot::channel();
+        handle.worker.give(Job::Shed { key: handle.key, shed, has_freed });
+        answer.await.ok()
+    }
+
+    /// Measures all tasks. If a limit is exceeded, returns the largest task and that limit.
+    async fn largest_above_limit(&self) -> Option<(Str, Usage)> {
         let sizes = self.measure(&self.runner.running()).await;
-        let total: usize = sizes.values().sum();
-        let largest = sizes.into_iter().max_by_key(|(_, bytes)| *bytes);
-        // A snapshot that is being written shares the state, which can halve the estimate.
-        let factor = if memory::is_running_out() { 2 } else { 1 };
-        let Some((id, bytes)) = largest.filter(|_| factor * total > limit) else { return false };
+        let usage =
+            exceeded(sizes.values().sum(), self.runner.budget.limit(), Usage::of_process())?;
+        let (id, _) = sizes.into_iter().max_by_key(|(_, bytes)| *bytes)?;
+        Some((id, usage))
+    }
+
+    /// If it has to stop the task, returns the pause before its next start.
+    async fn shrink_or_stop(&self, id: &Str, usage: Usage) -> Option<Duration> {
+        let _changing = self.changing.lock().await;
+        // A change may have restarted it since it was measured.
+        let (_, state) = self.task(id).filter(|(_, state)| state.bytes > 0)?;
+        let now = clock::now();
+        self.update_run_state(id, |state| state.shed_at = Some(now));
+        if self.shed(id, Shed::Newest).await? {
+            tracing::warn!(service = "tasks", task = %id, %usage, "shrinking the largest task");
+            return None;
+        }
+        let mut stops = state.memory_stops;
+        stops.add(now);
+        let pause = backoff(stops.count(now));
         let error = format!(
-            "it was stopped because its state took {}, and all tasks together exceeded [task] memory-limit ({}): \
-             group by tags with fewer values, shorten its windows, delete idle groups with barrier(), or raise the limit",
-            ByteSize(bytes),
-            ByteSize(limit)
+            "it was stopped because its state took {} while {usage} was in use, and starts again \
+             within {pause:?}: shorten its windows, or raise that limit",
+            ByteSize(state.bytes),
         );
         tracing::error!(service = "tasks", task = %id, error, "stopping the largest task");
-        self.runner.stop(&id, StopReason::TooLarge).await;
+        self.runner.stop(id, StopReason::TooLarge).await;
         self.runner.member.tell(Input::TaskFailed(id.clone()));
-        self.update_run_state(&id, |state| (state.executing, state.error) = (false, error));
-        true
+        self.update_run_state(id, |state| {
+            state.executing = false;
+            state.error = error;
+            state.memory_stops = stops;
+        });
+        Some(pause)
+    }
+
+    /// The part of `[task] memory-limit` that is in use.
+    pub(crate) fn memory_usage(&self) -> Usage {
+        Usage::of_tasks(self.runner.budget.used(), self.runner.budget.limit())
+    }
+
+    /// The tasks that have refused groups, or lost state for lack of memory, since this time.
+    pub(crate) fn shed_since(&self, since: Time) -> Vec<String> {
+        let tasks = &self.definitions.lock().tasks;
+        let shed = tasks.iter().filter(|(_, (_, state))| state.shed_at > Some(since));
+        shed.map(|(id, _)| id.clone()).collect()
     }
 
     /// Estimates the bytes that the state of each of these tasks takes, if it runs here.
@@ -103,16 +211,48 @@ impl Tasks {
     }
 }
 
+/// The limit for which tasks with these `bytes` of state have to give some up. That of the process
+/// counts only while they take enough to be a cause.
+fn exceeded(bytes: usize, limit: usize, process: Usage) -> Option<Usage> {
+    if bytes > limit {
+        return Some(Usage::of_tasks(bytes, limit));
+    }
+    (process.percent() >= PROCESS_EXHAUSTED && bytes > process.limit / 4).then_some(process)
+}
+
 /// Waits until the tasks may have outgrown the limit, or until the next measurement is due.
-async fn wait_for_growth(limit: usize) {
+async fn wait_for_growth(budget: &Budget) {
     let began = Instant::now();
+    let step = budget.limit() / GROWTH_DIVISOR;
+    let used = budget.used();
     let mut lowest = memory::resident();
-    while began.elapsed() < MEASURE_INTERVAL {
+    while began.elapsed() < if budget.is_short() { SHORT_INTERVAL } else { MEASURE_INTERVAL } {
         sleep(WATCH_INTERVAL).await;
         let resident = memory::resident();
-        if resident > limit.max(lowest + limit / GROWTH_DIVISOR) {
+        budget.set_process_full(resident > memory::allowed() / 100 * PROCESS_FULL);
+        let has_grown = resident > lowest + step || budget.used() > used + step;
+        if has_grown && resident > budget.limit().min(memory::allowed()) / 2 {
             return;
         }
         lowest = lowest.min(resident);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_limit_that_is_exceeded_is_named() {
+        for (state, resident, expected) in [
+            (64, 100, None),
+            (80, 100, Some("125 % of [task] memory-limit (64 MiB)")),
+            (40, 125, Some("97 % of the member's memory (128 MiB)")),
+            (20, 125, None),
+        ] {
+            let process = Usage { bytes: resident << 20, limit: 128 << 20, ..Usage::of_process() };
+            let usage = exceeded(state << 20, 64 << 20, process);
+            assert_eq!(usage.map(|usage| usage.to_string()).as_deref(), expected);
+        }
     }
 }

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use alert::{HandlerSpec, ServerInfo};
-use engine::{DeadmanTexts, Filter, Inhibitors, Plan, Settings, Task, TaskKey};
+use engine::{Budget, DeadmanTexts, Filter, Inhibitors, Plan, Settings, Task, TaskKey};
 use jiff::tz::TimeZone;
 use member::{Input, Member, NextSource, TaskStarted};
 use model::{MemberId, Str};
@@ -81,7 +81,7 @@ pub(super) struct TaskHandle {
 pub(super) enum Occasion {
     /// The member starts.
     Boot(Booting),
-    /// It has panicked, and its history may have the point that caused that.
+    /// It has panicked or taken too much memory, and its history may have the cause.
     AfterCrash,
     /// It was enabled, edited or moved.
     Change,
@@ -134,6 +134,7 @@ pub(crate) struct Runner {
     cluster: Mutex<ClusterInfo>,
     pub(crate) context: TaskContext,
     inhibitors: Inhibitors,
+    pub(super) budget: Arc<Budget>,
     dbrps: DbrpLists,
     /// The running tasks.
     pub(super) handles: Mutex<BTreeMap<String, Arc<TaskHandle>>>,
@@ -164,6 +165,7 @@ impl Runner {
             member,
             caller,
             cluster: Mutex::new(cluster),
+            budget: Budget::new(context.memory_limit),
             context,
             inhibitors: Inhibitors::default(),
             dbrps: DbrpLists::default(),
@@ -284,7 +286,7 @@ impl Runner {
             disabled_handlers: self.context.disabled_handlers.clone(),
             zone: self.context.zone.clone(),
             seed: getrandom::u64().expect("the system provides random bytes"),
-            max_result_bytes: self.context.memory_limit / 4,
+            budget: self.budget.clone(),
         }
     }
 

@@ -19,6 +19,7 @@ use tokio::runtime::Handle;
 
 use crate::output::deliver::secrets::Secrets;
 use crate::output::deliver::services::Services;
+use crate::system::memory::Share;
 
 /// Values by file and key.
 type Values = BTreeMap<String, BTreeMap<String, Value>>;
@@ -171,7 +172,7 @@ impl Sideloads {
             if !response.status().is_success() {
                 return Err(format!("{source} returned {}", response.status()));
             }
-            let body = read(response, ANSWER_MEMORY).await;
+            let body = read(response, ANSWER_MEMORY.min(Share::State.bytes())).await;
             let body = body.map_err(|e| format!("{source}: {}", connect::causes(&e)))?;
             let answer: BTreeMap<String, serde_yaml::Value> = serde_json::from_slice(&body.text)
                 .map_err(|e| format!("{source} did not return a JSON object: {e}"))?;

@@ -72,6 +72,8 @@ pub(crate) enum Job {
     LevelsChanged { key: TaskKey },
     /// See [`engine::Task::forget_group`].
     ForgetGroup { key: TaskKey, node: Str, group: Str },
+    /// See [`engine::Task::shed`].
+    Shed { key: TaskKey, shed: engine::Shed, has_freed: oneshot::Sender<bool> },
     /// The result of a request, and the memory reserved for it.
     Answer { request_id: RequestId, answer: Answer, reservation: MemoryReservation },
     /// Read from the tasks, optionally after one task has processed its queued points.
@@ -336,6 +338,7 @@ impl Loop {
                     self.busy.insert(key);
                 }
             }
+            Job::Shed { key, shed, has_freed } => _ = has_freed.send(self.shed(key, shed)),
             Job::Answer {
                 request_id: RequestId { key, run, token },
                 answer,
@@ -369,6 +372,13 @@ impl Loop {
             Job::Wake | Job::Check => {}
             Job::End => self.ended = true,
         }
+    }
+
+    fn shed(&mut self, key: TaskKey, shed: engine::Shed) -> bool {
+        let Some(running) = self.tasks.get_mut(&key) else { return false };
+        let has_freed = running.replica.shed(clock::now(), shed, &*self.host);
+        self.settle(key);
+        has_freed
     }
 
     fn wake_tasks(&mut self) {

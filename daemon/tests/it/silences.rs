@@ -6,7 +6,7 @@ use model::{Duration, Time};
 use serde_json::json;
 
 use crate::cluster::{all_run_the_task, cluster_with};
-use crate::daemon::{Daemon, alerts_in, same, until};
+use crate::daemon::{Daemon, alerts_in, metric, same, until};
 use crate::http::request;
 
 const BY_HOST: &str = "stream|from().groupBy('host')|alert().id('{{ index .Tags \"host\" }}').warn(lambda: \"v\" > 5).crit(lambda: \"v\" > 9).stateChangesOnly().topic('hosts')";
@@ -96,4 +96,32 @@ async fn a_silence_that_is_not_valid_is_refused() {
         assert!(answer.error().contains(expect), "{silence}: {}", answer.error());
     }
     assert_eq!(member.ask("DELETE", "/silences/none", "").await.status, 404);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn withdrawn_acknowledgements_leave_room_for_definitions() {
+    const CLIENTS: usize = 50;
+    const ALERTS: usize = 3_000;
+    let member = Daemon::start().await;
+    member.define("hosts", &format!("{BY_HOST}.details('').message('')")).await;
+    let lines: Vec<_> = (0..ALERTS).map(|n| format!("m,host={n:0980} v=10")).collect();
+    member.write(&lines.join("\n")).await;
+    until("all alerts are on", async || {
+        same(&(metric(&member, "kapacitor_alert_states").await >= ALERTS as u64), &true)
+    })
+    .await;
+    let fill = async |client: usize| {
+        for alert in (client..ALERTS).step_by(CLIENTS).map(|n| format!("{n:0980}")) {
+            let answer = member.send("POST", "/acknowledgements", &json!({"alert": alert})).await;
+            if answer.text().contains("too many alerts were acknowledged") {
+                return true;
+            }
+            member.send("DELETE", &format!("/acknowledgements/{alert}"), &json!({})).await;
+        }
+        false
+    };
+    let were_refused = futures::future::join_all((0..CLIENTS).map(fill)).await;
+    assert!(were_refused.contains(&true));
+    assert_eq!(member.get("/acknowledgements").await["acknowledgements"], json!([]));
+    member.define_log_handler("other", "file", &member.path("alerts")).await;
 }

@@ -1,12 +1,12 @@
-//! A task whose state grows without bound is stopped and named, and the other tasks lose nothing.
+//! A task whose state grows without bound is limited and named, and the other tasks lose nothing.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
 use e2e::program::need;
 use e2e::{Member, until};
-use serde_json::json;
 
+use crate::problems::{MEMORY, reported};
 use crate::state::SOON;
 
 const LINES: usize = 1_000;
@@ -20,6 +20,7 @@ const MAX_WRITES: usize = 500;
 const GROWS: &str = "stream|from().groupBy('request')|window().period(1h).every(1h)|count('v')";
 const COUNTS: &str = "stream|from()|cumulativeSum('v').as('n')|httpOut('n')";
 const SIZE: &str = "kapacitor_task_memory_bytes{task=\"grows\"}";
+const REFUSED: &str = "kapacitor_task_points_left_out_total{reason=\"refused\",task=\"grows\"}";
 
 fn write_new_groups(member: &Member, number: usize) {
     let lines: Vec<_> =
@@ -28,7 +29,7 @@ fn write_new_groups(member: &Member, number: usize) {
 }
 
 #[test]
-fn a_task_with_unbounded_groups_is_stopped_and_the_others_lose_nothing() {
+fn a_task_with_unbounded_groups_refuses_new_ones_and_the_others_lose_nothing() {
     let Some(mut member) = Member::prepare() else { return };
     let Some(program) = need("kapacitord") else { return };
     let limited = member.directory().join("limited.sh");
@@ -57,25 +58,40 @@ fn a_task_with_unbounded_groups_is_stopped_and_the_others_lose_nothing() {
     let counted = &member.json("/tasks/counts/n").expect("served")["series"][0];
     assert_eq!(counted["values"][0][1], MAX_WRITES * LINES, "{counted}");
     let shown = member.cli(&["show", "grows"]).out;
-    assert!(shown.contains("Error: it was stopped because its state took "), "{shown}");
-    assert!(
-        shown.contains("memory-limit (256 MiB)") && shown.contains("Executing: false"),
-        "{shown}"
-    );
-    until(SOON, "a problem names the task", || {
-        let problems = member.json("/problems")?.to_string();
-        if problems.contains("task grows is not running: it was stopped") {
-            Ok(())
-        } else {
-            Err(problems)
-        }
-    });
-    let files = fs::read_dir(member.data_dir().join("snapshots")).expect("a folder");
-    let names: Vec<_> = files.flatten().map(|it| it.file_name().display().to_string()).collect();
-    assert!(!names.iter().any(|name| name.starts_with("grows-")), "{names:?}");
+    assert!(shown.contains("Executing: true") && shown.contains("no memory for a new"), "{shown}");
+    assert!(member.metric(REFUSED).expect("a metric") > 0.0);
+    assert!(!member.log().contains("stopping the largest task"));
+    problem_says(&member, "task grows does not watch all of its groups");
+}
 
-    member.send("PATCH", "/tasks/grows", &json!({"status": "enabled"})).expect("enabled");
-    let task = member.json("/tasks/grows?memory=true").expect("served");
-    assert_eq!((&task["executing"], &task["error"]), (&json!(true), &json!("")));
-    assert!(task["memory"].as_u64().expect("a size") < 10_000, "{task}");
+#[test]
+fn a_task_that_cannot_shrink_is_reported_then_stopped_and_starts_again() {
+    let Some(mut member) = Member::prepare() else { return };
+    member.set("[task]", "memory-limit", "4").set("[task]", "snapshot-interval", "\"0s\"").run();
+    member
+        .define("grows", "stream|from()|window().periodCount(1000).everyCount(1000)|httpOut('o')");
+    let write = |count: usize| {
+        let lines: Vec<_> = (0..count).map(|n| format!("m text=\"{n:050000}\"")).collect();
+        member.write(&lines.join("\n")).expect("accepted");
+    };
+    write(74);
+    // Showing a task measures it.
+    reported(std::slice::from_ref(&member), &MEMORY, || _ = member.cli(&["show", "grows"]));
+    problem_says(&member, "of [task] memory-limit (4 MiB) is in use; task grows takes the most");
+    assert!(!member.log().contains("stopping the largest task"));
+
+    write(20);
+    until(SOON, "the task runs again, without its state", || {
+        let task = member.json("/tasks/grows?memory=true")?;
+        let is_empty = task["memory"].as_u64().is_some_and(|bytes| bytes < 2 << 20);
+        if task["executing"] == true && is_empty { Ok(()) } else { Err(task.to_string()) }
+    });
+    member.wait_for_log("of [task] memory-limit (4 MiB) was in use, and starts again within 1s");
+}
+
+fn problem_says(member: &Member, text: &str) {
+    until(SOON, text, || {
+        let problems = member.json("/problems")?.to_string();
+        if problems.contains(text) { Ok(()) } else { Err(problems) }
+    });
 }

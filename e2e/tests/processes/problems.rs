@@ -41,6 +41,7 @@ const MISTAKES: [&str; 13] = [
 const OUTAGE: [&str; 3] = ["influxdb", "waiting-points", "users"];
 const DOWNTIME: [&str; 1] = ["gap"];
 pub(crate) const HISTORY: [&str; 1] = ["no-history"];
+pub(crate) const MEMORY: [&str; 1] = ["memory"];
 const ABSENCE: [&str; 2] = ["member-away", "task-missing"];
 const SOURCES: [&str; 1] = ["two-sources"];
 const MISSED_WRITES: [&str; 1] = ["behind"];
@@ -114,6 +115,7 @@ fn these_tests_cause_every_kind() {
         &OUTAGE,
         &DOWNTIME,
         &HISTORY,
+        &MEMORY,
         &ABSENCE,
         &SOURCES,
         &JOINING,

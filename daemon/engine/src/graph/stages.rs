@@ -195,12 +195,15 @@ impl Out<'_> {
             && !self.is_ahead(open)
     }
 
-    /// Counts data that is left out because of its time, and names its series.
+    /// Counts data that is left out, and names its series.
     #[cold]
     pub(crate) fn report_dropped(&mut self, why: DropReason, name: &Str, tags: &Tags, time: Time) {
         let now = self.now();
         let dropped = self.context.dropped.get_or_insert_default();
         dropped.count(why);
+        if why == DropReason::Refused {
+            return dropped.note_refused(DroppedSeries::new(why, name, tags, time, now));
+        }
         if why == DropReason::Repeated || self.info.quiet {
             return;
         }

@@ -94,6 +94,10 @@ impl RunningNode for FromNode {
         self.grouper.adopt(resumption.groups);
     }
 
+    fn drop_caches(&mut self) {
+        self.grouper.forget_unused();
+    }
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         const CONTEXT: &str = "error while evaluating WHERE expression";
         let FromDefinition { filter, by_name, truncate, round, .. } = &*self.definition;
@@ -106,7 +110,7 @@ impl RunningNode for FromNode {
             return;
         }
         let point = &point.point;
-        let group = self.grouper.group_of(*by_name, &point.name, &point.tags);
+        let Some(group) = self.grouper.admit(*by_name, point, out) else { return };
         let time = point.time.truncate(*truncate).round(*round);
         let moved = || Point { time, ..(**point).clone() }.into();
         let point = if time == point.time { point.clone() } else { moved() };

@@ -83,9 +83,13 @@ impl RunningNode for GroupByNode {
         self.grouper.adopt(resumption.groups);
     }
 
+    fn drop_caches(&mut self) {
+        self.grouper.forget_unused();
+    }
+
     fn point(&mut self, GroupedPoint { point, group }: &GroupedPoint, out: &mut Out<'_>) {
         let by_name = self.by_name || group.dimensions().by_name;
-        let group = self.grouper.group_of(by_name, &point.name, &point.tags);
+        let Some(group) = self.grouper.admit(by_name, point, out) else { return };
         out.point(&GroupedPoint { point: point.clone(), group });
     }
 

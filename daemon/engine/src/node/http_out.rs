@@ -29,7 +29,7 @@ impl NodeDefinition for HttpOut {
     }
 
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
-        let allowance = Allowance::new(start.settings.max_result_bytes);
+        let allowance = Allowance::new(start.settings.max_result_bytes());
         Ok(Box::new(HttpOutNode { name: self.name.clone(), latest: Groups::default(), allowance }))
     }
 }

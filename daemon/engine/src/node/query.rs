@@ -81,7 +81,7 @@ impl QueryDefinition {
     }
 
     fn compile(&self, settings: &Settings) -> Result<(Statement, Schedule), String> {
-        let statement = Statement::new(self, Allowance::new(settings.max_result_bytes))?;
+        let statement = Statement::new(self, Allowance::new(settings.max_result_bytes()))?;
         let schedule = self.schedule(settings)?;
         statement.check_sources(&settings.dbrps)?;
         Ok((statement, schedule))

@@ -24,7 +24,13 @@ use crate::snapshot::{Resumption, saves};
 
 /// A point that is this much older than the newest of its group is part of an import. A buffer or a
 /// wrong time zone accounts for less.
-const IMPORT_AGE: Duration = Duration::from_secs(24 * 3_600);
+pub(crate) const IMPORT_AGE: Duration = Duration::from_secs(24 * 3_600);
+
+/// A group with no more points than this has reported only once, perhaps in parts.
+const FIRST_REPORT_POINTS: i64 = 3;
+
+/// The memory of an alert that is on.
+const ALERT_BYTES: usize = 2 << 10;
 
 pub(super) static KIND: NodeKind = NodeKind {
     placement: Placement::Watching,
@@ -150,6 +156,16 @@ impl RunningNode for StatsNode {
         if let Some(group) = group.cloned() {
             self.delete_group(&group, out);
         }
+    }
+
+    fn needs_group(&self, group: &Group) -> bool {
+        self.groups.get(group).is_some()
+    }
+
+    /// The series of a burst never report again, and a `deadman` then raises an alert for each.
+    fn reserved(&self) -> usize {
+        let unproven = self.groups.iter().filter(|(_, count)| count.points <= FIRST_REPORT_POINTS);
+        unproven.count() * ALERT_BYTES
     }
 
     fn wakes_at(&self) -> Option<Time> {

@@ -95,6 +95,22 @@ impl Timeline {
         }
     }
 
+    /// The memory that admitting a point of this series would add.
+    pub(super) fn bytes_to_add(&self, key: SeriesKey, policy: &Policy) -> usize {
+        let Self::Several(several) = self else { return 0 };
+        if !several.series.contains_key(&key) && several.has_room(policy) {
+            SERIES_BYTES
+        } else {
+            0
+        }
+    }
+
+    pub(super) fn forget_idle_series(&mut self, policy: &Policy) {
+        if let Self::Several(several) = self {
+            several.forget_idle(policy);
+        }
+    }
+
     /// See [`Series::note_arrival`].
     pub(super) fn note_arrival(&mut self, stamp: Stamp, policy: &Policy) {
         match self {
@@ -289,18 +305,27 @@ impl Several {
         Verdict::Restart { rewind: Some(lag.step_back(&before)), kept }
     }
 
+    fn has_room(&self, policy: &Policy) -> bool {
+        policy.takes_series && self.series.len() < policy.max_bytes / SERIES_BYTES
+    }
+
+    fn forget_idle(&mut self, policy: &Policy) {
+        let oldest = self.present.minus(policy.lateness).minus(IDLE);
+        self.series.retain(|_, series| series.cadence.newest >= oldest);
+        self.series.shrink_to(2 * self.series.len());
+        self.until_sweep = MIN_NEW_SERIES.max(self.series.len());
+    }
+
     /// A series for which there is no room passes without being remembered.
     #[cold]
     fn admit_new(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> Verdict {
         if self.until_sweep == 0 {
-            let oldest = self.present.minus(policy.lateness).minus(IDLE);
-            self.series.retain(|_, series| series.cadence.newest >= oldest);
-            self.until_sweep = MIN_NEW_SERIES.max(self.series.len());
+            self.forget_idle(policy);
         }
         self.until_sweep -= 1;
         let mut series = Series::default();
         let verdict = series.admit(now, stamp, policy);
-        if self.series.len() < policy.max_bytes / SERIES_BYTES {
+        if self.has_room(policy) {
             self.series.insert(stamp.series, series);
         }
         verdict

@@ -55,6 +55,15 @@ impl Plan {
         lookbacks
     }
 
+    /// The longest time for which the script says that data matters, or that results pause.
+    pub(crate) fn longest_span(&self) -> Duration {
+        let lookbacks = self.lookbacks().into_iter().filter(|lookback| lookback.0 < i64::MAX);
+        let own = self.nodes.iter().flat_map(|node| {
+            [node.definition.period(), node.definition.interval(), node.rate_period]
+        });
+        lookbacks.chain(own.flatten()).max().unwrap_or_default()
+    }
+
     /// The part of a node's lookback that is read. `usual` is always allowed, and applies if the
     /// script does not tell how much the node needs.
     pub(crate) fn limit_lookback(&self, lookback: Duration, usual: Duration) -> Duration {

@@ -37,6 +37,9 @@ pub(crate) trait Codec: Send + Sync + 'static {
     fn measure(&self, measurement: &mut Measurement) {
         measurement.add_once(|| self.heap_bytes());
     }
+
+    /// Calls `visit` with each group for which the value holds state.
+    fn visit_groups(&self, _visit: &mut dyn FnMut(&Group)) {}
 }
 
 pub(crate) struct Encoder<'a> {
@@ -149,14 +152,15 @@ impl<'a> Decoder<'a> {
 }
 
 /// Implements [`Codec`] for a struct. The compiler checks that all fields are listed.
+/// Fields that are not saved come from the value after `; ..`.
 macro_rules! codec {
-    ($name:ident { $($field:ident),+ }) => {
-        $crate::snapshot::codec::codec!(@impl [] $name { $($field),+ });
+    ($name:ident { $($field:ident),+ $(; ..$rest:expr)? }) => {
+        $crate::snapshot::codec::codec!(@impl [] $name { $($field),+ $(; ..$rest)? });
     };
     ($name:ident<$part:ident> { $($field:ident),+ }) => {
         $crate::snapshot::codec::codec!(@impl [$part] $name<$part> { $($field),+ });
     };
-    (@impl [$($part:ident)?] $name:ty { $($field:ident),+ }) => {
+    (@impl [$($part:ident)?] $name:ty { $($field:ident),+ $(; ..$rest:expr)? }) => {
         impl$(<$part: $crate::snapshot::codec::Codec>)? $crate::snapshot::codec::Codec for $name {
             fn encode(&self, to: &mut $crate::snapshot::codec::Encoder<'_>) {
                 $($crate::snapshot::codec::Codec::encode(&self.$field, to);)+
@@ -165,7 +169,7 @@ macro_rules! codec {
             fn decode(
                 from: &mut $crate::snapshot::codec::Decoder<'_>,
             ) -> $crate::snapshot::codec::Decoded<Self> {
-                Ok(Self { $($field: from.read()?),+ })
+                Ok(Self { $($field: from.read()?,)+ $(..$rest)? })
             }
 
             fn heap_bytes(&self) -> usize {
@@ -174,6 +178,10 @@ macro_rules! codec {
 
             fn measure(&self, measurement: &mut $crate::size::Measurement) {
                 $($crate::snapshot::codec::Codec::measure(&self.$field, measurement);)+
+            }
+
+            fn visit_groups(&self, visit: &mut dyn FnMut(&model::Group)) {
+                $($crate::snapshot::codec::Codec::visit_groups(&self.$field, visit);)+
             }
         }
     };
@@ -228,6 +236,12 @@ impl<T: Codec> Codec for Option<T> {
             value.measure(measurement);
         }
     }
+
+    fn visit_groups(&self, visit: &mut dyn FnMut(&Group)) {
+        if let Some(value) = self {
+            value.visit_groups(visit);
+        }
+    }
 }
 
 impl<A: Codec, B: Codec> Codec for (A, B) {
@@ -242,6 +256,11 @@ impl<A: Codec, B: Codec> Codec for (A, B) {
 
     fn heap_bytes(&self) -> usize {
         self.0.heap_bytes() + self.1.heap_bytes()
+    }
+
+    fn visit_groups(&self, visit: &mut dyn FnMut(&Group)) {
+        self.0.visit_groups(visit);
+        self.1.visit_groups(visit);
     }
 }
 
@@ -274,6 +293,10 @@ impl<T: Codec> Codec for Box<T> {
 
     fn measure(&self, measurement: &mut Measurement) {
         T::measure(self, measurement);
+    }
+
+    fn visit_groups(&self, visit: &mut dyn FnMut(&Group)) {
+        T::visit_groups(self, visit);
     }
 }
 

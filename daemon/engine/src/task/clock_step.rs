@@ -36,6 +36,9 @@ impl ClockStep {
 impl Task {
     /// Moves the timers with the clock. Call it before any other input after the step.
     pub fn handle_clock_step(&mut self, step: ClockStep) {
+        if let Some(activity) = &mut self.graph.context.activity {
+            activity.last.iter_mut().for_each(|(_, last)| *last = last.plus(step.by));
+        }
         for slot in &mut self.graph.slots {
             slot.node.clock_stepped(step);
             slot.stages_mut().for_each(|stage| stage.postpone(step.by));

@@ -1,4 +1,4 @@
-//! Counts the points that a task leaves out because of their times, and names their series.
+//! Counts the points that a task leaves out, and names their series.
 
 use std::fmt;
 
@@ -28,10 +28,13 @@ pub enum DropReason {
     Late,
     /// It is too far ahead of the clock.
     Ahead,
+    /// Its group is new, and memory is short.
+    Refused,
 }
 
 impl DropReason {
-    pub const ALL: [Self; 4] = [Self::Repeated, Self::Stale, Self::Late, Self::Ahead];
+    pub const ALL: [Self; 5] =
+        [Self::Repeated, Self::Stale, Self::Late, Self::Ahead, Self::Refused];
 
     /// Its name in the API and in metrics.
     pub fn name(self) -> &'static str {
@@ -40,6 +43,7 @@ impl DropReason {
             Self::Stale => "stale",
             Self::Late => "late",
             Self::Ahead => "ahead",
+            Self::Refused => "refused",
         }
     }
 }
@@ -78,6 +82,7 @@ impl DroppedSeries {
                                  time, or raise stream.lateness()"
                 .to_owned(),
             DropReason::Ahead => format!("is {distance} ahead of this member's clock"),
+            DropReason::Refused => return format!("{self}: there was no memory for a new group"),
         };
         format!("{self}: its time {} {why}", self.time)
     }
@@ -124,12 +129,19 @@ impl Streak {
 pub struct Dropped {
     counts: [u64; DropReason::ALL.len()],
     last: Option<DroppedSeries>,
+    /// The wall-clock time at which it last refused a group.
+    pub refused_at: Option<Time>,
     streaks: Vec<Streak>,
 }
 
 impl Dropped {
     pub(crate) fn count(&mut self, reason: DropReason) {
         self.counts[reason as usize] += 1;
+    }
+
+    pub(crate) fn note_refused(&mut self, series: DroppedSeries) {
+        self.refused_at = Some(series.at);
+        self.last = Some(series);
     }
 
     /// Returns true if the series is named from now on, and was not before.
@@ -169,7 +181,8 @@ impl Dropped {
 
 impl Task {
     pub fn dropped(&self) -> &Dropped {
-        static NOTHING: Dropped = Dropped { counts: [0; 4], last: None, streaks: Vec::new() };
+        static NOTHING: Dropped =
+            Dropped { counts: [0; 5], last: None, refused_at: None, streaks: Vec::new() };
         self.graph.context.dropped.as_deref().unwrap_or(&NOTHING)
     }
 

@@ -13,7 +13,14 @@ impl Task {
         let nodes = self.graph.slots.iter().map(|slot| (slot.info.name.clone(), slot.save()));
         let parts = self.graph.context.split.parts();
         let input_since = self.input_since.clone();
-        Snapshot { times, seen: self.seen.clone(), parts, input_since, nodes: nodes.collect() }
+        Snapshot {
+            times,
+            seen: self.seen.clone(),
+            parts,
+            input_since,
+            nodes: nodes.collect(),
+            _sharing: self.account.sharing(),
+        }
     }
 
     /// Continues a task that has just started from an encoded snapshot of the same script.

@@ -4,8 +4,6 @@ use model::{Str, Time};
 
 use super::Task;
 use crate::graph::Slot;
-use crate::size::Measurement;
-use crate::snapshot::codec::Codec as _;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct NodeStats {
@@ -80,19 +78,6 @@ impl Throughput {
 }
 
 impl Task {
-    /// Runs the next step of estimating the memory that the task's state takes. Begin with the default
-    /// [`Measurement`], and repeat until it is complete. The task may go on between two steps.
-    pub fn measure(&self, measurement: &mut Measurement) {
-        measurement.advance(|measurement| {
-            self.seen.measure(measurement);
-            for slot in &self.graph.slots {
-                slot.node.measure(measurement);
-                slot.inbox.measure(measurement);
-                slot.stages().for_each(|stage| stage.state.measure(measurement));
-            }
-        });
-    }
-
     /// `now` is the wall clock.
     pub fn stats(&self, now: Time) -> TaskStats {
         let mut nodes = Vec::new();

@@ -25,9 +25,15 @@ impl Task {
         let nodes = pairs().map(|(_, id)| ("".into(), old.graph.slots[id].save())).collect();
         let times = SnapshotTimes { gap: (now, now), taken: now };
         let parts = old.graph.context.split.parts();
-        let bytes =
-            Snapshot { times, seen: old.seen.clone(), parts, input_since: BTreeMap::new(), nodes }
-                .encode();
+        let bytes = Snapshot {
+            times,
+            seen: old.seen.clone(),
+            parts,
+            input_since: BTreeMap::new(),
+            nodes,
+            _sharing: old.account.sharing(),
+        }
+        .encode();
         let needs = self.plan.lookbacks();
         let needed = old.plan.lookbacks();
         let mut read = || -> Result<_, snapshot::SnapshotError> {
@@ -74,6 +80,10 @@ impl Task {
             }
         }
         self.graph.slots.iter_mut().for_each(|slot| slot.info.is_empty = false);
+        // The history may have had other groups.
+        if self.graph.context.activity.take().is_some() {
+            self.graph.track_groups();
+        }
     }
 
     /// Sets what the task sends for its next input. After [`Sending::Nothing`], each alert sends its level if that

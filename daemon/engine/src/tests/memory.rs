@@ -43,7 +43,7 @@ fn write(bench: &mut Bench, line: Line, drain: fn(&mut Bench)) {
     }
 }
 
-fn estimate(task: &Task) -> usize {
+pub(super) fn estimate(task: &Task) -> usize {
     let mut measurement = Measurement::default();
     while !measurement.is_complete() {
         task.measure(&mut measurement);
@@ -131,7 +131,7 @@ fn a_snapshot_and_the_restored_task_share_what_the_task_shared() {
 const MAX_RESULT: usize = 1 << 20;
 
 fn limited() -> Settings {
-    Settings { max_result_bytes: MAX_RESULT, ..settings() }
+    Settings { budget: crate::Budget::new(4 * MAX_RESULT), ..settings() }
 }
 
 /// Checks that `run` makes a node refuse its result before it has taken much memory.

@@ -285,14 +285,14 @@ fn barriers_let_time_pass_and_queue_behind_held_points() {
 
 #[test]
 fn if_memory_is_short_the_oldest_points_go_on_early() {
-    let settings = Settings { max_result_bytes: 1_200, ..ordered_settings() };
+    let settings = Settings { budget: crate::Budget::new(4_800), ..ordered_settings() };
     let (said, _) = play_with(&settings, &format!("{ALL}{SUM}"), &steady("a=1 b=1", 0..60, 0));
     assert_eq!(said, "4@20+10 4@40+10");
 }
 
 #[test]
 fn ever_new_series_in_one_group_take_bounded_memory() {
-    let settings = Settings { max_result_bytes: 100_000, ..ordered_settings() };
+    let settings = Settings { budget: crate::Budget::new(400_000), ..ordered_settings() };
     let points: String = (0..5_000).map(|host| format!(" h{host}=1@0")).collect();
     let script = format!("{ALL}{SUM}");
     let (said, bench) = play_with(&settings, &script, &format!("0: {points}; 20: a=1@20"));

@@ -18,13 +18,18 @@ use futures::{TryStreamExt as _, stream};
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::network;
+use super::{BODY_LIMIT, network};
+use crate::system::memory::Share;
 
-/// Maximum bytes in the bodies of all requests in flight.
+/// The bodies of all requests in flight take at most half of [`Share::Requests`], and at most this.
+/// The points that are being parsed may take as much again.
 const MAX_BYTES: usize = 256 << 20;
 
-/// Maximum lines that all writes together have parsed and not yet passed to tasks. The shortest
-/// line becomes a point of 200 bytes. InfluxDB sends fewer: at most 25 MB, with a time in each line.
+/// The memory of a parsed line, and of each of its tags and fields.
+const LINE_BYTES: usize = 160;
+const PAIR_BYTES: usize = 40;
+
+/// Maximum lines of a write. InfluxDB sends fewer: at most 25 MB, with a time in each line.
 pub(crate) const MAX_LINES: usize = 1_000_000;
 
 /// The error for a request that exceeds the shared limit.
@@ -42,26 +47,33 @@ pub(crate) struct Bodies {
     /// The part of each address, which may be at most half.
     by_address: Mutex<BTreeMap<IpAddr, usize>>,
     refused: AtomicU64,
-    lines: Semaphore,
+    /// The bytes that are free for parsed points.
+    parsed: Semaphore,
 }
 
 impl Default for Bodies {
     fn default() -> Self {
-        let held = 0.into();
-        let refused = 0.into();
-        let lines = Semaphore::new(MAX_LINES);
-        Self {
-            max_bytes: MAX_BYTES,
-            timeout: BODY_TIMEOUT,
-            held,
-            by_address: Mutex::default(),
-            refused,
-            lines,
-        }
+        Self::new(MAX_BYTES.min(Share::Requests.bytes() / 2))
     }
 }
 
 impl Bodies {
+    fn new(max_bytes: usize) -> Self {
+        Self {
+            max_bytes,
+            timeout: BODY_TIMEOUT,
+            held: 0.into(),
+            by_address: Mutex::default(),
+            refused: 0.into(),
+            parsed: Semaphore::new(max_bytes),
+        }
+    }
+
+    /// The maximum size of one body, also after decompression.
+    pub(crate) fn largest(&self) -> usize {
+        BODY_LIMIT.min(self.max_bytes / 2)
+    }
+
     /// Counts the requests that were refused because of [`MAX_BYTES`] or [`MAX_LINES`].
     pub(crate) fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
@@ -75,11 +87,12 @@ impl Bodies {
     /// Waits until the lines of a write may be parsed. Returns `None` if it has too many.
     pub(crate) async fn admit_lines(&self, body: &[u8]) -> Option<SemaphorePermit<'_>> {
         let lines = model::line_protocol::most_lines(body);
-        if lines > MAX_LINES {
+        let bytes = lines * LINE_BYTES + memchr::memchr_iter(b'=', body).count() * PAIR_BYTES;
+        if lines > MAX_LINES || bytes > self.max_bytes {
             self.refused.fetch_add(1, Ordering::Relaxed);
             return None;
         }
-        self.lines.acquire_many(u32::try_from(lines).ok()?).await.ok()
+        self.parsed.acquire_many(u32::try_from(bytes).ok()?).await.ok()
     }
 }
 
@@ -145,7 +158,7 @@ pub(crate) async fn measure(bodies: State<Arc<Bodies>>, request: Request, next: 
     let address = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|it| network(it.ip()));
     let held = Arc::new(Reservation::new(bodies.0.clone(), address));
     let deadline = tokio::time::Instant::now() + bodies.timeout;
-    // JSON counts by its parsed size. Parsed points are limited by `MAX_LINES`.
+    // JSON counts by its parsed size. Parsed points are limited by `admit_lines`.
     let is_json = !["/write", "/write_lp"].iter().any(|end| request.uri().path().ends_with(end));
     let request = request.map(|body| {
         let state = (body.into_data_stream(), held.clone());
@@ -261,8 +274,16 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_write_counts_by_the_memory_of_its_points() {
+        let bodies = Bodies::new(10_000);
+        let line = |fields| format!("m {}", "f=1,".repeat(fields));
+        assert!(bodies.admit_lines(line(100).as_bytes()).await.is_some());
+        assert!(bodies.admit_lines(line(1_000).as_bytes()).await.is_none());
+    }
+
+    #[tokio::test]
     async fn writes_share_the_lines_that_are_read_at_a_time() {
-        let bodies = Bodies::default();
+        let bodies = Bodies::new(MAX_LINES * LINE_BYTES);
         assert!(bodies.admit_lines(&vec![b'\n'; MAX_LINES]).await.is_none());
         assert_eq!(bodies.refused(), 1);
         let most = bodies

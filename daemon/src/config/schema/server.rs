@@ -127,8 +127,8 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// several series are delayed by this time. If it is shorter than the writers take to flush
         /// and retry, sums over hosts lack points. 0s: points count in the order of their arrival.
         "lateness" = Duration("30s"), ZeroOrWithin("1ms", "1h");
-        /// Memory that the state of all tasks may take together, in MiB. Above it, the largest task
-        /// is stopped and reported. If it is too high, one task can exhaust the member's memory. 0:
+        /// Memory that the state of all tasks may take together, in MiB. Near it, large tasks
+        /// refuse new groups. If it is too high, one task can exhaust the member's memory. 0:
         /// half of what the cgroup, the limits of the process and the host allow,
         /// or a quarter if that is less than 512 MiB.
         "memory-limit" = Int(0), Between(0, 1 << 24);

@@ -7,13 +7,36 @@ use model::{Str, Time};
 use parking_lot::Mutex;
 use replica::Dbrp;
 
-use super::COUNTED;
+use super::name_quota::NameQuota;
 
 /// Maximum number of times in the future that are remembered for a measurement.
 const MAX_AHEAD: usize = 4096;
 
+/// The same for all measurements together.
+const MAX_ALL_AHEAD: usize = 32 * MAX_AHEAD;
+
 #[derive(Default)]
-pub(crate) struct NewestPoints(Mutex<BTreeMap<Dbrp, BTreeMap<Str, Newest>>>);
+pub(crate) struct NewestPoints(Mutex<Table>);
+
+#[derive(Default)]
+struct Table {
+    by_name: BTreeMap<Dbrp, BTreeMap<Str, Newest>>,
+    quota: NameQuota,
+    /// The number of times in all [`Newest::ahead`].
+    ahead: usize,
+}
+
+impl Table {
+    fn update(&mut self, dbrp: &Dbrp, name: &Str, newest: Option<Time>, ahead: &[Time]) {
+        let known = self.by_name.entry(dbrp.clone()).or_default().entry(name.clone()).or_default();
+        self.ahead -= known.ahead.len();
+        if self.ahead < MAX_ALL_AHEAD {
+            known.ahead.extend(ahead);
+        }
+        known.advance(newest);
+        self.ahead += known.ahead.len();
+    }
+}
 
 #[derive(Default)]
 struct Newest {
@@ -37,29 +60,19 @@ impl Newest {
 impl NewestPoints {
     /// Notes the measurements of a write.
     pub(super) fn note(&self, dbrp: &Dbrp, measurements: &[Measurement]) {
+        let mut table = self.0.lock();
         for Measurement { name, newest, ahead, .. } in measurements {
-            self.update(dbrp, name, |known| {
-                known.ahead.extend(ahead);
-                known.advance(*newest);
-            });
-        }
-    }
-
-    /// Notes that the points up to this time are accounted for.
-    pub(crate) fn advance(&self, dbrp: &Dbrp, measurement: Option<&Str>, time: Time) {
-        self.update(dbrp, measurement.unwrap_or(&Str::default()), |known| {
-            known.advance(Some(time));
-        });
-    }
-
-    fn update(&self, dbrp: &Dbrp, measurement: &Str, update: impl FnOnce(&mut Newest)) {
-        let mut all = self.0.lock();
-        if all.len() < COUNTED || all.contains_key(dbrp) {
-            let known = all.entry(dbrp.clone()).or_default();
-            if known.len() < COUNTED || known.contains_key(measurement) {
-                update(known.entry(measurement.clone()).or_default());
+            let is_known = table.by_name.get(dbrp).is_some_and(|known| known.contains_key(name));
+            if is_known || table.quota.admit([&dbrp.0, &dbrp.1, name]) {
+                table.update(dbrp, name, *newest, ahead);
             }
         }
+    }
+
+    /// Notes that the points up to this time are accounted for. A task reads this measurement, so
+    /// there is always room for it.
+    pub(crate) fn advance(&self, dbrp: &Dbrp, measurement: Option<&Str>, time: Time) {
+        self.0.lock().update(dbrp, measurement.unwrap_or(&Str::default()), Some(time), &[]);
     }
 
     /// The newest time of a measurement, or of all.
@@ -79,7 +92,7 @@ impl NewestPoints {
         read: impl Fn(&Newest) -> Option<Time>,
     ) -> Option<Time> {
         let all = self.0.lock();
-        let known = all.get(dbrp)?;
+        let known = all.by_name.get(dbrp)?;
         match measurement {
             Some(name) => read(known.get(name)?),
             None => known.values().filter_map(read).max(),

@@ -7,10 +7,13 @@ use gossip::LogRateLimit;
 use parking_lot::Mutex;
 
 use crate::system::clock;
+use crate::system::memory::Share;
 
 /// Limit for points in transit, in bytes. Further points are dropped: a worker cannot wait, because it might
 /// be waiting for itself.
-const MAX_BYTES: usize = 256 << 20;
+fn max_bytes() -> usize {
+    Share::WaitingPoints.bytes().min(256 << 20)
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct LoopbackQuota {
@@ -22,7 +25,7 @@ pub(crate) struct LoopbackQuota {
 impl LoopbackQuota {
     /// Reserves space for points. Returns false if they must be dropped.
     pub(crate) fn admit(&self, task: &str, points: usize, bytes: usize) -> bool {
-        if self.bytes.fetch_add(bytes, Ordering::Relaxed) < MAX_BYTES {
+        if self.bytes.fetch_add(bytes, Ordering::Relaxed) < max_bytes() {
             return true;
         }
         self.bytes.fetch_sub(bytes, Ordering::Relaxed);
@@ -57,7 +60,9 @@ mod tests {
     #[test]
     fn points_beyond_the_quota_are_dropped_and_counted() {
         let loopback_quota = LoopbackQuota::default();
-        assert!(loopback_quota.admit("t", 1, MAX_BYTES - 1) && loopback_quota.admit("t", 1, 1000));
+        assert!(
+            loopback_quota.admit("t", 1, max_bytes() - 1) && loopback_quota.admit("t", 1, 1000)
+        );
         assert!(!loopback_quota.admit("t", 7, 1));
         assert_eq!(loopback_quota.lost(), 7);
         loopback_quota.arrived(1000);

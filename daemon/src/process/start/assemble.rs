@@ -275,6 +275,7 @@ impl Base {
             origins: Origins::new(&config),
             http_rejections: Arc::new(Rejections::new("http")),
             bodies: Arc::default(),
+            unread: Arc::default(),
             closed_connections: Arc::default(),
             responses: Tally::default(),
             influxdb_writer: self.influxdb_writer,

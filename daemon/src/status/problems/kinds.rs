@@ -57,7 +57,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 32] = [
+pub(super) const KINDS: [ProblemKind; 33] = [
     kind(RECEIVER, RETRY, receivers),
     kind("crash", Duration::ZERO, crashes),
     kind("member-crashed", Duration::ZERO, crashed_member),
@@ -67,6 +67,7 @@ pub(super) const KINDS: [ProblemKind; 32] = [
     kind("influxdb", RETRY, influxdbs),
     kind("subscription", Duration::ZERO, subscriptions),
     kind("no-points", Duration::ZERO, silent_databases),
+    kind("memory", Duration::ZERO, super::memory::find),
     kind("task-stopped", RETRY, stopped_tasks),
     kind(TASK_FAILS, Duration::ZERO, failing_tasks),
     kind("task-definition", Duration::ZERO, definitions),
@@ -92,7 +93,11 @@ pub(super) const KINDS: [ProblemKind; 32] = [
     kind("disagreement", Duration::ZERO, disagreements),
 ];
 
-fn symptom(subject: impl Into<String>, text: impl Into<String>, remedy: &str) -> Symptom {
+pub(super) fn symptom(
+    subject: impl Into<String>,
+    text: impl Into<String>,
+    remedy: &str,
+) -> Symptom {
     let remedy = remedy.to_owned();
     Symptom { subject: subject.into(), count: 1, text: text.into(), remedy, is_final: false }
 }

@@ -108,7 +108,10 @@ impl Replays {
         let inhibitors = Inhibitors::default();
         let plan = runner.plan(&job.task)?;
         let settings = runner.settings(&job.task);
-        let player = Player::start(&plan, &Settings { replay, inhibitors, ..settings }, start)?;
+        // A replay must not make the live tasks refuse groups.
+        let budget = engine::Budget::new(settings.budget.limit());
+        let player =
+            Player::start(&plan, &Settings { replay, inhibitors, budget, ..settings }, start)?;
         // A separate version keeps de-duplication from dropping events that were sent before.
         let inline = player.task().handlers().into_iter().collect();
         let version = xxh3_64(job.id.as_bytes());

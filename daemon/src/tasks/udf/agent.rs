@@ -16,12 +16,15 @@ use super::connection::Purpose;
 use super::session;
 use super::state::SnapshotStore;
 use crate::config::Function;
+use crate::system::memory::Share;
 
 /// The task is paused while this many points are queued for an agent.
 const QUEUE: usize = 5_000;
 /// Limits for an agent's output that is waiting for the task, in messages and in bytes.
 const MAX_OUTPUT_MESSAGES: usize = 1_000;
-pub(super) const MAX_OUTPUT_BYTES: usize = 256 << 20;
+pub(super) fn max_output_bytes() -> usize {
+    Share::WaitingPoints.bytes().min(256 << 20)
+}
 /// Delay before restarting a failed agent. Doubles each time.
 const MIN_BACKOFF: Duration = Duration::from_secs(1);
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
@@ -99,7 +102,7 @@ impl Agent {
             status: status.clone(),
             input: tokio::sync::Mutex::new(inbox),
             output: output.clone(),
-            room: Arc::new(Semaphore::new(MAX_OUTPUT_BYTES)),
+            room: Arc::new(Semaphore::new(max_output_bytes())),
         };
         tokio::spawn(async move {
             tokio::select! {

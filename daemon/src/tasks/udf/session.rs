@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, MissedTickBehavior, interval, interval_at, sleep, sleep_until};
 
-use super::agent::{AgentInput, MAX_OUTPUT_BYTES, Work};
+use super::agent::{AgentInput, Work, max_output_bytes};
 use super::connection::{Connection, Reader, Writer, open};
 use super::convert::{self, BatchAssembler};
 use super::message::{Answer, Ask, Empty, Init, Keepalive, Snapshot};
@@ -136,8 +136,9 @@ impl Shared<'_> {
                 _ if self.is_suspended.load(Ordering::Relaxed) => {}
                 answer => {
                     bytes += length;
-                    if bytes > MAX_OUTPUT_BYTES {
-                        return Err(format!("a batch has more than {MAX_OUTPUT_BYTES} bytes"));
+                    let limit = max_output_bytes();
+                    if bytes > limit {
+                        return Err(format!("a batch has more than {limit} bytes"));
                     }
                     if let Some(data) = assembler.take(answer)? {
                         self.is_waiting.store(true, Ordering::Relaxed);

@@ -26,6 +26,7 @@ impl Job {
             Self::Supply { key, .. }
             | Self::Serve { key, .. }
             | Self::ForgetGroup { key, .. }
+            | Self::Shed { key, .. }
             | Self::Stop { key, .. }
             | Self::Abort { key } => Some(*key),
             Self::Answer { request_id, .. } => Some(request_id.key),

@@ -275,6 +275,14 @@ impl RunningNode for AlertNode {
         self.states.forget(id);
     }
 
+    fn needs_group(&self, group: &Group) -> bool {
+        self.states.is_on_or_pending(group)
+    }
+
+    fn drop_caches(&mut self) {
+        self.states.drop_settled_ids();
+    }
+
     fn cardinality(&self) -> usize {
         self.states.len()
     }

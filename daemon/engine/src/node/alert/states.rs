@@ -1,5 +1,6 @@
 //! The state of each alert id of a node.
 
+use alert::Level;
 use model::{Group, Str};
 use rustc_hash::FxHashMap;
 
@@ -137,6 +138,25 @@ impl States {
         let ids = self.ids.as_mut().and_then(|ids| ids.get_mut(group));
         let by_id = ids.into_iter().flat_map(FxHashMap::values_mut);
         self.groups.get_mut(group).into_iter().chain(by_id)
+    }
+
+    /// True if an alert of this group is on, here or in its topics, or waits for `.for()`.
+    pub(super) fn is_on_or_pending(&self, group: &Group) -> bool {
+        let ids = self.ids.as_ref().and_then(|ids| ids.get(group));
+        let all =
+            self.groups.get(group).into_iter().chain(ids.into_iter().flat_map(FxHashMap::values));
+        all.filter_map(|tracked| tracked.slot.as_deref()).any(|state| {
+            let level = state.history.level().max(state.history.published());
+            level != Level::Ok || state.pending.is_some()
+        })
+    }
+
+    /// Drops the ids that have no state. One group can have any number of them.
+    pub(super) fn drop_settled_ids(&mut self) {
+        for (_, ids) in self.ids.iter_mut().flat_map(|groups| groups.iter_mut()) {
+            ids.retain(|_, tracked| tracked.slot.is_some());
+            ids.shrink_to_fit();
+        }
     }
 
     /// Returns true if the group was known.

@@ -1,0 +1,113 @@
+//! While memory is short: notes when each group last had data, and refuses new groups.
+
+use model::{Duration, Group, Str, Time};
+
+use super::{Graph, Out};
+use crate::group::Groups;
+use crate::message::MessageRef;
+use crate::node::stats::IMPORT_AGE;
+use crate::size;
+use crate::task::{DropReason, World};
+
+/// What a new group is assumed to take until it is measured, without its tags.
+const GROUP_BYTES: usize = 512;
+
+/// The groups that a task knows.
+pub(crate) struct Activity {
+    /// When each last had data, in order of appearance. That is the time of arrival, except for an
+    /// import, which has its own times.
+    pub(crate) last: Groups<Time>,
+    /// The age of the latest data if that was part of an import, and otherwise zero.
+    pub(crate) lag: Duration,
+    pub(crate) refuses_new: bool,
+}
+
+impl Graph {
+    /// Begins to track the groups, unless it does already. Those that have state count as active.
+    pub(crate) fn track_groups(&mut self) -> &mut Activity {
+        let now = self.context.now;
+        self.context.activity.get_or_insert_with(|| {
+            let mut last = Groups::default();
+            let mut add = |group: &Group| {
+                last.entry(group, || now);
+            };
+            for slot in &self.slots {
+                slot.stages().for_each(|stage| stage.visit_groups(&mut add));
+                slot.node.save().iter().for_each(|field| field.visit_groups(&mut add));
+            }
+            Box::new(Activity { last, lag: Duration(0), refuses_new: false })
+        })
+    }
+
+    /// Drops all state of these groups, except for those that a node needs. Returns their number.
+    pub(crate) fn forget_groups(&mut self, mut groups: Vec<Group>, world: &dyn World) -> usize {
+        groups.retain(|group| {
+            !is_ungrouped(group) && !self.slots.iter().any(|slot| slot.node.needs_group(group))
+        });
+        for id in 0..self.slots.len() {
+            // A node must not pass these deletions on: it may merge the group with others.
+            let children = std::mem::take(&mut self.slots[id].info.children);
+            let watchers = std::mem::take(&mut self.slots[id].info.watchers);
+            let emitted = self.slots[id].info.emitted;
+            for group in &groups {
+                self.slots[id].stages_mut().for_each(|stage| stage.forget(group));
+                let (node, mut out) = self.node(id, world);
+                node.delete_group(group, &mut out);
+            }
+            let info = &mut self.slots[id].info;
+            info.children = children;
+            info.watchers = watchers;
+            info.emitted = emitted;
+        }
+        let count = groups.len();
+        for group in groups {
+            self.track_groups().last.remove(&group);
+        }
+        self.slots.iter_mut().for_each(|slot| slot.node.drop_caches());
+        count
+    }
+}
+
+fn is_ungrouped(group: &Group) -> bool {
+    group.tags().is_empty() && group.name().is_none()
+}
+
+impl Out<'_> {
+    /// Charges a group that the node has just created. Returns false if it is refused.
+    pub(crate) fn admit_group(&mut self, group: &Group, name: &Str, time: Time) -> bool {
+        let is_admitted = self.admit_data(group, name, time);
+        if is_admitted {
+            self.context.created_bytes += GROUP_BYTES + size::tag_bytes(group.tags());
+        }
+        is_admitted
+    }
+
+    /// Returns false if the group of a message is refused.
+    #[cold]
+    pub(super) fn admit_message(&mut self, message: &MessageRef<'_>) -> bool {
+        match message {
+            MessageRef::Point(grouped) => {
+                self.admit_data(&grouped.group, &grouped.point.name, grouped.point.time)
+            }
+            MessageRef::Batch(batch) => self.admit_data(&batch.group, &batch.name, batch.tmax),
+            MessageRef::Barrier(..) | MessageRef::DeleteGroup(_) => true,
+        }
+    }
+
+    fn admit_data(&mut self, group: &Group, name: &Str, time: Time) -> bool {
+        let now = self.now();
+        let Some(activity) = &mut self.context.activity else { return true };
+        if is_ungrouped(group) {
+            return true;
+        }
+        let active = if time < now.minus(IMPORT_AGE) { time } else { now };
+        activity.lag = now.since(active);
+        if activity.refuses_new && activity.last.get(group).is_none() {
+            self.report_dropped(DropReason::Refused, name, group.tags(), time);
+            return false;
+        }
+        let last = activity.last.entry(group, || active);
+        *last = active.max(*last);
+        true
+    }
+}
