@@ -297,7 +297,7 @@ impl<S: Clone> Groups<S> {
         let found = self.index.find_entry(group.key_hash(), |known| *known as usize == at);
         found.ok()?.remove();
         let state = self.slot_mut(at).take().map(|(_, state)| state);
-        if self.places > 16 && self.index.len() * 2 < self.places {
+        if self.places > 16 && self.index.len() * 4 < self.places * 3 {
             for (group, state) in self.take() {
                 self.add(group, state);
             }

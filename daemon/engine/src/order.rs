@@ -77,8 +77,9 @@ pub(crate) struct Policy {
     pub(crate) max_ahead: Duration,
     /// Bounds the held points, the stale points of a minute, and the series of each group.
     pub(crate) max_bytes: usize,
-    /// False while memory is short. Further series of a group then pass without being remembered.
-    pub(crate) takes_series: bool,
+    /// Set while the budget is spent: the memory that held points may take. Further series of a
+    /// group then pass without being remembered.
+    pub(crate) restriction: Option<usize>,
 }
 
 /// What a stage has for its node.
@@ -274,13 +275,17 @@ impl Stage {
         self.state.visit_groups(visit);
     }
 
-    pub(crate) fn held_bytes(&self) -> usize {
-        self.state.holding.bytes()
+    /// Lets it hold no more than it does now, or than `min_bytes`. `None` lifts the restriction.
+    pub(crate) fn restrict(&mut self, min_bytes: Option<usize>) {
+        let held = self.policy.restriction.unwrap_or(self.state.holding.total_bytes());
+        self.policy.restriction = min_bytes.map(|bytes| bytes.max(held));
     }
 
     /// A number that rises with each held or stale point, and each further series of a group.
     pub(crate) fn rough_bytes(&self) -> usize {
-        self.held_bytes() + self.stale_bytes.min(self.policy.max_bytes) + self.series_bytes
+        self.state.holding.total_bytes()
+            + self.stale_bytes.min(self.policy.max_bytes)
+            + self.series_bytes
     }
 
     /// The time by which it delays results that combine series.
@@ -304,7 +309,9 @@ impl Stage {
 
     fn hold(&mut self, now: Time, (group, lane): (&Group, Lane), held: Held, due: Time) {
         self.state.holding.push(group, lane, held, due);
-        while self.state.holding.bytes() > self.policy.max_bytes {
+        while self.state.holding.bytes() > self.policy.max_bytes
+            || self.policy.restriction.is_some_and(|max| self.state.holding.total_bytes() > max)
+        {
             self.handle_timeout(now);
         }
     }

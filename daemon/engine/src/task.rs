@@ -11,6 +11,7 @@ mod dropped;
 mod failure;
 mod forget;
 mod history;
+mod levels;
 mod outline;
 mod shedding;
 mod snapshot;
@@ -29,6 +30,7 @@ pub use self::clock_step::ClockStep;
 pub use self::dropped::{DropReason, Dropped, DroppedSeries};
 pub(crate) use self::failure::FailedMessages;
 pub use self::failure::Failure;
+pub use self::levels::Agreement;
 pub use self::outline::{NodeActivity, NodeOutline};
 pub use self::shedding::Shed;
 use self::stats::Throughput;
@@ -370,6 +372,13 @@ impl Task {
         timers.chain(self.next_release()).min()
     }
 
+    /// True if a `stats` node that is due at this time has counted fewer points than in its last
+    /// interval, so that a `deadman` may be about to fire.
+    pub fn counts_fewer(&self, time: Time) -> bool {
+        let mut nodes = self.graph.slots.iter().map(|slot| &slot.node);
+        nodes.any(|node| node.counts_fewer() && node.wakes_at().is_some_and(|due| due <= time))
+    }
+
     /// The wall-clock time at which the next held points go on, if there are any.
     pub fn next_release(&self) -> Option<Time> {
         self.graph.slots.iter().filter_map(|slot| Some(slot.next_release()?.0)).min()
@@ -468,7 +477,7 @@ fn start_stages(
     let max_bytes = settings.budget.limit() / 8 / count.max(1);
     let start = |role: Option<_>| {
         let role = role.filter(|_| lateness.0 > 0)?;
-        Some(Stage::new(Policy { role, lateness, max_ahead, max_bytes, takes_series: true }))
+        Some(Stage::new(Policy { role, lateness, max_ahead, max_bytes, restriction: None }))
     };
     roles.into_iter().map(|inputs| inputs.into_iter().map(start).collect()).collect()
 }

@@ -2,22 +2,32 @@
 //! it would with a subscription. Misses are counted, and logged at most once a minute.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use gossip::LogRateLimit;
 use member::{Callee, Member};
 use model::MemberId;
 use parking_lot::Mutex;
 use rpc::{Call, Request, Write};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 
 use super::call::Caller;
 use super::member_handle::{Gone, MemberHandle};
+use crate::input::write_log::SharedLog;
 use crate::system::clock;
 
+/// Bounds the writes that are under way to members that seem down, at so much for each.
+const UNAWAITED_BYTES: usize = 2 << 20;
+const CALL_BYTES: usize = 8 << 10;
+
+#[derive(Clone)]
 pub(crate) struct Forwarder {
     member: MemberHandle,
     caller: Caller,
-    missed: Mutex<Missed>,
+    log: Arc<SharedLog>,
+    unawaited: Arc<Semaphore>,
+    missed: Arc<Mutex<Missed>>,
 }
 
 /// Points that other members did not accept.
@@ -28,8 +38,9 @@ struct Missed {
 }
 
 impl Forwarder {
-    pub(crate) fn new(member: MemberHandle, caller: Caller) -> Self {
-        Self { member, caller, missed: Mutex::default() }
+    pub(crate) fn new(member: MemberHandle, caller: Caller, log: Arc<SharedLog>) -> Self {
+        let unawaited = Arc::new(Semaphore::new(UNAWAITED_BYTES));
+        Self { member, caller, log, unawaited, missed: Arc::default() }
     }
 
     /// The members to forward writes to.
@@ -37,26 +48,40 @@ impl Forwarder {
         self.member.look(Member::others).await
     }
 
-    /// Returns once every member has accepted or missed the write.
+    /// Returns once every member that is up has accepted or missed the write.
     pub(crate) async fn forward(&self, others: Vec<Callee>, write: Write, points: usize) {
         let mut calls = JoinSet::new();
-        for Callee { member, address, header, is_up } in others {
-            if !is_up {
-                self.miss(member, points, "it is down");
-                continue;
+        for callee in others {
+            if callee.is_up {
+                calls.spawn(self.clone().send(callee, write.clone(), points));
+            } else if let Some(permit) = self.permit_for_down(callee.member, &write) {
+                let sending = self.clone().send(callee, write.clone(), points);
+                tokio::spawn(async move {
+                    sending.await;
+                    drop(permit);
+                });
+            } else {
+                self.miss(callee.member, points, "it is down");
             }
-            let caller = self.caller.clone();
-            let request = Request::Write(write.clone());
-            calls.spawn(async move {
-                let called = caller.call(&address, &header, &request, Call::Write.deadline());
-                let answer = called.await.map_err(|error| error.to_string());
-                (member, answer.and_then(|answer| answer.map_err(|refusal| refusal.to_string())))
-            });
         }
-        while let Some(ended) = calls.join_next().await {
-            if let Ok((member, Err(problem))) = ended {
-                self.miss(member, points, &problem);
-            }
+        while calls.join_next().await.is_some() {}
+    }
+
+    fn permit_for_down(&self, member: MemberId, write: &Write) -> Option<OwnedSemaphorePermit> {
+        if !self.log.read().contact.may_be_up(member) {
+            return None;
+        }
+        let bytes = u32::try_from(CALL_BYTES + write.lines.len()).ok()?;
+        self.unawaited.clone().try_acquire_many_owned(bytes).ok()
+    }
+
+    async fn send(self, callee: Callee, write: Write, points: usize) {
+        let Callee { member, address, header, .. } = callee;
+        let request = Request::Write(write);
+        match self.caller.call(&address, &header, &request, Call::Write.deadline()).await {
+            Ok(Ok(_)) => {}
+            Ok(Err(refusal)) => self.miss(member, points, &refusal.to_string()),
+            Err(error) => self.miss(member, points, &error.to_string()),
         }
     }
 
@@ -79,8 +104,6 @@ impl Forwarder {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use gossip::Key;
     use model::line_protocol::Precision;
     use model::{BootGeneration, ClusterId, Time};
@@ -98,7 +121,7 @@ mod tests {
             credentials: Arc::new(credentials),
             rejections: Arc::new(Rejections::new("rpc")),
         };
-        let forwarder = Forwarder::new(MemberHandle::mailbox().0, caller);
+        let forwarder = Forwarder::new(MemberHandle::mailbox().0, caller, Arc::default());
         // The kernel accepts connections, but there is never a response.
         let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = silent.local_addr().expect("bound").to_string();

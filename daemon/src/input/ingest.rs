@@ -323,6 +323,7 @@ impl Ingest {
             }
             full.extend((admission == Admission::Full).then(|| feed.clone()));
         }
+        self.write_log.note_distributed();
         full
     }
 

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use rustix::process::{Resource, getrlimit};
 
 use super::os;
-pub(crate) use super::os::resident_memory as resident;
+pub(crate) use super::os::{anonymous_memory as anonymous, resident_memory as resident};
 
 /// With less memory than this, a member needs more than half of it for its threads and buffers.
 const SMALL_BYTES: usize = 512 << 20;
@@ -20,6 +20,8 @@ pub(crate) enum Share {
     WaitingPoints,
     /// The parser's caches of names and series.
     Caches,
+    /// The recent writes that members compare.
+    WriteLog,
     /// The buffers of the connections to the HTTP API.
     Connections,
     /// The bodies of requests, and the points that are being parsed from them.
@@ -41,7 +43,8 @@ impl Share {
             Self::State => 2,
             Self::WaitingPoints | Self::Requests => 8,
             Self::Caches | Self::Connections => 16,
-            Self::Responses | Self::Output => 32,
+            Self::WriteLog => 32,
+            Self::Responses | Self::Output => 64,
         };
         allowed / divisor
     }
@@ -63,7 +66,8 @@ mod tests {
 
     #[test]
     fn the_shares_leave_room_for_the_program() {
-        let shares = [State, WaitingPoints, Caches, Connections, Requests, Responses, Output];
+        let shares =
+            [State, WaitingPoints, Caches, WriteLog, Connections, Requests, Responses, Output];
         for allowed in [128 << 20, 511 << 20, 512 << 20, 8 << 30] {
             let shared: usize = shares.iter().map(|share| share.of(allowed)).sum();
             assert!(shared + (24 << 20) <= allowed, "{shared} of {allowed}");

@@ -55,7 +55,7 @@ impl Usage {
     }
 
     pub(crate) fn of_process() -> Self {
-        Self { bytes: memory::resident(), limit: memory::allowed(), name: "the member's memory" }
+        Self { bytes: memory::anonymous(), limit: memory::allowed(), name: "the member's memory" }
     }
 
     pub(crate) fn percent(self) -> usize {
@@ -229,7 +229,9 @@ async fn wait_for_growth(budget: &Budget) {
     while began.elapsed() < if budget.is_short() { SHORT_INTERVAL } else { MEASURE_INTERVAL } {
         sleep(WATCH_INTERVAL).await;
         let resident = memory::resident();
-        budget.set_process_full(resident > memory::allowed() / 100 * PROCESS_FULL);
+        budget.set_process_full(
+            resident > memory::allowed() / 2 && Usage::of_process().percent() >= PROCESS_FULL,
+        );
         let has_grown = resident > lowest + step || budget.used() > used + step;
         if has_grown && resident > budget.limit().min(memory::allowed()) / 2 {
             return;

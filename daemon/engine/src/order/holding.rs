@@ -20,6 +20,9 @@ use crate::snapshot::codec::{codec, plain_codec};
 const MESSAGE_BYTES: usize = 256;
 const FIELD_BYTES: usize = 40;
 
+/// The approximate memory of the empty queues of a group.
+const GROUP_BYTES: usize = 1_200;
+
 /// The messages of a group that are ordered together.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) enum Lane {
@@ -107,6 +110,11 @@ codec!(Holding { queues, timers, bytes });
 impl Holding {
     pub(super) fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// Like [`Holding::bytes`], with the queues themselves.
+    pub(super) fn total_bytes(&self) -> usize {
+        if self.bytes == 0 { 0 } else { self.bytes + self.queues.len() * GROUP_BYTES }
     }
 
     pub(super) fn push(&mut self, group: &Group, lane: Lane, held: Held, due: Time) {

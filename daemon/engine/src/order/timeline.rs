@@ -306,7 +306,7 @@ impl Several {
     }
 
     fn has_room(&self, policy: &Policy) -> bool {
-        policy.takes_series && self.series.len() < policy.max_bytes / SERIES_BYTES
+        policy.restriction.is_none() && self.series.len() < policy.max_bytes / SERIES_BYTES
     }
 
     fn forget_idle(&mut self, policy: &Policy) {

@@ -17,6 +17,10 @@ const IDLE: Duration = Duration::from_secs(3_600);
 /// [`Shed::Newest`] forgets one in so many groups.
 const NEWEST_DIVISOR: usize = 8;
 
+/// A stage may always hold the task's share divided by this. For all tasks together, that fits into
+/// the part of the limit that is left when they refuse groups.
+const HELD_DIVISOR: usize = 4;
+
 /// The groups that a task is asked to forget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shed {
@@ -55,7 +59,7 @@ impl Task {
         self.follow_pressure();
         match shed {
             Shed::Idle => self.forget_idle(now, world),
-            Shed::Newest => self.forget_newest(now, world),
+            Shed::Newest => self.forget_newest(world),
         }
     }
 
@@ -85,10 +89,10 @@ impl Task {
         let is_full = pressure == Pressure::Refuse;
         self.graph.track_groups().refuses_new = is_full;
         self.seen.set_full(is_full);
-        for stage in self.graph.slots.iter_mut().flat_map(Slot::stages_mut) {
-            stage.policy.takes_series = !is_full;
-        }
         let budget = &self.account.budget;
+        for stage in self.graph.slots.iter_mut().flat_map(Slot::stages_mut) {
+            stage.restrict(is_full.then(|| budget.share() / HELD_DIVISOR));
+        }
         // The margin keeps a task near the threshold from beginning again and again.
         if pressure == Pressure::None && budget.used() < budget.limit() / 4 {
             self.graph.context.activity = None;
@@ -108,16 +112,7 @@ impl Task {
         self.graph.forget_groups(idle, world) > 0
     }
 
-    /// Held points go on early first, if they take more than the task's share.
-    fn forget_newest(&mut self, now: Time, world: &dyn World) -> bool {
-        let held: usize =
-            self.graph.slots.iter().flat_map(Slot::stages).map(Stage::held_bytes).sum();
-        if held > self.account.budget.share() {
-            for id in 0..self.graph.slots.len() {
-                self.graph.release(id, now.plus(crate::order::MAX_LATENESS), world);
-            }
-            return true;
-        }
+    fn forget_newest(&mut self, world: &dyn World) -> bool {
         let groups = &self.graph.track_groups().last;
         let newest = groups.iter().skip(groups.len() - groups.len() / NEWEST_DIVISOR);
         let newest = newest.map(|(group, _)| group.clone()).collect();

@@ -35,7 +35,7 @@ impl Bench {
 
     /// Writes more new hosts than fit.
     fn burst(&mut self) {
-        self.write_series("host=burst", 0..20_000, self.clock);
+        self.write_series("host=burst", 0..8_000, self.clock);
         assert!(self.refused() > 0);
     }
 
@@ -100,6 +100,17 @@ fn new_series_of_known_hosts_take_bounded_memory() {
     }
     assert!(estimate(&bench.task) < LIMIT * 5 / 4);
     assert_eq!(bench.refused(), 0);
+}
+
+#[test]
+fn points_that_wait_in_all_groups_stay_within_the_limit() {
+    let mut bench = start(ALERT);
+    for step in [10, 10, 10, 60] {
+        bench.clock = bench.clock.plus(Duration::from_secs(step));
+        bench.write_series("host=", 0..1_500, bench.clock);
+    }
+    assert!(bench.task.next_release().is_some());
+    assert!(estimate(&bench.task) < LIMIT);
 }
 
 #[test]

@@ -33,6 +33,7 @@ use crate::influxdb::cluster_writer::ClusterWriter;
 use crate::influxdb::write::Writer;
 use crate::influxdb::{InfluxDbs, outage};
 use crate::input::catch_up::Reader;
+use crate::input::catch_up::attempt::Attempts;
 use crate::input::ingest::Ingest;
 use crate::input::subscriptions::{SubscriberIdentity, SubscriptionSyncs, Subscriptions, Tokens};
 use crate::input::udp::UdpInputs;
@@ -197,6 +198,7 @@ impl Base {
                 self.influxdbs.clone(),
                 subscriptions.clone(),
                 memory_limit,
+                Attempts::open(&config.data_dir, clock::now()),
             )),
             catch_up: model::Duration(config.catch_up.as_nanos() as i64),
             lateness: model::Duration(config.lateness.as_nanos() as i64),
@@ -268,7 +270,11 @@ impl Base {
                 credentials.clone(),
                 admin_access.clone(),
             )),
-            forwarder: Forwarder::new(member.clone(), dialer.caller.clone()),
+            forwarder: Forwarder::new(
+                member.clone(),
+                dialer.caller.clone(),
+                ingest.write_log.clone(),
+            ),
             loader: Arc::new(Loader::new(&config, tasks.clone(), member.clone())),
             overrides: services.overrides.clone(),
             host_right: HostRight::new(&config),
