@@ -28,7 +28,7 @@ use self::timeline::{Timeline, Verdict};
 use crate::graph::Marks;
 use crate::group::Groups;
 use crate::message::{Message, MessageRef};
-use crate::snapshot::codec::codec;
+use crate::snapshot::codec::{Codec as _, codec};
 use crate::task::DropReason;
 
 /// The default of `[task] lateness`.
@@ -79,6 +79,9 @@ pub(crate) struct Policy {
     pub(crate) max_ahead: Duration,
     /// Bounds the held points, the stale points of a minute, and the series of each group.
     pub(crate) max_bytes: usize,
+    /// Set while the budget is spent: the memory that held points may take. Further series of a
+    /// group then pass without being remembered.
+    pub(crate) restriction: Option<usize>,
 }
 
 /// The part of a stage that a snapshot contains.
@@ -109,6 +112,8 @@ pub(crate) struct Stage {
     /// The current minute of the wall clock, and the bytes of its stale points.
     stale_minute: Time,
     stale_bytes: usize,
+    /// A rough size of all series that were ever added to a known group.
+    series_bytes: usize,
 }
 
 /// A point or batch that reaches a stage.
@@ -136,6 +141,7 @@ impl Stage {
             has_waited: false,
             stale_minute: Time(0),
             stale_bytes: 0,
+            series_bytes: 0,
         }
     }
 
@@ -183,6 +189,7 @@ impl Stage {
             return false;
         }
         timeline.include(series, now);
+        self.series_bytes += timeline.bytes_to_add(series, policy);
         timeline.note_arrival(arrival.stamp, policy);
         let lane = timeline.lane(series, policy);
         let is_queued = holding.oldest(group, lane).is_some();
@@ -256,10 +263,33 @@ impl Stage {
         self.state.holding.postpone(by);
     }
 
-    /// Lets a group begin anew, because an earlier stage has rewound it.
+    /// Lets a group begin anew, because it was rewound or forgotten.
     pub(crate) fn forget(&mut self, group: &Group) {
         self.state.timelines.remove(group);
         self.state.ahead.remove(group);
+    }
+
+    pub(crate) fn forget_idle_series(&mut self) {
+        for (_, timeline) in self.state.timelines.iter_mut() {
+            timeline.forget_idle_series(&self.policy);
+        }
+    }
+
+    pub(crate) fn visit_groups(&self, visit: &mut dyn FnMut(&Group)) {
+        self.state.visit_groups(visit);
+    }
+
+    /// Lets it hold no more than it does now, or than `min_bytes`. `None` lifts the restriction.
+    pub(crate) fn restrict(&mut self, min_bytes: Option<usize>) {
+        let held = self.policy.restriction.unwrap_or(self.state.holding.total_bytes());
+        self.policy.restriction = min_bytes.map(|bytes| bytes.max(held));
+    }
+
+    /// A number that rises with each held or stale point, and each further series of a group.
+    pub(crate) fn rough_bytes(&self) -> usize {
+        self.state.holding.total_bytes()
+            + self.stale_bytes.min(self.policy.max_bytes)
+            + self.series_bytes
     }
 
     /// The time by which it delays results that combine series.
@@ -283,7 +313,9 @@ impl Stage {
 
     fn hold(&mut self, now: Time, (group, lane): (&Group, Lane), held: Held, due: Time) {
         self.state.holding.push(group, lane, held, due);
-        while self.state.holding.bytes() > self.policy.max_bytes {
+        while self.state.holding.bytes() > self.policy.max_bytes
+            || self.policy.restriction.is_some_and(|max| self.state.holding.total_bytes() > max)
+        {
             self.handle_timeout(now);
         }
     }

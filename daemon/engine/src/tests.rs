@@ -26,6 +26,7 @@ mod pace;
 mod pending;
 mod query;
 mod recorded;
+mod shedding;
 mod silence;
 mod snapshots;
 mod split;

@@ -22,7 +22,7 @@ impl Default for SharedLog {
     fn default() -> Self {
         let id = getrandom::u64().expect("the system provides random bytes");
         Self {
-            log: RwLock::new(WriteLog::new(id).within(Share::Caches.bytes())),
+            log: RwLock::new(WriteLog::new(id).within(Share::WriteLog.bytes())),
             distributed: AtomicU64::new(0),
             compared: watch::Sender::new(()),
         }

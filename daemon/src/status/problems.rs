@@ -10,6 +10,7 @@ mod cpu;
 mod heartbeat;
 mod kinds;
 mod losses;
+mod memory;
 mod observer;
 mod share;
 mod traffic;

@@ -81,6 +81,8 @@ pub(crate) enum Job {
     CompareLevels(Arc<alert::TopicLevels>),
     /// See [`engine::Task::forget_group`].
     ForgetGroup { key: TaskKey, node: Str, group: Str },
+    /// See [`engine::Task::shed`].
+    Shed { key: TaskKey, shed: engine::Shed, has_freed: oneshot::Sender<bool> },
     /// The result of a request, and the memory reserved for it.
     Answer { request_id: RequestId, answer: Answer, reservation: MemoryReservation },
     /// See [`Worker::wait_for_points`].
@@ -345,6 +347,11 @@ impl Loop {
                     running.replica.forget_group(clock::now(), &node, &group, &*self.host);
                     running.is_saved.set(false);
                     self.run_slice(key);
+                }
+            }
+            Job::Shed { key, shed, has_freed } => {
+                if let Some(running) = self.tasks.get_mut(&key) {
+                    let _ = has_freed.send(running.replica.shed(clock::both(), shed, &*self.host));
                 }
             }
             Job::Answer {

@@ -1,6 +1,6 @@
 //! The phase in which a task that has no member to copy from reads what it lacks. [`CatchUp`] has the details.
 
-use engine::{SnapshotOrigin, Task, World};
+use engine::{Shed, SnapshotOrigin, Task, World};
 use member::Now;
 
 use super::{Event, Output, Phase, Replica};
@@ -66,6 +66,17 @@ impl Replica {
             _ => None,
         };
         stage.and_then(CatchUp::past).unwrap_or(&self.state.task)
+    }
+
+    /// Calls [`Task::shed`] on the [`Replica::growing_task`].
+    pub fn shed(&mut self, now: Now, shed: Shed, world: &dyn World) -> bool {
+        let past = match &mut self.phase {
+            // Its groups only seem idle, because it has not reached the present.
+            Phase::CatchingUp(_) if shed == Shed::Idle => return false,
+            Phase::CatchingUp(phase) => phase.stage.as_mut().and_then(CatchUp::past_mut),
+            _ => None,
+        };
+        past.unwrap_or(&mut self.state.task).shed(now.wall, shed, world)
     }
 
     /// Handles the outcome of an [`Output::Read`].

@@ -48,8 +48,17 @@ fn cpu_quota(read: impl Fn(&Path) -> Option<String>) -> f64 {
 
 /// Returns the resident memory of this process in bytes, or 0 if the system does not report it.
 pub(crate) fn resident_memory() -> usize {
+    status_bytes("VmRSS:")
+}
+
+/// The resident memory without mapped files, which the system can drop when memory is short.
+pub(crate) fn anonymous_memory() -> usize {
+    status_bytes("RssAnon:")
+}
+
+fn status_bytes(label: &str) -> usize {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let kilobytes = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    let kilobytes = status.lines().find_map(|line| line.strip_prefix(label));
     kilobytes.and_then(|text| text.trim_end_matches("kB").trim().parse().ok()).unwrap_or(0) << 10
 }
 

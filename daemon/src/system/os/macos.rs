@@ -44,6 +44,11 @@ pub(crate) fn resident_memory() -> usize {
     measure(ProcessRefreshKind::nothing().with_memory(), Process::memory).unwrap_or(0) as usize
 }
 
+/// Mapped files are not told apart here.
+pub(crate) fn anonymous_memory() -> usize {
+    resident_memory()
+}
+
 /// The bytes of memory that the host has.
 pub(crate) fn available_memory() -> Option<u64> {
     let mut system = SYSTEM.as_ref()?.lock();
