@@ -288,9 +288,10 @@ fn if_all_members_are_behind_the_one_that_missed_least_goes_on() {
 
 #[test]
 fn a_member_that_is_behind_goes_on_when_the_complete_one_dies_or_hangs() {
-    for (is_dead, within) in [(true, 4), (false, 14)] {
+    for (is_dead, within) in [(true, 2), (false, 12)] {
         let mut cluster = Cluster::start(2);
-        cluster.write(40, &[1]);
+        cluster.write(45, &[1]);
+        assert!(cluster.hosts[0].replica.is_behind());
         cluster.hosts[1].is_dead = is_dead;
         cluster.hosts[1].is_paused = !is_dead;
         cluster.write(within, &[0]);

@@ -20,7 +20,9 @@ pub(super) struct CatchingUp {
 impl Replica {
     /// Lets the task go on with its own state, after reading what that lacks.
     pub(super) fn go_on(&mut self, now: Now) -> Phase {
-        self.move_clock_to_inbox(now);
+        if self.blind.is_none() {
+            self.move_clock_to_inbox(now);
+        }
         let now = Instant::from(now);
         let lacks_past = self.state.missed.is_some() || self.state.task.lookback().0 > 0;
         if self.spec.catch_up.0 > 0 && lacks_past {
