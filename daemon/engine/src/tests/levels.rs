@@ -72,3 +72,14 @@ fn a_level_that_is_held_back_is_not_sent_as_a_correction() {
         stream|from().groupBy('k')|alert().crit(lambda: \"v\" == 8).inhibit('c', 'k')";
     check(inhibited, Always, "a9 a1! a8 ? ? a8 ? ? ? ?", &[]);
 }
+
+#[test]
+fn a_new_group_does_not_end_the_alert_of_another_one_with_the_same_id() {
+    let script = r#"stream|from().groupBy('k')
+        |alert().id('all').crit(lambda: "v" > 5).stateChangesOnly().topic('t')"#;
+    let mut bench = Bench::start(script, &settings()).unwrap();
+    for (line, events) in [("m,k=a v=9 1", 1), ("m,k=b v=1 2", 1), ("m,k=a v=1 3", 2)] {
+        bench.write(&[line]);
+        assert_eq!(bench.topics.raised.len(), events, "{line}");
+    }
+}

@@ -78,18 +78,14 @@ impl States {
         out: &mut Out<'_>,
     ) -> &mut StateSlot {
         let first = self.name.get_or_insert_with(|| point.name.clone());
-        let tracked = if node.templates.group_determines_id(point, first) {
-            self.groups.entry(point.group, Tracked::default)
-        } else {
-            let id = node.id(point);
-            let ids = self.ids.get_or_insert_default().entry(point.group, FxHashMap::default);
-            if ids.len() >= MAX_IDS && !ids.contains_key(&id) {
-                ids.clear();
-            }
-            ids.entry(id).or_default()
-        };
-        if !tracked.has_level {
-            tracked.has_level = true;
+        let id = (!node.templates.group_determines_id(point, first)).then(|| node.id(point));
+        let has_level = self.entry(point.group, id.clone()).has_level;
+        // A new group must not end the alert of another one that has the same id.
+        let reads_topics = !has_level
+            && !node.other_owner(point, out).is_some_and(|owner| self.is_on_or_pending(&owner));
+        let tracked = self.entry(point.group, id);
+        tracked.has_level = true;
+        if reads_topics {
             node.read_topics(&mut tracked.slot, point, out);
         }
         if let Some(delay) = &node.delay
@@ -99,6 +95,17 @@ impl States {
             state.pending = None;
         }
         &mut tracked.slot
+    }
+
+    /// `id` is `None` if the group determines it.
+    #[inline]
+    fn entry(&mut self, group: &Group, id: Option<Str>) -> &mut Tracked {
+        let Some(id) = id else { return self.groups.entry(group, Tracked::default) };
+        let ids = self.ids.get_or_insert_default().entry(group, FxHashMap::default);
+        if ids.len() >= MAX_IDS && !ids.contains_key(&id) {
+            ids.clear();
+        }
+        ids.entry(id).or_default()
     }
 
     /// The state for the alert id of this data, if there is one.

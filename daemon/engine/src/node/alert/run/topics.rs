@@ -48,6 +48,18 @@ impl Evaluator {
         }
     }
 
+    /// The other group of this node that has raised the last event with the id of this data.
+    pub(in crate::node::alert) fn other_owner(
+        &self,
+        point: PointView<'_>,
+        out: &Out<'_>,
+    ) -> Option<Group> {
+        let topic = self.topics().next().filter(|_| self.positions.is_some())?;
+        let origin = out.topic_state(topic, &self.id(point))?.origin;
+        let is_other = origin.source == self.source && *origin.group != point.group.id();
+        is_other.then(|| Group::of(point.group.dimensions(), &origin.name, &origin.tags))
+    }
+
     /// Reads the state of an id. An alert without origin, as after an import, becomes this node's, so that it ends
     /// with the task.
     fn claim(
