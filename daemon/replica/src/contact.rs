@@ -8,10 +8,10 @@ use std::ops::Range;
 use std::time::Duration;
 
 use model::MemberId;
-use rpc::{CompareRequest, LogPage, LogPosition};
+use rpc::{Call, CompareRequest, LogPage, LogPosition};
 
 use crate::Instant;
-use crate::timing::{GRACE, NO_ANSWER, RETENTION};
+use crate::timing::{COMPARE_INTERVAL, GRACE, NO_ANSWER, RETENTION, SLOW_DEADLINE};
 
 /// Another member of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +45,10 @@ struct PeerContact {
     failed: Option<Instant>,
     /// The end of the last comparison that succeeded, or of a stall right after it.
     answered: Option<Instant>,
+    /// When the peer made the page of that comparison, and its uptime then.
+    made: Option<(Instant, Duration)>,
+    /// The next comparison begins no earlier than this.
+    rests_until: Instant,
 }
 
 impl PeerContact {
@@ -80,6 +84,8 @@ pub struct Contact {
     peers: BTreeMap<MemberId, PeerContact>,
     /// The last time at which the process was known to run.
     running: Option<Instant>,
+    /// Until then the member counts as slow, because its process has had to wait for the CPU.
+    slow_until: Instant,
     /// Until then, this member asks the others to compare, too.
     writing_until: Instant,
     requested_until: Instant,
@@ -141,6 +147,9 @@ impl Contact {
                 peer.failed = None;
             }
         }
+        if self.running.is_some_and(|ran| ran + 2 * COMPARE_INTERVAL < now) {
+            self.slow_until = now + SLOW_DEADLINE;
+        }
         self.running = self.running.max(Some(now));
     }
 
@@ -162,12 +171,28 @@ impl Contact {
             self.compared = now;
             return Vec::new();
         }
-        let idle = self.peers.iter_mut().filter(|(_, peer)| peer.open.is_none());
+        let idle = self
+            .peers
+            .iter_mut()
+            .filter(|(_, peer)| peer.open.is_none() && peer.rests_until <= now);
         let begin = |(id, peer): (&MemberId, &mut PeerContact)| {
             peer.open = Some(now);
             (*id, CompareRequest { after: peer.read, is_writing })
         };
         idle.map(begin).collect()
+    }
+
+    /// The time limit for a comparison. A member must not take its own slowness for the silence of
+    /// the others, as in Lifeguard (Dadgar et al., 2018).
+    pub fn deadline(&self, now: Instant) -> Duration {
+        if now < self.slow_until { SLOW_DEADLINE } else { Call::Compare.deadline() }
+    }
+
+    /// When a peer made a page. That follows from its last one, however long this one has taken.
+    pub(crate) fn made(&self, now: Instant, id: MemberId, page: &LogPage) -> Instant {
+        let is_same_process = self.read(id).is_some_and(|read| read.log == page.last.log);
+        let last = self.peers.get(&id).and_then(|peer| peer.made).filter(|_| is_same_process);
+        last.map_or(now, |(made, uptime)| now.min(made + page.uptime - uptime))
     }
 
     fn is_any_up(&self) -> bool {
@@ -192,19 +217,24 @@ impl Contact {
         self.peers.values().any(|peer| peer.failed.is_none())
     }
 
-    /// Ends the comparison with a peer. Returns its start, unless a stall of this member has spoilt it.
+    /// Ends the comparison with a peer, and returns its start.
     pub(crate) fn end_comparison(&mut self, now: Instant, id: MemberId) -> Option<Instant> {
-        let began = self.peers.get_mut(&id)?.open.take()?;
-        (!self.is_stalling(now) && self.resumed() <= began).then_some(began)
+        self.note_running(now);
+        self.peers.get_mut(&id)?.open.take()
     }
 
     pub(crate) fn succeeded(&mut self, now: Instant, id: MemberId, began: Instant, page: &LogPage) {
+        let made = self.made(now, id, page).max(began);
         let Some(peer) = self.peers.get_mut(&id) else { return };
+        peer.made = Some((made, page.uptime));
+        // Slow members need their CPU for other things.
+        peer.rests_until = now + now.since(began).min(GRACE);
         peer.failed = None;
         peer.answered = Some(now);
         self.compared = self.compared.max(began);
         if let Some(stall) = &mut self.stall {
-            stall.is_witnessed |= now - page.running_for <= stall.times.start;
+            stall.is_witnessed |=
+                made - page.running_for <= stall.times.start && stall.times.end <= made;
         }
         if self.cut_off.take().is_none() {
             return;
@@ -217,6 +247,10 @@ impl Contact {
     }
 
     pub(crate) fn failed(&mut self, now: Instant, id: MemberId, began: Instant) {
+        if began < self.resumed() {
+            // The stall of this member may have caused it.
+            return;
+        }
         if let Some(peer) = self.peers.get_mut(&id) {
             peer.failed = Some(began);
         }

@@ -9,6 +9,7 @@ mod known;
 mod own;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use model::{MemberId, Str};
 use rpc::{CompareRequest, LogPage, LogPosition, WriteKind};
@@ -177,7 +178,7 @@ impl WriteLog {
     pub(crate) fn page(&self, now: Instant, after: Option<LogPosition>, limit: usize) -> LogPage {
         let page = self.own.page(now, after, limit, |index| self.databases[index].dbrp.clone());
         let resumed = if self.contact.is_stalling(now) { now } else { self.contact.resumed() };
-        LogPage { running_for: now.since(resumed), ..page }
+        LogPage { uptime: now.since(Instant::START), running_for: now.since(resumed), ..page }
     }
 
     /// Ends a comparison; `page` is `None` if it failed. `subscribes` is true for the databases
@@ -213,6 +214,7 @@ impl WriteLog {
         page: &LogPage,
         subscribes: impl Fn(&Dbrp) -> bool,
     ) {
+        let made = self.contact.made(now, from, page);
         let log = page.last.log;
         let read =
             self.contact.read(from).filter(|read| read.log == log).unwrap_or_default().number;
@@ -220,7 +222,8 @@ impl WriteLog {
             page.dbrps.iter().map(|dbrp| (self.index_of(dbrp), subscribes(dbrp))).collect();
         for (write, number) in page.writes.iter().rev().zip((read + 1..=page.last.number).rev()) {
             let Some(&(index, subscribes)) = dbrps.get(write.dbrp as usize) else { continue };
-            let seen = self.known.add_other(now, index, *write, LogPosition { log, number });
+            let seen = made - Duration::from_millis(write.age_ms.into());
+            self.known.add_other(now, seen, index, *write, LogPosition { log, number });
             let database = &mut self.databases[index];
             if let Some(watch) = &mut database.watch {
                 watch.handle_other(seen, write.kind);
@@ -232,7 +235,7 @@ impl WriteLog {
             };
             database.is_shared |= is_expected;
             // A log that is read anew may have writes that came late, and are forgotten here.
-            let is_old = u128::from(write.age_ms) > RETENTION.as_millis() / 2;
+            let is_old = seen + MAX_WAIT < made;
             if is_expected && (read > 0 || !is_old) {
                 self.known.expect(now, write.fingerprint, seen);
             }

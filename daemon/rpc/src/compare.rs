@@ -47,7 +47,8 @@ pub struct LogPage {
     pub writes: Vec<LoggedWrite>,
     /// For how long the callee has reached each of its InfluxDBs without a failure. Zero if it has none.
     pub influxdb_up_for: Duration,
-    /// For how long the callee's process has run without a stall.
+    /// For how long the callee's process has run, and for how long without a stall.
+    pub uptime: Duration,
     pub running_for: Duration,
 }
 

@@ -228,6 +228,7 @@ fn answers() -> Vec<Answer> {
                 age_ms: 20,
             }],
             influxdb_up_for: std::time::Duration::from_secs(90),
+            uptime: std::time::Duration::from_secs(110),
             running_for: std::time::Duration::from_secs(100),
         })),
         Ok(Reply::State(StateReply::Absent)),

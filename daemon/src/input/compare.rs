@@ -1,11 +1,12 @@
 //! Compares this member's writes with those of the others. [`replica::WriteLog`] decides when, and what follows.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use member::{Callee, Input, Member};
 use model::MemberId;
 use replica::{COMPARE_INTERVAL, Dbrp, Peer};
-use rpc::{Answer, Call, CompareRequest, Refusal, Reply, Request};
+use rpc::{Answer, CompareRequest, Refusal, Reply, Request};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -69,10 +70,11 @@ impl Comparison {
 
     fn begin(&self, others: &[Callee], calls: &mut JoinSet<(MemberId, Option<Answer>)>) {
         let requests = self.log.write().tick(clock::instant());
+        let deadline = self.log.read().contact.deadline(clock::instant());
         for (id, request) in requests {
             let other = others.iter().find(|other| other.member == id);
             let other = other.expect("the log knows only these members").clone();
-            calls.spawn(compare(self.caller.clone(), other, request));
+            calls.spawn(compare(self.caller.clone(), other, request, deadline));
         }
     }
 
@@ -96,8 +98,8 @@ async fn compare(
     caller: Caller,
     other: Callee,
     request: CompareRequest,
+    deadline: Duration,
 ) -> (MemberId, Option<Answer>) {
     let request = Request::Compare(request);
-    let deadline = Call::Compare.deadline();
     (other.member, caller.call(&other.address, &other.header, &request, deadline).await.ok())
 }

@@ -108,3 +108,21 @@ fn a_task_gets_its_copy_although_its_queue_overflows_until_then() {
     cluster.write_to_all(3);
     assert_eq!((cluster.sums(), cluster.raised), (vec![cluster.written; 2], vec![]));
 }
+
+#[test]
+fn a_slow_member_waits_longer_for_a_page_and_still_knows_when_its_writes_came() {
+    let mut cluster = Cluster::start(2);
+    let written = cluster.now;
+    cluster.deliver(1, 4, WriteKind::Cluster);
+    let [slow, other] = &mut cluster.hosts[..] else { unreachable!() };
+    assert_eq!(slow.log.contact.deadline(written), SECOND);
+
+    let asked = written + SECOND / 2;
+    let (_, request) = slow.log.tick(asked)[0];
+    let answered = asked + 4 * SECOND;
+    assert!(answered < asked + slow.log.contact.deadline(asked));
+    slow.log.handle_page(answered, id(1), Some(other.log.serve(asked, request)), |_| false);
+    let overdue: Vec<_> =
+        slow.log.overdue(&dbrp(), Instant::START).map(|write| write.since).collect();
+    assert_eq!(overdue, [written]);
+}

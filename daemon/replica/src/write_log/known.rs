@@ -1,7 +1,6 @@
 //! Which member has got which write, and so which writes are overdue here.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::time::Duration;
 
 use rpc::{LogPosition, LoggedWrite, WriteKind};
 use rustc_hash::FxHashMap;
@@ -66,21 +65,20 @@ impl KnownWrites {
         }
     }
 
-    /// Notes a write in the log of another member. Returns when it arrived there.
+    /// Notes a write that another member has `seen` at that time.
     pub(super) fn add_other(
         &mut self,
         now: Instant,
+        seen: Instant,
         database: usize,
         write: LoggedWrite,
         place: LogPosition,
-    ) -> Instant {
-        let seen = now - Duration::from_millis(write.age_ms.into());
+    ) {
         let known = self.remember(now, database, write.fingerprint);
         known.first_seen = known.first_seen.min(seen);
         known.places.push(place);
         known.is_subscribed_elsewhere |= write.kind == WriteKind::Subscription;
         known.is_gap = write.kind == WriteKind::Gap;
-        seen
     }
 
     /// Notes a write that will never come.

@@ -52,7 +52,7 @@ impl World {
             let other = others.iter().find(|other| other.member == id);
             let other = other.expect("the log knows only these members");
             let request = Request::Compare(request);
-            let deadline = rpc::Call::Compare.deadline();
+            let deadline = self.nodes[n].runner.log.contact.deadline(now);
             self.call_daemon(n, other, request, deadline, Job::Page(id, None));
         }
         self.later(n, COMPARE_INTERVAL, Job::Compare);
