@@ -6,6 +6,7 @@
 
 mod cadence;
 mod holding;
+mod output;
 mod recent;
 mod series;
 mod stamp;
@@ -19,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use self::cadence::NEVER;
 pub(crate) use self::holding::Held;
 use self::holding::{Holding, Lane};
+pub(crate) use self::output::Output;
 pub(crate) use self::series::Lag;
 use self::stamp::Occurrences;
 pub(crate) use self::stamp::Stamp;
@@ -26,7 +28,7 @@ use self::timeline::{Timeline, Verdict};
 use crate::graph::Marks;
 use crate::group::Groups;
 use crate::message::{Message, MessageRef};
-use crate::snapshot::codec::codec;
+use crate::snapshot::codec::{Codec as _, codec};
 use crate::task::DropReason;
 
 /// The default of `[task] lateness`.
@@ -77,14 +79,9 @@ pub(crate) struct Policy {
     pub(crate) max_ahead: Duration,
     /// Bounds the held points, the stale points of a minute, and the series of each group.
     pub(crate) max_bytes: usize,
-}
-
-/// What a stage has for its node.
-pub(crate) enum Output {
-    Message(Message, Marks),
-    Dropped(Message, DropReason),
-    /// The clock of this group's writer was set back by so much.
-    Rewind(Group, Duration),
+    /// Set while the budget is spent: the memory that held points may take. Further series of a
+    /// group then pass without being remembered.
+    pub(crate) restriction: Option<usize>,
 }
 
 /// The part of a stage that a snapshot contains.
@@ -94,24 +91,29 @@ pub(crate) struct StageState {
     /// Points that are too far ahead of the clock are compared only with each other.
     ahead: Groups<Timeline>,
     holding: Holding,
+    outputs: VecDeque<Output>,
+    /// When the outputs were due that the node has left for its next time slice.
+    outputs_due: Time,
 }
 
-codec!(StageState { timelines, ahead, holding });
+codec!(StageState { timelines, ahead, holding, outputs, outputs_due });
 
 /// Orders the messages of one edge.
 ///
 /// After [`Stage::handle_data`], [`Stage::handle_signal`] and [`Stage::handle_timeout`], call
-/// [`Stage::poll_output`] until it returns `None`. Times are those of the wall clock.
+/// [`Stage::poll_output`] until it returns `None`. After a timeout, that may wait until the next
+/// message comes. Times are those of the wall clock.
 pub(crate) struct Stage {
     pub(crate) policy: Policy,
     pub(crate) state: StageState,
     occurrences: Occurrences,
-    outputs: VecDeque<Output>,
     /// It has delayed points in order to combine series.
     has_waited: bool,
     /// The current minute of the wall clock, and the bytes of its stale points.
     stale_minute: Time,
     stale_bytes: usize,
+    /// A rough size of all series that were ever added to a known group.
+    series_bytes: usize,
 }
 
 /// A point or batch that reaches a stage.
@@ -136,10 +138,10 @@ impl Stage {
             policy,
             state: StageState::default(),
             occurrences: Occurrences::default(),
-            outputs: VecDeque::new(),
             has_waited: false,
             stale_minute: Time(0),
             stale_bytes: 0,
+            series_bytes: 0,
         }
     }
 
@@ -152,9 +154,10 @@ impl Stage {
     /// returns false, call [`Stage::handle_data`].
     #[inline]
     pub(crate) fn admit_next(&mut self, now: Time, group: &Group, stamp: Stamp) -> bool {
-        let Self { policy, state: StageState { timelines, holding, .. }, .. } = self;
+        let Self { policy, state: StageState { timelines, holding, outputs, .. }, .. } = self;
         let is_admitted = stamp.time <= now.plus(policy.max_ahead)
             && !holding.has(group)
+            && outputs.is_empty()
             && timelines
                 .entry(group, || Timeline::new(stamp.series))
                 .admit_next(now, stamp, policy);
@@ -166,7 +169,7 @@ impl Stage {
 
     /// Returns true if the data is in order, and goes on at once. There is no output then.
     pub(crate) fn handle_data(&mut self, now: Time, mut arrival: Arrival<'_>) -> bool {
-        let Self { policy, state: StageState { timelines, ahead, holding }, .. } = self;
+        let Self { policy, state: StageState { timelines, ahead, holding, .. }, .. } = self;
         let Arrival { group, stamp: Stamp { series, time, .. }, .. } = arrival;
         if policy.role.is_first {
             self.occurrences.number(&mut arrival.stamp);
@@ -186,6 +189,7 @@ impl Stage {
             return false;
         }
         timeline.include(series, now);
+        self.series_bytes += timeline.bytes_to_add(series, policy);
         timeline.note_arrival(arrival.stamp, policy);
         let lane = timeline.lane(series, policy);
         let is_queued = holding.oldest(group, lane).is_some();
@@ -221,12 +225,14 @@ impl Stage {
 
     /// When the next points are due.
     pub(crate) fn poll_timeout(&self) -> Option<Time> {
-        self.state.holding.next_due()
+        let StageState { holding, outputs, outputs_due, .. } = &self.state;
+        if outputs.is_empty() { holding.next_due() } else { Some(*outputs_due) }
     }
 
     /// Releases the points of one lane that are due at [`Stage::poll_timeout`], even if it is
     /// earlier than that.
     pub(crate) fn handle_timeout(&mut self, now: Time) {
+        self.state.outputs_due = self.poll_timeout().unwrap_or(now);
         let Some((group, lane, mut up_to)) = self.state.holding.pop_deadline() else { return };
         loop {
             self.release(now, &group, lane, up_to);
@@ -239,23 +245,51 @@ impl Stage {
         }
     }
 
+    pub(crate) fn has_output(&self) -> bool {
+        !self.state.outputs.is_empty()
+    }
+
     pub(crate) fn poll_output(&mut self) -> Option<Output> {
-        let output = self.outputs.pop_front();
+        let output = self.state.outputs.pop_front();
         if output.is_none() {
-            self.outputs.shrink_to_fit();
+            self.state.outputs.shrink_to_fit();
         }
         output
     }
 
     /// Moves all deadlines, after a downtime or a step of the clock.
     pub(crate) fn postpone(&mut self, by: Duration) {
+        self.state.outputs_due = self.state.outputs_due.plus(by);
         self.state.holding.postpone(by);
     }
 
-    /// Lets a group begin anew, because an earlier stage has rewound it.
+    /// Lets a group begin anew, because it was rewound or forgotten.
     pub(crate) fn forget(&mut self, group: &Group) {
         self.state.timelines.remove(group);
         self.state.ahead.remove(group);
+    }
+
+    pub(crate) fn forget_idle_series(&mut self) {
+        for (_, timeline) in self.state.timelines.iter_mut() {
+            timeline.forget_idle_series(&self.policy);
+        }
+    }
+
+    pub(crate) fn visit_groups(&self, visit: &mut dyn FnMut(&Group)) {
+        self.state.visit_groups(visit);
+    }
+
+    /// Lets it hold no more than it does now, or than `min_bytes`. `None` lifts the restriction.
+    pub(crate) fn restrict(&mut self, min_bytes: Option<usize>) {
+        let held = self.policy.restriction.unwrap_or(self.state.holding.total_bytes());
+        self.policy.restriction = min_bytes.map(|bytes| bytes.max(held));
+    }
+
+    /// A number that rises with each held or stale point, and each further series of a group.
+    pub(crate) fn rough_bytes(&self) -> usize {
+        self.state.holding.total_bytes()
+            + self.stale_bytes.min(self.policy.max_bytes)
+            + self.series_bytes
     }
 
     /// The time by which it delays results that combine series.
@@ -279,7 +313,9 @@ impl Stage {
 
     fn hold(&mut self, now: Time, (group, lane): (&Group, Lane), held: Held, due: Time) {
         self.state.holding.push(group, lane, held, due);
-        while self.state.holding.bytes() > self.policy.max_bytes {
+        while self.state.holding.bytes() > self.policy.max_bytes
+            || self.policy.restriction.is_some_and(|max| self.state.holding.total_bytes() > max)
+        {
             self.handle_timeout(now);
         }
     }
@@ -302,7 +338,7 @@ impl Stage {
         {
             self.forget(group);
         }
-        self.outputs.push_back(Output::Message(message, Marks::default()));
+        self.state.outputs.push_back(Output::Message(message, Marks::default()));
     }
 
     fn admit(&mut self, now: Time, group: &Group, held: Held) {
@@ -322,12 +358,12 @@ impl Stage {
                 Output::Dropped(held.message, DropReason::Stale)
             }
             Verdict::Restart { rewind, mut kept } => {
-                self.outputs.extend(rewind.map(|by| Output::Rewind(group.clone(), by)));
+                self.state.outputs.extend(rewind.map(|by| Output::Rewind(group.clone(), by)));
                 kept.push(held);
                 return self.restart(now, group, kept);
             }
         };
-        self.outputs.push_back(output);
+        self.state.outputs.push_back(output);
     }
 
     /// Keeps a point in case its series begins anew with it, unless a large import is under way.

@@ -17,11 +17,12 @@ use model::{Duration, Group, Str, Time};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
 use self::codec::{Codec, Decoder, Encoder};
+use crate::budget::Sharing;
 use crate::seen::Seen;
 use crate::split::Parts;
 
 /// The first byte of a snapshot. Increase it whenever a node saves other fields.
-const FORMAT: u8 = 9;
+const FORMAT: u8 = 10;
 
 /// The reason why a snapshot cannot be restored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -65,6 +66,7 @@ pub struct Snapshot {
     pub(crate) parts: Parts,
     pub(crate) input_since: BTreeMap<usize, Time>,
     pub(crate) nodes: Vec<(Str, SavedFields)>,
+    pub(crate) _sharing: Sharing,
 }
 
 impl Snapshot {

@@ -13,9 +13,11 @@ mod forget;
 mod history;
 mod levels;
 mod outline;
+mod shedding;
 mod snapshot;
 mod stats;
 mod succession;
+mod time_slice;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -31,8 +33,11 @@ pub(crate) use self::failure::FailedMessages;
 pub use self::failure::Failure;
 pub use self::levels::Agreement;
 pub use self::outline::{NodeActivity, NodeOutline};
+pub use self::shedding::Shed;
 use self::stats::Throughput;
 pub use self::stats::{EdgeStats, NodeStats, TaskStats};
+pub(crate) use self::time_slice::TimeSlice;
+use crate::budget::{Account, Budget};
 use crate::effect::{Answer, Effect, Token};
 use crate::graph::{Graph, Slot};
 use crate::message::GroupedPoint;
@@ -45,9 +50,6 @@ use crate::udf::FromAgent;
 
 /// One in this many points is timed through all nodes, for `avg_exec_time_ns`.
 const TIMED_EVERY: u64 = 256;
-
-/// How long a task may process points before it yields to other tasks.
-const TIME_SLICE: Elapsed = Elapsed::from_millis(100);
 
 /// Messages that may wait in a task's inboxes before it stops accepting points. The original's edges
 /// hold as many.
@@ -111,8 +113,8 @@ pub struct Settings {
     pub zone: TimeZone,
     /// The seed of `rand()`.
     pub seed: u64,
-    /// Bytes that a node may allocate for its result of one message.
-    pub max_result_bytes: usize,
+    /// The memory for its state, which all tasks of the member share.
+    pub budget: Arc<Budget>,
 }
 
 impl Settings {
@@ -134,8 +136,13 @@ impl Settings {
             disabled_handlers: Arc::default(),
             zone: TimeZone::UTC,
             seed: 1,
-            max_result_bytes: usize::MAX,
+            budget: Budget::new(usize::MAX),
         }
+    }
+
+    /// Bytes that a node may allocate for its result of one message.
+    pub(crate) fn max_result_bytes(&self) -> usize {
+        self.budget.limit() / 4
     }
 
     /// Checks that this `[[influxdb]]` is enabled. `if_none` is the error if there is none at all.
@@ -196,6 +203,7 @@ pub struct Task {
     plan: Plan,
     dbrps: Arc<[(Str, Str)]>,
     graph: Graph,
+    account: Account,
     pub seen: Seen,
     /// The group of points before `from` has grouped them.
     ungrouped: Group,
@@ -236,7 +244,8 @@ impl Task {
             plan: plan.clone(),
             dbrps: settings.dbrps.clone(),
             seen: Seen::default(),
-            graph: Graph::new(slots, settings.max_result_bytes),
+            graph: Graph::new(slots, settings.max_result_bytes()),
+            account: Account::open(settings.budget.clone()),
             ungrouped: Group::none(),
             throughput: Throughput::default(),
             points: 0,
@@ -267,12 +276,13 @@ impl Task {
             return points.len();
         }
         self.graph.begin_call(now);
+        self.mind_budget(now, world);
         self.first_input.get_or_insert(now);
         self.preview(now, points);
-        let until = world.clock() + TIME_SLICE;
+        let mut slice = TimeSlice::begin(world);
         let mut done = 0;
         for point in points {
-            if done % 8 == 7 && world.clock() > until {
+            if slice.is_over(world) {
                 break;
             }
             done += 1;
@@ -315,6 +325,7 @@ impl Task {
     /// Passes the result of a request to the node that waits for it. Unknown tokens are ignored.
     pub fn handle_answer(&mut self, now: Time, token: Token, answer: Answer, world: &dyn World) {
         self.graph.begin_call(now);
+        self.mind_budget(now, world);
         self.graph.answer(token, answer, world);
         self.continue_finishing(world);
     }
@@ -336,7 +347,8 @@ impl Task {
         self.continue_finishing(world);
     }
 
-    /// Call this when the time from [`Task::poll_timeout`] has passed.
+    /// Call this when the time from [`Task::poll_timeout`] has passed. That time stays the same if
+    /// the task yields before it is done.
     pub fn handle_timeout(&mut self, now: Time, world: &dyn World) {
         self.handle_timeouts_until(now, now, world);
     }
@@ -346,7 +358,9 @@ impl Task {
     pub fn handle_timeouts_until(&mut self, until: Time, now: Time, world: &dyn World) {
         self.graph.begin_call(now);
         for id in 0..self.graph.slots.len() {
-            self.graph.release(id, until, world);
+            if !self.graph.release(id, until, world) {
+                return;
+            }
             let (node, mut out) = self.graph.node(id, world);
             if node.wakes_at().is_some_and(|at| at <= until) {
                 node.wake(&mut out);
@@ -376,8 +390,23 @@ impl Task {
     pub fn release_held(&mut self, now: Time, world: &dyn World) {
         self.graph.begin_call(now);
         for id in 0..self.graph.slots.len() {
-            self.graph.release(id, now, world);
+            if !self.graph.release(id, now, world) {
+                return;
+            }
         }
+    }
+
+    /// Passes on held input for one time slice, even if it is not due. [`Task::stop`] would
+    /// pass on all of it at once.
+    pub fn release_early(&mut self, now: Time, world: &dyn World) {
+        let Some(id) = self.graph.slots.iter().position(Slot::holds_input) else { return };
+        self.graph.begin_call(now);
+        self.graph.release(id, Time(i64::MAX), world);
+    }
+
+    /// True if [`Task::release_early`] has work to do.
+    pub fn holds_input(&self) -> bool {
+        self.graph.slots.iter().any(Slot::holds_input)
     }
 
     pub fn poll_effect(&mut self) -> Option<Effect> {
@@ -452,7 +481,8 @@ impl Task {
     }
 }
 
-/// The stages on the inputs of each node. Together they may hold half of what one result may take.
+/// The stages on the inputs of each node. What they hold is charged to the budget, of which one
+/// task may take an eighth for this.
 fn start_stages(
     plan: &Plan,
     settings: &Settings,
@@ -461,10 +491,10 @@ fn start_stages(
     let lateness = plan.lateness(settings);
     let roles = plan.stages();
     let count = roles.iter().flatten().flatten().count();
-    let max_bytes = settings.max_result_bytes / 2 / count.max(1);
+    let max_bytes = settings.budget.limit() / 8 / count.max(1);
     let start = |role: Option<_>| {
         let role = role.filter(|_| lateness.0 > 0)?;
-        Some(Stage::new(Policy { role, lateness, max_ahead, max_bytes }))
+        Some(Stage::new(Policy { role, lateness, max_ahead, max_bytes, restriction: None }))
     };
     roles.into_iter().map(|inputs| inputs.into_iter().map(start).collect()).collect()
 }

@@ -182,6 +182,13 @@ impl CatchUp {
         }
     }
 
+    pub(crate) fn past_mut(&mut self) -> Option<&mut Task> {
+        match &mut self.stage {
+            Stage::History { past, .. } => Some(past),
+            Stage::Gap(_) => None,
+        }
+    }
+
     /// True if [`CatchUp::step`] may have work.
     pub(crate) fn is_busy(&self) -> bool {
         !self.is_reading || self.failure.is_some()

@@ -1,6 +1,6 @@
 //! The phase in which a task that has no member to copy from reads what it lacks. [`CatchUp`] has the details.
 
-use engine::{SnapshotOrigin, Task, World};
+use engine::{Shed, SnapshotOrigin, Task, World};
 use member::Now;
 
 use super::{Event, Output, Phase, Replica};
@@ -20,7 +20,9 @@ pub(super) struct CatchingUp {
 impl Replica {
     /// Lets the task go on with its own state, after reading what that lacks.
     pub(super) fn go_on(&mut self, now: Now) -> Phase {
-        self.move_clock_to_inbox(now);
+        if self.blind.is_none() {
+            self.move_clock_to_inbox(now);
+        }
         let now = Instant::from(now);
         let lacks_past = self.state.missed.is_some() || self.state.task.lookback().0 > 0;
         if self.spec.catch_up.0 > 0 && lacks_past {
@@ -66,6 +68,17 @@ impl Replica {
             _ => None,
         };
         stage.and_then(CatchUp::past).unwrap_or(&self.state.task)
+    }
+
+    /// Calls [`Task::shed`] on the [`Replica::growing_task`].
+    pub fn shed(&mut self, now: Now, shed: Shed, world: &dyn World) -> bool {
+        let past = match &mut self.phase {
+            // Its groups only seem idle, because it has not reached the present.
+            Phase::CatchingUp(_) if shed == Shed::Idle => return false,
+            Phase::CatchingUp(phase) => phase.stage.as_mut().and_then(CatchUp::past_mut),
+            _ => None,
+        };
+        past.unwrap_or(&mut self.state.task).shed(now.wall, shed, world)
     }
 
     /// Handles the outcome of an [`Output::Read`].
