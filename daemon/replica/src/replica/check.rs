@@ -154,6 +154,11 @@ impl Replica {
 
     /// Holds whatever came after a write that is overdue, or after the last comparison has expired.
     fn wait_for_comparison(&mut self, log: &WriteLog) {
+        if self.has_gap(log) {
+            // The write that has ended a gap may seem older than it, if another member got it first.
+            self.cleared_until = Instant::START;
+            return;
+        }
         let overdue =
             self.dbrps().iter().filter_map(|dbrp| Some(self.lacking_of(dbrp, log).next()?.since));
         self.cleared_until = overdue.fold(log.contact.cleared_until(), Instant::min);

@@ -437,3 +437,22 @@ fn only_a_deadman_that_may_fire_causes_a_probe_while_writes_keep_their_pace() {
         assert_eq!((lab.probes, lab.sent.len()), (probes, probes));
     }
 }
+
+#[test]
+fn the_write_that_ends_a_gap_waits_for_it_even_if_another_member_got_it_first() {
+    let spec = spec("|alert().crit(lambda: TRUE)", false);
+    let [start, there, here] = [1, 2, 3].map(|n| Instant::START + n * COMPARE_INTERVAL);
+    let mut replica = Replica::running(spec.clone(), spec.start().expect("valid"), None, at(start));
+    let mut log = WriteLog::new(0);
+    log.watch(start, &[dbrp()]);
+    log.handle_probe(start, &dbrp(), Probe::Unreachable);
+    let mut other = WriteLog::new(1);
+    other.add(there, &dbrp(), WriteKind::Subscription, 7);
+    log.merge(there, id(1), &other.page(there, None, 1), |_| true);
+    let write = log.add(here, &dbrp(), WriteKind::Subscription, 7);
+    replica.handle_points(Points { write, points: Arc::new([]), bytes: 1 });
+    replica.check(here, &log);
+    assert!(!replica.is_quiet());
+    while replica.step(at(here), 1, &Topic::default()) {}
+    assert_eq!(replica.take_freed(), 0);
+}
