@@ -22,7 +22,9 @@ part env KAPACITOR_PROGRAMS="$programs" KILLS=200 e2e/processes.sh kill_9
 part e2e/comparison/long.sh "$programs" "$seed"
 while true; do
     for members in 2 3 5 10; do
-        part "$programs/simulate" chaos --members $members --seeds $seed..$((seed + 60)) --minutes 10
+        for campaign in single several; do
+            part "$programs/simulate" chaos --campaign $campaign --members $members --seeds $seed..$((seed + 30)) --minutes 10
+        done
     done
     [ "$SECONDS" -lt "$end" ] || break
     seed=$((seed + 1000))

@@ -45,15 +45,21 @@ is_root() { [ "$(id -u)" = 0 ]; }
 # Tests of the whole workspace, so that all of them use the same build. Selected by target: --lib, --test NAME.
 tests() { cargo test --quiet --workspace --no-fail-fast "$@"; }
 
-# simulated SEEDS: clusters of each size with ten minutes of faults. The same seed must give the same run: one size checks that.
+# campaigns SEEDS NAME OPTION…: simulates clusters with one fault at a time, and with several at once.
+campaigns() {
+    local chaos=("$programs/simulate" chaos --seeds "0..$1" "${@:3}")
+    tier "$1 simulated clusters of $2, single faults" "${chaos[@]}" --campaign single --minutes 10
+    tier "$1 simulated clusters of $2, several faults" "${chaos[@]}" --campaign several --minutes 4
+}
+
+# simulated SEEDS: small clusters are cheap, so they get more seeds. The same seed must give the same run: one size checks that.
 simulated() {
-    local members twice=--twice
-    for members in 2 3 5 10; do
-        tier "$1 simulated clusters of $members" "$programs/simulate" chaos --members $members --seeds "0..$1" --minutes 10 ${twice:+"$twice"}
-        twice=
-    done
-    tier "$1 simulated clusters of 5, each task on 2" "$programs/simulate" chaos --members 5 --task-members 2 --seeds "0..$1" --minutes 10
-    tier "$1 simulated clusters of 4 in 2 zones" "$programs/simulate" chaos --members 4 --task-members 2 --zones 2 --seeds "0..$1" --minutes 10
+    campaigns $((4 * $1)) 2 --members 2 --twice
+    campaigns $((8 * $1)) 3 --members 3
+    campaigns $((2 * $1)) 5 --members 5
+    campaigns "$1" 10 --members 10
+    campaigns $((2 * $1)) "5, each task on 2" --members 5 --task-members 2
+    campaigns $((2 * $1)) "4 in 2 zones" --members 4 --task-members 2 --zones 2
 }
 
 # comparisons: the short form of e2e/comparison. Its runs mostly wait, so the single member runs beside the clusters.
@@ -86,7 +92,7 @@ if [ "${1-}" = check ]; then
     tier "lints" cargo clippy --workspace --all-targets -- -D warnings
     tier "build" cargo build --workspace --all-targets || finish
     tier "unit tests" tests --lib --test project
-    simulated 5
+    simulated 1
     finish
 fi
 
@@ -110,7 +116,7 @@ python_tiers
 if tier "build" cargo build --workspace --all-targets; then
     tier "unit tests" tests --lib --test project --test decoders --test webhook
     tier "members in one process" tests --test it
-    simulated 50
+    simulated 6
     tier "processes, a real InfluxDB, recorded cases, faults" e2e/processes.sh
     # Clippy reuses the build's macros and build scripts, and locks its folder. The next tiers need no cargo, and mostly wait.
     nice -n 15 cargo clippy --quiet --workspace --all-targets -- -D warnings >"$log/lints" 2>&1 &

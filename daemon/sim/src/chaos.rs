@@ -137,7 +137,6 @@ impl<'a> ChaosRun<'a> {
         };
         let mut world = World::formed(seed, plan.members, settings);
         world.checks.campaign = plan.campaign;
-        SEED.set(seed); // DEBUG
         for (topic, id) in TOPICS.map(|topic| (topic, "h")).into_iter().chain([(TOPICS[0], "i")]) {
             let defined = world.define(0, topic, id, None);
             assert!(matches!(defined, Some(Ok(_))), "failed to define a handler: {defined:?}");
@@ -359,4 +358,3 @@ fn is_one_cluster(world: &World) -> bool {
     running(&world.nodes)
         .all(|(_, member)| member.roster().live_members().map(|(id, _)| id).eq(&all))
 }
-thread_local! { pub(crate) static SEED: std::cell::Cell<u64> = 0.into(); } // DEBUG

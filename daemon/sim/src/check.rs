@@ -131,31 +131,12 @@ impl World {
             if !self.checks.campaign.requires(invariant) {
                 continue;
             }
-            let excuse = excuse(self, &case);
-            if std::env::var_os("DUMP").is_some() {
-                let f = self.observed.faults.iter().rfind(|f| {
-                    f.from
-                        <= case.at + Duration::from_secs(if invariant == "total" { 0 } else { 2 })
-                });
-                eprintln!(
-                    "{}|{:?}|{}|{:?}|{:.1}|{case}|{:?}",
-                    crate::chaos::SEED.get(),
-                    self.settings.destination,
-                    f.map_or("none|0|0|0".into(), |f| format!(
-                        "{}|{}|{:.1}|{:.1}",
-                        f.kind,
-                        f.host,
-                        f.from.as_secs_f64(),
-                        f.to.as_secs_f64()
-                    )),
-                    excuse,
-                    case.at.as_secs_f64(),
-                    self.observed.events.get(&case.name).and_then(|e| e.raised).map(|r| r.1)
-                );
-            } // DEBUG
-            match excuse {
+            match excuse(self, &case) {
                 Some(excuse) => self.checks.excused.add(excuse, 1),
-                None => self.checks.require(invariant, case.at, false, || case.to_string()),
+                None => self.checks.require(invariant, case.at, false, || {
+                    let fault = self.observed.faults.iter().rfind(|fault| fault.from <= case.at);
+                    format!("{case}; the last fault was {fault:.1?}")
+                }),
             }
         }
     }

@@ -1,5 +1,5 @@
 //! Simulated clusters: the production state machines of `member`, `replica` and `engine` run on a virtual network
-//! with virtual clocks and disks, under faults, and are checked against the invariants in `check.rs`. Members compute
+//! with virtual clocks, disks and InfluxDB, under faults, and are checked against the invariants in `check.rs`. Members compute
 //! their events from the writes of `fleet.rs`, by the TICKscript in `rules.rs`. They are judged by
 //! the events that follow from the data, which `truth.rs` computes.
 //!

@@ -111,6 +111,12 @@ pub struct Observed {
     pub(crate) faults: Vec<Fault>,
     /// The times at which hosts lost their disks, got old ones, or exited with full ones.
     pub(crate) lost_disks: Vec<(Duration, usize)>,
+    /// When writers sent several batches at once, which can overtake each other, and their hosts.
+    pub(crate) bursts: Vec<(Duration, usize)>,
+    /// The times at which tasks were saved.
+    pub(crate) saved: Vec<Duration>,
+    /// The last time at which a task started with neither a copy nor its previous version.
+    pub(crate) loaded: Duration,
     /// The events that follow from the data, and when each is *due*: a member that gets each write
     /// at once can raise it then.
     pub(crate) expected: BTreeMap<EventName, Duration>,

@@ -4,14 +4,19 @@
 
 use std::time::Duration;
 
+use super::RECOVERY;
 use super::case::Case;
 use super::case::Deviation::{False, Late, Level, Lost, Order, Report, Total, Twice, Unrepeated};
-use crate::chaos::FaultKind::{self, *};
-use crate::host::COLLECT_INTERVAL;
+use crate::chaos::FaultKind::{
+    self, Clock, ClockFarBehind, Edit, Influxdb, Kill, LateData, LostData, LostDisk, Offline,
+    OldDisk, Overflow, Partition, Pause, Power, Receiver, RepeatedData, Subscriptions, Tcp,
+    Throttle, Upgrade,
+};
+use crate::host::{COLLECT_INTERVAL, rack_of};
 use crate::node::true_time;
 use crate::observed::{EventName, Fault};
 use crate::rules::{DEADMAN_INTERVAL, DEADMAN_TOPIC, EDITED_TOPIC, RACK_TOPIC};
-use crate::world::World;
+use crate::world::{SNAPSHOT_INTERVAL, World};
 
 /// An event is delivered and reported to the other members within this time after it is due.
 const IN_FLIGHT: Duration = Duration::from_secs(2);
@@ -27,10 +32,10 @@ struct Excuse {
 }
 
 const EXCUSES: &[Excuse] = &[
-    // Members that cannot reach each other both send (faults.md).
+    // Members that do not hear from each other both send (faults.md).
     Excuse {
         name: "both-sides-send",
-        faults: &[Partition, Tcp, Offline],
+        faults: &[Partition, Tcp, Offline, Throttle],
         applies: |case, _, _| matches!(case.deviation, Twice | Order),
     },
     // A member fails after the receiver has an event, and before the others know (faults.md).
@@ -102,6 +107,14 @@ const EXCUSES: &[Excuse] = &[
         faults: &[Subscriptions],
         applies: |_, fault, _| fault.to < fault.from + COLLECT_INTERVAL + IN_FLIGHT,
     },
+    // A read skips the points before the newest that a series has had (changes-and-gaps.md).
+    Excuse { name: "overtaken-at-gap", faults: &[Power, Overflow], applies: begins_within_burst },
+    // A side of a partition that has no member of a task starts it from its history (faults.md).
+    Excuse {
+        name: "stand-in",
+        faults: &[Partition, Tcp],
+        applies: |case, _, world| case.deviation == False && world.settings.task_members > 0,
+    },
     // A task that can read no state starts its totals over (faults.md).
     Excuse {
         name: "new-totals",
@@ -134,6 +147,21 @@ pub(super) fn excuse(world: &World, case: &Case) -> Option<&'static str> {
             excuse.map(|excuse| excuse.name)
         }
     }
+}
+
+/// True if batches from the rack of an alert were overtaking each other when a gap began. After a
+/// power cut, that was at the last snapshot.
+fn begins_within_burst(case: &Case, fault: &Fault, world: &World) -> bool {
+    let number = case.name.id.rsplit(['h', 'r']).next().and_then(|number| number.parse().ok());
+    let mut starts = vec![fault.from];
+    if fault.kind == Power {
+        starts.clone_from(&world.observed.saved);
+        starts.retain(|at| (*at..*at + SNAPSHOT_INTERVAL).contains(&fault.from));
+    }
+    world.observed.bursts.iter().any(|&(sent, host)| {
+        number.map(rack_of) == Some(rack_of(host))
+            && starts.iter().any(|start| (sent..sent + world.settings.spread).contains(start))
+    })
 }
 
 fn follows_the_future(world: &World, case: &Case) -> bool {
@@ -174,5 +202,16 @@ fn excuse_loss(world: &World, case: &Case) -> Option<&'static str> {
 }
 
 fn excuse_level(world: &World, case: &Case) -> Option<&'static str> {
-    None
+    let observed = &world.observed;
+    let is_forgotten = |&(sent, by): &(Duration, usize)| {
+        observed.lost_disks.iter().any(|(at, n)| *n == by && (sent..sent + RECOVERY).contains(at))
+    };
+    if case.arrivals.iter().any(is_forgotten) {
+        // The sender of the wrong level lost its disk before a sync (LEVELS.md).
+        return Some("disk-lost");
+    }
+    // A `deadman` that has lost its state does not know the hosts that stay silent (LEVELS.md).
+    let is_silent = &*case.name.topic == DEADMAN_TOPIC && case.name.level != alert::Level::Ok;
+    (is_silent && case.name.time() <= observed.loaded + 2 * DEADMAN_INTERVAL)
+        .then_some("unknown-host")
 }

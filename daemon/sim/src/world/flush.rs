@@ -28,7 +28,12 @@ impl World {
         let now = self.now;
         let next = self.data_mut().fleet.begin_flush(host, now);
         self.schedule(next, Happening::Flush(host));
+        let mut is_first = true;
         while let Some((batch, fate)) = self.data_mut().fleet.next_request(host, now) {
+            if !is_first {
+                self.observed.bursts.push((now, host));
+            }
+            is_first = false;
             let batch = Arc::new(batch);
             match fate {
                 Fate::Arrives if self.post(&batch) => self.data_mut().fleet.handle_accepted(&batch),

@@ -174,6 +174,7 @@ impl World {
     fn load(&mut self, n: usize, id: &Str) {
         let now = self.moment(n);
         self.say(|| format!("m{n} loads task {id} from its disk"));
+        self.observed.loaded = self.now;
         let task = &self.nodes[n].runner.tasks[id];
         let stored = self.restore_or_recover(n, task.replica.spec(), task.is_boot);
         self.task_mut(n, id).replica.handle_loaded(now, stored);

@@ -30,7 +30,7 @@ const PLACEMENT_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a stopping daemon waits for others to take over its tasks.
 pub(super) const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// `[task] snapshot-interval`.
-const SNAPSHOT_INTERVAL: Duration = Duration::from_mins(1);
+pub(crate) const SNAPSHOT_INTERVAL: Duration = Duration::from_mins(1);
 /// All tasks run within this time after they were defined. The writers begin after that.
 const START_TIME: Duration = Duration::from_secs(2);
 /// `[task] catch-up`.
@@ -224,6 +224,9 @@ impl World {
         let task = rules::start(&spec);
         let inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
         let now = self.moment(n);
+        if is_alone && inherited.is_none() {
+            self.observed.loaded = self.now;
+        }
         let replica = match inherited {
             _ if is_alone => {
                 let state = inherited.or_else(|| self.restore_or_recover(n, &spec, is_boot));
@@ -266,6 +269,7 @@ impl World {
         if let Some(task) = node.runner.tasks.get(id).filter(|_| !node.disk.full)
             && let Some(snapshot) = task.replica.snapshot(node.wall(self.now))
         {
+            self.observed.saved.push(self.now);
             node.disk.snapshots.insert(id.clone(), (snapshot.encode(), task.replica.spec().key));
         }
     }
