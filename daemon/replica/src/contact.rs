@@ -84,7 +84,8 @@ pub struct Contact {
     peers: BTreeMap<MemberId, PeerContact>,
     /// The last time at which the process was known to run.
     running: Option<Instant>,
-    /// Until then the member counts as slow, because its process has had to wait for the CPU.
+    last_tick: Option<Instant>,
+    /// Until then the member counts as slow, because a tick was late.
     slow_until: Instant,
     /// Until then, this member asks the others to compare, too.
     writing_until: Instant,
@@ -147,9 +148,7 @@ impl Contact {
                 peer.failed = None;
             }
         }
-        if self.running.is_some_and(|ran| ran + 2 * COMPARE_INTERVAL < now) {
-            self.slow_until = now + SLOW_DEADLINE;
-        }
+
         self.running = self.running.max(Some(now));
     }
 
@@ -165,6 +164,9 @@ impl Contact {
 
     pub(crate) fn tick(&mut self, now: Instant) -> Vec<(MemberId, CompareRequest)> {
         self.note_running(now);
+        if self.last_tick.replace(now).is_some_and(|last| last + 2 * COMPARE_INTERVAL < now) {
+            self.slow_until = now + SLOW_DEADLINE;
+        }
         let is_writing = now < self.writing_until;
         let is_wanted = is_writing || now < self.requested_until;
         if !is_wanted && self.is_any_up() && self.is_in_contact() {
