@@ -14,7 +14,7 @@ pub(crate) const GRACE: Duration = Duration::from_secs(1);
 /// long, and a member is cut off if no other one answers for this long.
 pub(crate) const NO_ANSWER: Duration = Duration::from_secs(3);
 /// A member that has been slow within this time gives its comparisons as long to finish.
-pub(crate) const SLOW_DEADLINE: Duration = Duration::from_secs(10);
+pub const SLOW_DEADLINE: Duration = Duration::from_secs(10);
 /// A task waits no longer for a late write, or for the state of a member that answers. It is also
 /// the time for which InfluxDB tries to send a write.
 pub(crate) const MAX_WAIT: Duration = Duration::from_secs(30);
