@@ -43,7 +43,7 @@ use crate::write::{Destination, SPREADS, Write};
 pub(crate) use operate::{COMES_AND_GOES, handler};
 use takeover::DaemonCall;
 use tasks::Data;
-pub(crate) use tasks::SNAPSHOT_INTERVAL;
+pub(crate) use tasks::{PAUSE, SNAPSHOT_INTERVAL};
 
 /// Once the journal has this many records, its older half is rewritten.
 const SEGMENT: usize = 20_000;

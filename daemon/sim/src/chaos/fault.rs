@@ -238,7 +238,7 @@ impl ChaosRun<'_> {
             FaultKind::Clock if rng.random() => world.set_skew(n, rng.random_range(0..60 * MINUTE)),
             FaultKind::Clock => world.set_skew(n, -rng.random_range(0..10 * MINUTE)),
             FaultKind::ClockFarBehind => {
-                world.set_skew(n, -rng.random_range(10 * MINUTE..60 * MINUTE))
+                world.set_skew(n, -rng.random_range(10 * MINUTE..60 * MINUTE));
             }
             FaultKind::LateData => {
                 world.nodes[n].inflow = Inflow::Late(random_below(rng, MAX_DATA_LAG));

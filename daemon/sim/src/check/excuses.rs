@@ -16,7 +16,7 @@ use crate::host::{COLLECT_INTERVAL, rack_of};
 use crate::node::true_time;
 use crate::observed::{EventName, Fault};
 use crate::rules::{DEADMAN_INTERVAL, DEADMAN_TOPIC, EDITED_TOPIC, RACK_TOPIC};
-use crate::world::{SNAPSHOT_INTERVAL, World};
+use crate::world::{PAUSE, SNAPSHOT_INTERVAL, World};
 
 /// An event is delivered and reported to the other members within this time after it is due.
 const IN_FLIGHT: Duration = Duration::from_secs(2);
@@ -107,8 +107,9 @@ const EXCUSES: &[Excuse] = &[
         faults: &[Subscriptions],
         applies: |_, fault, _| fault.to < fault.from + COLLECT_INTERVAL + IN_FLIGHT,
     },
-    // A read skips the points before the newest that a series has had (changes-and-gaps.md).
-    Excuse { name: "overtaken-at-gap", faults: &[Power, Overflow], applies: begins_within_burst },
+    // A task that reads from InfluxDB assumes that it has all points before the newest of a series
+    // (changes-and-gaps.md).
+    Excuse { name: "overtaken", faults: &[Power, Overflow, Edit], applies: begins_within_burst },
     // A side of a partition that has no member of a task starts it from its history (faults.md).
     Excuse {
         name: "stand-in",
@@ -122,7 +123,7 @@ const EXCUSES: &[Excuse] = &[
         applies: |case, _, _| case.deviation == Total,
     },
     // Points that are over ten minutes ahead of the clock are not ordered, and windows drop them
-    // (time.md).
+    // (limits.md).
     Excuse { name: "points-ahead", faults: &[ClockFarBehind], applies: |_, _, _| true },
 ];
 
@@ -131,7 +132,7 @@ pub(super) fn excuse(world: &World, case: &Case) -> Option<&'static str> {
     match case.deviation {
         Lost => excuse_loss(world, case),
         Level | Report => excuse_level(world, case),
-        // After a copy or a read, a task skips a write that its state includes (faults.md).
+        // After a copy or a read, a task skips a write that its state includes (REPLICA.md).
         _ if counts_only_repeats(world, case) => Some("deadman-by-repeat"),
         // The same alert has come from a clock that was ahead, and that time has yet to come
         // (limits.md).
@@ -140,8 +141,10 @@ pub(super) fn excuse(world: &World, case: &Case) -> Option<&'static str> {
             let mut faults =
                 world.observed.faults.iter().filter(|fault| affects(world, fault, case));
             let excuse = faults.find_map(|fault| {
-                let mut of_kind =
-                    EXCUSES.iter().filter(|excuse| excuse.faults.contains(&fault.kind));
+                // The other zones go on during a power cut.
+                let is_partial = fault.kind == Power && world.settings.zones > 1;
+                let kind = if is_partial { Kill } else { fault.kind };
+                let mut of_kind = EXCUSES.iter().filter(|excuse| excuse.faults.contains(&kind));
                 of_kind.find(|excuse| (excuse.applies)(case, fault, world))
             });
             excuse.map(|excuse| excuse.name)
@@ -149,15 +152,16 @@ pub(super) fn excuse(world: &World, case: &Case) -> Option<&'static str> {
     }
 }
 
-/// True if batches from the rack of an alert were overtaking each other when a gap began. After a
-/// power cut, that was at the last snapshot.
+/// True if batches from the rack of an alert were overtaking each other when its task was
+/// interrupted. After a power cut, the task goes on from its last snapshot.
 fn begins_within_burst(case: &Case, fault: &Fault, world: &World) -> bool {
     let number = case.name.id.rsplit(['h', 'r']).next().and_then(|number| number.parse().ok());
-    let mut starts = vec![fault.from];
-    if fault.kind == Power {
-        starts.clone_from(&world.observed.saved);
-        starts.retain(|at| (*at..*at + SNAPSHOT_INTERVAL).contains(&fault.from));
-    }
+    let is_last = |saved: &Duration| (*saved..*saved + SNAPSHOT_INTERVAL).contains(&fault.from);
+    let starts = match fault.kind {
+        Power => world.observed.saved.iter().copied().filter(is_last).collect(),
+        Edit => vec![fault.from + PAUSE],
+        _ => vec![fault.from],
+    };
     world.observed.bursts.iter().any(|&(sent, host)| {
         number.map(rack_of) == Some(rack_of(host))
             && starts.iter().any(|start| (sent..sent + world.settings.spread).contains(start))

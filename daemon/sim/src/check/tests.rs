@@ -32,7 +32,8 @@ fn world_with(arrivals: &[Arrival]) -> World {
     for (at, level) in [(10, Level::Critical), (20, Level::Ok)] {
         world.observed.expected.insert(name(at, level), at * SECOND);
         let event = world.observed.event(&name(at, level));
-        event.accepted = Some((at * SECOND, 0));
+        event.raised = Some((at * SECOND, 0));
+        event.accepted = event.raised;
         event.handlers = vec!["h".into()];
     }
     for &(at, level, arrived) in arrivals {

@@ -24,7 +24,7 @@ use crate::runner::{Job, SimulatedTask, Supply};
 use crate::truth::Truth;
 
 /// The daemon's pause before it follows a change of the placement.
-pub(super) const PAUSE: Duration = Duration::from_millis(100);
+pub(crate) const PAUSE: Duration = Duration::from_millis(100);
 /// The daemon checks the placement at least this often.
 const PLACEMENT_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a stopping daemon waits for others to take over its tasks.
@@ -340,7 +340,7 @@ impl World {
             }
             Output::Read(read) => self.request_slice(n, task, read),
             Output::Probe => {
-                self.nodes[n].runner.log.request_probe(std::slice::from_ref(&rules::DBRP))
+                self.nodes[n].runner.log.request_probe(std::slice::from_ref(&rules::DBRP));
             }
             Output::Gap(gap) => {
                 let [from, until] = [gap.from, gap.until].map(|time| since_start(time.0));
