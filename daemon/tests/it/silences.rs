@@ -112,7 +112,8 @@ async fn withdrawn_acknowledgements_leave_room_for_definitions() {
     .await;
     let fill = async |client: usize| {
         for alert in (client..ALERTS).step_by(CLIENTS).map(|n| format!("{n:0980}")) {
-            let answer = member.send("POST", "/acknowledgements", &json!({"alert": alert})).await;
+            let body = json!({"alert": alert}).to_string();
+            let answer = member.ask("POST", "/acknowledgements", &body).await;
             if answer.text().contains("too many alerts were acknowledged") {
                 return true;
             }
