@@ -25,6 +25,7 @@ pub(crate) use self::series::Lag;
 use self::stamp::Occurrences;
 pub(crate) use self::stamp::Stamp;
 use self::timeline::{Timeline, Verdict};
+use crate::budget::Pressure;
 use crate::graph::Marks;
 use crate::group::Groups;
 use crate::message::{Message, MessageRef};
@@ -188,6 +189,8 @@ impl Stage {
             self.carry_out(now, group, arrival.to_held(), Verdict::Pass(Timing::LateInSeries));
             return false;
         }
+        let series = timeline.counts_as(series, policy);
+        arrival.stamp.series = series;
         timeline.include(series, now);
         self.series_bytes += timeline.bytes_to_add(series, policy);
         timeline.note_arrival(arrival.stamp, policy);
@@ -269,8 +272,11 @@ impl Stage {
         self.state.ahead.remove(group);
     }
 
-    pub(crate) fn forget_idle_series(&mut self) {
+    pub(crate) fn forget_series(&mut self, pressure: Pressure) {
         for (_, timeline) in self.state.timelines.iter_mut() {
+            if pressure == Pressure::Merge && !self.policy.role.combines {
+                timeline.merge_series();
+            }
             timeline.forget_idle_series(&self.policy);
         }
     }

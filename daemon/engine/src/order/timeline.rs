@@ -95,6 +95,24 @@ impl Timeline {
         }
     }
 
+    /// The series as which a point is ordered. While memory is short, a group gets no second one,
+    /// unless its node combines them.
+    pub(super) fn counts_as(&self, key: SeriesKey, policy: &Policy) -> SeriesKey {
+        match self {
+            Self::One(only, _) if policy.restriction.is_some() && !policy.role.combines => *only,
+            _ => key,
+        }
+    }
+
+    /// Keeps only the series with the newest point.
+    pub(super) fn merge_series(&mut self) {
+        if let Self::Several(several) = self {
+            let mut series = several.series.remove(&several.leader).unwrap_or_default();
+            series.cadence = several.cadence;
+            *self = Self::One(several.leader, series);
+        }
+    }
+
     /// The memory that admitting a point of this series would add.
     pub(super) fn bytes_to_add(&self, key: SeriesKey, policy: &Policy) -> usize {
         let Self::Several(several) = self else { return 0 };

@@ -103,6 +103,23 @@ fn new_series_of_known_hosts_take_bounded_memory() {
 }
 
 #[test]
+fn a_new_tag_on_all_hosts_fits_and_its_points_still_alert() {
+    let mut bench = start(ALERT);
+    for id in 0..4 {
+        bench.clock = bench.clock.plus(Duration::from_secs(10));
+        bench.write_series(&format!("id={id},host="), 0..1_500, bench.clock);
+    }
+    let before = estimate(&bench.task);
+    assert!(before < LIMIT, "{before}");
+    assert!(bench.alerts_for("1499"));
+
+    let mut other = Bench::of(&bench.plan, &bench.settings).expect("starts");
+    other.burst();
+    assert_eq!(bench.groups_after(Duration(0)), 1_500);
+    assert!(estimate(&bench.task) < before * 3 / 4, "above the limit, its series are merged");
+}
+
+#[test]
 fn points_that_wait_in_all_groups_stay_within_the_limit() {
     let mut bench = start(ALERT);
     for step in [10, 10, 10, 60] {

@@ -55,7 +55,7 @@ impl Default for UnreadResponses {
 
 impl UnreadResponses {
     fn new(max_bytes: usize) -> Self {
-        let turns = Semaphore::new((max_bytes / BUILDING_BYTES).max(2));
+        let turns = Semaphore::new((max_bytes / BUILDING_BYTES).max(1));
         Self { max_bytes, by_address: Mutex::default(), turns, refused: 0.into() }
     }
 
