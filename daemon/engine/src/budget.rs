@@ -19,13 +19,11 @@ pub(crate) enum Pressure {
     Forget,
     /// It refuses new groups. The rest of the limit lets the known ones grow.
     Refuse,
-    /// It stops telling the series of a group apart, where no result combines them.
-    Merge,
 }
 
 /// The percentage of the limit at which each level begins, the highest first.
-const LEVELS: [(usize, Pressure); 4] =
-    [(100, Pressure::Merge), (85, Pressure::Refuse), (70, Pressure::Forget), (50, Pressure::Track)];
+const LEVELS: [(usize, Pressure); 3] =
+    [(85, Pressure::Refuse), (70, Pressure::Forget), (50, Pressure::Track)];
 
 /// A limit for the state of several tasks, and what they have taken of it.
 #[derive(Debug)]
@@ -68,10 +66,12 @@ impl Budget {
     }
 
     fn pressure(&self) -> Pressure {
+        if self.is_process_full.load(Relaxed) {
+            return Pressure::Refuse;
+        }
         let used = self.used();
         let reached = LEVELS.iter().find(|(percent, _)| used >= self.limit / 100 * percent);
-        let pressure = reached.map_or(Pressure::None, |(_, pressure)| *pressure);
-        if self.is_process_full.load(Relaxed) { pressure.max(Pressure::Refuse) } else { pressure }
+        reached.map_or(Pressure::None, |(_, pressure)| *pressure)
     }
 }
 

@@ -25,7 +25,6 @@ pub(crate) use self::series::Lag;
 use self::stamp::Occurrences;
 pub(crate) use self::stamp::Stamp;
 use self::timeline::{Timeline, Verdict};
-use crate::budget::Pressure;
 use crate::graph::Marks;
 use crate::group::Groups;
 use crate::message::{Message, MessageRef};
@@ -81,7 +80,7 @@ pub(crate) struct Policy {
     /// Bounds the held points, the stale points of a minute, and the series of each group.
     pub(crate) max_bytes: usize,
     /// Set while the budget is spent: the memory that held points may take. Further series of a
-    /// group then pass without being remembered.
+    /// group are then refused by the first stage, and not remembered by later ones.
     pub(crate) restriction: Option<usize>,
 }
 
@@ -189,8 +188,10 @@ impl Stage {
             self.carry_out(now, group, arrival.to_held(), Verdict::Pass(Timing::LateInSeries));
             return false;
         }
-        let series = timeline.counts_as(series, policy);
-        arrival.stamp.series = series;
+        if timeline.refuses(&arrival, policy) {
+            self.carry_out(now, group, arrival.to_held(), Verdict::Refused);
+            return false;
+        }
         timeline.include(series, now);
         self.series_bytes += timeline.bytes_to_add(series, policy);
         timeline.note_arrival(arrival.stamp, policy);
@@ -272,11 +273,8 @@ impl Stage {
         self.state.ahead.remove(group);
     }
 
-    pub(crate) fn forget_series(&mut self, pressure: Pressure) {
+    pub(crate) fn forget_idle_series(&mut self) {
         for (_, timeline) in self.state.timelines.iter_mut() {
-            if pressure == Pressure::Merge && !self.policy.role.combines {
-                timeline.merge_series();
-            }
             timeline.forget_idle_series(&self.policy);
         }
     }
@@ -313,7 +311,7 @@ impl Stage {
                 self.carry_out(now, group, arrival.to_held(), verdict);
                 false
             }
-            Verdict::Pass(_) | Verdict::Stale | Verdict::Restart { .. } => true,
+            Verdict::Pass(_) | Verdict::Refused | Verdict::Stale | Verdict::Restart { .. } => true,
         }
     }
 
@@ -359,6 +357,7 @@ impl Stage {
         let output = match verdict {
             Verdict::Pass(timing) => Output::Message(held.message, Marks { timing, ..held.marks }),
             Verdict::Repeat => Output::Dropped(held.message, DropReason::Repeated),
+            Verdict::Refused => Output::Dropped(held.message, DropReason::Refused),
             Verdict::Stale => {
                 self.keep_stale(now, group, &held);
                 Output::Dropped(held.message, DropReason::Stale)

@@ -77,7 +77,7 @@ impl Tasks {
         loop {
             self.shed_idle().await;
             self.note_refusals().await;
-            while let Some((id, usage)) = self.task_to_shrink().await {
+            while let Some((id, usage)) = self.largest_above_limit().await {
                 if let Some(pause) = self.shrink_or_stop(&id, usage).await {
                     let tasks = self.clone();
                     restarts.spawn(async move {
@@ -114,13 +114,6 @@ impl Tasks {
         let (has_freed, answer) = oneshot::channel();
         handle.worker.give(Job::Shed { key: handle.key, shed, has_freed });
         answer.await.ok()
-    }
-
-    /// Before one task loses groups, all drop what they can spare.
-    async fn task_to_shrink(&self) -> Option<(Str, Usage)> {
-        self.largest_above_limit().await?;
-        self.shed_idle().await;
-        self.largest_above_limit().await
     }
 
     /// Measures all tasks. If a limit is exceeded, returns the largest task and that limit.

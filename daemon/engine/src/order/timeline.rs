@@ -34,6 +34,8 @@ pub(super) enum Verdict {
     Pass(Timing),
     Repeat,
     Stale,
+    /// See [`Timeline::refuses`].
+    Refused,
     /// Its clock was set back. Admit the points that were `kept`, and then this one again.
     Restart {
         /// The step of the clock, if it is that of the whole group.
@@ -95,22 +97,18 @@ impl Timeline {
         }
     }
 
-    /// The series as which a point is ordered. While memory is short, a group gets no second one,
-    /// unless its node combines them.
-    pub(super) fn counts_as(&self, key: SeriesKey, policy: &Policy) -> SeriesKey {
-        match self {
-            Self::One(only, _) if policy.restriction.is_some() && !policy.role.combines => *only,
-            _ => key,
+    /// True for a new series while memory is short, because nodes keep state for series, too. One
+    /// that replaces those of its group is taken, and so are all that are not grouped.
+    pub(super) fn refuses(&self, data: &Arrival<'_>, policy: &Policy) -> bool {
+        if policy.restriction.is_none() || !policy.role.is_first || data.group.tags().is_empty() {
+            return false;
         }
-    }
-
-    /// Keeps only the series with the newest point.
-    pub(super) fn merge_series(&mut self) {
-        if let Self::Several(several) = self {
-            let mut series = several.series.remove(&several.leader).unwrap_or_default();
-            series.cadence = several.cadence;
-            *self = Self::One(several.leader, series);
-        }
+        let is_known = match self {
+            Self::One(key, _) => *key == data.stamp.series,
+            Self::Several(several) => several.series.contains_key(&data.stamp.series),
+        };
+        // The points of the last lateness may still be held.
+        !is_known && data.stamp.time.minus(Duration(2 * policy.lateness.0)) <= self.newest()
     }
 
     /// The memory that admitting a point of this series would add.
@@ -324,7 +322,8 @@ impl Several {
     }
 
     fn has_room(&self, policy: &Policy) -> bool {
-        policy.restriction.is_none() && self.series.len() < policy.max_bytes / SERIES_BYTES
+        (policy.role.is_first || policy.restriction.is_none())
+            && self.series.len() < policy.max_bytes / SERIES_BYTES
     }
 
     fn forget_idle(&mut self, policy: &Policy) {

@@ -28,7 +28,7 @@ pub enum DropReason {
     Late,
     /// It is too far ahead of the clock.
     Ahead,
-    /// Its group is new, and memory is short.
+    /// Its group or series is new, and memory is short.
     Refused,
 }
 
@@ -82,7 +82,7 @@ impl DroppedSeries {
                                  time, or raise stream.lateness()"
                 .to_owned(),
             DropReason::Ahead => format!("is {distance} ahead of this member's clock"),
-            DropReason::Refused => return format!("{self}: there was no memory for a new group"),
+            DropReason::Refused => return format!("{self}: there was no memory for a new series"),
         };
         format!("{self}: its time {} {why}", self.time)
     }

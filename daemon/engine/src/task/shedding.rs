@@ -86,7 +86,7 @@ impl Task {
         if pressure == Pressure::None && self.graph.context.activity.is_none() {
             return;
         }
-        let is_full = pressure >= Pressure::Refuse;
+        let is_full = pressure == Pressure::Refuse;
         self.graph.track_groups().refuses_new = is_full;
         self.seen.set_full(is_full);
         let budget = &self.account.budget;
@@ -100,14 +100,11 @@ impl Task {
     }
 
     fn forget_idle(&mut self, now: Time, world: &dyn World) -> bool {
-        let pressure = self.account.pressure();
-        if pressure < Pressure::Forget {
+        if self.account.pressure() < Pressure::Forget {
             return false;
         }
         self.seen.forget_old(now);
-        for stage in self.graph.slots.iter_mut().flat_map(Slot::stages_mut) {
-            stage.forget_series(pressure);
-        }
+        self.graph.slots.iter_mut().flat_map(Slot::stages_mut).for_each(Stage::forget_idle_series);
         let activity = self.graph.track_groups();
         let oldest = now.minus(activity.lag).minus(IDLE).minus(self.plan.longest_span());
         let idle = activity.last.iter().filter(|(_, last)| **last < oldest);

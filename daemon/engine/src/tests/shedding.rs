@@ -69,7 +69,7 @@ fn a_burst_is_refused_and_known_hosts_are_still_watched() {
     assert!(taken.bytes_max < LIMIT as u64 * 5 / 4, "{taken:?}");
     assert!(bench.alerts_for("known1") && !bench.alerts_for("new"));
     let last = bench.task.dropped().last().expect("a refusal").explain();
-    assert_eq!(last, "m,host=new: there was no memory for a new group");
+    assert_eq!(last, "m,host=new: there was no memory for a new series");
 
     bench.restore(&bench.snapshot(), SnapshotOrigin::Peer);
     bench.burst();
@@ -98,25 +98,10 @@ fn new_series_of_known_hosts_take_bounded_memory() {
     for host in 0..100 {
         bench.write_series(&format!("host=h{host},id="), 1..400, bench.clock);
     }
-    assert!(estimate(&bench.task) < LIMIT * 5 / 4);
-    assert_eq!(bench.refused(), 0);
-}
-
-#[test]
-fn a_new_tag_on_all_hosts_fits_and_its_points_still_alert() {
-    let mut bench = start(ALERT);
-    for id in 0..4 {
-        bench.clock = bench.clock.plus(Duration::from_secs(10));
-        bench.write_series(&format!("id={id},host="), 0..1_500, bench.clock);
-    }
-    let before = estimate(&bench.task);
-    assert!(before < LIMIT, "{before}");
-    assert!(bench.alerts_for("1499"));
-
-    let mut other = Bench::of(&bench.plan, &bench.settings).expect("starts");
-    other.burst();
-    assert_eq!(bench.groups_after(Duration(0)), 1_500);
-    assert!(estimate(&bench.task) < before * 3 / 4, "above the limit, its series are merged");
+    assert!(estimate(&bench.task) < LIMIT);
+    assert!(bench.alerts_for("h99,id=0") && !bench.alerts_for("h98,id=new"));
+    bench.clock = bench.clock.plus(Duration::from_secs(61));
+    assert!(bench.alerts_for("h98,id=new"), "it has replaced the silent series");
 }
 
 #[test]
