@@ -80,7 +80,7 @@ pub(crate) struct Policy {
     /// Bounds the held points, the stale points of a minute, and the series of each group.
     pub(crate) max_bytes: usize,
     /// Set while the budget is spent: the memory that held points may take. Further series of a
-    /// group then pass without being remembered.
+    /// group are then refused by the first stage, and not remembered by later ones.
     pub(crate) restriction: Option<usize>,
 }
 
@@ -186,6 +186,10 @@ impl Stage {
         let has_only_future = timeline.newest() == NEVER && ahead.get(group).is_some();
         if has_only_future && time < now.minus(policy.max_ahead) && !policy.role.keeps_stale {
             self.carry_out(now, group, arrival.to_held(), Verdict::Pass(Timing::LateInSeries));
+            return false;
+        }
+        if timeline.refuses(&arrival, policy) {
+            self.carry_out(now, group, arrival.to_held(), Verdict::Refused);
             return false;
         }
         timeline.include(series, now);
@@ -307,7 +311,7 @@ impl Stage {
                 self.carry_out(now, group, arrival.to_held(), verdict);
                 false
             }
-            Verdict::Pass(_) | Verdict::Stale | Verdict::Restart { .. } => true,
+            Verdict::Pass(_) | Verdict::Refused | Verdict::Stale | Verdict::Restart { .. } => true,
         }
     }
 
@@ -353,6 +357,7 @@ impl Stage {
         let output = match verdict {
             Verdict::Pass(timing) => Output::Message(held.message, Marks { timing, ..held.marks }),
             Verdict::Repeat => Output::Dropped(held.message, DropReason::Repeated),
+            Verdict::Refused => Output::Dropped(held.message, DropReason::Refused),
             Verdict::Stale => {
                 self.keep_stale(now, group, &held);
                 Output::Dropped(held.message, DropReason::Stale)
