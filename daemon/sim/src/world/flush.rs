@@ -16,7 +16,8 @@ use crate::network::random_below;
 use crate::node::until_multiple;
 use crate::rules::DEADMAN_INTERVAL;
 use crate::runner::Job;
-use crate::write::{Inflow, SPREAD, Write};
+use crate::truth::Truth;
+use crate::write::{Inflow, Write};
 
 /// A write is repeated within this time.
 const REPEAT_TIME: Duration = Duration::from_secs(10);
@@ -27,7 +28,12 @@ impl World {
         let now = self.now;
         let next = self.data_mut().fleet.begin_flush(host, now);
         self.schedule(next, Happening::Flush(host));
+        let mut is_first = true;
         while let Some((batch, fate)) = self.data_mut().fleet.next_request(host, now) {
+            if !is_first {
+                self.observed.bursts.push((now, host));
+            }
+            is_first = false;
             let batch = Arc::new(batch);
             match fate {
                 Fate::Arrives if self.post(&batch) => self.data_mut().fleet.handle_accepted(&batch),
@@ -37,13 +43,16 @@ impl World {
                     return self.schedule(delay, Happening::Abandoned(batch));
                 }
             }
-            self.network.counts.add("request-buffered", batch.was_buffered(now).into());
         }
     }
 
     /// Returns true if InfluxDB or a member has accepted a request.
     pub(super) fn post(&mut self, batch: &Arc<Batch>) -> bool {
-        if batch.host >= self.settings.cluster_writers {
+        if self.settings.has_influxdb() {
+            if self.influxdb.is_down {
+                return false;
+            }
+            self.influxdb.write(batch);
             let write = self.accept(batch.clone(), WriteKind::Subscription);
             (0..self.nodes.len()).for_each(|n| self.send_write(n, &write));
             return true;
@@ -83,14 +92,32 @@ impl World {
     }
 
     fn accept(&mut self, batch: Arc<Batch>, kind: WriteKind) -> Write {
-        let write = Write { sent: self.now, kind, batch };
-        self.note_accepted(&write);
-        write
+        self.update_truths(|truth, now| truth.handle_batch(now, &batch));
+        Write { kind, batch }
+    }
+
+    pub(super) fn count_beats(&mut self) {
+        self.schedule(until_multiple(self.now, DEADMAN_INTERVAL), Happening::CountBeats);
+        self.update_truths(Truth::count_beats);
+    }
+
+    /// Records the events that follow from an update of the truth about each task.
+    fn update_truths(&mut self, update: impl Fn(&mut Truth, Duration)) {
+        let now = self.now;
+        let mut events = Vec::new();
+        for truth in self.data_mut().truths.values_mut() {
+            update(truth, now);
+            events.append(&mut truth.events);
+        }
+        for (name, due) in events {
+            self.say(|| format!("the data gives {name}"));
+            self.observed.expected.insert(name, due);
+        }
     }
 
     fn send_write(&mut self, n: usize, write: &Write) {
         // A `deadman` counts by arrival, so its truth needs each write to fall into one interval.
-        let spread = SPREAD.min(until_multiple(self.now, DEADMAN_INTERVAL));
+        let spread = self.settings.spread.min(until_multiple(self.now, DEADMAN_INTERVAL));
         let mut delay = random_below(&mut self.rng, spread);
         let mut count = |name| self.network.counts.add(name, 1);
         match self.nodes[n].inflow {
@@ -99,9 +126,8 @@ impl World {
             }
             Inflow::Repeated if self.rng.random() => {
                 count("data-twice");
-                let again = SPREAD + random_below(&mut self.rng, REPEAT_TIME);
-                let repeat = Write { sent: self.now + again, ..write.clone() };
-                self.schedule(again, Happening::Write(n, repeat));
+                let again = self.settings.spread + random_below(&mut self.rng, REPEAT_TIME);
+                self.schedule(again, Happening::Write(n, write.clone()));
             }
             Inflow::Late(lag) => {
                 count("data-late");
