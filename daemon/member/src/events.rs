@@ -242,7 +242,7 @@ impl Events {
         self.order_changed(|id| id == peer);
     }
 
-    fn cluster_changed(&mut self) {
+    pub(crate) fn cluster_changed(&mut self) {
         self.order_changed(|_| true);
     }
 

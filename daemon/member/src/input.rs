@@ -84,6 +84,8 @@ pub enum Input {
     TaskConfirmed(Str, Confirmation),
     /// No other member answers (true), or one does again (false).
     CutOff(bool),
+    /// This member is short of CPU, and these others still answer it. Empty when that has ended.
+    Slow(Vec<MemberId>),
     /// A task could not start here.
     TaskFailed(Str),
     /// This member is about to stop, so others should take over the tasks that run nowhere else.

@@ -142,7 +142,6 @@ impl Contact {
         if let Some(ran) = self.running.filter(|_| self.is_stalling(now)) {
             self.stall = Some(Stall { times: ran..now, is_witnessed: false });
             self.be_strict_until(now + GRACE);
-            self.compare_soon(now);
             for peer in self.peers.values_mut() {
                 peer.answered = peer.answers(ran).then_some(now);
                 peer.failed = None;
@@ -168,7 +167,7 @@ impl Contact {
             self.slow_until = now + SLOW_DEADLINE;
         }
         let is_writing = now < self.writing_until;
-        let is_wanted = is_writing || now < self.requested_until;
+        let is_wanted = is_writing || now < self.requested_until.max(self.slow_until);
         if !is_wanted && self.is_any_up() && self.is_in_contact() {
             self.compared = now;
             return Vec::new();
@@ -188,6 +187,13 @@ impl Contact {
     /// the others, as in Lifeguard (Dadgar et al., 2018).
     pub fn deadline(&self, now: Instant) -> Duration {
         if now < self.slow_until { SLOW_DEADLINE } else { Call::Compare.deadline() }
+    }
+
+    /// The value of [`member::Input::Slow`]. Tell the member when it changes.
+    pub fn slow_peers(&self, now: Instant) -> Vec<MemberId> {
+        let is_awaited =
+            |peer: &PeerContact| now < self.slow_until && peer.is_up && peer.failed.is_none();
+        self.peers.iter().filter(|(_, peer)| is_awaited(peer)).map(|(id, _)| *id).collect()
     }
 
     /// When a peer made a page. That follows from its last one, however long this one has taken.

@@ -14,18 +14,20 @@ use tokio::task::JoinSet;
 
 use super::call::Caller;
 use super::member_handle::{Gone, MemberHandle};
-use crate::input::write_log::SharedLog;
 use crate::system::clock;
 
 /// Bounds the writes that are under way to members that seem down, at so much for each.
 const UNAWAITED_BYTES: usize = 2 << 20;
 const CALL_BYTES: usize = 8 << 10;
 
+/// See [`replica::Contact::may_be_up`].
+type MayBeUp = Arc<dyn Fn(MemberId) -> bool + Send + Sync>;
+
 #[derive(Clone)]
 pub(crate) struct Forwarder {
     member: MemberHandle,
     caller: Caller,
-    log: Arc<SharedLog>,
+    may_be_up: MayBeUp,
     unawaited: Arc<Semaphore>,
     missed: Arc<Mutex<Missed>>,
 }
@@ -38,9 +40,9 @@ struct Missed {
 }
 
 impl Forwarder {
-    pub(crate) fn new(member: MemberHandle, caller: Caller, log: Arc<SharedLog>) -> Self {
+    pub(crate) fn new(member: MemberHandle, caller: Caller, may_be_up: MayBeUp) -> Self {
         let unawaited = Arc::new(Semaphore::new(UNAWAITED_BYTES));
-        Self { member, caller, log, unawaited, missed: Arc::default() }
+        Self { member, caller, may_be_up, unawaited, missed: Arc::default() }
     }
 
     /// The members to forward writes to.
@@ -68,7 +70,7 @@ impl Forwarder {
     }
 
     fn permit_for_down(&self, member: MemberId, write: &Write) -> Option<OwnedSemaphorePermit> {
-        if !self.log.read().contact.may_be_up(member) {
+        if !(self.may_be_up)(member) {
             return None;
         }
         let bytes = u32::try_from(CALL_BYTES + write.lines.len()).ok()?;
@@ -121,7 +123,7 @@ mod tests {
             credentials: Arc::new(credentials),
             rejections: Arc::new(Rejections::new("rpc")),
         };
-        let forwarder = Forwarder::new(MemberHandle::mailbox().0, caller, Arc::default());
+        let forwarder = Forwarder::new(MemberHandle::mailbox().0, caller, Arc::new(|_| false));
         // The kernel accepts connections, but there is never a response.
         let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = silent.local_addr().expect("bound").to_string();

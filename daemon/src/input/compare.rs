@@ -36,6 +36,7 @@ impl Comparison {
         let mut looks = JoinSet::new();
         let mut others = Vec::new();
         let mut was_cut_off = false;
+        let mut slow_peers = Vec::new();
         let mut was_in_doubt = false;
         loop {
             tokio::select! {
@@ -55,6 +56,11 @@ impl Comparison {
                 Some(Ok((from, answer))) = calls.join_next() => self.end(from, answer),
             }
             self.log.compared();
+            let found = self.log.read().contact.slow_peers(clock::instant());
+            if found != slow_peers {
+                slow_peers.clone_from(&found);
+                self.member.tell(Input::Slow(found));
+            }
             let (is_cut_off, is_in_doubt) = {
                 let log = self.log.read();
                 (log.contact.is_cut_off(), log.is_in_doubt(clock::instant()))

@@ -12,6 +12,10 @@ use rpc::TaskProgress;
 use super::unconfirmed::Unconfirmed;
 use crate::input::Now;
 
+/// A member that is short of CPU hears late of what the others have sent. So it leaves an event to
+/// the first member for this much longer.
+const SLOW_PATIENCE: Duration = Duration::from_mins(1);
+
 /// The members that are up and the tasks they run, as far as this member knows.
 #[derive(Debug)]
 pub(crate) struct DeliveryOrder {
@@ -20,6 +24,8 @@ pub(crate) struct DeliveryOrder {
     pub(super) members: BTreeMap<MemberId, bool>,
     /// The members that run each task, sorted by id. A map for each task would take ten times the memory.
     pub(crate) tasks: BTreeMap<Str, Vec<(MemberId, TaskInstance)>>,
+    /// See [`crate::Input::Slow`].
+    pub(crate) slow_peers: Vec<MemberId>,
     /// By task.
     awaited_reports: BTreeMap<Str, Vec<AwaitedReports>>,
     /// `[alert] deduplicate-inline`.
@@ -58,6 +64,7 @@ impl DeliveryOrder {
             me,
             members: [(me, true)].into(),
             tasks: BTreeMap::new(),
+            slow_peers: Vec::new(),
             awaited_reports: BTreeMap::new(),
             deduplicate_inline,
             not_before: Duration::ZERO,
@@ -161,6 +168,12 @@ impl DeliveryOrder {
         reported_at.fold(task.not_before.max(self.not_before), Duration::max)
     }
 
+    fn patient_until(&self, Waiting { event, since }: &Waiting) -> Duration {
+        let is_patient = !self.slow_peers.is_empty()
+            && self.order(event).first().is_some_and(|first| self.slow_peers.contains(first));
+        if is_patient { *since + SLOW_PATIENCE } else { Duration::ZERO }
+    }
+
     /// False if each member that raises the event also sends it.
     pub(super) fn is_deduplicated(&self, event: &Event) -> bool {
         let is_replayed = event.body.source.is_replay() && event.forced.is_none();
@@ -221,6 +234,8 @@ impl Cluster for DeliveryOrder {
     }
 
     fn next<'a>(&self, waiting: impl Iterator<Item = &'a Waiting>) -> Option<Next> {
+        let mut waiting = waiting.peekable();
+        let patient_until = self.patient_until(waiting.peek()?);
         let events = waiting.map(|waiting| (&waiting.event, self.silence_end(waiting)));
         let Release { event, reason, superseded } = notify::release(self.now.elapsed, events)?;
         let (due, is_skipped) = match reason {
@@ -229,7 +244,7 @@ impl Cluster for DeliveryOrder {
             ReleaseReason::LevelUnchanged(at) => (at, true),
         };
         Some(Next {
-            not_before: self.may_send_from(&event).max(due),
+            not_before: self.may_send_from(&event).max(due).max(patient_until),
             event,
             is_skipped,
             superseded,
@@ -320,5 +335,20 @@ mod tests {
         Arc::make_mut(&mut event.body).source = alert::Source::of_node(Some("r1"), "t", "alert2");
         assert_eq!(order.order(&event), [member_id(0)]);
         assert_eq!(order.audience(&event), [member_id(0)]);
+    }
+
+    #[test]
+    fn a_slow_member_leaves_an_event_to_a_first_member_that_answers_but_not_for_ever() {
+        let members = order("t", (0..3).map(member_id));
+        let waiting = [Waiting { event: Arc::new(event("t", "a", 1)), since: Duration::ZERO }];
+        for (me, answering, seconds) in
+            [(1, &[0, 2][..], 60), (1, &[2], 0), (1, &[], 0), (0, &[1, 2], 0)]
+        {
+            let mut order = DeliveryOrder::new(members[me], true, Now::default());
+            order.members = members.iter().map(|id| (*id, true)).collect();
+            order.slow_peers = answering.iter().map(|n| members[*n]).collect();
+            let next = order.next(waiting.iter()).expect("an event waits");
+            assert_eq!(next.not_before.as_secs(), seconds, "{me}: {answering:?}");
+        }
     }
 }

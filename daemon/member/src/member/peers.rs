@@ -66,7 +66,9 @@ impl Member {
     /// True if gossip sees the member as alive, or it responds to calls.
     pub(super) fn is_up(&self, id: MemberId) -> bool {
         let responded = self.peers.get(&id).and_then(|peer| peer.responded);
-        self.is_active(id) || responded.is_some_and(|at| self.now.elapsed < at + RESPONSE_TTL)
+        self.is_active(id)
+            || self.events.order.slow_peers.contains(&id)
+            || responded.is_some_and(|at| self.now.elapsed < at + RESPONSE_TTL)
     }
 
     pub(super) fn peer_is_ready(&self, id: MemberId, boot: Option<BootGeneration>) -> bool {
@@ -117,6 +119,13 @@ impl Member {
             // The pending events may now go to another member.
             self.membership.extend_handover();
         }
+    }
+
+    pub(super) fn set_slow(&mut self, answering: Vec<MemberId>) {
+        self.events.order.slow_peers = answering;
+        self.update_delivery_order();
+        self.events.cluster_changed();
+        self.view_changed = true;
     }
 
     pub(super) fn note_response(&mut self, id: MemberId, responded: bool) {

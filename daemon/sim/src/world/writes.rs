@@ -76,6 +76,12 @@ impl World {
     fn compared(&mut self, n: usize) {
         let now = Instant::from(self.moment(n));
         let runner = &mut self.nodes[n].runner;
+        let slow_peers = runner.log.contact.slow_peers(now);
+        if slow_peers != runner.slow_peers {
+            runner.slow_peers.clone_from(&slow_peers);
+            self.input(n, Input::Slow(slow_peers));
+        }
+        let runner = &mut self.nodes[n].runner;
         let is_cut_off = runner.log.contact.is_cut_off();
         let is_in_doubt = runner.log.is_in_doubt(now);
         let was_in_doubt = std::mem::replace(&mut runner.was_in_doubt, is_in_doubt);

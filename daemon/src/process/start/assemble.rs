@@ -261,6 +261,8 @@ impl Base {
             tokens,
             udp_inputs.clone(),
         );
+        let write_log = ingest.write_log.clone();
+        let may_be_up = Arc::new(move |member| write_log.read().contact.may_be_up(member));
         Ok(App {
             cluster_writer: task_host.cluster_writer.clone(),
             replays: Replays::open(store, tasks.clone(), recordings.clone(), task_host)?,
@@ -270,11 +272,7 @@ impl Base {
                 credentials.clone(),
                 admin_access.clone(),
             )),
-            forwarder: Forwarder::new(
-                member.clone(),
-                dialer.caller.clone(),
-                ingest.write_log.clone(),
-            ),
+            forwarder: Forwarder::new(member.clone(), dialer.caller.clone(), may_be_up),
             loader: Arc::new(Loader::new(&config, tasks.clone(), member.clone())),
             overrides: services.overrides.clone(),
             host_right: HostRight::new(&config),
