@@ -39,7 +39,9 @@ impl Events {
         let Some(task) = self.order.task(self.me, &body.data.task) else { return };
         let state = self.states.version(&topic, &body.id);
         let (last, level) = state.unwrap_or((Position::FIRST, Level::Ok));
-        let is_outdated = is_fed_locally && (body.time..=self.now.wall).contains(&last.time);
+        // Another member has had newer data, or other data of the same time.
+        let is_outdated = (body.time..=self.now.wall).contains(&last.time)
+            && (is_fed_locally || body.time < last.time);
         let event = Event { version: task.version, ..Event::new(topic, body) };
         if level == event.body.level || is_outdated || self.is_meant_to_differ(&event, deleted) {
             return;

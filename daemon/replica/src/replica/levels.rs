@@ -20,6 +20,7 @@ impl Replica {
     fn agreement(&self) -> Agreement {
         let has_own_pace = self.spec.is_batch()
             || !self.spec.settings.align_windows
+            || self.task().delay().0 > 0
             || self.task().is_waiting()
             || !self.spec.plan.agents().is_empty();
         if !self.spec.is_batch() && !self.inbox.has_had_shared() {
