@@ -111,7 +111,8 @@ async fn admitted<'a>(
         if call == Call::Write { None } else { Some(permits.try_acquire().map_err(busy)?) };
     let body = axum::body::to_bytes(request.into_body(), call.request_limit());
     // A caller that is short of CPU waits for longer than usual.
-    match timeout(call.deadline().max(replica::SLOW_DEADLINE), body).await {
+    let deadline = if call == Call::Compare { replica::MAX_WAIT } else { call.deadline() };
+    match timeout(deadline, body).await {
         Ok(Ok(body)) => Ok((permit, body)),
         _ => Err(Refusal::Malformed("the body is too large or timed out".into())),
     }

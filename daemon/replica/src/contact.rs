@@ -11,7 +11,10 @@ use model::MemberId;
 use rpc::{Call, CompareRequest, LogPage, LogPosition};
 
 use crate::Instant;
-use crate::timing::{COMPARE_INTERVAL, GRACE, NO_ANSWER, RETENTION, SLOW_DEADLINE};
+use crate::timing::{CALM, COMPARE_INTERVAL, GRACE, MAX_WAIT, NO_ANSWER, RETENTION};
+
+/// So many late ticks mean that the member is short of CPU, and was not just paused.
+const SLOW_TICKS: u32 = 3;
 
 /// Another member of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,8 +88,9 @@ pub struct Contact {
     /// The last time at which the process was known to run.
     running: Option<Instant>,
     last_tick: Option<Instant>,
-    /// Until then the member counts as slow, because a tick was late.
-    slow_until: Instant,
+    /// The number of recent ticks that were late, and the time of the last of them.
+    late_ticks: u32,
+    last_late_tick: Instant,
     /// Until then, this member asks the others to compare, too.
     writing_until: Instant,
     requested_until: Instant,
@@ -164,10 +168,13 @@ impl Contact {
     pub(crate) fn tick(&mut self, now: Instant) -> Vec<(MemberId, CompareRequest)> {
         self.note_running(now);
         if self.last_tick.replace(now).is_some_and(|last| last + 2 * COMPARE_INTERVAL < now) {
-            self.slow_until = now + SLOW_DEADLINE;
+            self.late_ticks += 1;
+            self.last_late_tick = now;
+        } else if self.last_late_tick + CALM < now {
+            self.late_ticks = 0;
         }
         let is_writing = now < self.writing_until;
-        let is_wanted = is_writing || now < self.requested_until.max(self.slow_until);
+        let is_wanted = is_writing || now < self.requested_until || self.late_ticks > 0;
         if !is_wanted && self.is_any_up() && self.is_in_contact() {
             self.compared = now;
             return Vec::new();
@@ -185,14 +192,15 @@ impl Contact {
 
     /// The time limit for a comparison. A member must not take its own slowness for the silence of
     /// the others, as in Lifeguard (Dadgar et al., 2018).
-    pub fn deadline(&self, now: Instant) -> Duration {
-        if now < self.slow_until { SLOW_DEADLINE } else { Call::Compare.deadline() }
+    pub fn deadline(&self) -> Duration {
+        MAX_WAIT.min(Call::Compare.deadline() + self.late_ticks * NO_ANSWER)
     }
 
     /// The value of [`member::Input::Slow`]. Tell the member when it changes.
-    pub fn slow_peers(&self, now: Instant) -> Vec<MemberId> {
-        let is_awaited =
-            |peer: &PeerContact| now < self.slow_until && peer.is_up && peer.failed.is_none();
+    pub fn slow_peers(&self) -> Vec<MemberId> {
+        let is_awaited = |peer: &PeerContact| {
+            self.late_ticks >= SLOW_TICKS && peer.is_up && peer.failed.is_none()
+        };
         self.peers.iter().filter(|(_, peer)| is_awaited(peer)).map(|(id, _)| *id).collect()
     }
 

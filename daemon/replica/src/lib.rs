@@ -31,5 +31,5 @@ pub use lag::{Cause, Lag};
 pub use replica::{Output, Replica, StateOffer, Stop};
 pub use search::{Ask, Response};
 pub use state::{State, StoredSnapshot, TaskSpec};
-pub use timing::{COMPARE_INTERVAL, RETENTION, SLOW_DEADLINE};
+pub use timing::{COMPARE_INTERVAL, MAX_WAIT, RETENTION};
 pub use write_log::{Dbrp, Logged, Probe, WriteLog, fingerprint};

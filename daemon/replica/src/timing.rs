@@ -13,11 +13,11 @@ pub(crate) const GRACE: Duration = Duration::from_secs(1);
 /// The patience with silence: a write is missed if neither it nor another late one comes for this
 /// long, and a member is cut off if no other one answers for this long.
 pub(crate) const NO_ANSWER: Duration = Duration::from_secs(3);
-/// A member that has been slow within this time gives its comparisons as long to finish.
-pub const SLOW_DEADLINE: Duration = Duration::from_secs(10);
-/// A task waits no longer for a late write, or for the state of a member that answers. It is also
-/// the time for which InfluxDB tries to send a write.
-pub(crate) const MAX_WAIT: Duration = Duration::from_secs(30);
+/// A member forgets its late ticks when none has been late for this long.
+pub(crate) const CALM: Duration = Duration::from_secs(10);
+/// Nothing is awaited for longer: a late write, a slow comparison, or the state of a member that
+/// answers. It is also the time for which InfluxDB tries to send a write.
+pub const MAX_WAIT: Duration = Duration::from_secs(30);
 /// Writes are remembered for this long. Members go on comparing for as long after their last one.
 pub const RETENTION: Duration = Duration::from_mins(1);
 /// After a stall or an absence, the writes that were held up arrive within this time.

@@ -327,7 +327,7 @@ impl WriteLog {
         }
         let waiting_since = write.since.max(self.contact.resumed());
         let hoping_since = waiting_since.max(self.known.last_late.unwrap_or_default());
-        hoping_since + NO_ANSWER < now || write.since + MAX_WAIT < now
+        hoping_since + NO_ANSWER.max(self.contact.deadline()) < now || write.since + MAX_WAIT < now
     }
 
     /// When the last gap in these databases began.

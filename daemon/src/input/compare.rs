@@ -56,7 +56,7 @@ impl Comparison {
                 Some(Ok((from, answer))) = calls.join_next() => self.end(from, answer),
             }
             self.log.compared();
-            let found = self.log.read().contact.slow_peers(clock::instant());
+            let found = self.log.read().contact.slow_peers();
             if found != slow_peers {
                 slow_peers.clone_from(&found);
                 self.member.tell(Input::Slow(found));
@@ -76,7 +76,7 @@ impl Comparison {
 
     fn begin(&self, others: &[Callee], calls: &mut JoinSet<(MemberId, Option<Answer>)>) {
         let requests = self.log.write().tick(clock::instant());
-        let deadline = self.log.read().contact.deadline(clock::instant());
+        let deadline = self.log.read().contact.deadline();
         for (id, request) in requests {
             let other = others.iter().find(|other| other.member == id);
             let other = other.expect("the log knows only these members").clone();

@@ -115,12 +115,12 @@ fn a_slow_member_waits_longer_for_a_page_and_still_knows_when_its_writes_came() 
     let written = cluster.now;
     cluster.deliver(1, 4, WriteKind::Cluster);
     let [slow, other] = &mut cluster.hosts[..] else { unreachable!() };
-    assert_eq!(slow.log.contact.deadline(written), SECOND);
+    assert_eq!(slow.log.contact.deadline(), SECOND);
 
     let asked = written + SECOND / 2;
     let (_, request) = slow.log.tick(asked)[0];
-    let answered = asked + 4 * SECOND;
-    assert!(answered < asked + slow.log.contact.deadline(asked));
+    let answered = asked + 3 * SECOND;
+    assert!(answered < asked + slow.log.contact.deadline());
     slow.log.handle_page(answered, id(1), Some(other.log.serve(asked, request)), |_| false);
     let overdue: Vec<_> =
         slow.log.overdue(&dbrp(), Instant::START).map(|write| write.since).collect();

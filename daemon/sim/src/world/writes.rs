@@ -53,7 +53,7 @@ impl World {
             let other = others.iter().find(|other| other.member == id);
             let other = other.expect("the log knows only these members");
             let request = Request::Compare(request);
-            let deadline = self.nodes[n].runner.log.contact.deadline(now);
+            let deadline = self.nodes[n].runner.log.contact.deadline();
             self.call_daemon(n, other, request, deadline, Job::Page(id, None));
         }
         self.probe(n);
@@ -76,7 +76,7 @@ impl World {
     fn compared(&mut self, n: usize) {
         let now = Instant::from(self.moment(n));
         let runner = &mut self.nodes[n].runner;
-        let slow_peers = runner.log.contact.slow_peers(now);
+        let slow_peers = runner.log.contact.slow_peers();
         if slow_peers != runner.slow_peers {
             runner.slow_peers.clone_from(&slow_peers);
             self.input(n, Input::Slow(slow_peers));
