@@ -6,9 +6,9 @@ tests:
   - disk,host=a,mode=rw,path=/var used_percent=20..68 every 1m for 4h
   - disk,host=a,mode=rw,path=/var used_percent=68 at 4h every 1m for 2h
   alerts:
-  - alert: CRITICAL disk-filling/a:/var at 3h41m
+  - alert: CRITICAL disk-filling/a:/var at 3h40m
     message: /var on a is or will be full within 4h
-  - OK disk-filling/a:/var at 4h31m
+  - OK disk-filling/a:/var at 4h30m
 
 - name: one large file does not alert
   points:
