@@ -409,8 +409,8 @@ pub(crate) trait RunningNode: Send {
         None
     }
 
-    /// See [`crate::Task::counts_fewer`].
-    fn counts_fewer(&self) -> bool {
+    /// See [`crate::Task::suspects_silence`].
+    fn suspects_silence(&self) -> bool {
         false
     }
 

@@ -110,7 +110,9 @@ impl Seen {
     pub fn read_from(&self, since: Time) -> Time {
         let newest = self.last.values().copied().max().unwrap_or(since).min(since);
         let overlap = Duration(OVERLAP_BUDGET.0 / (self.last.len() as i64 + 1)).max(USUAL_AGE);
-        newest.minus(overlap).max(since.minus(READ_OVERLAP))
+        let steady = self.skews.values().filter(|skew| skew.is_steady);
+        let slowest = steady.map(|skew| since.plus(skew.by)).fold(newest, Time::min);
+        slowest.minus(overlap).max(since.minus(READ_OVERLAP))
     }
 
     /// Records a point of a subscription.
@@ -196,5 +198,27 @@ impl Seen {
     pub fn was_read(&self, series: SeriesKey, time: Time) -> bool {
         let times = self.read.as_ref().and_then(|read| read.times.get(&series));
         times.is_some_and(|(first, last)| (*first..=*last).contains(&time))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_read_for_many_series_is_short_but_reaches_back_to_the_slowest_clock() {
+        let second = |n| Time(0).plus(Duration::from_secs(n));
+        for (series, behind, from) in
+            [(10, 0, 700), (5000, 0, 970), (5000, 60, 910), (5000, 400, 700)]
+        {
+            let mut seen = Seen::default();
+            for now in [950, 1000] {
+                seen.add(SeriesKey::from_bits(1), second(now - behind), second(now));
+                for key in (2..=series).map(SeriesKey::from_bits) {
+                    seen.add(key, second(now), second(now));
+                }
+            }
+            assert_eq!(seen.read_from(second(1000)), second(from), "{series}, {behind} s");
+        }
     }
 }

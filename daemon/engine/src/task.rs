@@ -374,11 +374,11 @@ impl Task {
         timers.chain(self.next_release()).min()
     }
 
-    /// True if a `stats` node that is due at this time has counted fewer points than in its last
-    /// interval, so that a `deadman` may be about to fire.
-    pub fn counts_fewer(&self, time: Time) -> bool {
+    /// True if a timer that is due at this time may report a new silence: a group of a `barrier`
+    /// has become idle, or `stats` has counted fewer points than in its last interval.
+    pub fn suspects_silence(&self, time: Time) -> bool {
         let mut nodes = self.graph.slots.iter().map(|slot| &slot.node);
-        nodes.any(|node| node.counts_fewer() && node.wakes_at().is_some_and(|due| due <= time))
+        nodes.any(|node| node.suspects_silence() && node.wakes_at().is_some_and(|due| due <= time))
     }
 
     /// The wall-clock time at which the next held points go on, if there are any.

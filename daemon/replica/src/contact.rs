@@ -11,7 +11,7 @@ use model::MemberId;
 use rpc::{Call, CompareRequest, LogPage, LogPosition};
 
 use crate::Instant;
-use crate::timing::{CALM, COMPARE_INTERVAL, GRACE, MAX_WAIT, NO_ANSWER, RETENTION};
+use crate::timing::{CALM, COMPARE_INTERVAL, GRACE, HELD_UP, MAX_WAIT, NO_ANSWER, RETENTION};
 
 /// So many late ticks mean that the member is short of CPU, and was not just paused.
 const SLOW_TICKS: u32 = 3;
@@ -144,7 +144,11 @@ impl Contact {
     /// Notes that the process has not stalled, even if it is so busy that the next tick is late.
     pub fn note_running(&mut self, now: Instant) {
         if let Some(ran) = self.running.filter(|_| self.is_stalling(now)) {
-            self.stall = Some(Stall { times: ran..now, is_witnessed: false });
+            // Tasks have had no time to deal with a long stall that has only just ended.
+            let continues =
+                |last: &Stall| last.length() >= NO_ANSWER && ran < last.times.end + HELD_UP;
+            let start = self.stall.take().filter(continues).map_or(ran, |last| last.times.start);
+            self.stall = Some(Stall { times: start..now, is_witnessed: false });
             self.be_strict_until(now + GRACE);
             for peer in self.peers.values_mut() {
                 peer.answered = peer.answers(ran).then_some(now);

@@ -297,7 +297,10 @@ impl Replica {
     }
 
     /// Returns the state and the points that a task has left when it stopped.
-    pub fn into_parts(self) -> (Option<State>, VecDeque<Points>) {
+    pub fn into_parts(mut self) -> (Option<State>, VecDeque<Points>) {
+        if self.inbox.overflow.is_some() {
+            self.leave_repair();
+        }
         let has_state = self.has_state() || self.phase.has_inherited();
         (has_state.then_some(self.state), self.inbox.into_writes())
     }

@@ -191,6 +191,12 @@ impl RunningNode for BarrierNode {
         self.queue.first_key_value().map(|(time, _)| *time)
     }
 
+    fn suspects_silence(&self) -> bool {
+        let Some((due, groups)) = self.queue.first_key_value() else { return false };
+        let mut states = groups.iter().filter_map(|group| self.groups.get(group));
+        self.definition.idle.0 > 0 && states.any(|state| state.due <= *due && state.silence.0 == 0)
+    }
+
     fn wake(&mut self, out: &mut Out<'_>) {
         let Barrier { idle, period, delete } = self.definition;
         let now = out.now();

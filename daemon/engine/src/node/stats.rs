@@ -196,7 +196,7 @@ impl RunningNode for StatsNode {
         self.groups.iter().for_each(|(group, count)| report(group, count.points, time, out));
     }
 
-    fn counts_fewer(&self) -> bool {
+    fn suspects_silence(&self) -> bool {
         self.next.is_some() && self.counted_before.is_none_or(|before| self.counted < before)
     }
 

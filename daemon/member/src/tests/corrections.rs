@@ -63,7 +63,8 @@ fn a_wrong_level_is_corrected_once_whatever_its_time_and_its_sender() {
             let mut world = cluster();
             raise(&mut world, &[n], &alert(at, Critical));
             correct_on_all(&mut world, &alert(5, Ok));
-            correct_on_all(&mut world, &alert(6, Ok));
+            assert_eq!(world.attempts.len() == 1, at == 9, "the task has yet to get to 9");
+            correct_on_all(&mut world, &alert(9, Ok));
             raise(&mut world, &ALL, &alert(10, Warning));
             assert_eq!(sent(&mut world), [Critical, Ok, Warning], "member {n} at {at}");
         }

@@ -147,13 +147,18 @@ impl Replica {
     fn give_up(&mut self, how: Stop) {
         self.confirm(Confirmation::Replaced);
         if matches!(self.phase, Phase::Behind { .. } | Phase::Stopping(_)) {
-            self.state.was_behind = true;
-            if !self.spec.is_batch() {
-                self.state.miss(&self.spec, self.clock.wall, self.clock.wall, SnapshotOrigin::Peer);
-            }
+            self.leave_repair();
         }
         if how != Stop::Restart {
             self.inbox.reset(|_| false);
+        }
+    }
+
+    /// Notes in the state that the next start must copy or read what the task has missed.
+    pub(super) fn leave_repair(&mut self) {
+        self.state.was_behind = true;
+        if !self.spec.is_batch() {
+            self.state.miss(&self.spec, self.clock.wall, self.clock.wall, SnapshotOrigin::Peer);
         }
     }
 }

@@ -123,7 +123,8 @@ impl Replica {
 
     /// False if InfluxDB must first confirm that it has no writes from before the timer.
     fn is_trusted(&self, Timer { due, at }: Timer) -> bool {
-        at < self.trust.deadman || (at < self.trust.timers && !self.state.task.counts_fewer(due))
+        at < self.trust.deadman
+            || (at < self.trust.timers && !self.state.task.suspects_silence(due))
     }
 
     fn time_out(&mut self, now: Now, world: &dyn World) -> bool {

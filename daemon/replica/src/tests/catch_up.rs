@@ -415,9 +415,16 @@ fn a_read_ends_when_its_time_or_the_memory_for_live_points_is_spent() {
 }
 
 #[test]
-fn only_a_deadman_that_may_fire_causes_a_probe_while_writes_keep_their_pace() {
-    for (dies, probes) in [(false, 0), (true, 1)] {
-        let mut lab = Lab::new("|deadman(0.0, 10s)");
+fn only_a_timer_that_may_report_silence_causes_a_probe_while_writes_keep_their_pace() {
+    let deadman = "|deadman(0.0, 10s)";
+    let barrier = "|barrier().idle(13s)|alert().crit(lambda: FALSE)";
+    for (rule, dies, probes, sent) in [
+        (deadman, false, 0, 0),
+        (deadman, true, 1, 1),
+        (barrier, false, 0, 0),
+        (barrier, true, 1, 0),
+    ] {
+        let mut lab = Lab::new(rule);
         lab.start(None);
         lab.run_until(1);
         for second in 2..200 {
@@ -425,7 +432,9 @@ fn only_a_deadman_that_may_fire_causes_a_probe_while_writes_keep_their_pace() {
             if second % 10 == 3 {
                 let write = lab.log.add(now, &dbrp(), WriteKind::Subscription, second);
                 let count = usize::from(!dies || second < 150);
-                let points = Points { write, points: lab.stored[..count].into(), bytes: 0 };
+                let point = Point { time: at(now).wall, ..Point::clone(&lab.stored[0]) };
+                let points =
+                    Points { write, points: vec![Arc::new(point); count].into(), bytes: 0 };
                 lab.replica.as_mut().expect("it runs").handle_points(points);
             }
             if second == 100 {
@@ -434,7 +443,7 @@ fn only_a_deadman_that_may_fire_causes_a_probe_while_writes_keep_their_pace() {
             lab.probe(now);
             lab.work(at(now));
         }
-        assert_eq!((lab.probes, lab.sent.len()), (probes, probes));
+        assert_eq!((lab.probes, lab.sent.len()), (probes, sent), "{rule}");
     }
 }
 
@@ -455,4 +464,20 @@ fn the_write_that_ends_a_gap_waits_for_it_even_if_another_member_got_it_first() 
     assert!(!replica.is_quiet());
     while replica.step(at(here), 1, &Topic::default()) {}
     assert_eq!(replica.take_freed(), 0);
+}
+
+#[test]
+fn an_edit_does_not_forget_that_points_were_dropped() {
+    let mut lab = Lab::new(RULES[3]);
+    lab.start(None);
+    lab.run_until(60);
+    let mut old = lab.replica.take().expect("it runs");
+    lab.run_until(80);
+    old.handle_dropped(lab.now().into(), &lab.log);
+    old.stop(Stop::Restart);
+    let (state, _) = old.into_parts();
+    let task = lab.spec.start().expect("valid");
+    lab.log = WriteLog::new(1);
+    lab.start(Some(State::inherit(task, &state.expect("it has one"), lab.now().wall)));
+    assert_eq!(lab.finish(), undisturbed(RULES[3]));
 }

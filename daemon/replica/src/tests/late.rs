@@ -126,3 +126,16 @@ fn a_slow_member_waits_longer_for_a_page_and_still_knows_when_its_writes_came() 
         slow.log.overdue(&dbrp(), Instant::START).map(|write| write.since).collect();
     assert_eq!(overdue, [written]);
 }
+
+#[test]
+fn a_short_stall_does_not_hide_a_long_one_just_before() {
+    let mut cluster = Cluster::start(3);
+    for seconds in [12, 2] {
+        cluster.now = cluster.now + seconds * SECOND;
+        for host in &mut cluster.hosts {
+            host.log.contact.note_running(cluster.now);
+        }
+    }
+    cluster.write_to_all(4);
+    assert_eq!((cluster.sums(), cluster.raised), (vec![7; 3], vec![]));
+}

@@ -80,7 +80,8 @@ impl States {
         let first = self.name.get_or_insert_with(|| point.name.clone());
         let id = (!node.templates.group_determines_id(point, first)).then(|| node.id(point));
         let has_level = self.entry(point.group, id.clone()).has_level;
-        // A new group must not end the alert of another one that has the same id.
+        // A new group must not end the alert of another one with the same id, if that would
+        // not raise it again.
         let reads_topics = !has_level
             && !node.other_owner(point, out).is_some_and(|owner| self.is_on_or_pending(&owner));
         let tracked = self.entry(point.group, id);

@@ -48,13 +48,15 @@ impl Evaluator {
         }
     }
 
-    /// The other group of this node that has raised the last event with the id of this data.
+    /// The other group of this node that has raised the last event with the id of this data, if
+    /// the node sends only changes.
     pub(in crate::node::alert) fn other_owner(
         &self,
         point: PointView<'_>,
         out: &Out<'_>,
     ) -> Option<Group> {
-        let topic = self.topics().next().filter(|_| self.positions.is_some())?;
+        let may_have_one = self.rules.state_changes_only && self.positions.is_some();
+        let topic = self.topics().next().filter(|_| may_have_one)?;
         let origin = out.topic_state(topic, &self.id(point))?.origin;
         let is_other = origin.source == self.source && *origin.group != point.group.id();
         is_other.then(|| Group::of(point.group.dimensions(), &origin.name, &origin.tags))
