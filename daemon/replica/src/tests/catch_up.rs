@@ -433,8 +433,7 @@ fn only_a_timer_that_may_report_silence_causes_a_probe_while_writes_keep_their_p
                 let write = lab.log.add(now, &dbrp(), WriteKind::Subscription, second);
                 let count = usize::from(!dies || second < 150);
                 let point = Point { time: at(now).wall, ..Point::clone(&lab.stored[0]) };
-                let points =
-                    Points { write, points: vec![Arc::new(point); count].into(), bytes: 0 };
+                let points = Points { write, points: [Arc::new(point)][..count].into(), bytes: 0 };
                 lab.replica.as_mut().expect("it runs").handle_points(points);
             }
             if second == 100 {
