@@ -150,6 +150,10 @@ impl Contact {
             let start = self.stall.take().filter(continues).map_or(ran, |last| last.times.start);
             self.stall = Some(Stall { times: start..now, is_witnessed: false });
             self.be_strict_until(now + GRACE);
+            if now.since(start) >= NO_ANSWER {
+                // Even an idle member must find out if another one has witnessed the stall.
+                self.compare_soon(now);
+            }
             for peer in self.peers.values_mut() {
                 peer.answered = peer.answers(ran).then_some(now);
                 peer.failed = None;
@@ -178,7 +182,7 @@ impl Contact {
             self.late_ticks = 0;
         }
         let is_writing = now < self.writing_until;
-        let is_wanted = is_writing || now < self.requested_until || self.late_ticks > 0;
+        let is_wanted = is_writing || now < self.requested_until;
         if !is_wanted && self.is_any_up() && self.is_in_contact() {
             self.compared = now;
             return Vec::new();
@@ -202,9 +206,9 @@ impl Contact {
 
     /// The value of [`member::Input::Slow`]. Tell the member when it changes.
     pub fn slow_peers(&self) -> Vec<MemberId> {
-        let is_awaited = |peer: &PeerContact| {
-            self.late_ticks >= SLOW_TICKS && peer.is_up && peer.failed.is_none()
-        };
+        let is_comparing = self.last_tick < Some(self.writing_until);
+        let is_slow = is_comparing && self.late_ticks >= SLOW_TICKS;
+        let is_awaited = |peer: &PeerContact| is_slow && peer.is_up && peer.failed.is_none();
         self.peers.iter().filter(|(_, peer)| is_awaited(peer)).map(|(id, _)| *id).collect()
     }
 
