@@ -86,9 +86,8 @@ pub(crate) fn warn_of_mode(config: &Config, state: ClusterState) {
 /// True if the member cannot tell that it still belongs to its cluster. While it was cut off, a new
 /// member may have taken its place and its host name.
 fn may_be_replaced(member: &Member) -> bool {
-    let others = member.others();
-    let is_cut_off = !others.is_empty() && others.iter().all(|other| !other.is_up);
-    is_cut_off || matches!(member.readiness(), Readiness::Leaving | Readiness::Joining)
+    member.is_out_of_touch()
+        || matches!(member.readiness(), Readiness::Leaving | Readiness::Joining)
 }
 
 #[derive(Debug, thiserror::Error)]

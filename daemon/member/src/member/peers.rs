@@ -71,6 +71,13 @@ impl Member {
             || responded.is_some_and(|at| self.now.elapsed < at + RESPONSE_TTL)
     }
 
+    /// True if there are other members, and none has synced with this one since either was away.
+    /// Gossip proves nothing here, because its packets may have waited during a pause.
+    pub fn is_out_of_touch(&self) -> bool {
+        !self.peers.is_empty()
+            && !self.peers.iter().any(|(id, peer)| peer.positions_synced && self.is_up(*id))
+    }
+
     pub(super) fn peer_is_ready(&self, id: MemberId, boot: Option<BootGeneration>) -> bool {
         boot.is_some() && self.peers.get(&id).is_some_and(|peer| peer.ready == boot)
     }
