@@ -86,8 +86,12 @@ pub(crate) fn warn_of_mode(config: &Config, state: ClusterState) {
 /// True if the member cannot tell that it still belongs to its cluster. While it was cut off, a new
 /// member may have taken its place and its host name.
 fn may_be_replaced(member: &Member) -> bool {
-    member.is_out_of_touch()
-        || matches!(member.readiness(), Readiness::Leaving | Readiness::Joining)
+    let others = member.others();
+    match member.readiness() {
+        Readiness::Leaving | Readiness::Joining => true,
+        Readiness::Ready | Readiness::Unsynced => member.is_out_of_touch(),
+        Readiness::Syncing => !others.is_empty() && others.iter().all(|other| !other.is_up),
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
