@@ -93,9 +93,10 @@ pub struct Data {
     pub series: Series,
     #[serde(default)]
     pub annotations: Annotations,
-    /// The tags that all points of its window share, but that `groupBy` has left out. Only silences see them.
+    /// The tags that the latest points of its group shared when the alert began, other than those
+    /// of the group. Read them with [`Data::alert_tags`].
     #[serde(default)]
-    pub window_tags: Tags,
+    pub gained_tags: Tags,
 }
 
 /// The node and the data that an event came from.
@@ -113,9 +114,9 @@ pub struct EventOrigin {
     pub no_recoveries: bool,
     #[serde(default)]
     pub annotations: Annotations,
-    /// See [`Data::window_tags`].
+    /// See [`Data::gained_tags`].
     #[serde(default)]
-    pub window_tags: Tags,
+    pub gained_tags: Tags,
 }
 
 impl Event {
@@ -149,7 +150,7 @@ impl Event {
             tags,
             no_recoveries,
             annotations,
-            window_tags,
+            gained_tags,
         } = origin;
         let data = Data {
             name,
@@ -161,7 +162,7 @@ impl Event {
             recoverable: !no_recoveries,
             series: Series::Point,
             annotations,
-            window_tags,
+            gained_tags,
         };
         let details = Details::of_text(details);
         let body = Body {
@@ -209,7 +210,7 @@ impl Event {
             Series::Rows(rows) => rows.iter().map(SeriesRow::weight).sum(),
         };
         let texts = [&body.id, &body.message, &body.data.group, &body.data.name];
-        let tags = body.data.tags.iter().chain(&body.data.window_tags);
+        let tags = body.data.tags.iter().chain(&body.data.gained_tags);
         512 + texts.iter().map(|text| text.len()).sum::<usize>()
             + body.details.weight()
             + body.data.fields.iter().map(|(name, value)| pair(name, text_of(value))).sum::<usize>()
@@ -241,7 +242,7 @@ impl Body {
 
     /// A body does not know the version of its task, so that is 0.
     pub fn origin(&self) -> EventOrigin {
-        let Data { task, name, group, tags, recoverable, annotations, window_tags, .. } =
+        let Data { task, name, group, tags, recoverable, annotations, gained_tags, .. } =
             &self.data;
         EventOrigin {
             source: self.source.clone(),
@@ -252,7 +253,7 @@ impl Body {
             tags: tags.clone(),
             no_recoveries: !recoverable,
             annotations: annotations.clone(),
-            window_tags: window_tags.clone(),
+            gained_tags: gained_tags.clone(),
         }
     }
 

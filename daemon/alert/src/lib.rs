@@ -12,6 +12,7 @@ mod event;
 mod level;
 mod position;
 mod source;
+mod tags;
 
 mod data;
 mod details;
@@ -46,6 +47,7 @@ pub use report::{GroupKey, Report, ReportedAlert};
 pub use row_template::RowTemplate;
 pub use series::{RowValues, Series, SeriesRow};
 pub use source::{AnonymousTopic, Source};
+pub use tags::{ALERT_NAME, AlertTags};
 pub use topics::{
     Collected, Correction, CurrentAlert, EventState, SharedTopics, TopicLevel, TopicLevels,
     TopicReader, TopicStatus, Topics,

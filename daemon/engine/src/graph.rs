@@ -398,7 +398,7 @@ impl Out<'_> {
     }
 
     /// The tags that a point lacks, and that all points have in the window from which it derives.
-    pub(crate) fn window_tags(&self, point: PointView<'_>) -> Tags {
+    pub(crate) fn gained_tags(&self, point: PointView<'_>) -> Tags {
         let window = self.context.windows.iter().find(|it| it.group() == point.group);
         window.and_then(|it| it.shared_tags(point.tags)).unwrap_or_default()
     }

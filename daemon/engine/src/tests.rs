@@ -11,6 +11,7 @@ mod columns;
 mod edits;
 mod fleet;
 mod flow;
+mod gained_tags;
 mod history;
 mod index;
 mod influxdb_out;
@@ -32,7 +33,6 @@ mod snapshots;
 mod split;
 mod trends;
 mod udf;
-mod window_tags;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

@@ -91,7 +91,7 @@ impl Silence {
     pub fn matcher(&self) -> impl FnMut(&CurrentAlert) -> bool {
         let mut steps = 16 * MAX_STEPS;
         move |CurrentAlert { topic, id, origin, .. }| {
-            self.matches(topic, &origin.task, id, [&origin.tags, &origin.window_tags], &mut steps)
+            self.matches(topic, &origin.task, id, [&origin.tags, &origin.gained_tags], &mut steps)
         }
     }
 
@@ -207,7 +207,7 @@ impl Silences {
                 &event.topic,
                 &data.task,
                 id,
-                [&data.tags, &data.window_tags],
+                [&data.tags, &data.gained_tags],
                 &mut steps,
             )
         });
@@ -267,8 +267,8 @@ mod tests {
     fn an_alert_is_silenced_when_all_patterns_match() {
         // A CRITICAL event of task `al` over `kiln,bay=a`.
         let mut event = event("cpu", "x:/dev/disk[2]", Level::Critical, 5);
-        let window_tags = [("dc".into(), "north".into())].into_iter().collect();
-        std::sync::Arc::make_mut(&mut event.body).data.window_tags = window_tags;
+        let gained_tags = [("dc".into(), "north".into())].into_iter().collect();
+        std::sync::Arc::make_mut(&mut event.body).data.gained_tags = gained_tags;
         for (json, expect) in [
             (r#""topic": "cpu""#, true),
             (r#""topic": "c*", "task": "al", "alert": "?:/*[2]""#, true),

@@ -109,7 +109,7 @@ fn event() -> Event {
             fields: [("usage".into(), Value::Int(91))].into_iter().collect(),
             recoverable: true,
             annotations: alert::Annotations::default(),
-            window_tags: model::Tags::empty(),
+            gained_tags: model::Tags::empty(),
             series: Series::Point,
         },
         quiet: false,

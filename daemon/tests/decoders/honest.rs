@@ -224,7 +224,7 @@ fn body() -> Body {
             fields: [("f".into(), Value::Int(1))].into_iter().collect(),
             recoverable: true,
             annotations: alert::Annotations::default(),
-            window_tags: model::Tags::empty(),
+            gained_tags: model::Tags::empty(),
             series: Series::Point,
         },
         quiet: false,

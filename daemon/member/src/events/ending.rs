@@ -81,7 +81,7 @@ impl Events {
             tags,
             no_recoveries,
             annotations,
-            window_tags,
+            gained_tags,
             ..
         } = alert.origin.clone();
         let last = self.states.position(&alert.topic, &alert.id);
@@ -108,7 +108,7 @@ impl Events {
                 recoverable,
                 series,
                 annotations,
-                window_tags,
+                gained_tags,
             },
             quiet: no_recoveries,
             source,

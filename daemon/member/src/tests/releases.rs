@@ -62,7 +62,7 @@ fn check_records(recording: &mut Recording) {
     let mut annotated = event.clone();
     let data = &mut std::sync::Arc::make_mut(&mut annotated.body).data;
     data.annotations = [("runbook".into(), "r".into())].into_iter().collect();
-    data.window_tags = [("dc".into(), "x".into())].into_iter().collect();
+    data.gained_tags = [("dc".into(), "x".into())].into_iter().collect();
     recording.check("event with annotations and window tags", &annotated);
     recording.check("origin with annotations and window tags", &annotated.origin());
     let waiting = Record::Event { event: event.into(), handlers: vec!["h".into()], is_state: true };

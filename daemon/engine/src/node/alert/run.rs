@@ -528,7 +528,7 @@ impl Evaluator {
                 .batch
                 .map_or(Series::Point, |it| Series::Rows(Arc::new([SeriesRow::of_batch(it)]))),
             annotations,
-            window_tags: out.window_tags(of.point),
+            gained_tags: out.gained_tags(of.point),
         };
         let source = self.source.clone();
         let position = Position::default();

@@ -161,7 +161,7 @@ impl AlertNode {
         body.details = Details::of_plain(&body.message);
         if let Some(origin) = origin {
             body.data.annotations = origin.annotations;
-            body.data.window_tags = origin.window_tags;
+            body.data.gained_tags = origin.gained_tags;
         }
         let body = Arc::new(body);
         out.effect(Effect::Correct(Correction {

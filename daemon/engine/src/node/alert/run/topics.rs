@@ -82,7 +82,7 @@ impl Evaluator {
                 tags: point.tags.clone(),
                 no_recoveries: self.alert.no_recoveries,
                 annotations: Annotations::default(),
-                window_tags: out.window_tags(point),
+                gained_tags: out.gained_tags(point),
             };
             out.effect(Effect::Restore {
                 topic: topic.clone(),

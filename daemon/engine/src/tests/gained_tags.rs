@@ -22,7 +22,7 @@ fn an_event_has_the_tags_that_all_points_of_its_window_share() {
         bench.task.handle_points(Time(10_000_000_000), &points.map(point), &super::Nowhere);
         let mut effects = std::iter::from_fn(|| bench.task.poll_effect());
         let tags = effects.find_map(|effect| match effect {
-            Effect::Raise { body, .. } => Some(body.data.window_tags.clone()),
+            Effect::Raise { body, .. } => Some(body.data.gained_tags.clone()),
             _ => None,
         });
         let tags: String =

@@ -1,0 +1,91 @@
+//! The one set of tags by which alerts are routed, grouped, silenced and listed.
+
+use std::sync::LazyLock;
+
+use model::{Str, Tags};
+
+use crate::{Data, EventOrigin};
+
+/// The tag that holds the task of an alert.
+pub const ALERT_NAME: &str = "alertname";
+
+static ALERT_NAME_KEY: LazyLock<Str> = LazyLock::new(|| ALERT_NAME.into());
+
+/// The tags of an alert: [`ALERT_NAME`], those that it has gained, and those of its data. If a name
+/// is in several of these, the first counts.
+#[derive(Clone, Copy, Debug)]
+pub struct AlertTags<'a> {
+    /// Empty for an event that no task raised.
+    task: &'a Str,
+    gained: &'a Tags,
+    of_data: &'a Tags,
+}
+
+impl<'a> AlertTags<'a> {
+    pub fn get(self, name: &str) -> Option<&'a Str> {
+        if name == ALERT_NAME && !self.task.is_empty() {
+            return Some(self.task);
+        }
+        self.gained.get(name).or_else(|| self.of_data.get(name))
+    }
+
+    /// Each name once, with its value. They are not sorted; those of [`Self::to_tags`] are.
+    pub fn iter(self) -> impl Iterator<Item = (&'a Str, &'a Str)> {
+        let task = (!self.task.is_empty()).then(|| (&*ALERT_NAME_KEY, self.task));
+        let of_data = self.of_data.iter().filter(move |(name, _)| self.gained.get(name).is_none());
+        let others = of_data
+            .chain(self.gained)
+            .filter(move |(name, _)| task.is_none() || &**name != ALERT_NAME)
+            .map(|(name, value)| (name, value));
+        task.into_iter().chain(others)
+    }
+
+    pub fn to_tags(self) -> Tags {
+        self.iter().map(|(name, value)| (name.clone(), value.clone())).collect()
+    }
+}
+
+impl Data {
+    pub fn alert_tags(&self) -> AlertTags<'_> {
+        AlertTags { task: &self.task, gained: &self.gained_tags, of_data: &self.tags }
+    }
+}
+
+impl EventOrigin {
+    pub fn alert_tags(&self) -> AlertTags<'_> {
+        AlertTags { task: &self.task, gained: &self.gained_tags, of_data: &self.tags }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn tags(text: &str) -> Tags {
+        let pairs = text.split(',').filter_map(|pair| pair.split_once('='));
+        pairs.map(|(name, value)| (name.into(), value.into())).collect()
+    }
+
+    #[test]
+    fn each_name_has_one_value() {
+        for (task, of_data, gained, expected) in [
+            ("cpu", "host=a", "team=db", "alertname=cpu,host=a,team=db"),
+            ("cpu", "team=web", "team=db", "alertname=cpu,team=db"),
+            ("cpu", "alertname=x", "alertname=y", "alertname=cpu"),
+            ("", "host=a", "", "host=a"),
+        ] {
+            let origin = EventOrigin {
+                task: task.into(),
+                tags: tags(of_data),
+                gained_tags: tags(gained),
+                ..EventOrigin::default()
+            };
+            let (all, expected) = (origin.alert_tags(), tags(expected));
+            assert_eq!(all.to_tags(), expected);
+            assert_eq!(all.iter().count(), expected.len());
+            for name in [ALERT_NAME, "host", "team"] {
+                assert_eq!(all.get(name), expected.get(name));
+            }
+        }
+    }
+}
