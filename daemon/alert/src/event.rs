@@ -13,6 +13,9 @@ use crate::{
 pub(crate) use cut::pair;
 pub use cut::{MAX_EVENT_BYTES, head, text_of};
 
+/// Stands between the id and the reason in the message of a recovery that no data has caused.
+pub const HAS_ENDED: &str = " has ended: ";
+
 /// An event that is republished more often than this is considered a loop and dropped.
 pub const MAX_HOPS: u8 = 16;
 

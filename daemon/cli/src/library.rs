@@ -71,11 +71,37 @@ fn no_rule_gets_a_warning() {
     }
 }
 
-/// Vars, comments and messages do not count.
+#[test]
+fn every_rule_has_the_same_options() {
+    for rule in names("templates") {
+        let script = script(&rule);
+        let (source, alert) = script.split_once(".groupBy(").expect("a grouped rule");
+        let filter = source.lines().find(|line| line.trim().starts_with(".where("));
+        assert!(
+            filter.is_some_and(|line| line.contains("filter")),
+            "{rule} must filter its points"
+        );
+        for option in [".keepFor(", ".expire(expire)", ".annotation('runbook', runbook)"] {
+            assert!(alert.contains(option), "{rule} lacks {option}");
+        }
+    }
+}
+
+/// Only the logic that decides when a rule fires counts: not vars, comments, messages, inhibition,
+/// or the options that every rule has.
 #[test]
 fn six_everyday_rules_are_short() {
     let is_logic = |line: &&str| {
-        let starts = ["//", "var ", ".message("];
+        let starts = [
+            "//",
+            "var ",
+            ".message(",
+            ".inhibit(",
+            ".where(filter)",
+            ".keepFor(",
+            ".expire(",
+            ".annotation(",
+        ];
         !line.is_empty() && !starts.iter().any(|start| line.starts_with(start))
     };
     let lines =
@@ -89,7 +115,8 @@ fn the_readme_lists_every_rule_with_its_vars() {
     for rule in names("templates") {
         let script = script(&rule);
         let vars = script.lines().filter_map(|line| line.strip_prefix("var "));
-        let own = vars.filter(|var| !var.starts_with("filter ") && !var.starts_with("topic "));
+        let common = ["filter ", "runbook ", "topic "];
+        let own = vars.filter(|var| !common.iter().any(|name| var.starts_with(name)));
         let end = format!("| `{}` |", own.collect::<Vec<_>>().join("`, `"));
         let start = format!("| `{rule}` ");
         assert!(

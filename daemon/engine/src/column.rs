@@ -222,20 +222,6 @@ impl Column {
         let run = self.ranges().find(|(range, _)| range.contains(&index));
         &run.expect("the runs cover all points").1.tags
     }
-
-    /// The tags that all points have, or `None` if there are none beyond those of `group`.
-    pub(crate) fn shared_tags(&self, group: &Group) -> Option<Tags> {
-        let (first, others) = self.runs.split_first()?;
-        if others.is_empty() {
-            return Some(first.tags.clone());
-        }
-        let is_shared = |(key, value): &&(Str, Str)| {
-            group.tags().get(key).is_none()
-                && others.iter().all(|run| run.tags.get(key) == Some(value))
-        };
-        let shared: Vec<_> = first.tags.iter().filter(is_shared).cloned().collect();
-        (!shared.is_empty()).then(|| Tags::from_unsorted(shared))
-    }
 }
 
 /// Grows the list by an eighth when it is full. Doubling it would waste a third of a window's memory.

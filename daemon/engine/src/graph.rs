@@ -12,7 +12,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration as Elapsed;
 
-use model::{Batch, BatchPoint, Duration, Group, Hashes, Point, Str, Tags, Time};
+use model::{Batch, BatchPoint, Duration, Group, Hashes, Point, Str, Time};
 use serde::{Deserialize, Serialize};
 
 use self::admission::Activity;
@@ -20,7 +20,7 @@ pub(crate) use self::stages::Marks;
 use crate::column::ColumnBatch;
 use crate::effect::{Answer, Effect, LogEntry, LogLevel, NodeRequest, Token};
 use crate::inbox::Inbox;
-use crate::message::{GroupedPoint, Message, MessageRef, PointView};
+use crate::message::{GroupedPoint, Message, MessageRef, PointView, views};
 use crate::node::RunningNode;
 use crate::order::{Stage, Stamp};
 use crate::plan::{Link, PlannedNode};
@@ -74,37 +74,6 @@ pub(crate) struct Filling {
     pub(crate) has_run: bool,
 }
 
-/// A batch that a window is emitting.
-enum Emitting {
-    Points(Batch),
-    /// See [`crate::column::Column::shared_tags`].
-    Columns {
-        group: Group,
-        shared_tags: Option<Tags>,
-    },
-}
-
-impl Emitting {
-    fn group(&self) -> &Group {
-        match self {
-            Self::Points(Batch { group, .. }) | Self::Columns { group, .. } => group,
-        }
-    }
-
-    /// The tags that all its points have, except for those with a key in `known`.
-    fn shared_tags(&self, known: &Tags) -> Option<Tags> {
-        let (tags, others) = match self {
-            Self::Points(batch) => batch.points.split_first().map(|(it, rest)| (&it.tags, rest))?,
-            Self::Columns { shared_tags, .. } => (shared_tags.as_ref()?, &[][..]),
-        };
-        let is_shared = |(key, value): &&(Str, Str)| {
-            let has = |it: &BatchPoint| it.tags.is_same(tags) || it.tags.get(key) == Some(value);
-            known.get(key).is_none() && others.iter().all(has)
-        };
-        Some(tags.iter().filter(is_shared).cloned().collect())
-    }
-}
-
 /// State that all nodes of a task share.
 #[derive(Default)]
 pub(crate) struct Context {
@@ -126,8 +95,8 @@ pub(crate) struct Context {
     time_in_children: Elapsed,
     now: Time,
     last_token: u64,
-    /// The batches that windows are emitting, from the first window to the last.
-    windows: Vec<Emitting>,
+    /// See [`Out::forget_group`].
+    pub(crate) expired: Vec<Group>,
     /// The current message derives from rows that a query filled in.
     filled: bool,
     /// The input on which the current message arrives.
@@ -154,6 +123,7 @@ pub(crate) struct NodeInfo {
     line: u32,
     children: Arc<[Link]>,
     watchers: Arc<[usize]>,
+    observers: Arc<[usize]>,
     /// How far ahead of the clock its data may be.
     lead: Duration,
     /// How far it and the nodes before it can move times forward.
@@ -212,6 +182,7 @@ impl Slot {
             line: planned.pos.line,
             children: planned.children.clone(),
             watchers: planned.watchers.clone(),
+            observers: planned.observers.clone(),
             lead: Duration(lead.0.saturating_add(planned.lead.0)),
             quiet: planned.quiet,
             shift: planned.lead,
@@ -369,14 +340,12 @@ impl Out<'_> {
 
     /// Emits a batch of a window.
     pub(crate) fn window(&mut self, batch: &Batch, filling: Filling) {
-        self.in_window(Emitting::Points(batch.clone()), filling, |out| out.batch(batch));
+        self.in_window(filling, |out| out.batch(batch));
     }
 
     /// Emits a batch of a window that has only aggregates as children, which never wait, and no watchers.
     pub(crate) fn columns(&mut self, batch: &ColumnBatch<'_>, filling: Filling) {
-        let shared_tags = batch.columns[0].shared_tags(batch.group);
-        let window = Emitting::Columns { group: batch.group.clone(), shared_tags };
-        self.in_window(window, filling, |Self { info, tail, context, world }| {
+        self.in_window(filling, |Self { info, tail, context, world }| {
             info.emitted += 1;
             for Link { node, .. } in &*info.children {
                 visit(&mut tail[node - info.id - 1..], context, *world, |(node, mut out)| {
@@ -386,21 +355,13 @@ impl Out<'_> {
         });
     }
 
-    fn in_window(&mut self, window: Emitting, filling: Filling, emit: impl FnOnce(&mut Self)) {
+    fn in_window(&mut self, filling: Filling, emit: impl FnOnce(&mut Self)) {
         let Filling { is_partial, has_run } = filling;
         let is_doubtful = is_partial && (has_run || self.sending() == Sending::Nothing);
         let was_partial = self.context.marks.is_partial;
         self.context.marks.is_partial |= is_partial;
-        self.context.windows.push(window);
         self.with_doubt(if is_doubtful { Doubt::Incomplete } else { Doubt::None }, emit);
-        self.context.windows.pop();
         self.context.marks.is_partial = was_partial;
-    }
-
-    /// The tags that a point lacks, and that all points have in the window from which it derives.
-    pub(crate) fn gained_tags(&self, point: PointView<'_>) -> Tags {
-        let window = self.context.windows.iter().find(|it| it.group() == point.group);
-        window.and_then(|it| it.shared_tags(point.tags)).unwrap_or_default()
     }
 
     /// True if nothing depends on the batches of a window that is filling. They would be most of the work of a history.
@@ -445,6 +406,9 @@ impl Out<'_> {
             return;
         }
         self.info.emitted += 1;
+        if !self.info.observers.is_empty() {
+            self.show_to_observers(message);
+        }
         let base = self.info.id + 1;
         for Link { node, input } in &*self.info.children {
             self.context.input = *input;
@@ -454,6 +418,23 @@ impl Out<'_> {
             for node in &*self.info.watchers {
                 dispatch(first(&mut self.tail[node - base..], self.context, self.world), message);
             }
+        }
+    }
+
+    fn show_to_observers(&mut self, message: MessageRef<'_>) {
+        let point = match message {
+            MessageRef::Point(point) => Some(point.view()),
+            // All rows of a query's batch have the same tags.
+            MessageRef::Batch(batch) => {
+                views(batch).next().map(|row| PointView { time: batch.tmax, ..row })
+            }
+            MessageRef::Barrier(..) | MessageRef::DeleteGroup(_) => None,
+        };
+        let Some(point) = point.filter(|_| !self.context.filled) else { return };
+        for id in &*self.info.observers {
+            let slots = &mut self.tail[id - self.info.id - 1..];
+            let (node, mut out) = first(slots, self.context, self.world);
+            node.observe(point, &mut out);
         }
     }
 
@@ -503,6 +484,11 @@ impl Out<'_> {
             let text = failed.error.clone();
             self.log(LogLevel::Error, Str::default(), LogEntry::Text(text));
         }
+    }
+
+    /// The error that the node has reported for the current message, if any.
+    pub(crate) fn current_error(&self) -> Option<&str> {
+        self.info.failed.as_ref()?.error_of(self.info.last_message())
     }
 
     /// True if it is no error that the point lacks some of these names: see [`crate::split`].

@@ -51,7 +51,7 @@ pub use node::alert::{AlertOutline, JudgedField, JudgedValues, PendingAlert};
 pub use node::deadman::DeadmanTexts;
 pub use node::query::{PastQueries, UserQuery};
 pub use order::DEFAULT_LATENESS;
-pub use plan::{Definition, Plan, PlanError};
+pub use plan::{Definition, Plan, PlanError, is_never_true};
 pub use seen::{READ_OVERLAP, Seen, SeriesKey};
 pub use series::{Series, SeriesList};
 pub use size::Measurement;

@@ -52,7 +52,7 @@ use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
 
-use model::{Batch, Duration, Group, Str, Time};
+use model::{Batch, Duration, Group, Str, Tags, Time};
 use tick::Signature;
 
 pub(crate) use self::property::{Args, Properties, Property, QUIET};
@@ -61,7 +61,8 @@ use crate::ClockStep;
 use crate::column::{ColumnBatch, Reading};
 use crate::effect::Answer;
 use crate::graph::Out;
-use crate::message::GroupedPoint;
+use crate::group::Grouping;
+use crate::message::{GroupedPoint, PointView};
 use crate::plan::{Lookback, Ordering};
 use crate::size::Measurement;
 use crate::snapshot::codec::{Decoded, Decoder};
@@ -212,6 +213,11 @@ pub(crate) trait NodeDefinition: Any + Send + Sync {
         Ordering::Ignores
     }
 
+    /// For `groupBy`: the new groups.
+    fn grouping(&self) -> Option<Grouping> {
+        None
+    }
+
     /// How far the node can move times forward.
     fn lead(&self) -> Duration {
         Duration(0)
@@ -308,6 +314,9 @@ pub(crate) trait RunningNode: Send {
     /// Receives a batch of a window that holds what [`NodeDefinition::reading`] asked for.
     fn columns(&mut self, _batch: &ColumnBatch<'_>, _out: &mut Out<'_>) {}
 
+    /// For `alert`: sees a point from which a later result derives, while it has all its tags.
+    fn observe(&mut self, _point: PointView<'_>, _out: &mut Out<'_>) {}
+
     /// No data of `group` older than `time` will follow.
     fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
         out.barrier(group, time);
@@ -377,8 +386,9 @@ pub(crate) trait RunningNode: Send {
     /// Adapts the restored state to the time that has passed.
     fn resume(&mut self, _resumption: &Resumption<'_>) {}
 
-    /// For `alert`: adapts the restored state, which comes from this other definition.
-    fn succeed(&mut self, _old: &alert::Alert) {}
+    /// For `alert`: adapts the restored state, which comes from this other definition, and drops
+    /// the alerts whose tags are out of its reach.
+    fn succeed(&mut self, _old: &alert::Alert, _is_out_of_reach: &dyn Fn(&Tags) -> bool) {}
 
     /// See [`crate::Task::set_sending`].
     fn sending_changed(&mut self, _out: &mut Out<'_>) {}
@@ -404,7 +414,7 @@ pub(crate) trait RunningNode: Send {
         Vec::new()
     }
 
-    /// For `influxDBOut`, which is called `node`: a failure that only the host can see.
+    /// A failure that does not show as an error for every message. `node` is its own name.
     fn failure(&self, _node: &Str) -> Option<Failure> {
         None
     }
@@ -431,6 +441,11 @@ pub(crate) trait RunningNode: Send {
 
     /// For `alert`: the alerts that wait because of `.for()`.
     fn pending_alerts(&self) -> Vec<alert::PendingAlert> {
+        Vec::new()
+    }
+
+    /// For `alert`: the ids of the alerts that are on but get no data, and since when.
+    fn alerts_without_data(&self, _now: Time) -> Vec<(Str, Time)> {
         Vec::new()
     }
 

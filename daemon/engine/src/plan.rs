@@ -7,6 +7,7 @@ mod lookback;
 mod mistakes;
 mod rare_points;
 mod stages;
+mod tags;
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -21,6 +22,8 @@ use self::builder::PlanBuilder;
 use self::fingerprint::Calls;
 pub(crate) use self::lookback::Lookback;
 pub(crate) use self::stages::Ordering;
+pub use self::tags::is_never_true;
+pub(crate) use self::tags::lineage;
 use crate::column::Reading;
 use crate::node::alert::Alert;
 use crate::node::barrier::Barrier;
@@ -90,6 +93,8 @@ pub(crate) struct PlannedNode {
     pub(crate) children: Arc<[Link]>,
     /// The `stats` nodes that observe its output.
     pub(crate) watchers: Arc<[usize]>,
+    /// The alert nodes that observe its output, because the next node on the way drops tags.
+    pub(crate) observers: Arc<[usize]>,
     /// For a window: the columns that it holds, sorted. Empty if a node needs its whole points.
     pub(crate) readings: Box<[Reading]>,
     /// How far this node and its ancestors can move times forward.

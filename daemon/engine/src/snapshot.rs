@@ -22,7 +22,7 @@ use crate::seen::Seen;
 use crate::split::Parts;
 
 /// The first byte of a snapshot. Increase it whenever a node saves other fields.
-const FORMAT: u8 = 10;
+const FORMAT: u8 = 11;
 
 /// The reason why a snapshot cannot be restored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

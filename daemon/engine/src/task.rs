@@ -364,6 +364,7 @@ impl Task {
             let (node, mut out) = self.graph.node(id, world);
             if node.wakes_at().is_some_and(|at| at <= until) {
                 node.wake(&mut out);
+                self.forget_expired(id, world);
             }
         }
     }

@@ -166,6 +166,27 @@ pub struct TaskEdit {
     pub inline: BTreeMap<Str, Vec<HandlerSpec>>,
     /// Each alert node of the old definition, and its successor in the new one.
     pub alerts: Vec<(AlertTopics, Option<AlertTopics>)>,
+    pub out_of_reach: OutOfReach,
+}
+
+/// Tells by its old node and its tags whether the filters of a new definition exclude an alert.
+#[derive(Clone)]
+pub struct OutOfReach(Arc<dyn Fn(&alert::EventOrigin) -> bool + Send + Sync>);
+
+impl OutOfReach {
+    pub fn new(test: impl Fn(&str, &model::Tags) -> bool + Send + Sync + 'static) -> Self {
+        Self(Arc::new(move |origin| test(origin.source.node(), &origin.alert_tags().to_tags())))
+    }
+
+    pub fn contains(&self, origin: &alert::EventOrigin) -> bool {
+        (self.0)(origin)
+    }
+}
+
+impl std::fmt::Debug for OutOfReach {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("OutOfReach")
+    }
 }
 
 /// Alerts that end although no task has found them OK.

@@ -6,6 +6,7 @@ mod render;
 mod report;
 mod scope;
 mod tasks;
+mod unmatched;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -42,6 +43,11 @@ pub(crate) async fn apply(
     let handler_plan = HandlerPlan::new(&tasks.runner, &handler_files, scope, &mut report).await?;
     let mut applied = report.finish()?;
     let changed = task_plan.changed_tasks();
+    for task in &changed {
+        let note = tasks.note_ending_alerts(task).await;
+        applied.notes.extend(note.map(|note| format!("task {}: {note}", task.id)));
+    }
+    applied.notes.extend(block_in_place(|| unmatched::notes(tasks, &task_plan, &handler_plan)));
     if dry_run {
         drop(task_plan);
     } else {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use alert::{CurrentAlert, HandlerSpec};
 use futures::future::join_all;
-use member::{Command, Ending, Input, Member};
+use member::{Command, Ending, Input, Member, OutOfReach};
 use model::Str;
 use rpc::{Question, SpecKey};
 use serde::{Deserialize, Serialize};
@@ -30,6 +30,9 @@ const DEADLINE: Duration = Duration::from_secs(2);
 
 /// Alerts per [`EndRequest`], which keeps it below the size limit of a query.
 const CHUNK: usize = 200;
+
+/// Maximum number of alerts that a note names.
+const MAX_NAMED: usize = 10;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct EndRequest {
@@ -171,6 +174,24 @@ impl Tasks {
         let id = Str::from(id);
         let look = move |member: &Member| member.alerts_on(|alert| alert.origin.task == id);
         self.runner.member.look(look).await.unwrap_or_default()
+    }
+
+    /// The note that names the alerts that end with a definition. Call it before that is stored.
+    pub(super) async fn note_ending_alerts(&self, new: &TaskDefinition) -> Option<String> {
+        let (old, _) = self.task(&new.id).filter(|_| new.status == TaskStatus::Enabled)?;
+        let alerts = Some(self.alerts_of(&new.id).await).filter(|alerts| !alerts.is_empty())?;
+        let plan = self.runner.plan(new).ok()?;
+        let out_of_reach = OutOfReach::new(plan.out_of_reach(&self.runner.plan(&old).ok()?));
+        let ending = alerts.iter().filter(|alert| out_of_reach.contains(&alert.origin));
+        let ids: BTreeSet<&str> = ending.map(|alert| &*alert.id).collect();
+        let named = ids.iter().copied().take(MAX_NAMED).collect::<Vec<_>>().join(", ");
+        let alerts = match ids.len() {
+            0 => return None,
+            1 => format!("the alert {named}"),
+            2..=MAX_NAMED => format!("the alerts {named}"),
+            count => format!("the alerts {named} and {} more", count - MAX_NAMED),
+        };
+        Some(format!("this change ends {alerts}, which the task can no longer raise"))
     }
 
     /// The note for a disabled task that has alerts on.

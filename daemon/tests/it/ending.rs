@@ -188,3 +188,44 @@ async fn the_alerts_of_a_disabled_task_are_counted_and_marked_and_the_page_ends_
     }
     scene.has_sent(&ENDED).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_alert_that_is_kept_and_then_expires_is_one_incident_in_a_cluster() {
+    let scene = Scene::new(3, true, &format!("{HIGH}.keepFor(1h).expire(1s)")).await;
+    scene.write("m,host=a v=10 1\nm,host=a v=0 2\nm,host=a v=10 3\nm,host=a v=0 4").await;
+    until("all members have forgotten the group", async || {
+        scene.write("m,host=b v=0").await;
+        for member in &scene.members {
+            let stats = &member.get("/tasks/t").await["stats"]["node-stats"]["alert2"];
+            same(&stats["working_cardinality"], &json!(1))?;
+        }
+        same(&messages(&scene.files[1]).len(), &2)
+    })
+    .await;
+    scene.has_sent(&["a is CRITICAL", "a has ended: it has had no data for 1s"]).await;
+}
+
+/// Applies some files, and returns the notes.
+async fn apply(member: &Daemon, files: Json) -> String {
+    let request = json!({"files": files, "set": "", "prune": false, "adopt": true});
+    member.send("POST", "/apply", &request).await.json()["notes"].to_string()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_alert_that_a_new_filter_excludes_ends_and_apply_names_it() {
+    let scene = Scene::new(3, true, HIGH).await;
+    scene.write("m,host=b,team=web v=10 1\nm,host=a,team=db v=10 1").await;
+    scene.has_sent(&["a is CRITICAL"]).await;
+    let member = &scene.members[0];
+    until("both are on", async || same(&member.events("hosts").await.len(), &2)).await;
+    let task = member.get("/tasks/t").await;
+    let script = task["script"].as_str().expect("a script");
+    let script = script.replace("|alert", "|where(lambda: \"team\" != 'db')|alert");
+    let dbrp = &task["dbrps"][0];
+    let file = format!("dbrp {}.{}\n{script}", dbrp["db"], dbrp["rp"]);
+    let notes = apply(member, json!({"tasks/t.tick": file})).await;
+    assert!(notes.contains("task t: this change ends the alert a, which"), "{notes}");
+    let ended = "a has ended: the task t was changed and no longer raises this alert";
+    scene.has_sent(&["a is CRITICAL", ended]).await;
+    assert_eq!(member.events("hosts").await["b"], "CRITICAL");
+}

@@ -25,6 +25,7 @@ mod nodes;
 mod notify;
 mod old_tls;
 mod problems;
+mod prometheus;
 mod receivers;
 mod replays;
 mod rules;

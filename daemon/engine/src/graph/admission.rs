@@ -44,7 +44,19 @@ impl Graph {
         groups.retain(|group| {
             !is_ungrouped(group) && !self.slots.iter().any(|slot| slot.node.needs_group(group))
         });
-        for id in 0..self.slots.len() {
+        let count = groups.len();
+        self.forget_in(0..self.slots.len(), groups, world);
+        count
+    }
+
+    /// Drops the state of these groups in some nodes, and in their stages.
+    pub(crate) fn forget_in(
+        &mut self,
+        nodes: impl IntoIterator<Item = usize>,
+        groups: Vec<Group>,
+        world: &dyn World,
+    ) {
+        for id in nodes {
             // A node must not pass these deletions on: it may merge the group with others.
             let children = std::mem::take(&mut self.slots[id].info.children);
             let watchers = std::mem::take(&mut self.slots[id].info.watchers);
@@ -59,12 +71,14 @@ impl Graph {
             info.watchers = watchers;
             info.emitted = emitted;
         }
-        let count = groups.len();
         for group in groups {
-            self.track_groups().last.remove(&group);
+            if let Some(activity) = &mut self.context.activity
+                && !self.slots.iter().any(|slot| slot.node.needs_group(&group))
+            {
+                activity.last.remove(&group);
+            }
         }
         self.slots.iter_mut().for_each(|slot| slot.node.drop_caches());
-        count
     }
 }
 
@@ -73,6 +87,11 @@ fn is_ungrouped(group: &Group) -> bool {
 }
 
 impl Out<'_> {
+    /// Asks the task to forget a group that has expired. Only for [`super::RunningNode::wake`].
+    pub(crate) fn forget_group(&mut self, group: Group) {
+        self.context.expired.push(group);
+    }
+
     /// Charges a group that the node has just created. Returns false if it is refused.
     pub(crate) fn admit_group(&mut self, group: &Group, name: &Str, time: Time) -> bool {
         let is_admitted = self.admit_data(group, name, time);

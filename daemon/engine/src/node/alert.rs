@@ -1,19 +1,25 @@
 //! `alert`: determines the level of each group and raises events on its topics.
 //!
-//! This file has the definition. `levels` evaluates the conditions, `pending` delays levels, `level_history`
-//! decides when an event fires, `text` renders its templates, `handlers` has the inline handlers, `forward` adds to the
-//! forwarded data, `outage` covers `deadman` during an InfluxDB outage, `states`, `inhibition` and
-//! `judged` hold the state of each alert id, and `run` ties them together.
+//! This file has the definition. `levels` evaluates the conditions, `pending` delays levels,
+//! `keeping` prolongs them, and `level_history` decides when an event fires. `text` renders its
+//! templates, `shared_tags` has the tags that it gains, `handlers` has the inline handlers, and
+//! `forward` adds to the forwarded data. `expiry` finds the groups that are gone, and `outage`
+//! covers `deadman` during an InfluxDB outage. `states`, `inhibition`, `judged` and `last_data`
+//! hold the state of each alert id, and `run` ties them together.
 
+mod expiry;
 mod forward;
 mod handlers;
 mod inhibition;
 mod judged;
+mod keeping;
+mod last_data;
 mod level_history;
 mod levels;
 mod outage;
 mod pending;
 mod run;
+mod shared_tags;
 mod states;
 mod text;
 
@@ -50,6 +56,13 @@ const PROPERTIES: &[Property<Alert>] = &[
     Property::Custom(Signature::method("for", &[ArgType::Duration]), |node, args| {
         node.delay = Some(args.duration(0));
         node.state_changes_only = true;
+    }),
+    Property::Custom(Signature::method("keepFor", &[ArgType::Duration]), |node, args| {
+        node.keep = Some(args.duration(0));
+        node.state_changes_only = true;
+    }),
+    Property::Custom(Signature::method("expire", &[ArgType::Duration]), |node, args| {
+        node.expire = Some(args.duration(0)).filter(|limit| limit.0 != 0);
     }),
     Property::Text("id", |node| node.id.get_or_insert_default()),
     Property::Text("message", |node| node.message.get_or_insert_default()),
@@ -126,6 +139,10 @@ pub(crate) struct Alert {
     resets: [Option<Lambda>; 3],
     /// `.for()`
     delay: Option<Duration>,
+    /// `.keepFor()`
+    keep: Option<Duration>,
+    /// `.expire()`; never zero.
+    pub(crate) expire: Option<Duration>,
     /// Templates; `None` selects the default.
     pub(crate) id: Option<Str>,
     message: Option<Str>,
@@ -240,8 +257,12 @@ impl Alert {
             self.handlers.push(InlineHandler::new(name, args)?);
             return Ok(AlertPart::Handler(self.handlers.len() - 1));
         };
-        let error = "for applies to all levels, so an alert has only one: use a second |alert() for another time";
-        ensure(name != "for" || self.delay.is_none(), error)?;
+        let is_repeated =
+            (name == "for" && self.delay.is_some()) || (name == "keepFor" && self.keep.is_some());
+        let advice = "use a second |alert() for another time";
+        let error =
+            format_args!("{name} applies to all levels, so an alert has only one: {advice}");
+        ensure(!is_repeated, error)?;
         property.set(self, args);
         // As in the original, setting a field stays on the handler, and a method returns to the node.
         Ok(if let Shape::Field(_) = property.signature().shape { part } else { AlertPart::Data })
@@ -278,10 +299,10 @@ impl NodeDefinition for Alert {
     }
 
     fn validate(&self) -> Result<(), String> {
-        ensure(
-            self.delay.is_none_or(|delay| delay.0 >= 0),
-            "the duration of for must not be negative",
-        )?;
+        for (name, time) in [("for", self.delay), ("keepFor", self.keep), ("expire", self.expire)] {
+            let error = format_args!("the duration of {name} must not be negative");
+            ensure(time.is_none_or(|time| time.0 >= 0), error)?;
+        }
         if !self.topic.is_empty() {
             // Handlers can be defined only for topics with such a name.
             model::check_name("topic ID", &self.topic, "-.:_")?;

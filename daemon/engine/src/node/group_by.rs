@@ -9,7 +9,7 @@ use tick::{ArgType, Signature, Value};
 
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, dimensions};
 use crate::graph::{Doubt, Out};
-use crate::group::{Grouper, Groups};
+use crate::group::{Grouper, Grouping, Groups};
 use crate::message::GroupedPoint;
 use crate::plan::Ordering;
 use crate::snapshot::{Resumption, saves};
@@ -39,6 +39,10 @@ struct GroupBy {
 impl NodeDefinition for GroupBy {
     fn ordering(&self) -> Ordering {
         Ordering::Regroups
+    }
+
+    fn grouping(&self) -> Option<Grouping> {
+        dimensions::parse(&self.by, &self.except).ok()
     }
 
     fn validate(&self) -> Result<(), String> {

@@ -69,6 +69,18 @@ impl QueryDefinition {
         self.text.split_whitespace().skip_while(|word| !word.eq_ignore_ascii_case("FROM")).nth(1)
     }
 
+    /// The tags that it is grouped by; `None` for `*`, or if the text has a clause of its own.
+    pub(crate) fn tag_names(&self) -> Option<impl Iterator<Item = Str>> {
+        let has_clause =
+            self.text.split_whitespace().any(|word| word.eq_ignore_ascii_case("GROUP"));
+        let has_star = self.by.iter().any(|dimension| matches!(dimension, Value::Star));
+        let names = self.by.iter().filter_map(|dimension| match dimension {
+            Value::String(name) => Some(name.clone()),
+            _ => None,
+        });
+        (!has_clause && !has_star).then_some(names)
+    }
+
     fn schedule(&self, settings: &Settings) -> Result<Schedule, String> {
         let aligned = self.align || settings.align_windows;
         match (self.every.0, self.cron.is_empty()) {

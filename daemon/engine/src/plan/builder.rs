@@ -104,6 +104,7 @@ impl<'a> PlanBuilder<'a> {
             inputs,
             children: Arc::default(),
             watchers: Arc::default(),
+            observers: Arc::default(),
             readings: Box::default(),
             arguments: 0,
             calls: Calls::default(),
@@ -205,6 +206,7 @@ impl<'a> PlanBuilder<'a> {
         for id in 0..self.nodes.len() {
             self.nodes[id].readings = readings(&self.nodes[id], &self.nodes).unwrap_or_default();
         }
+        super::tags::add_observers(&mut self.nodes);
         Ok((self.nodes, order))
     }
 }

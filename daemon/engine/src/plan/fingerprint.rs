@@ -21,9 +21,11 @@ pub(crate) struct Calls {
     /// Those of an alert's levels.
     conditions: u32,
     /// The tags of its `groupBy`, if it has one.
-    grouping: Option<u32>,
+    pub(super) grouping: Option<u32>,
     /// The measurement that it selects or sets, if any.
     measurement: Option<u32>,
+    /// One of them may add a tag to the data.
+    pub(super) sets_tags: bool,
 }
 
 impl Calls {
@@ -41,6 +43,7 @@ impl Calls {
             }
             "groupByMeasurement" | "byMeasurement" => group_by(1),
             "info" | "warn" | "crit" => self.conditions = self.conditions.wrapping_add(call),
+            "tag" | "tags" | "idTag" | "levelTag" => self.sets_tags = true,
             "exclude" => group_by(call),
             "measurement" | "streamName" | "rename" => self.measurement = Some(call),
             _ => {}

@@ -2,7 +2,7 @@
 
 use tick::ast::{BinaryOp, Expr, ExprKind, Program};
 
-use super::{Plan, PlannedNode};
+use super::{Plan, PlannedNode, lineage};
 use crate::node::alert::Alert;
 
 impl Plan {
@@ -20,11 +20,19 @@ impl Plan {
                 .renamed_field(node)
                 .into_iter()
                 .chain(unknown)
+                .chain(self.expiry_without_groups(node))
                 .chain(self.missing_barrier(node));
             found.extend(texts.map(|text| (node.pos.line, text)));
         }
         found.sort();
         found.into_iter().map(|(line, text)| format!("line {line}: {text}")).collect()
+    }
+
+    fn expiry_without_groups(&self, node: &PlannedNode) -> Option<String> {
+        node.get::<Alert>()?.expire?;
+        let mut before = lineage(&self.nodes, node.id).into_iter();
+        let text = "expire has no effect without groupBy: a group expires while others have points";
+        before.all(|id| self.nodes[id].calls.grouping.is_none()).then(|| text.to_owned())
     }
 
     /// A node needs the field that its parent has replaced with a result.
@@ -89,6 +97,8 @@ mod tests {
             ("|max('v').as('top')|sum('v')", Some(r#"is called "top", not "v""#)),
             (r#"|mean('v').as('v')|alert().crit(lambda: "v" > 1)"#, None),
             ("|alert().message('{{ .Labels.host }}')", Some("field Labels")),
+            ("|alert().expire(1h)", Some("no effect without groupBy")),
+            (".groupBy('host')|deadman(0.0, 1m).expire(1h)", None),
             ("|alert().id('{{ .Level }}')", Some("field Level")),
             ("|alert().annotation('a', '{{ .Foo }}')", Some("field Foo")),
             ("|alert().message('{{ .Tags.host }} {{ .Fields.v | humanize }}')", None),

@@ -43,6 +43,11 @@ impl FailedMessages {
         self.until = now;
     }
 
+    /// The last logged error, if the message with this number was the last to fail.
+    pub(crate) fn error_of(&self, number: u64) -> Option<&str> {
+        (self.last == number).then_some(&self.error)
+    }
+
     pub(super) fn last_error(&self) -> Option<(Time, String)> {
         (!self.error.is_empty()).then(|| (self.until, self.error.clone()))
     }

@@ -80,6 +80,11 @@ impl Task {
         nodes
     }
 
+    /// The ids of the alerts that are on although their data has stopped, and when it did.
+    pub fn alerts_without_data(&self, now: Time) -> Vec<(Str, Time)> {
+        self.graph.slots.iter().flat_map(|slot| slot.node.alerts_without_data(now)).collect()
+    }
+
     /// The recent values of an alert of this node. `None` unless the alert is firing.
     pub fn judged_values(&self, node: &str, alert: &str) -> Option<JudgedValues> {
         let slot = self.graph.slots.iter().find(|slot| *slot.info.name == *node)?;

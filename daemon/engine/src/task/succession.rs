@@ -36,6 +36,7 @@ impl Task {
         .encode();
         let needs = self.plan.lookbacks();
         let needed = old.plan.lookbacks();
+        let is_out_of_reach = self.plan.out_of_reach(&old.plan);
         let mut read = || -> Result<_, snapshot::SnapshotError> {
             let (_, mut from) = snapshot::open(&bytes)?;
             from.read::<usize>()?;
@@ -53,7 +54,8 @@ impl Task {
                 slot.info.is_empty = old.graph.slots[old_id].info.is_empty
                     || (is_streak && needs[id] > needed[old_id]);
                 if let Some(alert) = old.plan.nodes[old_id].get::<Alert>() {
-                    slot.node.succeed(alert);
+                    let name = &old.plan.nodes[old_id].name;
+                    slot.node.succeed(alert, &|tags| is_out_of_reach(name, tags));
                     // A condition whose calls have changed has lost the readings of its `rate`.
                     let new = &self.plan.nodes[id];
                     slot.info.is_empty |= new.rate_period > Some(model::Duration(0))

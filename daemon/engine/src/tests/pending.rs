@@ -1,4 +1,4 @@
-//! `.for()` on `alert`.
+//! `.for()` and `.keepFor()` on `alert`.
 
 use model::Duration;
 
@@ -140,4 +140,65 @@ fn a_new_task_reads_enough_history() {
     let history = |properties: &str| started("", properties).task.lookback();
     assert_eq!(history(WARN_AND_CRIT), Duration(0));
     assert_eq!(history(&format!("{WARN_AND_CRIT}.for(10m)")), Duration::from_secs(12 * 60));
+}
+
+#[test]
+fn a_kept_level_is_left_when_its_condition_has_been_false_for_long_enough() {
+    for (delay, values, expected) in [
+        (0, "900000", "C...O."),
+        (0, "9000900090000", "C...........O"),
+        (0, "9330000", "C...W.O"),
+        (0, "3090000", "W.C...O"),
+        (0, "90003333", "C...W..."),
+        (0, "90???0", "C....O"),
+        (0, "9     0000", "C........O"),
+        (2, "990990", "......"),
+        (2, "999090000", "..C.....O"),
+        (2, "3330990999", "..W......C"),
+    ] {
+        let mut bench = started("", &format!("{WARN_AND_CRIT}.for({delay}s).keepFor(3s)"));
+        let mut sent = String::new();
+        for (second, value) in (1..).zip(values.chars()) {
+            bench.restore(&bench.snapshot(), SnapshotOrigin::Peer);
+            sent += &play(&mut bench, second, &value.to_string());
+        }
+        assert_eq!(sent, expected, "{values}");
+    }
+}
+
+#[test]
+fn a_level_is_still_kept_after_an_edit() {
+    let mut bench = started("", &format!("{WARN_AND_CRIT}.keepFor(3s)"));
+    play(&mut bench, 1, "900");
+    for (edit, expected) in [(".keepFor(3s).for(1s)", ".O."), (".keepFor(4s)", "..O"), ("", "O..")]
+    {
+        let mut edited = started("", &format!("{WARN_AND_CRIT}{edit}"));
+        edited.task.inherit(&bench.task, Time(0));
+        assert_eq!(play(&mut edited, 4, "000"), expected, "{edit}");
+    }
+}
+
+#[test]
+fn a_barrier_ends_a_kept_level() {
+    let mut bench = started("|barrier().idle(2s)", &format!("{WARN_AND_CRIT}.keepFor(5s)"));
+    assert_eq!(play(&mut bench, 1, "90"), "C.");
+    bench.pass_until(Time(60_000_000_000));
+    let sent: Vec<_> = bench.topics.raised.iter().map(|(_, it)| (it.level, it.time)).collect();
+    assert_eq!(sent, [(alert::Level::Ok, Time(7_000_000_000))]);
+}
+
+#[test]
+fn series_that_reset_each_others_timer_are_reported() {
+    let by_path = r#".id('{{ index .Tags "path" }}')"#;
+    for (id, values, is_reported) in
+        [("", [9, 0], true), ("", [0, 9], true), ("", [9, 9], false), (by_path, [9, 9], false)]
+    {
+        let mut bench = started("", &format!("{WARN_AND_CRIT}.for(1m){id}"));
+        for time in 1..3 {
+            for (path, value) in values.iter().enumerate() {
+                bench.write(&[&format!("m,host=a,path={path} v={value} {time}")]);
+            }
+        }
+        assert_eq!(bench.log.contains("add 'path' to groupBy"), is_reported, "{id} {values:?}");
+    }
 }

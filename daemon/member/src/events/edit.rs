@@ -32,6 +32,7 @@ impl Events {
         for alert in self.alerts_on(is_old) {
             let node = edit.alerts.iter().find(|(old, _)| old.source == alert.origin.source);
             let Some((old, new)) = node else { continue };
+            let new = new.as_ref().filter(|_| !edit.out_of_reach.contains(&alert.origin));
             let Some(new) = new else {
                 ending.push(alert);
                 continue;

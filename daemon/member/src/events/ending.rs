@@ -7,17 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::{
-    AnonymousTopic, Body, CurrentAlert, Data, Details, Event, EventOrigin, Forced, HandlerSpec,
-    Level, Series, Source,
+    AnonymousTopic, Body, CurrentAlert, Data, Details, Event, EventOrigin, Forced, HAS_ENDED,
+    HandlerSpec, Level, Series, Source,
 };
 use model::{Fields, Str, Time};
 
 use super::Events;
 use super::states::row_key;
 use crate::input::Ending;
-
-/// Stands between the id and the reason in the message of such a recovery.
-const HAS_ENDED: &str = " has ended: ";
 
 /// The time at which an alert was ended, if that is its last event.
 pub(super) fn ended_at(alert: &CurrentAlert) -> Option<Time> {

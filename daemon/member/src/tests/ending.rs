@@ -9,7 +9,7 @@ use model::{Str, Time};
 use notify::Outcome;
 
 use super::world::World;
-use crate::{AlertTopics, Input, TaskEdit, TaskStarted};
+use crate::{AlertTopics, Input, OutOfReach, TaskEdit, TaskStarted};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -83,7 +83,11 @@ fn edit(world: &mut World, n: usize, nodes: Nodes) {
     let inline = inline(&old, 1);
     let alerts = nodes.iter().map(pair).collect();
     world.input(n, Input::TaskStopped { id: "t".into(), deleted: false });
-    world.input(n, Input::TaskEdited(TaskEdit { id: "t".into(), version: 2, inline, alerts }));
+    let out_of_reach = OutOfReach::new(|_, _| false);
+    world.input(
+        n,
+        Input::TaskEdited(TaskEdit { id: "t".into(), version: 2, inline, alerts, out_of_reach }),
+    );
     start(world, n, &new, 2);
 }
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use alert::Source;
 use engine::AlertOutline;
-use member::{AlertTopics, Command, Input, TaskEdit};
+use member::{AlertTopics, Command, Input, OutOfReach, TaskEdit};
 use model::Str;
 use replica::{State, Stop};
 use rpc::SpecKey;
@@ -38,7 +38,11 @@ impl World {
         };
         let successors = spec.plan.alert_successors(&old.spec().plan).into_iter();
         let alerts = successors.map(|(old, new)| (topics(old), new.map(topics))).collect();
-        self.input(n, Input::TaskEdited(TaskEdit { id: id.clone(), version, inline, alerts }));
+        let out_of_reach = OutOfReach::new(spec.plan.out_of_reach(&old.spec().plan));
+        self.input(
+            n,
+            Input::TaskEdited(TaskEdit { id: id.clone(), version, inline, alerts, out_of_reach }),
+        );
         let old_spec = old.spec().clone();
         let (state, waiting) = old.into_parts();
         let state = state.or_else(|| self.restore(n, &old_spec));

@@ -39,7 +39,8 @@ impl Existing {
 
 #[derive(Default)]
 pub(super) struct HandlerPlan {
-    puts: Vec<Arc<HandlerSpec>>,
+    pub(super) puts: Vec<Arc<HandlerSpec>>,
+    pub(super) unchanged: Vec<Arc<HandlerSpec>>,
     deletions: Vec<HandlerId>,
 }
 
@@ -50,7 +51,7 @@ impl HandlerPlan {
         scope: Scope<'_>,
         report: &mut Report,
     ) -> TaskResult<Self> {
-        let existing = existing(runner).await?;
+        let mut existing = existing(runner).await?;
         let mut plan = Self::default();
         let sections = runner.context.services.sections();
         for (id, (file, (spec, _))) in files {
@@ -65,6 +66,7 @@ impl HandlerPlan {
                 report.note(format!("{}: {advice}", name(id)));
             }
             plan.puts.push(new.clone());
+            existing.remove(id);
         }
         for (id, old) in existing.iter().filter(|(id, _)| !files.contains_key(id)) {
             if scope.prunes(&name(id), old.origin(), report) {
@@ -72,6 +74,8 @@ impl HandlerPlan {
                 plan.deletions.push(id.clone());
             }
         }
+        existing.retain(|id, _| !plan.deletions.contains(id));
+        plan.unchanged = existing.into_values().map(|old| Arc::new(old.spec)).collect();
         Ok(plan)
     }
 

@@ -106,6 +106,17 @@ impl TaskPlan<'_> {
         self.edits.iter().filter_map(task).collect()
     }
 
+    /// The tasks that are neither changed nor deleted.
+    pub(crate) fn unchanged_tasks(&self) -> Vec<TaskDefinition> {
+        let edited = self.edits.iter().filter_map(|edit| match edit {
+            Edit::PutTask(TaskDefinition { id, .. }) | Edit::DeleteTask(id) => Some(id),
+            _ => None,
+        });
+        let edited: BTreeSet<_> = edited.collect();
+        let all = self.tasks.tasks().into_iter().map(|(task, _)| task);
+        all.filter(|task| !edited.contains(&task.id)).collect()
+    }
+
     /// Stores all changes in one transaction, and restarts the tasks that have changed.
     pub(crate) async fn commit(self) -> TaskResult {
         if self.edits.is_empty() {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use alert::Source;
 use engine::{AlertOutline, Task};
-use member::{AlertTopics, Input, TaskEdit};
+use member::{AlertTopics, Input, OutOfReach, TaskEdit};
 use replica::{State, TaskSpec};
 
 use super::pause::PausedTask;
@@ -56,6 +56,7 @@ impl Runner {
         let alerts = successors.map(|(old, new)| (of_old(old), new.map(&of_new))).collect();
         let id = new.id.as_str().into();
         let version = new.version();
-        self.member.tell(Input::TaskEdited(TaskEdit { id, version, inline, alerts }));
+        let out_of_reach = OutOfReach::new(new_plan.out_of_reach(&old_plan));
+        self.member.tell(Input::TaskEdited(TaskEdit { id, version, inline, alerts, out_of_reach }));
     }
 }

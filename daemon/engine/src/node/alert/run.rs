@@ -2,37 +2,43 @@
 
 mod barrier;
 mod compare;
+mod event;
+mod expire;
+mod inhibit;
+mod mistakes;
 mod topics;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::{
-    Body, Data, HandlerSpec, Level, Position, Positions, Series, SeriesRow, ServerInfo, Source,
-    TopicLevels,
-};
-use model::{Batch, Duration, Group, Str, Time};
+use alert::{Body, HandlerSpec, Level, Position, Positions, ServerInfo, Source, TopicLevels};
+use model::{Batch, Duration, Group, Str, Tags, Time};
 
 use self::compare::Differences;
+use self::mistakes::Mistakes;
+use super::expiry::Expiry;
 use super::forward::Additions;
-use super::inhibition::Inhibition;
 use super::judged::{JudgedValues, ValueLog};
+use super::keeping::Keeping;
+use super::last_data::LastData;
 use super::level_history::{LevelHistory, Rules};
 use super::levels::{ConditionState, Conditions, Judgement};
 use super::outage::OutageWatch;
 use super::pending::{Delay, PendingAlert};
-use super::states::{AlertState, StateSlot, States};
-use super::text::{EventData, GroupTexts, TemplateData, Templates};
+use super::shared_tags::SharedTags;
+use super::states::{AlertState, StateSlot, States, Tracked};
+use super::text::{GroupTexts, TemplateData, Templates};
 use super::{Alert, handlers};
 use crate::effect::Effect;
 use crate::graph::{Doubt, Out, Sending};
+use crate::group::Grouper;
 use crate::message::{GroupedPoint, PointView, views};
 use crate::node::{RunningNode, StartContext, ensure};
 use crate::order::Timing;
 use crate::size::{self, Measurement};
 use crate::snapshot::codec::{Codec as _, Decoded, Decoder, plain_codec};
 use crate::snapshot::{Resumption, SavedFields, SnapshotOrigin};
-use crate::{Agreement, Inhibitors};
+use crate::{Agreement, Failure, Inhibitors};
 
 /// The maximum `history`. Flapping detection walks it for every point.
 const MAX_HISTORY: i64 = 100_000;
@@ -42,9 +48,16 @@ pub(super) struct AlertNode {
     /// `None` while the topics have the same levels. It concerns only this member, and is not saved.
     differences: Option<Box<Differences>>,
     outage: Option<Box<OutageWatch>>,
+    /// `None` without `.expire()`.
+    expiry: Option<Box<Expiry>>,
+    mistakes: Option<Box<Mistakes>>,
+    /// It gets computed results, and observes the points behind them.
+    is_observer: bool,
+    /// Finds the group of an observed point, if a `groupBy` lies in between.
+    grouper: Option<Box<Grouper>>,
     /// It belongs to a `deadman`, and its next count has to look for an alert that there is no data at all.
     checks_no_data: bool,
-    /// Barriers let the time of `.for()` pass. Those that end their group do not.
+    /// Barriers let the time of `.for()` and `.keepFor()` pass. Those that end their group do not.
     follows_barriers: bool,
     evaluator: Evaluator,
 }
@@ -56,6 +69,9 @@ pub(super) struct Evaluator {
     /// An empty state, for the conditions of groups that have none.
     blank: Box<ConditionState>,
     pub(super) delay: Option<Delay>,
+    keeping: Option<Keeping>,
+    /// `None` until it observes a point.
+    shared_tags: Option<Box<SharedTags>>,
     rules: Rules,
     pub(super) templates: Templates,
     task: Str,
@@ -109,6 +125,8 @@ impl AlertNode {
             conditions,
             blank: Box::default(),
             delay: alert.delay.map(|duration| Delay { duration, is_used }),
+            keeping: alert.keep.map(|duration| Keeping { duration, is_used }),
+            shared_tags: None,
             rules,
             templates,
             task: settings.task_id.clone(),
@@ -125,19 +143,16 @@ impl AlertNode {
         Ok(Self {
             states: States::default(),
             differences: None,
+            expiry: None,
+            mistakes: None,
+            is_observer: start.plan.is_observer(start.name),
+            grouper: start.plan.regrouping(start.name).map(|by| Box::new(Grouper::new(by))),
             checks_no_data: outage.is_some(),
-            follows_barriers: evaluator.delay.is_some()
+            follows_barriers: (evaluator.delay.is_some() || evaluator.keeping.is_some())
                 && start.plan.gets_lasting_barriers(start.name),
             outage,
             evaluator,
         })
-    }
-
-    fn register_inhibitions(&mut self) {
-        for state in self.states.iter_mut().filter_map(|tracked| tracked.slot.as_mut()) {
-            let is_on = state.inhibition.as_ref().is_some_and(|it| it.is_on);
-            self.evaluator.inhibit(state, is_on);
-        }
     }
 }
 
@@ -145,18 +160,23 @@ impl RunningNode for AlertNode {
     fn measure(&self, measurement: &mut Measurement) {
         self.outage.iter().for_each(|outage| outage.alert.measure(measurement));
         self.states.measure(measurement);
+        self.expiry.measure(measurement);
+        self.evaluator.shared_tags.measure(measurement);
+        self.grouper.iter().for_each(|grouper| grouper.measure(measurement));
         self.evaluator.positions.measure(measurement);
     }
 
     fn save(&self) -> SavedFields {
         let mut fields = self.outage.as_ref().map(|it| it.alert.save()).unwrap_or_default();
         fields.push(Box::new((self.states.clone(), self.evaluator.positions.clone())));
+        fields.push(Box::new((self.expiry.clone(), self.evaluator.shared_tags.clone())));
         fields
     }
 
     fn restore(&mut self, from: &mut Decoder<'_>) -> Decoded<()> {
         self.outage.iter_mut().try_for_each(|outage| outage.alert.restore(from))?;
         (self.states, self.evaluator.positions) = from.read()?;
+        (self.expiry, self.evaluator.shared_tags) = from.read()?;
         Ok(())
     }
 
@@ -169,7 +189,16 @@ impl RunningNode for AlertNode {
         self.register_inhibitions();
     }
 
-    fn succeed(&mut self, old: &Alert) {
+    fn succeed(&mut self, old: &Alert, is_out_of_reach: &dyn Fn(&Tags) -> bool) {
+        for tracked in self.states.iter_mut() {
+            if tracked.slot.as_ref().is_some_and(|state| is_out_of_reach(&state.alert_tags())) {
+                // The member ends the alert, so the level in its topics is outdated.
+                *tracked = Tracked::default();
+                tracked.has_level = true;
+            }
+        }
+        self.adapt_expiry();
+        self.evaluator.shared_tags.take_if(|_| !self.is_observer);
         let Evaluator { alert, rules, .. } = &self.evaluator;
         let calls = alert.function_calls().into_iter().zip(old.function_calls());
         let keeps: Vec<bool> = calls.map(|(new, old)| new == old).collect();
@@ -177,6 +206,7 @@ impl RunningNode for AlertNode {
         for state in self.states.iter_mut().filter_map(|tracked| tracked.slot.as_mut()) {
             state.conditions.retain(&keeps);
             state.pending.take_if(|_| alert.delay.is_none());
+            state.kept.take_if(|_| alert.keep.is_none());
             state.history.adapt(rules, has_new_topic);
             state.inhibition.take_if(|_| alert.inhibits.is_empty());
         }
@@ -195,10 +225,32 @@ impl RunningNode for AlertNode {
     }
 
     fn compare_levels(&mut self, levels: &TopicLevels, agreement: Agreement, out: &mut Out<'_>) {
+        self.watch_orphans(levels, out);
         self.compare(levels, agreement, out);
     }
 
+    fn observe(&mut self, point: PointView<'_>, out: &mut Out<'_>) {
+        let PointView { name, group, tags, time, .. } = point;
+        let regroup = |by: &mut Grouper| by.group_of(group.name().is_some(), name, tags);
+        let regrouped = self.grouper.as_deref_mut().map(regroup);
+        let group = regrouped.as_ref().unwrap_or(group);
+        self.evaluator.shared_tags.get_or_insert_default().add(group, tags, out.plausible(time));
+        self.note_data(group, time, out);
+    }
+
+    fn wakes_at(&self) -> Option<Time> {
+        self.expiry.as_ref()?.due()
+    }
+
+    fn wake(&mut self, out: &mut Out<'_>) {
+        self.expire(out);
+    }
+
     fn point(&mut self, grouped: &GroupedPoint, out: &mut Out<'_>) {
+        // A `deadman` gets counts for groups that have no data.
+        if self.outage.is_none() {
+            self.note_data(&grouped.group, grouped.point.time, out);
+        }
         let Self { states, outage, checks_no_data, follows_barriers, evaluator, .. } = self;
         if outage.as_mut().is_some_and(|outage| !outage.admits(grouped, out)) {
             // Another member may have evaluated this count, so restore the level from the topics later.
@@ -212,13 +264,24 @@ impl RunningNode for AlertNode {
         }
         let is_late = states.is_late(point, evaluator, out.timing());
         let slot = states.of(point, evaluator, out);
-        let Some(judgement) = evaluator.judge(point, slot, point, out) else { return };
+        let judgement = evaluator.judge(point, slot, point, out);
+        // The count of a `deadman` that has had no points lacks all tags.
+        if self.is_observer && !point.tags.is_empty() {
+            Mistakes::note_judgement(&mut self.mistakes, point.group, out);
+        }
+        let Some(judgement) = judgement else { return };
+        let is_pending =
+            |slot: &StateSlot| slot.as_ref().is_some_and(|state| state.pending.is_some());
+        let was_pending = is_pending(slot);
         let subject = Subject { point, batch: None, is_late };
         if let Some(event) = evaluator.advance(slot, judgement, subject, out) {
             evaluator.forward(grouped, &event, out);
         }
         if *follows_barriers && !is_late {
             barrier::remember(slot, grouped, judgement);
+        }
+        if was_pending != is_pending(slot) {
+            self.note_turn(point, out);
         }
         self.correct_with(subject, out);
     }
@@ -234,12 +297,14 @@ impl RunningNode for AlertNode {
         for state in self.states.of_group(group).filter_map(|tracked| tracked.slot.as_mut()) {
             state.history.rewind(by);
             state.pending.iter_mut().for_each(|pending| pending.rewind(by));
+            state.kept.iter_mut().for_each(|kept| kept.rewind(by));
         }
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
-        let Self { states, evaluator, .. } = self;
         let Some(mut worst) = views(batch).next() else { return };
+        self.note_data(&batch.group, batch.tmax, out);
+        let Self { states, evaluator, .. } = self;
         let whole = PointView { tags: batch.group.tags(), time: batch.tmax, ..worst };
         let slot = states.of(whole, evaluator, out);
         let mut lowest = None;
@@ -271,6 +336,11 @@ impl RunningNode for AlertNode {
     }
 
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
+        self.expiry.iter_mut().for_each(|expiry| expiry.remove(group));
+        self.evaluator.shared_tags.iter_mut().for_each(|shared| shared.remove(group));
+        if let Some(mistakes) = &mut self.mistakes {
+            mistakes.take_failure(group);
+        }
         if self.states.remove(group) {
             out.delete_group(group);
         }
@@ -286,6 +356,7 @@ impl RunningNode for AlertNode {
 
     fn drop_caches(&mut self) {
         self.states.drop_settled_ids();
+        self.grouper.iter_mut().for_each(|grouper| grouper.forget_unused());
     }
 
     fn cardinality(&self) -> usize {
@@ -312,6 +383,17 @@ impl RunningNode for AlertNode {
     fn pending_alerts(&self) -> Vec<PendingAlert> {
         let Some(delay) = &self.evaluator.delay else { return Vec::new() };
         self.states.pending().filter_map(|pending| delay.describe(pending)).collect()
+    }
+
+    fn alerts_without_data(&self, now: Time) -> Vec<(Str, Time)> {
+        let states = self.states.iter().filter_map(|(_, tracked)| tracked.slot.as_deref());
+        let silent =
+            |state: &AlertState| state.values.id().cloned().zip(state.last.no_data_since(now));
+        states.filter_map(silent).collect()
+    }
+
+    fn failure(&self, _: &Str) -> Option<Failure> {
+        self.mistakes.as_ref()?.unjudged.as_ref().map(|(_, failure)| failure.clone())
     }
 
     fn handlers(&self) -> Option<(Str, Vec<HandlerSpec>)> {
@@ -344,25 +426,18 @@ impl Evaluator {
         TemplateData { point, task, group, server, event: None, message: None }
     }
 
-    fn new_state(&self, point: PointView<'_>) -> Box<AlertState> {
-        let inhibits = !self.alert.inhibits.is_empty();
+    fn new_state(&self, point: PointView<'_>, now: Time) -> Box<AlertState> {
         Box::new(AlertState {
             conditions: ConditionState::default(),
             pending: None,
+            kept: None,
+            last: LastData::new(point, now),
+            gained: Tags::empty(),
             history: LevelHistory::new(&self.rules, None),
             texts: GroupTexts::new(point.group),
-            inhibition: inhibits.then(|| Inhibition::new(point.tags.clone())),
+            inhibition: None,
             values: ValueLog::default(),
         })
-    }
-
-    fn inhibit(&self, state: &mut AlertState, on: bool) {
-        match &mut state.inhibition {
-            // An alert of the past must not inhibit one of the present.
-            Some(inhibition) if self.withheld.is_some() => inhibition.is_on = on,
-            Some(inhibition) => inhibition.set(on, &self.alert.inhibits, &self.inhibitors),
-            None => {}
-        }
     }
 
     /// Returns the level after a point, or `None` if it cannot be determined. Creates the state for
@@ -379,7 +454,8 @@ impl Evaluator {
         }
         let judgement = self.conditions.judge(point, Level::Ok, &mut self.blank, out);
         if judgement.is_some_and(|it| it.level != Level::Ok) || !self.blank.is_empty() {
-            slot.insert(self.new_state(owner)).conditions = std::mem::take(&mut *self.blank);
+            slot.insert(self.new_state(owner, out.now())).conditions =
+                std::mem::take(&mut *self.blank);
         }
         judgement
     }
@@ -396,6 +472,10 @@ impl Evaluator {
         let mut time = out.plausible(subject.point.time);
         let current = state.history.level();
         let mut level = judgement.level;
+        state.last.update(subject.point, out.now());
+        if level != Level::Ok && current.max(state.history.published()) == Level::Ok {
+            state.gained = self.gained_tags(subject.point);
+        }
         match out.doubt() {
             Doubt::Incomplete if level != current => return None,
             Doubt::LowerBound if level < current => return None,
@@ -410,15 +490,19 @@ impl Evaluator {
                 return None;
             }
             time = time.max(state.history.last());
-        } else if let Some(delay) = &self.delay {
+        } else {
             let end = subject.batch.map_or(time, |batch| out.plausible(batch.tmax));
-            let id = || self.id(point);
-            level = delay.apply(&mut state.pending, current, (judgement, end), id, out);
+            if let Some(delay) = &self.delay {
+                let id = || self.id(point);
+                level = delay.apply(&mut state.pending, current, (judgement, end), id, out);
+            }
+            if let Some(keeping) = &self.keeping {
+                level = keeping.apply(&mut state.kept, current, (level, end), out);
+            }
         }
         let names = self.conditions.references();
         if state.inhibition.is_none() && !self.alert.inhibits.is_empty() {
-            // An edit has added `inhibit`.
-            state.inhibition = Some(Inhibition::new(point.tags.clone()));
+            // An edit may have added `inhibit` to an alert that is on.
             self.inhibit(state, current != Level::Ok);
         }
         state.values.record(level, point, names, || self.id(point));
@@ -429,16 +513,13 @@ impl Evaluator {
         } else {
             change.fires_on_stream()
         };
-        if fires || (state.history.holds_back(change) && !self.is_inhibited(subject)) {
+        if fires || (state.history.holds_back(change) && !self.is_inhibited(state)) {
             let duration = state.history.fire(change, time);
             self.inhibit(state, level != Level::Ok);
             if !self.alert.no_recoveries || level != Level::Ok {
                 let body = self.body(state, duration, subject, out);
-                return Some(self.fire(
-                    state,
-                    Body { quiet: self.is_inhibited(subject), ..body },
-                    out,
-                ));
+                let quiet = self.is_inhibited(state);
+                return Some(self.fire(state, Body { quiet, ..body }, out));
             }
         }
         if state.history.recovery_is_unpublished() {
@@ -477,82 +558,6 @@ impl Evaluator {
         self.raise(body, out)
     }
 
-    fn is_inhibited(&self, subject: Subject<'_>) -> bool {
-        self.inhibitors.is_inhibited(&self.alert.category, subject.point.tags)
-    }
-
-    /// The event for the current level. Errors in its templates are reported.
-    fn body(
-        &self,
-        state: &mut AlertState,
-        duration: Duration,
-        of: Subject<'_>,
-        out: &mut Out<'_>,
-    ) -> Body {
-        let (body, errors) = self.render(state, duration, of, out);
-        for error in errors {
-            out.error(error);
-        }
-        body
-    }
-
-    /// Renders the templates and assembles the event.
-    fn render(
-        &self,
-        state: &mut AlertState,
-        duration: Duration,
-        of: Subject<'_>,
-        out: &Out<'_>,
-    ) -> (Body, Vec<String>) {
-        let PointView { name, tags, fields, time, .. } = of.point;
-        let level = state.history.level();
-        let group = state.texts.group.clone();
-        let mut errors = Vec::new();
-        let mut data = self.template_data(of.point, &group);
-        let id = self.templates.id(&data, &mut state.texts, &mut errors);
-        let event = EventData { id: &id, level, duration };
-        data.event = Some(event);
-        let message = self.templates.message(&data, event, &mut errors);
-        data.message = Some(&message);
-        let details = self.templates.details(&data, &mut errors);
-        let annotations = self.templates.annotations(&data, &mut errors);
-        let data = Data {
-            name: name.clone(),
-            task: self.task.clone(),
-            category: self.alert.category.clone(),
-            group,
-            tags: tags.clone(),
-            fields: fields.clone(),
-            recoverable: !self.alert.no_recoveries,
-            series: of
-                .batch
-                .map_or(Series::Point, |it| Series::Rows(Arc::new([SeriesRow::of_batch(it)]))),
-            annotations,
-            gained_tags: out.gained_tags(of.point),
-        };
-        let source = self.source.clone();
-        let position = Position::default();
-        let quiet = false;
-        (
-            Body { id, message, details, time, duration, level, data, quiet, source, position },
-            errors,
-        )
-    }
-
-    /// Sends an event to the node's topics.
-    fn raise(&mut self, mut body: Body, out: &mut Out<'_>) -> Arc<Body> {
-        if self.topics().next().is_some() {
-            body.position =
-                self.positions.get_or_insert_default().next(&body.id, body.time, out.now());
-        }
-        let body = Arc::new(body);
-        match &mut self.withheld {
-            Some(withheld) => _ = withheld.insert(body.id.clone(), Arc::clone(&body)),
-            None => self.topics().for_each(|topic| send(topic, &body, out)),
-        }
-        body
-    }
-
     /// The anonymous topic, if there are inline handlers.
     fn anonymous(&self) -> Option<&Str> {
         (!self.handlers.is_empty()).then(|| self.source.name())
@@ -568,22 +573,5 @@ impl Evaluator {
 
     fn topics(&self) -> impl Iterator<Item = &Str> {
         self.anonymous().into_iter().chain(self.named())
-    }
-
-    /// Sends the last event of the history to the topics that have another level.
-    fn send_if_change(&self, body: &Arc<Body>, out: &mut Out<'_>) {
-        for topic in self.topics() {
-            let level = out.topic_state(topic, &body.id).map_or(Level::Ok, |state| state.level);
-            if level != body.level && !out.has_passed(topic, &body.id, body.time) {
-                send(topic, body, out);
-            }
-        }
-    }
-}
-
-fn send(topic: &Str, body: &Arc<Body>, out: &mut Out<'_>) {
-    // After a crash, the task has to handle points again whose events were already sent.
-    if out.sending() != Sending::Changes || !out.has_passed(topic, &body.id, body.time) {
-        out.effect(Effect::Raise { topic: topic.clone(), body: Arc::clone(body) });
     }
 }

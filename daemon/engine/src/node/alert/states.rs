@@ -1,11 +1,13 @@
 //! The state of each alert id of a node.
 
 use alert::Level;
-use model::{Group, Str};
+use model::{Group, Str, Tags};
 use rustc_hash::FxHashMap;
 
 use super::inhibition::Inhibition;
 use super::judged::ValueLog;
+use super::keeping::Kept;
+use super::last_data::LastData;
 use super::level_history::LevelHistory;
 use super::levels::ConditionState;
 use super::pending::{Pending, Presence};
@@ -13,7 +15,7 @@ use super::run::Evaluator;
 use super::text::GroupTexts;
 use crate::graph::Out;
 use crate::group::Groups;
-use crate::message::PointView;
+use crate::message::{PointView, with_tags};
 use crate::order::Timing;
 use crate::snapshot::codec::codec;
 
@@ -25,6 +27,10 @@ const MAX_IDS: usize = 100_000;
 pub(super) struct AlertState {
     pub(super) conditions: ConditionState,
     pub(super) pending: Option<Box<Pending>>,
+    pub(super) kept: Option<Box<Kept>>,
+    pub(super) last: LastData,
+    /// The tags that it has gained. They do not change while it is on.
+    pub(super) gained: Tags,
     pub(super) history: LevelHistory,
     pub(super) texts: GroupTexts,
     /// `None` if the node inhibits nothing.
@@ -32,7 +38,14 @@ pub(super) struct AlertState {
     pub(super) values: ValueLog,
 }
 
-codec!(AlertState { conditions, pending, history, texts, inhibition, values });
+codec!(AlertState { conditions, pending, kept, last, gained, history, texts, inhibition, values });
+
+impl AlertState {
+    /// The tags of its last data, and those that it has gained.
+    pub(super) fn alert_tags(&self) -> Tags {
+        with_tags(&self.last.tags, self.gained.iter().as_slice())
+    }
+}
 
 /// `None` while the alert is OK and its conditions have no state, which saves memory.
 pub(super) type StateSlot = Option<Box<AlertState>>;

@@ -1,4 +1,5 @@
-//! Lets `.for()` fire at a barrier, for a source that sends a point only when its value changes.
+//! Lets the time of `.for()` and `.keepFor()` pass at a barrier, for a source that sends a point
+//! only when its value changes.
 
 use model::{BatchPoint, Time};
 
@@ -8,8 +9,11 @@ use crate::message::GroupedPoint;
 use crate::node::alert::levels::Judgement;
 use crate::node::alert::states::StateSlot;
 
-/// Keeps the point for which an alert is pending.
+/// Keeps the point for which an alert is pending, or waits to leave its level.
 pub(super) fn remember(slot: &mut StateSlot, point: &GroupedPoint, judgement: Judgement) {
+    if let Some(kept) = slot.as_mut().and_then(|state| state.kept.as_mut()) {
+        kept.point = Some(point.clone());
+    }
     let pending = slot.as_mut().and_then(|state| state.pending.as_mut());
     if let Some(pending) = pending.filter(|pending| pending.level() <= judgement.level) {
         pending.point = Some(point.clone());
@@ -32,12 +36,16 @@ impl Evaluator {
         }
     }
 
-    /// The last point of a pending alert, moved to the time at which the next level is due.
+    /// The last point of a waiting alert, moved to the time at which the next level is due.
     fn next_due(&self, slot: &StateSlot) -> Option<(GroupedPoint, Judgement)> {
-        let pending = slot.as_ref()?.pending.as_ref()?;
-        let last = pending.point.as_ref()?;
-        let time = self.delay.as_ref()?.describe(pending)?.due;
+        let state = slot.as_ref()?;
+        let (last, time, level) = if let Some(kept) = &state.kept {
+            (kept.point.as_ref()?, self.keeping.as_ref()?.due(kept)?, kept.judged())
+        } else {
+            let pending = state.pending.as_ref()?;
+            (pending.point.as_ref()?, self.delay.as_ref()?.describe(pending)?.due, pending.level())
+        };
         let point = last.with(BatchPoint { time, ..last.view().to_batch_point() });
-        Some((point, Judgement { level: pending.level(), ..Judgement::default() }))
+        Some((point, Judgement { level, ..Judgement::default() }))
     }
 }

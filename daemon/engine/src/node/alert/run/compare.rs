@@ -161,7 +161,6 @@ impl AlertNode {
         body.details = Details::of_plain(&body.message);
         if let Some(origin) = origin {
             body.data.annotations = origin.annotations;
-            body.data.gained_tags = origin.gained_tags;
         }
         let body = Arc::new(body);
         out.effect(Effect::Correct(Correction {
@@ -181,15 +180,20 @@ impl AlertNode {
         let evaluator = &self.evaluator;
         let tracked = self.states.get(subject.point, evaluator)?;
         let level = tracked.sent_level()?;
-        if level == difference.level || evaluator.is_inhibited(subject) {
-            return None;
-        }
-        let mut state = evaluator.new_state(subject.point);
+        let mut state = evaluator.new_state(subject.point, out.now());
         if let Some(own) = tracked.slot.as_ref().filter(|_| level != Level::Ok) {
             state.history = own.history.clone();
+            state.gained = own.gained.clone();
+        } else {
+            let id = evaluator.id(subject.point);
+            let sent = evaluator.topics().find_map(|topic| out.topic_state(topic, &id));
+            state.gained = sent.map(|sent| sent.origin.gained_tags).unwrap_or_default();
+        }
+        if level == difference.level || evaluator.is_inhibited(&state) {
+            return None;
         }
         let duration = state.history.duration(out.plausible(subject.point.time));
-        let (body, _) = evaluator.render(&mut state, duration, subject, out);
+        let (body, _) = evaluator.render(&mut state, duration, subject);
         Some(Body { quiet: level == Level::Ok && evaluator.alert.no_recoveries, ..body })
     }
 }

@@ -33,16 +33,18 @@ impl Evaluator {
             (None, named) => (named.filter(|it| it.level != Level::Ok), self.anonymous().cloned()),
         };
         let active = state.as_ref().filter(|state| state.level != Level::Ok);
+        let gained = active.map(|state| state.origin.gained_tags.clone());
         let active = active.map(|state| (state.level, out.plausible(state.time)));
         if let Some((topic, state)) = outdated.zip(state) {
             out.effect(Effect::Restore { topic, id, state });
         }
-        if active.is_some() {
-            slot.get_or_insert_with(|| self.new_state(point));
+        if let Some(gained) = gained {
+            slot.get_or_insert_with(|| self.new_state(point, out.now())).gained = gained;
         }
         if let Some(state) = slot
             && state.history.catch_up(&self.rules, active)
         {
+            state.kept = None;
             // It inhibits at once: its next event may be a long time away.
             self.inhibit(state, active.is_some());
         }
@@ -82,7 +84,7 @@ impl Evaluator {
                 tags: point.tags.clone(),
                 no_recoveries: self.alert.no_recoveries,
                 annotations: Annotations::default(),
-                gained_tags: out.gained_tags(point),
+                gained_tags: self.gained_tags(point),
             };
             out.effect(Effect::Restore {
                 topic: topic.clone(),

@@ -1,0 +1,86 @@
+//! `.expire()`: finds the groups that have had no data for some time, while others had.
+//!
+//! That time is measured by arrival, so a host that flushes its buffer makes no other look old.
+
+use model::{Duration, Group, Time};
+
+use crate::group::Groups;
+use crate::snapshot::codec::codec;
+
+/// A pause of all groups counts for at most the limit divided by this. So an outage ends no alert,
+/// and yet time passes between the points of slow series.
+const PAUSE_DIVISOR: i64 = 3;
+
+/// A search visits all groups, so the next one waits for the limit divided by this.
+const SEARCH_DIVISOR: i64 = 100;
+
+#[derive(Clone, Default)]
+pub(super) struct Expiry {
+    /// A clock that runs only while data arrives.
+    clock: Time,
+    /// The wall-clock time of the last data.
+    arrived: Time,
+    /// The time of `clock` at which to search for expired groups.
+    next_search: Time,
+    groups: Groups<Heard>,
+}
+
+codec!(Expiry { clock, arrived, next_search, groups });
+
+#[derive(Clone)]
+struct Heard {
+    /// [`Expiry::clock`] when the last data of the group arrived.
+    at: Time,
+    /// The time of its newest data, which is the same on all members.
+    newest: Time,
+}
+
+codec!(Heard { at, newest });
+
+impl Expiry {
+    /// Records data with this `time`, which has arrived `now`.
+    pub(super) fn note_data(&mut self, group: &Group, time: Time, now: Time, limit: Duration) {
+        let pause = now.since(self.arrived).clamp(Duration(0), Duration(limit.0 / PAUSE_DIVISOR));
+        self.clock = self.clock.plus(pause);
+        self.arrived = now;
+        let at = self.clock;
+        let heard = self.groups.entry(group, || Heard { at, newest: time });
+        *heard = Heard { at, newest: heard.newest.max(time) };
+    }
+
+    /// Starts the timer of a group, unless it is running.
+    pub(super) fn watch(&mut self, group: &Group, newest: Time) {
+        let at = self.clock;
+        self.groups.entry(group, || Heard { at, newest });
+    }
+
+    /// An edit may have shortened the limit.
+    pub(super) fn search_soon(&mut self) {
+        self.next_search = self.clock;
+    }
+
+    /// The wall-clock time at which to call [`Self::search`].
+    pub(super) fn due(&self) -> Option<Time> {
+        (self.groups.len() > 0 && self.clock >= self.next_search).then_some(self.arrived)
+    }
+
+    /// Returns the expired groups, each with the time of its newest data.
+    pub(super) fn search(&mut self, limit: Duration) -> Vec<(Group, Time)> {
+        let mut expired = Vec::new();
+        let mut oldest = self.clock;
+        for (group, heard) in self.groups.iter() {
+            if self.clock.since(heard.at) >= limit {
+                expired.push((group.clone(), heard.newest));
+            } else {
+                oldest = oldest.min(heard.at);
+            }
+        }
+        let earliest = self.clock.plus(Duration(limit.0 / SEARCH_DIVISOR));
+        self.next_search = oldest.plus(limit).max(earliest);
+        expired
+    }
+
+    pub(super) fn remove(&mut self, group: &Group) {
+        self.groups.remove(group);
+    }
+}

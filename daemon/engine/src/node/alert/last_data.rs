@@ -1,0 +1,47 @@
+//! The last data of an alert, by which it can end without any, or say since when it has had none.
+
+use model::{Duration, Str, Tags, Time};
+
+use crate::message::PointView;
+use crate::snapshot::codec::codec;
+
+/// An alert has no data once it has missed this many of its steps, and [`MIN_SILENCE`] has passed.
+const MISSED_STEPS: i64 = 3;
+const MIN_SILENCE: Duration = Duration::from_secs(300);
+
+#[derive(Clone)]
+pub(super) struct LastData {
+    /// Measurement.
+    pub(super) name: Str,
+    pub(super) tags: Tags,
+    pub(super) time: Time,
+    /// The wall-clock time at which it reached the node.
+    arrived: Time,
+    /// The time since the data before it.
+    step: Duration,
+}
+
+codec!(LastData { name, tags, time, arrived, step });
+
+impl LastData {
+    pub(super) fn new(PointView { name, tags, time, .. }: PointView<'_>, now: Time) -> Self {
+        Self { name: name.clone(), tags: tags.clone(), time, arrived: now, step: Duration(0) }
+    }
+
+    pub(super) fn update(&mut self, point: PointView<'_>, now: Time) {
+        if point.time > self.time {
+            self.step = point.time.since(self.time);
+        }
+        if !self.tags.is_equal(point.tags) {
+            self.tags = point.tags.clone();
+        }
+        self.time = point.time;
+        self.arrived = now;
+    }
+
+    /// The time of its arrival, if the next data is overdue.
+    pub(super) fn no_data_since(&self, now: Time) -> Option<Time> {
+        let usual = Duration(self.step.0.saturating_mul(MISSED_STEPS)).max(MIN_SILENCE);
+        (now.since(self.arrived) > usual).then_some(self.arrived)
+    }
+}

@@ -1,0 +1,114 @@
+//! Assembles the events of an alert node, and sends them to its topics.
+
+use std::sync::Arc;
+
+use alert::{Body, Data, Level, Position, Series, SeriesRow};
+use model::{Duration, Str, Tags};
+
+use super::{Evaluator, Subject};
+use crate::effect::Effect;
+use crate::graph::{Out, Sending};
+use crate::message::PointView;
+use crate::node::alert::states::AlertState;
+use crate::node::alert::text::EventData;
+
+impl Evaluator {
+    /// The tags that an alert gains if it begins with this point. They include those of the point,
+    /// unless each point raises an event of its own.
+    pub(super) fn gained_tags(&self, point: PointView<'_>) -> Tags {
+        let shared = self.shared_tags.iter().flat_map(|shared| shared.of(point.group));
+        let shared = shared.filter(|(name, _)| point.tags.get(name).is_none());
+        let own = point.tags.iter().filter(|(name, _)| {
+            self.rules.state_changes_only && point.group.tags().get(name).is_none()
+        });
+        shared.chain(own).cloned().collect()
+    }
+
+    /// The event for the current level. Errors in its templates are reported.
+    pub(super) fn body(
+        &self,
+        state: &mut AlertState,
+        duration: Duration,
+        of: Subject<'_>,
+        out: &mut Out<'_>,
+    ) -> Body {
+        let (body, errors) = self.render(state, duration, of);
+        for error in errors {
+            out.error(error);
+        }
+        body
+    }
+
+    /// Renders the templates and assembles the event.
+    pub(super) fn render(
+        &self,
+        state: &mut AlertState,
+        duration: Duration,
+        of: Subject<'_>,
+    ) -> (Body, Vec<String>) {
+        let PointView { name, tags, fields, time, .. } = of.point;
+        let level = state.history.level();
+        let group = state.texts.group.clone();
+        let mut errors = Vec::new();
+        let mut data = self.template_data(of.point, &group);
+        let id = self.templates.id(&data, &mut state.texts, &mut errors);
+        let event = EventData { id: &id, level, duration };
+        data.event = Some(event);
+        let message = self.templates.message(&data, event, &mut errors);
+        data.message = Some(&message);
+        let details = self.templates.details(&data, &mut errors);
+        let annotations = self.templates.annotations(&data, &mut errors);
+        let data = Data {
+            name: name.clone(),
+            task: self.task.clone(),
+            category: self.alert.category.clone(),
+            group,
+            tags: tags.clone(),
+            fields: fields.clone(),
+            recoverable: !self.alert.no_recoveries,
+            series: of
+                .batch
+                .map_or(Series::Point, |it| Series::Rows(Arc::new([SeriesRow::of_batch(it)]))),
+            annotations,
+            gained_tags: state.gained.clone(),
+        };
+        let source = self.source.clone();
+        let position = Position::default();
+        let quiet = false;
+        (
+            Body { id, message, details, time, duration, level, data, quiet, source, position },
+            errors,
+        )
+    }
+
+    /// Sends an event to the node's topics.
+    pub(super) fn raise(&mut self, mut body: Body, out: &mut Out<'_>) -> Arc<Body> {
+        if self.topics().next().is_some() {
+            body.position =
+                self.positions.get_or_insert_default().next(&body.id, body.time, out.now());
+        }
+        let body = Arc::new(body);
+        match &mut self.withheld {
+            Some(withheld) => _ = withheld.insert(body.id.clone(), Arc::clone(&body)),
+            None => self.topics().for_each(|topic| send(topic, &body, out)),
+        }
+        body
+    }
+
+    /// Sends the last event of the history to the topics that have another level.
+    pub(super) fn send_if_change(&self, body: &Arc<Body>, out: &mut Out<'_>) {
+        for topic in self.topics() {
+            let level = out.topic_state(topic, &body.id).map_or(Level::Ok, |state| state.level);
+            if level != body.level && !out.has_passed(topic, &body.id, body.time) {
+                send(topic, body, out);
+            }
+        }
+    }
+}
+
+fn send(topic: &Str, body: &Arc<Body>, out: &mut Out<'_>) {
+    // After a crash, the task has to handle points again whose events were already sent.
+    if out.sending() != Sending::Changes || !out.has_passed(topic, &body.id, body.time) {
+        out.effect(Effect::Raise { topic: topic.clone(), body: Arc::clone(body) });
+    }
+}

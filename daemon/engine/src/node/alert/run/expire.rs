@@ -1,0 +1,105 @@
+//! Ends the alerts of the groups that have expired.
+
+use alert::{Body, Details, HAS_ENDED, Level, TopicLevels};
+use model::{Duration, Fields, Group, Time};
+use rustc_hash::FxHashSet;
+
+use super::{AlertNode, Evaluator, Subject};
+use crate::graph::Out;
+use crate::message::PointView;
+use crate::node::alert::states::AlertState;
+
+impl AlertNode {
+    /// Restarts the timer of a group.
+    #[inline]
+    pub(super) fn note_data(&mut self, group: &Group, time: Time, out: &Out<'_>) {
+        if let Some(limit) = self.evaluator.alert.expire {
+            let expiry = self.expiry.get_or_insert_default();
+            expiry.note_data(group, out.plausible(time), out.now(), limit);
+        }
+    }
+
+    /// An edit may have added, changed or removed `.expire()`.
+    pub(super) fn adapt_expiry(&mut self) {
+        if self.evaluator.alert.expire.is_none() {
+            self.expiry = None;
+            return;
+        }
+        let expiry = self.expiry.get_or_insert_default();
+        expiry.search_soon();
+        for (group, tracked) in self.states.iter() {
+            expiry.watch(group, tracked.slot.as_ref().map_or(Time(0), |state| state.last.time));
+        }
+    }
+
+    /// Takes on the alerts that only the topics know, because the task has lost its state. Their
+    /// groups may never have data again.
+    pub(super) fn watch_orphans(&mut self, levels: &TopicLevels, out: &mut Out<'_>) {
+        let Self { states, evaluator, expiry: Some(expiry), .. } = self else { return };
+        let Some(example) = states.iter().next().map(|(group, _)| group.clone()) else { return };
+        let all = states.iter().filter_map(|(_, tracked)| tracked.slot.as_ref());
+        let known: FxHashSet<_> = all.map(|state| state.texts.group.clone()).collect();
+        for on in levels.of(&evaluator.source).iter().filter(|on| !known.contains(&on.group)) {
+            let Some(state) = out.topic_state(&on.topic, &on.id) else { continue };
+            let (name, tags) = (&state.origin.name, &state.origin.tags);
+            let group = &Group::of(example.dimensions(), name, tags);
+            if state.level != Level::Ok && group.id() == *on.group {
+                let fields = &Fields::empty();
+                states.of(
+                    PointView { name, group, tags, fields, time: state.time },
+                    evaluator,
+                    out,
+                );
+                expiry.watch(group, state.time);
+            }
+        }
+    }
+
+    /// Ends the alerts of the expired groups, and asks the task to forget these.
+    pub(super) fn expire(&mut self, out: &mut Out<'_>) {
+        let Self { states, evaluator, expiry: Some(expiry), .. } = self else { return };
+        let Some(limit) = evaluator.alert.expire else { return };
+        for (group, newest) in expiry.search(limit) {
+            let alerts = states.of_group(&group).filter_map(|tracked| tracked.slot.as_ref());
+            for last in alerts.map(|state| state.last.clone()).collect::<Vec<_>>() {
+                let point = PointView {
+                    name: &last.name,
+                    group: &group,
+                    tags: &last.tags,
+                    fields: &Fields::empty(),
+                    time: newest.plus(limit),
+                };
+                if let Some(state) = states.of(point, evaluator, out) {
+                    evaluator.end_expired(state, point, limit, out);
+                }
+            }
+            out.forget_group(group);
+        }
+    }
+}
+
+impl Evaluator {
+    fn end_expired(
+        &mut self,
+        state: &mut AlertState,
+        point: PointView<'_>,
+        limit: Duration,
+        out: &mut Out<'_>,
+    ) {
+        self.inhibit(state, false);
+        if state.history.published() == Level::Ok {
+            return;
+        }
+        let time = point.time.max(state.history.last());
+        state.history.step(&self.rules, time, Level::Ok);
+        let subject = Subject { point: PointView { time, ..point }, batch: None, is_late: false };
+        // The templates may fail without fields, and their texts are replaced.
+        let (mut body, _) = self.render(state, state.history.duration(time), subject);
+        body.message = format!("{}{HAS_ENDED}it has had no data for {limit}", body.id).into();
+        body.details = Details::of_plain(&body.message);
+        if let Some(sent) = self.topics().find_map(|topic| out.topic_state(topic, &body.id)) {
+            body.data.annotations = sent.origin.annotations;
+        }
+        self.raise(Body { quiet: self.alert.no_recoveries, ..body }, out);
+    }
+}

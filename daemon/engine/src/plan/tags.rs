@@ -1,0 +1,175 @@
+//! Where an alert gets its tags from, which ones it can have, and which ones its filters exclude.
+
+use std::collections::BTreeSet;
+
+use model::{Fields, Str, Tags, Time};
+use tick::ast::{BinaryOp, Expr, ExprKind};
+use tick::lambda::{Compiled, Env, Expected, FunctionState, PointScope};
+use tick::limit::Work;
+
+use super::{Plan, PlannedNode};
+use crate::group::Grouping;
+use crate::node::Edge;
+use crate::node::alert::Alert;
+use crate::node::from::FromDefinition;
+use crate::node::query::QueryDefinition;
+use crate::node::where_::Where;
+
+/// The labels of the nodes that pass on each point with all the tags that it is meant to have.
+const KEEP_TAGS: [&str; 21] = [
+    "alert",
+    "barrier",
+    "batch",
+    "changeDetect",
+    "default",
+    "delete",
+    "derivative",
+    "eval",
+    "from",
+    "http_out",
+    "http_post",
+    "log",
+    "query",
+    "sample",
+    "shift",
+    "sideload",
+    "state_count",
+    "state_duration",
+    "stream",
+    "union",
+    "where",
+];
+
+/// The functions whose results do not follow from the tags of one point.
+const UNPREDICTABLE: [&str; 6] = ["count", "now", "rand", "rate", "sigma", "spread"];
+
+/// The id of a node, and those of all nodes whose output it derives from.
+pub(crate) fn lineage(nodes: &[PlannedNode], id: usize) -> BTreeSet<usize> {
+    let mut found = BTreeSet::from([id]);
+    for node in nodes[..=id].iter().rev() {
+        if found.contains(&node.id) {
+            found.extend(&node.inputs);
+        }
+    }
+    found
+}
+
+/// Sets [`PlannedNode::observers`].
+pub(super) fn add_observers(nodes: &mut [PlannedNode]) {
+    let mut has_all_tags: Vec<bool> = Vec::with_capacity(nodes.len());
+    for node in &*nodes {
+        let relabels = node.kind.label == "groupby" && node.provides == Edge::Stream;
+        let keeps = relabels || KEEP_TAGS.contains(&node.kind.label);
+        has_all_tags.push(keeps && node.inputs.iter().all(|id| has_all_tags[*id]));
+    }
+    let mut observers = vec![BTreeSet::new(); nodes.len()];
+    for alert in nodes.iter().filter(|node| node.get::<Alert>().is_some()) {
+        let computing = lineage(nodes, alert.id).into_iter().filter(|id| !has_all_tags[*id]);
+        for input in computing.flat_map(|id| &nodes[id].inputs).filter(|id| has_all_tags[**id]) {
+            observers[*input].insert(alert.id);
+        }
+    }
+    for (node, alerts) in nodes.iter_mut().zip(observers).filter(|(_, alerts)| !alerts.is_empty()) {
+        node.observers = alerts.into_iter().collect();
+    }
+}
+
+impl Plan {
+    fn node_named(&self, name: &str) -> Option<&PlannedNode> {
+        self.nodes.iter().find(|node| *node.name == *name)
+    }
+
+    /// True if this alert node gets computed results, and observes the points behind them.
+    pub(crate) fn is_observer(&self, name: &str) -> bool {
+        let mut observers = self.nodes.iter().flat_map(|node| &*node.observers);
+        observers.any(|id| *self.nodes[*id].name == *name)
+    }
+
+    /// The tags of the last `groupBy` between the points that this alert node observes and itself.
+    pub(crate) fn regrouping(&self, name: &str) -> Option<Grouping> {
+        let alert = self.node_named(name).filter(|_| self.is_observer(name))?;
+        std::iter::successors(Some(alert), |node| Some(&self.nodes[*node.inputs.first()?]))
+            .take_while(|node| !node.observers.contains(&alert.id))
+            .find_map(|node| node.definition.grouping())
+            .filter(|grouping| matches!(grouping, Grouping::Tags(_)))
+    }
+
+    /// The names of all tags that its alerts in this topic can have, if the script tells. It does
+    /// for a query, which returns only the tags that it is grouped by.
+    pub fn possible_tags(&self, topic: &str) -> Option<BTreeSet<Str>> {
+        let raises = |node: &&PlannedNode| node.get().is_some_and(|it: &Alert| *it.topic == *topic);
+        let inputs = self.nodes.iter().filter(raises).flat_map(|alert| &alert.inputs);
+        let mut names: Option<BTreeSet<Str>> = None;
+        for node in inputs.flat_map(|id| lineage(&self.nodes, *id)).map(|id| &self.nodes[id]) {
+            if node.calls.sets_tags || matches!(node.kind.label, "combine" | "udf") {
+                return None;
+            }
+            if let Some(query) = node.get::<QueryDefinition>() {
+                names.get_or_insert_default().extend(query.tag_names()?);
+            }
+        }
+        names
+    }
+
+    /// True if no point with these tags passes the `where` conditions before the node.
+    fn filters_out(&self, id: usize, tags: &Tags) -> bool {
+        let mut is_out: Vec<bool> = Vec::with_capacity(id + 1);
+        for node in &self.nodes[..=id] {
+            let of_from = node.get::<FromDefinition>().and_then(|from| from.condition.as_ref());
+            let condition = of_from.or(node.get::<Where>().map(|node| &node.0));
+            let is_known = |name: &str| tags.get(name).is_some();
+            let gets_none = !node.inputs.is_empty() && node.inputs.iter().all(|id| is_out[*id]);
+            is_out.push(
+                gets_none || condition.is_some_and(|it| is_never_true(&it.expr, tags, &is_known)),
+            );
+        }
+        is_out[id]
+    }
+
+    /// Returns a test for the alerts of the `old` plan, by their node and tags. It is true for those
+    /// that this plan cannot reach: their node is gone, or a changed filter excludes their points.
+    pub fn out_of_reach(&self, old: &Self) -> impl Fn(&str, &Tags) -> bool + Send + Sync + use<> {
+        let predecessors = self.predecessors(old, false);
+        let (new, old) = (self.clone(), old.clone());
+        move |node, tags| {
+            let Some(node) = old.node_named(node) else { return false };
+            let successor = predecessors.iter().position(|id| *id == Some(node.id));
+            // If the old filters exclude them, too, a node has set these tags after the filters.
+            successor.is_none_or(|id| new.filters_out(id, tags) && !old.filters_out(node.id, tags))
+        }
+    }
+}
+
+/// True if the condition is false whatever the values of the names that are not known. A known name
+/// that is not in `tags` is missing, and counts as empty, as in the `match` of a handler.
+pub fn is_never_true(condition: &Expr, tags: &Tags, is_known: &dyn Fn(&str) -> bool) -> bool {
+    let is_false = |part: &Expr| is_never_true(part, tags, is_known);
+    match &condition.kind {
+        ExprKind::Lambda(inner) => is_false(inner),
+        ExprKind::Binary { op: BinaryOp::And, left, right, .. } => {
+            is_false(left) || is_false(right)
+        }
+        ExprKind::Binary { op: BinaryOp::Or, left, right, .. } => is_false(left) && is_false(right),
+        _ => evaluate(condition, tags, is_known) == Some(false),
+    }
+}
+
+fn evaluate(condition: &Expr, tags: &Tags, is_known: &dyn Fn(&str) -> bool) -> Option<bool> {
+    let lambda = tick::Lambda { expr: condition.clone().into() };
+    let is_unknown = |part: &Expr| match &part.kind {
+        ExprKind::Reference(name) => &**name == "time" || !is_known(name),
+        _ => false,
+    };
+    if lambda.calls(&UNPREDICTABLE) || condition.walk().any(is_unknown) {
+        return None;
+    }
+    let code = Compiled::new(&lambda, Expected::Bool).ok()?;
+    let zone = jiff::tz::TimeZone::UTC;
+    let env = Env { now: Time(0), zone: &zone, seed: 0, work: &Work::default() };
+    let test = |tags: &Tags| {
+        let scope = PointScope { fields: &Fields::empty(), tags, time: Time(0) };
+        code.test(&mut FunctionState::default(), &scope, &env).ok()
+    };
+    let or_empty = |name: &Str| (name.clone(), tags.get(name).cloned().unwrap_or_default());
+    test(tags).or_else(|| test(&code.references().iter().map(or_empty).collect()))
+}

@@ -1,0 +1,89 @@
+//! Finds the handlers that can never match the alerts of a task, because these lack a tag.
+
+use std::collections::BTreeSet;
+
+use alert::{ALERT_NAME, HandlerSpec};
+use engine::{Plan, is_never_true};
+use model::Tags;
+use tick::ast::ExprKind;
+
+use super::handlers::HandlerPlan;
+use super::tasks::TaskPlan;
+use crate::tasks::Tasks;
+
+/// One note for each such pair of a task and a handler, if one of the two changes.
+pub(super) fn notes(tasks: &Tasks, planned: &TaskPlan<'_>, handlers: &HandlerPlan) -> Vec<String> {
+    let all = [&handlers.puts[..], &handlers.unchanged].concat();
+    let pairs = [(planned.changed_tasks(), &all), (planned.unchanged_tasks(), &handlers.puts)];
+    let mut notes = Vec::new();
+    for (definitions, handlers) in pairs {
+        if handlers.iter().all(|handler| handler.matching.is_empty()) {
+            continue;
+        }
+        for task in definitions {
+            let Ok(plan) = tasks.runner.plan(&task) else { continue };
+            notes.extend(handlers.iter().filter_map(|handler| note(&task.id, &plan, handler)));
+        }
+    }
+    notes
+}
+
+fn note(task: &str, plan: &Plan, handler: &HandlerSpec) -> Option<String> {
+    let possible = plan.possible_tags(&handler.topic)?;
+    let condition = tick::parse_lambda(&handler.matching).ok()?.expr;
+    let tags: Tags = [(ALERT_NAME.into(), task.into())].into_iter().collect();
+    let is_for_other_tasks = is_never_true(&condition, &tags, &|name| name == ALERT_NAME);
+    if is_for_other_tasks || !is_never_true(&condition, &tags, &|name| !possible.contains(name)) {
+        return None;
+    }
+    let missing = condition.walk().filter_map(|part| match &part.kind {
+        ExprKind::Reference(name) if !possible.contains(name) && tags.get(name).is_none() => {
+            Some(format!("'{name}'"))
+        }
+        _ => None,
+    });
+    let missing = Vec::from_iter(missing.collect::<BTreeSet<_>>()).join(", ");
+    Some(format!(
+        "task {task}: handler {} of topic {} can never match its alerts, because a query returns \
+         only the tags that it is grouped by: add {missing} to groupBy",
+        handler.id, handler.topic
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use engine::{Definition, Functions};
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_handler_is_named_if_it_needs_a_tag_that_the_query_lacks() {
+        let script = "batch|query('SELECT v FROM d.r.m').groupBy('host')|alert().topic('t')";
+        let definition = Definition {
+            task_type: tick::TaskType::Batch,
+            vars: &BTreeMap::new(),
+            template: false,
+            functions: &Functions::new(),
+            deadman: None,
+        };
+        let plan = Plan::build(script, definition).unwrap();
+        for (matching, is_named) in [
+            (r#""team" == 'db'"#, true),
+            (r#"level() == CRITICAL AND "host" == 'a' AND isPresent("team")"#, true),
+            (r#""alertname" == 'cpu' AND "team" =~ /db/"#, true),
+            (r#""alertname" == 'other' AND "team" == 'db'"#, false),
+            (r#""team" == 'db' OR level() == CRITICAL"#, false),
+            (r#""team" != 'db' AND !isPresent("team")"#, false),
+            (r#""host" == 'a'"#, false),
+            ("", false),
+        ] {
+            let spec = json!({"id": "h", "topic": "t", "kind": "log", "match": matching});
+            let spec = HandlerSpec::from_json(spec.to_string().as_bytes()).unwrap();
+            let advises = note("cpu", &plan, &spec).map(|note| note.contains("add 'team' to"));
+            assert_eq!(advises, is_named.then_some(true), "{matching}");
+        }
+    }
+}
