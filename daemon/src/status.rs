@@ -1,5 +1,6 @@
-//! What a member reports about itself: its health check, the list of problems, and statistics.
+//! What a member reports about itself: its alerts, its health check, its problems, and statistics.
 
+pub(crate) mod alerts;
 pub(crate) mod check;
 pub(crate) mod problems;
 pub(crate) mod statistics;

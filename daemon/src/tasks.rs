@@ -16,6 +16,7 @@ pub(crate) mod host;
 pub(crate) mod inspect;
 pub(crate) mod link;
 pub(crate) mod live;
+pub(crate) mod live_alerts;
 pub(crate) mod load;
 pub(crate) mod loaded;
 pub(crate) mod managed;

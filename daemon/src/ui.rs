@@ -15,6 +15,7 @@ mod task_view;
 mod tasks_view;
 
 // Their parts
+mod actions;
 mod deliveries;
 mod filter;
 mod form;
@@ -24,7 +25,6 @@ mod layout;
 mod plot;
 mod routes;
 mod rows;
-mod snapshot;
 mod strip;
 mod text;
 

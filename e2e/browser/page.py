@@ -31,6 +31,7 @@ DB_1 = 'ui/alert?topic=servers&id=cpu/db-1'
 VIEWS = [
     'ui/alerts',
     'ui/alerts?tag=switch=sw-07&group=none',
+    'ui/alerts?state=pending',
     DB_1,
     'ui/new-silence?tag=switch=sw-07',
     'ui/new-silence',
@@ -94,7 +95,7 @@ def the_first_screen_of_a_phone_names_the_failed_switch(world, browser):
 def groups_and_filters_are_in_the_address(world, browser):
     page = browser.open(world.page('two'))
     page.locator('.group summary').first.click()
-    page.get_by_role('link', name='Show all 300 alerts').click()
+    page.get_by_role('link', name='Select all 300 alerts').click()
     page.get_by_role('link', name='Next').click()
     expect(page.get_by_role('navigation', name='Pages')).to_contain_text('51–100 of 300')
     page.get_by_label('Group by').select_option('tag:rack')
@@ -103,7 +104,7 @@ def groups_and_filters_are_in_the_address(world, browser):
     expect(page.locator('.group summary')).to_have_text([re.compile('9 CRITICAL.*rack=r1')])
     shared = browser.open(page.url.replace(world.page('two'), world.page('three')))
     expect(shared.locator('.group summary')).to_have_text([re.compile('9 CRITICAL.*rack=r1')])
-    for query, rows in [('show=warning', ['Disk of cache-1', 'Disk of web-3']), ('show=recovered', ['CPU of web-2'])]:
+    for query, rows in [('level=warning', ['Disk of cache-1', 'Disk of web-3']), ('state=recovered', ['CPU of web-2'])]:
         page.goto(world.page('one') + '?group=none&' + query)
         expect(page.locator('.row .title')).to_contain_text(rows)
         expect(page.locator('.row')).to_have_count(len(rows))
@@ -139,6 +140,7 @@ def an_alert_shows_its_day_its_values_its_notifications_and_its_dashboard(world,
 @test
 def a_task_is_a_graph_in_which_the_failing_node_stands_out(world, browser):
     page = browser.open(world.page('one') + 'ui/tasks', {**DESKTOP, 'height': 810})
+    expect(page.locator('.row').filter(has_text='ping').get_by_role('link', name='300 CRITICAL')).to_be_visible()
     page.get_by_role('link', name='requests').click()
     expect(page.locator('.node')).to_have_count(8)
     expect(page.locator('.node.critical, .node.warning')).to_have_text([re.compile(r'eval6.*errors')])
@@ -221,7 +223,7 @@ def a_flood_becomes_one_message(world, browser):
 
 
 @test
-def a_mail_about_the_flood_leads_to_an_alert_that_one_tap_acknowledges(world, browser):
+def a_mail_about_the_flood_leads_to_an_alert_or_to_all_and_one_tap_acknowledges_them(world, browser):
     mails = MailReceiver()
     settings = {'enabled': True, 'host': '127.0.0.1', 'port': mails.port, 'from': 'kapacitor@example.com'}
     world.members['one'].api('POST', '/config/smtp/', {'set': settings})
@@ -234,14 +236,27 @@ def a_mail_about_the_flood_leads_to_an_alert_that_one_tap_acknowledges(world, br
     page = browser.open('about:blank', {'width': 680, 'height': 580})
     page.set_content(mail['body'])
     browser.picture(page, 'mail')
+    group = page.get_by_role('link', name='Open or acknowledge').get_attribute('href')
     page = browser.open(page.get_by_role('link', name='app-003 is unreachable').get_attribute('href'), PHONE)
     is_on_first_screen(page.get_by_role('button', name='Acknowledge'))
     page.get_by_role('button', name='Acknowledge').tap()
-    expect(page.locator('#acknowledged')).to_contain_text('Acknowledged by')
+    expect(page.locator('#acknowledged')).to_contain_text('Acknowledged by anonymous (localhost)')
     other = browser.open(world.page('three') + 'ui/alerts?q=app-003', PHONE)
     expect(other.locator('.row')).to_contain_text('acknowledged by')
     page.get_by_role('button', name='Unacknowledge').tap()
     expect(page.locator('#acknowledged')).to_have_count(0)
+
+    page.goto(group)
+    button = page.get_by_role('button', name='Acknowledge 300 alerts', exact=True)
+    is_on_first_screen(button)
+    browser.picture(page, 'group-phone')
+    button.tap()
+    expect(page.locator('.group summary')).to_contain_text('300 acknowledged')
+    other.goto(world.page('three'))
+    expect(other.get_by_role('link', name='acknowledged 300')).to_be_visible()
+    expect(other.get_by_role('link', name='firing 3', exact=True)).to_be_visible()
+    page.get_by_role('button', name='Unacknowledge 300 alerts').tap()
+    expect(button).to_be_visible()
 
 
 @test
@@ -274,7 +289,7 @@ def two_clicks_silence_a_group_on_all_members(world, browser):
         expect(page.get_by_role('heading', level=1)).to_have_text('1 critical, 2 warnings')
         expect(page.get_by_role('link', name='silenced 300')).to_be_visible()
     page.get_by_role('link', name='Silences').tap()
-    page.get_by_role('button', name='End silence switch=sw-07').tap()
+    page.get_by_role('button', name='End silence task=ping switch=sw-07').tap()
     expect(page.locator('.row').first).to_contain_text('ENDED')
     expect(browser.open(world.page('one')).get_by_role('heading', level=1)).to_have_text(sample.HEADLINE)
 
@@ -379,8 +394,11 @@ def hostile_texts_stay_text(world, browser):
         )
     page.goto(world.page('one') + 'ui/task?id=evil')
     is_harmless()
-    page.goto(world.page('one') + '?task=evil&show=silenced&group=none')
+    page.goto(world.page('one') + '?task=evil&state=silenced&group=none')
     expect(page.locator('.row')).to_have_count(3)
+    page.get_by_text('End…').click()
+    page.get_by_role('button', name='End 3 alerts').click()
+    expect(page.get_by_role('link', name='recovered 3')).to_be_visible()
     # Even if markup got through, the content security policy would not let it run.
     page.evaluate("""() => { const script = document.createElement("script");
                              script.textContent = "window.ran = true"; document.body.append(script); }""")
@@ -435,9 +453,9 @@ def other_sites_can_link_but_not_submit_fetch_or_frame(world, browser):
         page.goto(site + 'kapacitor/')
         page.get_by_role('link', name='Silence switch=sw-07').click()
         page.get_by_role('button', name='Silence 300 alerts').click()
-        page.get_by_role('button', name='End silence switch=sw-07').click()
+        page.get_by_role('button', name='End silence task=ping switch=sw-07').click()
         expect(page).to_have_url(site + 'kapacitor/ui/silences')
-        expect(page.get_by_role('button', name='End silence switch=sw-07')).to_have_count(0)
+        expect(page.get_by_role('button', name='End silence task=ping switch=sw-07')).to_have_count(0)
         page.close()
 
 

@@ -2,6 +2,7 @@
 //! 0 success, 1 unknown command, 2 invalid command line, 3 failure, 4 invalid URL.
 
 mod ack;
+mod alerts;
 mod apply;
 mod backup;
 mod check;
@@ -49,7 +50,9 @@ pub static KAPACITOR: Tool = Tool {
         enable::ENABLE,
         enable::DISABLE,
         enable::RELOAD,
+        alerts::LIST,
         list::COMMAND,
+        alerts::DELETE,
         delete::COMMAND,
         show::TASK,
         show::TEMPLATE,

@@ -14,6 +14,7 @@ mod dates;
 mod environment;
 mod file;
 mod flags;
+mod selector;
 mod silence;
 mod table;
 mod terminal;

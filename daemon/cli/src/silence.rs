@@ -5,6 +5,7 @@ use notify::Silence;
 use crate::command::{Call, Command, CommandResult, FORMAT, Failure, Output};
 use crate::dates::{self, rfc822};
 use crate::flags::Flag;
+use crate::selector::{ALERT, LEVEL, TAG, TASK, TOPIC};
 use crate::table::left;
 
 pub(crate) const ADD: Command = Command {
@@ -13,10 +14,11 @@ pub(crate) const ADD: Command = Command {
     about: "Stops matching alerts from being sent for a while.\n\
             An alert must match all given options. In patterns, * matches any text and ? any character.",
     flags: &[
-        Flag::value("topic", "PATTERN", "match the alert's topic"),
-        Flag::value("task", "PATTERN", "match the task that raised the alert"),
-        Flag::value("alert", "PATTERN", "match the alert's ID"),
-        Flag::value("tag", "NAME=PATTERN", "match a tag of the alert; may be repeated"),
+        TOPIC,
+        TASK,
+        ALERT,
+        TAG,
+        LEVEL,
         Flag::value(
             "from",
             "TIME",
@@ -54,30 +56,18 @@ pub(crate) const END: Command = Command {
 };
 
 async fn add(call: Call) -> CommandResult {
-    // An empty pattern would match everything, and is probably an unset shell variable.
-    let text = |flag| match call.line.flag(flag) {
-        Some("") => Err(Failure::Usage(format!("-{flag} is empty"))),
-        given => Ok(given.unwrap_or_default().to_owned()),
-    };
-    let tag = |text: &str| match text.split_once('=') {
-        Some((name, pattern)) => Ok((name.to_owned(), pattern.to_owned())),
-        None => Err(Failure::Usage(format!("invalid tag {text:?}: expected NAME=PATTERN"))),
-    };
     let from = call.line.flag("from");
     let begin = from.map_or(Ok(dates::now()), |text| dates::later(text, &call.environment.zone))?;
     let during: Vec<String> = call.line.all("during").map(str::to_owned).collect();
     let length = call.line.flag("for").unwrap_or(if during.is_empty() { "1h" } else { "52w" });
     let silence = Silence {
         id: String::new(),
-        topic: text("topic")?,
-        task: text("task")?,
-        alert: text("alert")?,
-        tags: call.line.all("tag").map(tag).collect::<Result<_, _>>()?,
+        selector: call.selector()?,
         begin,
         end: begin.plus(dates::duration(length)?),
         during,
         author: call.environment.var("USER").unwrap_or_default().to_owned(),
-        comment: text("comment")?,
+        comment: call.line.flag("comment").unwrap_or_default().to_owned(),
     };
     silence.validate().map_err(|why| Failure::Usage(why.to_string()))?;
     if silence.end <= dates::now() {
@@ -85,7 +75,10 @@ async fn add(call: Call) -> CommandResult {
     }
     let added = call.client()?.add_silence(&silence).await?;
     let plural = if added.alerts == 1 { "" } else { "s" };
-    let note = format!("It matches {} alert{plural} now.\n", added.alerts);
+    let mut note = format!("It matches {} alert{plural} now.\n", added.alerts);
+    if silence.selector.matches_all() {
+        note += "It mutes all rules, so the heartbeat stops while it is active.\n";
+    }
     Ok(Output { out: added.id + "\n", note })
 }
 

@@ -11,6 +11,7 @@ mod error;
 mod request;
 mod resource;
 
+pub mod alerts;
 pub mod apply;
 pub mod backup;
 pub mod cluster;
@@ -23,7 +24,6 @@ pub mod problem;
 pub mod recording;
 pub mod server;
 pub mod service_test;
-pub mod silence;
 pub mod task;
 pub mod topic;
 pub mod vars;

@@ -1,7 +1,6 @@
 //! `/alerts/topics`: topics, their events and their handlers.
 
 use alert::{HandlerSpec, Level};
-use reqwest::Method;
 use serde::{Deserialize, Serialize};
 
 use crate::{Client, Error};
@@ -48,12 +47,6 @@ impl Client {
     /// The events of a topic whose level is at least `min`.
     pub async fn events(&self, topic: &str, min: Level) -> Result<Vec<TopicEvent>, Error> {
         self.get_list(&["alerts", "topics", topic, "events"], &[("min-level", min.name())]).await
-    }
-
-    /// Ends the alerts whose ids and topics match, with the patterns of silences. Returns their ids.
-    pub async fn end_alerts(&self, alert: &str, topic: &str) -> Result<Vec<String>, Error> {
-        let query = [("alert", alert), ("topic", topic)];
-        self.call(Method::DELETE, &["alerts"], &query, None).await?.decode_list("ended")
     }
 
     /// The handlers of a topic whose ids match a glob pattern, sorted by id. An unknown topic has none.

@@ -440,7 +440,7 @@ pub(crate) trait RunningNode: Send {
     }
 
     /// For `alert`: the alerts that wait because of `.for()`.
-    fn pending_alerts(&self) -> Vec<alert::PendingAlert> {
+    fn pending_alerts(&self, _now: Time) -> Vec<alert::PendingAlert> {
         Vec::new()
     }
 

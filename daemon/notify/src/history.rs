@@ -12,7 +12,9 @@ use model::{Str, Time, Value};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use crate::silence::{fits, time};
+use crate::Selector;
+use crate::selector::Subject;
+use crate::silence::time;
 
 /// Maximum size of a stored message, in bytes.
 const MAX_MESSAGE: usize = 2 << 10;
@@ -160,10 +162,10 @@ impl AlertRecord {
             task: data.task.clone(),
             message: head(&body.message, MAX_MESSAGE),
             tags: data
-                .tags
+                .alert_tags()
                 .iter()
                 .take_while(|(name, value)| fit_in(&mut tags, name, value))
-                .cloned()
+                .map(|(name, value)| (name.clone(), value.clone()))
                 .collect(),
             fields: data
                 .fields
@@ -230,7 +232,7 @@ fn json_of(value: &Value) -> Json {
     }
 }
 
-/// Selects alerts. Patterns have the syntax of silences.
+/// Selects alerts of a time range.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct HistoryQuery {
     /// Raised at or after this time.
@@ -239,16 +241,7 @@ pub struct HistoryQuery {
     /// Raised at or before this time.
     #[serde(with = "time")]
     pub until: Time,
-    /// Pattern of topics.
-    pub topic: String,
-    /// Pattern of tasks.
-    pub task: String,
-    /// Pattern of ids.
-    pub alert: String,
-    /// Patterns of tags.
-    pub tags: BTreeMap<String, String>,
-    /// Only alerts of this level.
-    pub level: Option<Level>,
+    pub selector: Selector,
     /// Leaves out alerts that repeat the previous level of their id.
     pub changes_only: bool,
     /// The maximum number of alerts; the newest are kept.
@@ -259,14 +252,11 @@ impl HistoryQuery {
     /// True if the record matches, ignoring the time range.
     pub fn matches(&self, record: &AlertRecord) -> bool {
         let mut steps = MAX_STEPS;
-        let mut fits = |pattern: &str, text: &str| fits(pattern, text, &mut steps);
-        self.level.is_none_or(|level| level == record.level)
-            && fits(&self.task, &record.task)
-            && fits(&self.alert, &record.id)
-            && record.deliveries.iter().any(|delivery| fits(&self.topic, &delivery.topic))
-            && self.tags.iter().all(|(name, pattern)| {
-                record.tags.get(name.as_str()).is_some_and(|text| fits(pattern, text))
-            })
+        let AlertRecord { task, id, level, tags, deliveries, .. } = record;
+        let tag = &|name: &str| tags.get(name);
+        deliveries.iter().any(|DeliveryRecord { topic, .. }| {
+            self.selector.matches(Subject { topic, task, id, level: *level, tag }, &mut steps)
+        })
     }
 }
 
@@ -382,19 +372,22 @@ mod tests {
 
     #[test]
     fn a_query_selects_by_what_it_names_and_keeps_the_newest() {
-        let tag = |name: &str, pattern: &str| [(name.to_owned(), pattern.to_owned())].into();
+        let with = |parameters: &[(&str, &str)]| {
+            let selector = Selector::parse(parameters.iter().copied()).expect("valid");
+            HistoryQuery { selector, ..query() }
+        };
         let at = |second: i64| Time(second * 1_000_000_000);
         for (query, expect) in [
             (query(), vec![1, 2, 3]),
             (HistoryQuery { since: at(2), ..query() }, vec![2, 3]),
             (HistoryQuery { until: at(2), ..query() }, vec![1, 2]),
             (HistoryQuery { limit: 1, ..query() }, vec![3]),
-            (HistoryQuery { topic: "c*".into(), task: "al".into(), ..query() }, vec![1, 2, 3]),
-            (HistoryQuery { topic: "mem".into(), ..query() }, vec![]),
-            (HistoryQuery { alert: "kiln:*".into(), ..query() }, vec![1, 2, 3]),
-            (HistoryQuery { tags: tag("bay", "?"), ..query() }, vec![1, 2, 3]),
-            (HistoryQuery { tags: tag("host", "*"), ..query() }, vec![]),
-            (HistoryQuery { level: Some(Level::Warning), ..query() }, vec![]),
+            (with(&[("topic", "c*"), ("task", "al")]), vec![1, 2, 3]),
+            (with(&[("topic", "mem")]), vec![]),
+            (with(&[("alert", "kiln:*")]), vec![1, 2, 3]),
+            (with(&[("tag", "bay=?"), ("tag", "alertname=al")]), vec![1, 2, 3]),
+            (with(&[("tag", "host=*")]), vec![]),
+            (with(&[("level", "warning")]), vec![]),
         ] {
             let records: Vec<_> = (1..=3).map(|n| record(n, &[("a", Waiting, n)])).collect();
             let times: Vec<i64> = found(&query, &records).into_iter().map(|(at, _)| at).collect();
@@ -427,7 +420,7 @@ mod tests {
             [("a".into(), "b".into()), ("long".into(), long.into())].into_iter().collect();
         let deliveries = record(1, &[("a", Sent, 2)]).deliveries;
         let record = AlertRecord::new(&body, deliveries);
-        assert_eq!((record.message.len(), record.tags.len()), (MAX_MESSAGE, 1));
+        assert_eq!((record.message.len(), record.tags.len()), (MAX_MESSAGE, 2));
         let json = serde_json::to_string(&record).expect("plain data");
         assert_eq!(serde_json::from_str::<AlertRecord>(&json).expect("read"), record);
     }

@@ -23,6 +23,9 @@ mod handlers;
 mod matching;
 mod policy;
 
+// Which alerts a silence, a query or a command is about.
+mod selector;
+
 // Stage 1
 mod route;
 
@@ -55,5 +58,6 @@ pub use publish::{CollectedEvent, Publisher, Unpublished};
 pub use receiver::keeps_incidents;
 pub use reporter::{Facts, Message, Reporter, ReporterOutput, SavedAlert, WaitReason};
 pub use route::{Route, Verdict, is_unrouted, route};
+pub use selector::{InvalidSelector, Selector};
 pub use silence::release::{Release, ReleaseReason, release};
 pub use silence::{InvalidSilence, Silence, Silences};

@@ -252,6 +252,13 @@ impl Reporter {
         self.groups.get(&key).map(Group::differences).unwrap_or_default()
     }
 
+    /// The topic and the alerts of the `group-by` group whose messages have this id.
+    pub fn group_alerts(&self, id: &str) -> Option<(Str, BTreeSet<Str>)> {
+        let group = self.groups.values().find(|group| group.key.is_some() && *group.id == *id)?;
+        let ids = group.candidates.keys().chain(group.gone().map(|alert| &alert.id));
+        Some((group.handler.topic.clone(), ids.cloned().collect()))
+    }
+
     pub fn report(&self, key: GroupKey) -> Option<&Report> {
         self.groups.get(&key)?.report.as_ref()
     }

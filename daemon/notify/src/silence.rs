@@ -6,32 +6,26 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
 
-use alert::{Body, CurrentAlert, Event, Level, Topics};
-use model::{Str, Tags, Time};
+use alert::{Body, Event, Level};
+use model::{Str, Time};
 use serde::{Deserialize, Serialize};
 
-use crate::{Calendar, InvalidPeriod};
+use crate::selector::Subject;
+use crate::{Calendar, InvalidPeriod, InvalidSelector, Selector};
 
-/// Maximum size of each string in a silence, in bytes.
+/// Maximum size of the id, the author and the comment, in bytes.
 const MAX_TEXT: usize = 1_000;
 
 /// Maximum number of character comparisons per alert, for all silences together. Beyond it, the
 /// remaining silences do not match.
 const MAX_STEPS: usize = 1 << 20;
 
-/// In patterns, `*` matches any text and `?` any character. An empty pattern matches everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Silence {
     pub id: String,
-    /// Pattern of topics.
-    pub topic: String,
-    /// Pattern of tasks.
-    pub task: String,
-    /// Pattern of alert ids.
-    pub alert: String,
-    /// Patterns by tag name. The alert must match all of them.
-    pub tags: BTreeMap<String, String>,
+    #[serde(flatten)]
+    pub selector: Selector,
     #[serde(with = "time")]
     pub begin: Time,
     #[serde(with = "time")]
@@ -45,12 +39,10 @@ pub struct Silence {
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSilence {
-    /// Matching all alerts must be requested explicitly.
-    #[error("a silence needs a topic, task, alert or tag; topic \"*\" silences everything")]
-    MatchesAll,
-    /// Often caused by an unset shell variable.
-    #[error("tag {0:?} has no value; use * to match any value")]
-    NoValue(String),
+    #[error(transparent)]
+    Selector(#[from] InvalidSelector),
+    #[error("recoveries cannot be silenced by themselves: use the level INFO, WARNING or CRITICAL")]
+    Recoveries,
     #[error("the end of a silence must be after its beginning")]
     Times,
     #[error("{0} is longer than {MAX_TEXT} bytes")]
@@ -61,18 +53,13 @@ pub enum InvalidSilence {
 
 impl Silence {
     pub fn validate(&self) -> Result<(), InvalidSilence> {
-        let tags = || self.tags.iter().flat_map(|(name, pattern)| [name, pattern]);
-        let texts = [("topic", &self.topic), ("task", &self.task), ("alert", &self.alert)];
-        let others = [("id", &self.id), ("author", &self.author), ("comment", &self.comment)];
-        let all = texts.into_iter().chain(others).chain(tags().map(|text| ("a tag", text)));
-        if let Some((what, _)) = all.into_iter().find(|(_, text)| text.len() > MAX_TEXT) {
+        self.selector.validate()?;
+        if self.selector.level == Some(Level::Ok) {
+            return Err(InvalidSilence::Recoveries);
+        }
+        let texts = [("id", &self.id), ("author", &self.author), ("comment", &self.comment)];
+        if let Some((what, _)) = texts.into_iter().find(|(_, text)| text.len() > MAX_TEXT) {
             return Err(InvalidSilence::TooLong(what));
-        }
-        if texts.iter().all(|(_, text)| text.is_empty()) && self.tags.is_empty() {
-            return Err(InvalidSilence::MatchesAll);
-        }
-        if let Some((name, _)) = self.tags.iter().find(|(_, pattern)| pattern.is_empty()) {
-            return Err(InvalidSilence::NoValue(name.clone()));
         }
         if self.end <= self.begin {
             return Err(InvalidSilence::Times);
@@ -81,18 +68,9 @@ impl Silence {
         Ok(())
     }
 
-    /// The number of firing alerts that it matches.
-    pub fn count(&self, topics: &Topics) -> usize {
-        let mut matches = self.matcher();
-        topics.alerts(Level::Info).filter(|alert| matches(alert)).count()
-    }
-
-    /// Returns a test for the alerts that it matches. All calls share one limit on their work.
-    pub fn matcher(&self) -> impl FnMut(&CurrentAlert) -> bool {
-        let mut steps = 16 * MAX_STEPS;
-        move |CurrentAlert { topic, id, origin, .. }| {
-            self.matches(topic, &origin.task, id, [&origin.tags, &origin.gained_tags], &mut steps)
-        }
+    /// True if it is active, and matches all alerts.
+    pub fn mutes_all(&self, now: Time) -> bool {
+        self.selector.matches_all() && self.is_active(now)
     }
 
     /// True from its beginning until its end, within its periods.
@@ -119,34 +97,12 @@ impl Silence {
         let range = period.start.max(self.begin)..period.end.min(self.end);
         (range.start <= now && !range.is_empty()).then_some(range)
     }
-
-    fn matches(
-        &self,
-        topic: &str,
-        task: &str,
-        id: &str,
-        tags: [&Tags; 2],
-        steps: &mut usize,
-    ) -> bool {
-        fits(&self.topic, topic, steps)
-            && fits(&self.task, task, steps)
-            && fits(&self.alert, id, steps)
-            && self.tags.iter().all(|(name, pattern)| {
-                let text = tags.iter().find_map(|tags| tags.get(name));
-                text.is_some_and(|text| fits(pattern, text, steps))
-            })
-    }
 }
 
 /// The patterns, in one line.
 impl fmt::Display for Silence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let given = [("topic", &self.topic), ("task", &self.task), ("alert", &self.alert)];
-        let given = given.into_iter().filter(|(_, pattern)| !pattern.is_empty());
-        let tags = self.tags.iter().map(|(name, pattern)| (name.as_str(), pattern));
-        for (n, (name, pattern)) in given.chain(tags).enumerate() {
-            write!(f, "{}{name}={pattern}", if n == 0 { "" } else { " " })?;
-        }
+        write!(f, "{}", self.selector)?;
         self.during.iter().try_for_each(|period| write!(f, " during '{period}'"))
     }
 }
@@ -201,55 +157,16 @@ impl Silences {
     /// For each silence that matches an event, the last time range in which it has held.
     fn ranges_for(&self, event: &Event, now: Time) -> impl Iterator<Item = Range<Time>> {
         let mut steps = MAX_STEPS;
-        let Body { id, data, .. } = &*event.body;
+        let Body { id, level, data, .. } = &*event.body;
+        // Otherwise a receiver would get the recovery of an alert that it never had.
+        let level = if *level == Level::Ok { event.previous } else { *level };
         let matching = self.0.values().filter(move |(silence, _)| {
-            silence.matches(
-                &event.topic,
-                &data.task,
-                id,
-                [&data.tags, &data.gained_tags],
-                &mut steps,
-            )
+            let tag = &|name: &str| data.alert_tags().get(name);
+            let alert = Subject { topic: &event.topic, task: &data.task, id, level, tag };
+            silence.selector.matches(alert, &mut steps)
         });
         matching.filter_map(move |(silence, calendar)| silence.latest(calendar, now))
     }
-}
-
-/// True if the whole `text` matches the pattern, or the pattern is empty. False if `steps` run out.
-pub(crate) fn fits(pattern: &str, text: &str, steps: &mut usize) -> bool {
-    if pattern.is_empty() {
-        return true;
-    }
-    let mut pattern = pattern.chars();
-    let mut text = text.chars();
-    // The backtracking point: the pattern after the last `*`, and the text that it has not
-    // consumed.
-    let mut star = None;
-    while let Some(left) = steps.checked_sub(1) {
-        *steps = left;
-        let mut next = pattern.clone();
-        let mut rest = text.clone();
-        match (next.next(), rest.next()) {
-            (None, None) => return true,
-            (Some('*'), _) => {
-                star = Some((next.clone(), text.clone()));
-                pattern = next;
-            }
-            (Some(wanted), Some(c)) if wanted == '?' || wanted == c => {
-                pattern = next;
-                text = rest;
-            }
-            _ => {
-                let Some((after, untaken)) = &mut star else { return false };
-                if untaken.next().is_none() {
-                    return false;
-                }
-                pattern = after.clone();
-                text = untaken.clone();
-            }
-        }
-    }
-    false
 }
 
 #[cfg(test)]
@@ -273,7 +190,7 @@ mod tests {
             (r#""topic": "cpu""#, true),
             (r#""topic": "c*", "task": "al", "alert": "?:/*[2]""#, true),
             (r#""topic": "cpu", "task": "other""#, false),
-            (r#""tags": {"bay": "a", "dc": "n*"}"#, true),
+            (r#""tags": {"bay": "a", "dc": "n*", "alertname": "al"}"#, true),
             (r#""tags": {"bay": "[ab]"}"#, false),
             (r#""tags": {"bay": "a", "host": "*"}"#, false),
         ] {
@@ -293,39 +210,19 @@ mod tests {
     }
 
     #[test]
-    fn only_stars_and_question_marks_stand_for_something_else() {
-        for (pattern, text, expect) in [
-            ("", "any", true),
-            ("*", "", true),
-            ("?", "", false),
-            ("disk [web1]", "disk [web1]", true),
-            ("D:\\", "D:\\", true),
-            ("/var/*/log", "/var/lib/a/log", true),
-            ("a*b*c", "a1b2bc3c", true),
-            ("a*b*c", "a1b2c3", false),
-            ("*?é", "éé", true),
+    fn a_silence_of_a_level_also_covers_the_recovery_from_it() {
+        let mut silences = Silences::default();
+        let silence = silence(r#""level": "WARNING""#);
+        let now = silence.begin;
+        silences.put(&"s".into(), silence);
+        for (previous, level, expect) in [
+            (Level::Ok, Level::Warning, true),
+            (Level::Warning, Level::Ok, true),
+            (Level::Warning, Level::Critical, false),
+            (Level::Critical, Level::Ok, false),
         ] {
-            assert_eq!(fits(pattern, text, &mut { MAX_STEPS }), expect, "{pattern} {text}");
-        }
-    }
-
-    #[test]
-    fn a_silence_counts_the_alerts_that_it_is_about_now() {
-        let mut topics = Topics::new(true);
-        for (topic, id, level) in [
-            ("cpu", "a", Level::Critical),
-            ("cpu", "b", Level::Info),
-            ("cpu", "c", Level::Ok),
-            ("disk", "a", Level::Critical),
-        ] {
-            topics.collect(event(topic, id, level, 5));
-        }
-        for (json, expect) in [
-            (r#""topic": "cpu""#, 2),
-            (r#""topic": "*", "alert": "a""#, 2),
-            (r#""tags": {"bya": "a"}"#, 0),
-        ] {
-            assert_eq!(silence(json).count(&topics), expect, "{json}");
+            let event = Event { previous, ..event("t", "a", level, 5) };
+            assert_eq!(silences.active_until(&event, now).is_some(), expect, "{previous} {level}");
         }
     }
 
@@ -349,8 +246,12 @@ mod tests {
     fn a_silence_says_what_it_silences_and_for_how_long() {
         let long = "x".repeat(MAX_TEXT + 1);
         for (json, expect) in [
-            (r#""comment": "c""#.to_owned(), InvalidSilence::MatchesAll),
-            (r#""tags": {"host": ""}"#.to_owned(), InvalidSilence::NoValue("host".to_owned())),
+            (r#""comment": "c""#.to_owned(), InvalidSelector::Missing.into()),
+            (r#""level": "OK""#.to_owned(), InvalidSilence::Recoveries),
+            (
+                r#""tags": {"host": ""}"#.to_owned(),
+                InvalidSelector::NoValue("tag \"host\"".to_owned()).into(),
+            ),
             (format!(r#""topic": "t", "comment": "{long}""#), InvalidSilence::TooLong("comment")),
         ] {
             assert_eq!(silence(&json).validate(), Err(expect), "{json}");

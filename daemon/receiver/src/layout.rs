@@ -215,10 +215,14 @@ impl<'a> Page<'a> {
         let shared: Vec<String> = shared.take(MAX_LINKED_TAGS).collect();
         let open = match group.key {
             Some(_) => {
-                let all = self.url("alerts", &selection);
+                let open = if is_on {
+                    ("Open or acknowledge", self.url("alerts", &[("alert", &body.id)]))
+                } else {
+                    ("Show all", self.url("alerts", &selection))
+                };
                 // The key alone would also silence the alerts of other handlers.
                 selection.extend(shared.iter().map(|tag| ("tag", tag.as_str())));
-                ("Show all", all)
+                open
             }
             None => {
                 selection.push(("alert", &body.id));
@@ -281,7 +285,10 @@ mod tests {
             page.actions(&sample::body(), &group).into_iter().filter_map(|it| it.url).collect();
         assert_eq!(
             urls,
-            ["http://k/ui/alerts?topic=t", "http://k/ui/new-silence?topic=t&tag=bay%3Da"]
+            [
+                "http://k/ui/alerts?alert=kiln%3Abay%3Da",
+                "http://k/ui/new-silence?topic=t&tag=bay%3Da"
+            ]
         );
     }
 

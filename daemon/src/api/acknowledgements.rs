@@ -1,20 +1,24 @@
 //! `/acknowledgements`: who has taken which alert. All members share them.
 
+use std::collections::BTreeSet;
+
 use axum::body::Bytes;
-use axum::extract::{Extension, Path};
+use axum::extract::Extension;
 use member::{Command, Member};
 use model::Str;
-use notify::Acknowledgement;
+use notify::{Acknowledgement, Selector};
 use rpc::SpecKey;
 use serde::Deserialize;
 use serde_json::json;
+use tokio::sync::Mutex;
 
 use super::AppState;
 use super::login::about;
-use super::request::read;
-use super::response::{ApiError, ApiResult, no_content, ok};
+use super::request::{Params, read};
+use super::response::{ApiError, ApiResult, ok};
 use crate::access::auth::permissions::{Caller, Needs};
 use crate::app::App;
+use crate::status::alerts::{AlertSnapshot, Selection};
 use crate::system::clock;
 
 /// Maximum size of the author and of the comment, in bytes.
@@ -30,14 +34,18 @@ const MAX_TOTAL_BYTES_WITH_API: usize = 3 << 20;
 /// What an entry counts as without its id and its value.
 const ENTRY_BYTES: usize = 128;
 
+/// Concurrent requests would each find the same room free.
+static ADDING: Mutex<()> = Mutex::const_new(());
+
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct NewAcknowledgement {
-    pub(crate) alert: Str,
+struct NewAcknowledgement {
+    #[serde(flatten)]
+    selector: Selector,
     #[serde(default)]
-    pub(crate) author: String,
+    author: String,
     #[serde(default)]
-    pub(crate) comment: String,
+    comment: String,
 }
 
 /// `GET /acknowledgements`
@@ -49,51 +57,69 @@ pub(super) async fn list(app: AppState) -> ApiResult {
 
 /// `POST /acknowledgements`
 pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
-    let acknowledgement = add(&app, &caller, read(&body)?).await?;
-    Ok(about(&acknowledgement.alert, ok(&acknowledgement)))
-}
-
-/// `DELETE /acknowledgements/ID`: succeeds even if there is none.
-pub(super) async fn delete(app: AppState, Path(alert): Path<Str>) -> ApiResult {
-    remove(&app, alert).await?;
-    Ok(no_content())
-}
-
-/// Acknowledges an alert that is on, in all of its topics.
-pub(crate) async fn add(
-    app: &App,
-    caller: &Caller,
-    new: NewAcknowledgement,
-) -> ApiResult<Acknowledgement> {
-    if new.author.len().max(new.comment.len()) > MAX_TEXT {
+    let NewAcknowledgement { selector, author, comment } = read(&body)?;
+    if author.len().max(comment.len()) > MAX_TEXT {
         return Err(ApiError::bad(format!(
             "the author and the comment may have at most {MAX_TEXT} bytes each"
         )));
     }
-    let id = new.alert.clone();
-    let look = move |member: &Member| {
-        (Acknowledgement::of(&member.topics(), &id, clock::now()), total_bytes(member))
+    let added = add(&app, &caller, select(&app, &selector).await?, &author, &comment).await?;
+    Ok(about(&selector.to_string(), ok(&json!({"acknowledgements": added}))))
+}
+
+/// `DELETE /acknowledgements?SELECTOR`
+pub(super) async fn delete(app: AppState, params: Params) -> ApiResult {
+    let selector = params.selector(&[])?;
+    let withdrawn = remove(&app, select(&app, &selector).await?).await?;
+    Ok(about(&selector.to_string(), ok(&json!({"withdrawn": withdrawn}))))
+}
+
+/// The ids of the selected alerts that are on.
+async fn select(app: &App, selector: &Selector) -> ApiResult<BTreeSet<Str>> {
+    selector.validate().map_err(ApiError::bad)?;
+    let selection = Selection::resolve(app, selector).await?;
+    let snapshot = AlertSnapshot::take(app).await?;
+    let found = tokio::task::block_in_place(|| snapshot.matching(selection.matcher()));
+    Ok(found.iter().map(|listed| listed.alert.id.clone()).collect())
+}
+
+/// Acknowledges those of the alerts that are on, in all of their topics. If there is no room for
+/// all of them, it acknowledges none.
+pub(crate) async fn add(
+    app: &App,
+    caller: &Caller,
+    ids: BTreeSet<Str>,
+    claimed_author: &str,
+    comment: &str,
+) -> ApiResult<Vec<Acknowledgement>> {
+    let limit = if caller.has(Needs::Api) { MAX_TOTAL_BYTES_WITH_API } else { MAX_TOTAL_BYTES };
+    let too_many = || {
+        ApiError::bad("too many alerts would be acknowledged in one day: use a silence for a flood")
     };
-    let (found, total) = app.member.look(look).await?;
-    let not_on = || {
-        format!(
-            "no alert with the ID {:?} is on: `kapacitor show-topic TOPIC` lists the IDs",
-            new.alert
-        )
-    };
-    let found = found.ok_or_else(|| ApiError::missing(not_on()))?;
-    if total >= if caller.has(Needs::Api) { MAX_TOTAL_BYTES_WITH_API } else { MAX_TOTAL_BYTES } {
-        return Err(ApiError::bad(
-            "too many alerts were acknowledged in the last day: use a silence for a flood",
-        ));
+    if ids.len() * ENTRY_BYTES > limit {
+        return Err(too_many());
     }
-    let author = caller.author_claiming(&new.author).into();
-    let acknowledgement = Acknowledgement { author, comment: new.comment.into(), ..found };
-    let value = json!(acknowledgement).to_string().into();
-    app.member
-        .command(Command::Share(vec![(SpecKey::Acknowledgement { alert: new.alert }, Some(value))]))
-        .await?;
-    Ok(acknowledgement)
+    let _turn = ADDING.lock().await;
+    let look = move |member: &Member| {
+        let (topics, now) = (member.topics(), clock::now());
+        let found = ids.iter().filter_map(|id| Acknowledgement::of(&topics, id, now));
+        (found.collect::<Vec<_>>(), total_bytes(member))
+    };
+    let (mut added, mut total) = app.member.look(look).await?;
+    let mut entries = Vec::new();
+    for acknowledgement in &mut added {
+        acknowledgement.author = caller.author_claiming(claimed_author).into();
+        acknowledgement.comment = comment.into();
+        let alert = acknowledgement.alert.clone();
+        let value = json!(acknowledgement).to_string();
+        total += ENTRY_BYTES + alert.len() + value.len();
+        if total > limit {
+            return Err(too_many());
+        }
+        entries.push((SpecKey::Acknowledgement { alert }, Some(value.into())));
+    }
+    app.member.command(Command::Share(entries)).await?;
+    Ok(added)
 }
 
 fn total_bytes(member: &Member) -> usize {
@@ -106,7 +132,13 @@ fn total_bytes(member: &Member) -> usize {
     sizes.sum()
 }
 
-pub(crate) async fn remove(app: &App, alert: Str) -> ApiResult<()> {
-    app.member.command(Command::Share(vec![(SpecKey::Acknowledgement { alert }, None)])).await?;
-    Ok(())
+/// Returns the ids of those alerts that were acknowledged.
+pub(crate) async fn remove(app: &App, ids: BTreeSet<Str>) -> ApiResult<Vec<Str>> {
+    let look = |member: &Member| {
+        ids.into_iter().filter(|id| member.acknowledgements().get(id).is_some()).collect()
+    };
+    let ids: Vec<Str> = app.member.look(look).await?;
+    let deletions = ids.iter().cloned().map(|alert| (SpecKey::Acknowledgement { alert }, None));
+    app.member.command(Command::Share(deletions.collect())).await?;
+    Ok(ids)
 }

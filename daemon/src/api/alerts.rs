@@ -1,9 +1,9 @@
-//! Ends alerts on request, in all of their topics and on all members.
+//! `/alerts`: lists the current alerts, and ends them in all of their topics and on all members.
 
-use alert::CurrentAlert;
+use alert::{CurrentAlert, head};
 use axum::extract::{Extension, Path};
+use client::alerts::{Alert, AlertList, AlertState};
 use model::Str;
-use notify::Silence;
 use serde_json::json;
 
 use super::AppState;
@@ -11,23 +11,68 @@ use super::request::Params;
 use super::response::{ApiError, ApiResult, no_content, ok};
 use super::routes::{Route, route};
 use crate::access::auth::permissions::Caller;
-use crate::access::auth::permissions::Needs::Api;
+use crate::access::auth::permissions::Needs::{Api, Read};
 use crate::app::App;
+use crate::status::alerts::{AlertSnapshot, ListedAlert, Selection};
+
+/// Maximum size of a listed message, in bytes.
+const MAX_MESSAGE: usize = 2 << 10;
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
+        route("GET /alerts", Read, list),
         route("DELETE /alerts", Api, end_matching),
         route("DELETE /alerts/topics/{topic}/events/{*id}", Api, end_event),
     ]
 }
 
-/// `alert` and `topic` are patterns, as in a silence. An empty `alert` matches only the empty id.
+async fn list(app: AppState, params: Params) -> ApiResult {
+    let selector = params.selector(&["state"])?;
+    let wanted = parse_state(&params)?;
+    let is_wanted = |state| wanted.map_or(state != AlertState::Recovered, |wanted| wanted == state);
+    let selection = Selection::resolve(&app, &selector).await?;
+    let mut snapshot = AlertSnapshot::take(&app).await?;
+    snapshot.ask_tasks(&app, &selector).await;
+    tokio::task::block_in_place(|| {
+        let listed = snapshot.listed(&selection);
+        let wanted = listed.iter().filter(|alert| is_wanted(alert.state()));
+        let alerts = wanted.map(|alert| describe(alert, &snapshot)).collect();
+        Ok(ok(&AlertList { alerts, incomplete: snapshot.is_incomplete }))
+    })
+}
+
+/// Reads the parameter `state`.
+pub(crate) fn parse_state(params: &Params) -> ApiResult<Option<AlertState>> {
+    match params.get("state") {
+        "" => Ok(None),
+        name => name.parse().map(Some).map_err(ApiError::bad),
+    }
+}
+
+fn describe(listed: &ListedAlert<'_>, snapshot: &AlertSnapshot) -> Alert {
+    let CurrentAlert { topic, id, level, message, since, origin, .. } = listed.alert;
+    let tags = origin.alert_tags().iter().map(|(name, value)| (name.clone(), value.clone()));
+    Alert {
+        id: id.clone(),
+        state: listed.state(),
+        level: *level,
+        since: since.to_string(),
+        topic: topic.clone(),
+        task: origin.task.clone(),
+        tags: tags.collect(),
+        message: head(message, MAX_MESSAGE),
+        due: listed.due.map(|due| due.to_string()),
+        silenced_until: listed.silenced_until.map(|end| end.to_string()),
+        acknowledged_by: listed.acknowledged_by.cloned(),
+        no_data_since: snapshot.no_data_since(listed.alert).map(|since| since.to_string()),
+    }
+}
+
 async fn end_matching(app: AppState, caller: Extension<Caller>, params: Params) -> ApiResult {
-    let (alert, topic) = (params.get("alert").to_owned(), params.get("topic").to_owned());
-    let patterns = Silence { alert, topic, ..Silence::default() };
-    let mut fits = patterns.matcher();
-    let matches = |it: &CurrentAlert| fits(it) && (!patterns.alert.is_empty() || it.id.is_empty());
-    let ended = app.tasks.end_alerts(matches, &caller.author()).await?;
+    let selector = params.selector(&[])?;
+    selector.validate().map_err(ApiError::bad)?;
+    let selection = Selection::resolve(&app, &selector).await?;
+    let ended = app.tasks.end_alerts(selection.matcher(), &caller.author()).await?;
     Ok(ok(&json!({"ended": ended})))
 }
 

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use alert::HandlerName;
 use member::Member;
 use model::{Str, Time};
-use notify::{History, HistoryQuery};
+use notify::{AlertRecord, DeliveryState, History, HistoryQuery};
 use rpc::Question;
 
 use super::AppState;
@@ -24,7 +25,7 @@ const MAX_LIMIT: usize = 5_000;
 
 /// `GET /history?since=24h&until=…&topic=…&task=…&alert=…&tag=host=web1&level=CRITICAL&limit=…`
 pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
-    let query = parse(&params.0, clock::now()).map_err(ApiError::bad)?;
+    let query = parse(&params, clock::now())?;
     Ok(ok(&read(&app, query).await?))
 }
 
@@ -46,7 +47,23 @@ pub(crate) async fn read(app: &App, query: HistoryQuery) -> ApiResult<History> {
     }
     let members = app.member.look(Member::cluster_view).await?.members.into_iter();
     let addresses = members.map(|m| (m.id.to_string().into(), m.addresses.api)).collect();
-    Ok(merge(&query, responses, &addresses))
+    let history = merge(&query, responses, &addresses);
+    Ok(app.member.look(|member| with_current_reasons(member, history)).await?)
+}
+
+/// A record says what a message waited for at first. Since then, someone may have acknowledged or
+/// silenced its alert.
+fn with_current_reasons(member: &Member, mut history: History) -> History {
+    for AlertRecord { id, deliveries, .. } in &mut history.history {
+        for delivery in deliveries.iter_mut().filter(|it| it.state == DeliveryState::Waiting) {
+            let name =
+                HandlerName { topic: delivery.topic.clone(), handler: delivery.handler.clone() };
+            if let Some(reason) = member.wait_reason(&name, id) {
+                delivery.reason = reason.to_string();
+            }
+        }
+    }
+    history
 }
 
 /// Merges the responses of all members, and replaces member ids with addresses.
@@ -70,38 +87,27 @@ fn merge(
     History { more: more || merged.more, unanswered, ..merged }
 }
 
-fn parse(parameters: &[(String, String)], now: Time) -> Result<HistoryQuery, String> {
+fn parse(params: &Params, now: Time) -> ApiResult<HistoryQuery> {
+    let selector = params.selector(&["since", "until", "limit"])?;
     let since = now.minus(DEFAULT_SINCE);
     let limit = DEFAULT_LIMIT;
-    let mut query = HistoryQuery { since, until: now, limit, ..HistoryQuery::default() };
-    for (name, value) in parameters {
-        let invalid =
-            |noun, expected: &str| format!("invalid {noun} {value:?}: expected {expected}");
+    let mut query = HistoryQuery { since, until: now, selector, limit, changes_only: false };
+    for (name, value) in params.pairs() {
+        let invalid = |noun, expected: &str| {
+            ApiError::bad(format!("invalid {noun} {value:?}: expected {expected}"))
+        };
         let time = || {
             let expected = "a duration such as 24h, or a time such as 2026-01-31T03:00:00Z";
             parse_time(value, now).ok_or_else(|| invalid("time", expected))
         };
-        match name.as_str() {
+        match name {
             "since" => query.since = time()?,
             "until" => query.until = time()?,
-            "topic" => query.topic.clone_from(value),
-            "task" => query.task.clone_from(value),
-            "alert" => query.alert.clone_from(value),
-            "tag" => {
-                let (tag, pattern) = value.split_once('=').ok_or(invalid("tag", "NAME=PATTERN"))?;
-                query.tags.insert(tag.to_owned(), pattern.to_owned());
-            }
-            "level" => query.level = Some(value.parse().map_err(|e| format!("{e}"))?),
             "limit" => {
                 let limit = value.parse().ok().filter(|limit| (1..=MAX_LIMIT).contains(limit));
                 query.limit = limit.ok_or(invalid("limit", &format!("1 to {MAX_LIMIT}")))?;
             }
-            // These belong to the login.
-            "u" | "p" => {}
-            _ => {
-                let known = "since, until, topic, task, alert, tag, level or limit";
-                return Err(format!("unknown parameter {name:?}: expected {known}"));
-            }
+            _ => {}
         }
     }
     Ok(query)
@@ -120,7 +126,10 @@ mod tests {
     #[test]
     fn a_query_says_what_is_wrong_with_it() {
         let now = Time(100_000_000_000_000);
-        let parse = |name: &str, value: &str| parse(&[(name.to_owned(), value.to_owned())], now);
+        let parse = |name: &str, value: &str| {
+            parse(&Params(vec![(name.to_owned(), value.to_owned())]), now)
+                .map_err(|error| error.text)
+        };
         for (name, value, expect) in [
             ("since", "yesterday", "invalid time \"yesterday\""),
             ("until", "-1h", "invalid time"),
@@ -139,7 +148,7 @@ mod tests {
             Ok(Time(1_000_000_000))
         );
         assert_eq!(
-            parse("level", "critical").map(|query| query.level),
+            parse("level", "critical").map(|query| query.selector.level),
             Ok(Some(alert::Level::Critical))
         );
     }

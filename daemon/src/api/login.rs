@@ -101,7 +101,7 @@ pub(super) async fn authorize(
             head.extensions
                 .insert(app.host_right.of(&caller, head.headers.contains_key(DECLINES_EXEC)));
             head.extensions.insert(caller);
-            next.run(Request::from_parts(head, body)).await
+            ask_for_login(next.run(Request::from_parts(head, body)).await, &uri)
         }
     };
     if let Some(audit) = &mut audit {

@@ -186,6 +186,14 @@ async fn alerts(out: &mut Families, app: &App, counters: &Counters) -> ApiResult
         .value(done);
     out.gauge("kapacitor_alert_states", "Event ids whose last state is known.").value(states);
     out.gauge("kapacitor_alert_handlers", "Topic handlers of the cluster.").value(handlers);
+    let look = |member: &Member| {
+        let active = || member.silences().filter(|silence| silence.is_active(clock::now()));
+        let of_all = active().filter(|silence| silence.selector.matches_all()).count();
+        [("all", of_all), ("some", active().count().saturating_sub(of_all))]
+    };
+    let silences = app.member.look(look).await?;
+    out.gauge("kapacitor_silences", "Active silences that match all alerts, or only some.")
+        .by("alerts", silences);
     let Counters { events, dedup, .. } = counters;
     out.counter("kapacitor_alert_events_raised_total", "Events from tasks, publish and aggregate.")
         .value(events.raised);

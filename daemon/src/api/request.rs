@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use axum::extract::{FromRequestParts, Query};
 use axum::http::Uri;
 use axum::http::request::Parts;
+use notify::Selector;
 use serde::de::DeserializeOwned;
 
 use super::response::{ApiError, ApiResult};
@@ -29,6 +30,25 @@ impl Params {
     /// Returns the first value of a parameter, or `""`.
     pub(crate) fn get(&self, name: &str) -> &str {
         self.0.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value)
+    }
+
+    pub(crate) fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
+    /// Reads a selector. Refuses parameters that are not among the route's `others`, because a
+    /// misspelt one would select too much.
+    pub(super) fn selector(&self, others: &[&str]) -> ApiResult<Selector> {
+        const LOGIN: [&str; 2] = ["u", "p"];
+        let known = [&Selector::PARAMETERS[..], others].concat();
+        let mut names = self.pairs().map(|(name, _)| name);
+        if let Some(name) = names.find(|name| !known.contains(name) && !LOGIN.contains(name)) {
+            let known = known.join(", ");
+            return Err(ApiError::bad(format!(
+                "unknown parameter {name:?}: expected one of {known}"
+            )));
+        }
+        Selector::parse(self.pairs()).map_err(ApiError::bad)
     }
 
     /// True if the request is only to be validated.

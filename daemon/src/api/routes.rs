@@ -81,7 +81,7 @@ fn v1() -> impl Iterator<Item = Route> {
         route("DELETE /silences/{id}", Silence, silences::end),
         route("GET /acknowledgements", Read, acknowledgements::list),
         route("POST /acknowledgements", Silence, acknowledgements::create),
-        route("DELETE /acknowledgements/{*alert}", Silence, acknowledgements::delete),
+        route("DELETE /acknowledgements", Silence, acknowledgements::delete),
         route("GET /history", Read, history::get),
         route("GET /cluster", Read, cluster::get),
         route("GET /cluster/check", Read, check),

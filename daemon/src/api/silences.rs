@@ -2,8 +2,9 @@
 
 use axum::body::Bytes;
 use axum::extract::{Extension, Path};
+use axum::http::StatusCode;
 use member::{Command, Member};
-use model::Time;
+use model::{Duration, Time};
 use notify::Silence;
 use rpc::SpecKey;
 use serde_json::json;
@@ -14,12 +15,16 @@ use super::request::read;
 use super::response::{ApiError, ApiResult, no_content, ok};
 use crate::access::auth::permissions::{Caller, Needs};
 use crate::app::App;
+use crate::status::alerts::AlertSnapshot;
 use crate::system::clock;
 
 /// Silences share their room with tasks and handlers, and by default anyone may create them.
 const MAX_SILENCE_BYTES: usize = 8 << 10;
 /// For callers without the permission `api`: the size of all silences, with those that have ended in the last day.
 const MAX_TOTAL_BYTES: usize = 2 << 20;
+
+/// Without a login, a silence of all alerts ends within a day. The rest allows for a fast clock.
+const MAX_ANONYMOUS_MUTING: Duration = Duration::from_secs(24 * 3600 + 60);
 
 /// `GET /silences`
 pub(super) async fn list(app: AppState) -> ApiResult {
@@ -31,9 +36,10 @@ pub(super) async fn list(app: AppState) -> ApiResult {
 pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
     let silence = add(&app, &caller, read(&body)?).await?;
     let mut response = json!(silence);
-    let id = silence.id.clone();
-    response["alerts"] = app.member.look(move |m| silence.count(&m.topics())).await?.into();
-    Ok(about(&id, ok(&response)))
+    let snapshot = AlertSnapshot::take(&app).await?;
+    let matching = tokio::task::block_in_place(|| snapshot.matching(silence.selector.matcher()));
+    response["alerts"] = matching.len().into();
+    Ok(about(&silence.id, ok(&response)))
 }
 
 /// `DELETE /silences/ID`: ends the silence now. It stays in the list for one more day.
@@ -50,6 +56,13 @@ pub(crate) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> Api
     }
     silence.author = caller.author_claiming(&silence.author);
     silence.validate().map_err(ApiError::bad)?;
+    let is_trusted = !caller.name().is_empty() || caller.has(Needs::Api);
+    let is_long = silence.end > clock::now().plus(MAX_ANONYMOUS_MUTING);
+    if silence.selector.matches_all() && is_long && !is_trusted {
+        let text = "without a login, a silence of all alerts must end within a day: shorten it, \
+                    select fewer alerts, or log in";
+        return Err(ApiError::new(StatusCode::UNAUTHORIZED, text));
+    }
     if encode(&silence).len() > MAX_SILENCE_BYTES {
         return Err(ApiError::bad(format!(
             "the silence has more than {MAX_SILENCE_BYTES} bytes: use fewer tags"

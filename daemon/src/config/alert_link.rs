@@ -33,7 +33,7 @@ impl AlertLink {
     /// Renders the address, or returns the template's error.
     pub(crate) fn render(&self, alert: &CurrentAlert) -> Result<String, String> {
         let CurrentAlert { id, topic, origin, since, .. } = alert;
-        let tags = origin.tags.clone();
+        let tags = origin.alert_tags().to_tags();
         self.0.render(&LinkData { id, topic, task: &origin.task, tags, since: *since })
     }
 }

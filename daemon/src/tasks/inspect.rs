@@ -2,7 +2,7 @@
 
 use client::task::{EventTime, Usage};
 use engine::{JudgedValues, NodeOutline, Plan};
-use model::Str;
+use model::{Str, Time};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
@@ -10,6 +10,7 @@ use super::definition::TaskDefinition;
 use super::live::LiveQuestion;
 use super::workers::RunningTask;
 use super::{TaskError, TaskResult, Tasks, vars, view};
+use crate::system::clock;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct InspectionRequest {
@@ -28,6 +29,8 @@ pub(crate) struct TaskInspection {
     pub(crate) nodes: Vec<NodeOutline>,
     /// `None` unless the requested alert is firing.
     pub(crate) judged: Option<JudgedValues>,
+    /// Set if the requested alert is on, although its data has stopped.
+    pub(crate) no_data_since: Option<Time>,
     /// `None` if the task is not running.
     pub(crate) usage: Option<Usage>,
     pub(crate) event_time: Option<EventTime>,
@@ -66,7 +69,12 @@ impl Tasks {
         let usage = self.usage(ids).await.remove(&*id);
         let look = move |running: &RunningTask| {
             let task = running.task();
+            let no_data_since = alert.as_ref().and_then(|(_, wanted)| {
+                let mut all = task.alerts_without_data(clock::now()).into_iter();
+                all.find_map(|(id, since)| (id == *wanted).then_some(since))
+            });
             TaskInspection {
+                no_data_since,
                 nodes: task.outline(),
                 judged: alert.as_ref().and_then(|(node, alert)| task.judged_values(node, alert)),
                 event_time: view::event_time(task),

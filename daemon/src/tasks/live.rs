@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use client::task::{EventTime, Usage};
 use member::{Callee, Member};
 use model::Str;
+use notify::Selector;
 use rpc::{Call, Question};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -20,7 +21,7 @@ use crate::system::clock;
 pub(crate) const LIVE: &str = "task";
 
 /// Tasks in one question, which keeps the response within its limit.
-const TASKS_PER_QUESTION: usize = 200;
+pub(super) const TASKS_PER_QUESTION: usize = 200;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum LiveQuestion {
@@ -29,6 +30,8 @@ pub(crate) enum LiveQuestion {
     /// A task and the name of an `httpOut`. The response is an optional string.
     HttpOut(String, String),
     Inspect(InspectionRequest),
+    /// The response is a [`super::live_alerts::LiveAlerts`].
+    Alerts(Vec<String>, Selector),
 }
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -61,6 +64,18 @@ impl Tasks {
         wanted: WantedFields,
     ) -> BTreeMap<Str, LiveFields> {
         let mut all = self.local_fields(ids, wanted).await;
+        for (other, ids) in self.members_to_ask(ids).await {
+            for ids in ids.chunks(TASKS_PER_QUESTION) {
+                let question = LiveQuestion::Fields(ids.to_vec(), wanted);
+                let Ok(mut fields) = self.ask(&other, &question).await else { break };
+                all.append(&mut fields);
+            }
+        }
+        all
+    }
+
+    /// Assigns each of the tasks that run elsewhere to one member that runs it.
+    pub(super) async fn members_to_ask(&self, ids: &[String]) -> Vec<(Callee, Vec<String>)> {
         let elsewhere: Vec<String> =
             ids.iter().filter(|id| self.is_elsewhere(id)).cloned().collect();
         let look = |member: &Member| {
@@ -72,14 +87,7 @@ impl Tasks {
             }
             by_member
         };
-        for (other, ids) in self.runner.member.look(look).await.unwrap_or_default().into_values() {
-            for ids in ids.chunks(TASKS_PER_QUESTION) {
-                let question = LiveQuestion::Fields(ids.to_vec(), wanted);
-                let Ok(mut fields) = self.ask(&other, &question).await else { break };
-                all.append(&mut fields);
-            }
-        }
-        all
+        self.runner.member.look(look).await.unwrap_or_default().into_values().collect()
     }
 
     async fn local_fields(
@@ -135,6 +143,9 @@ impl Tasks {
         match question {
             LiveQuestion::Fields(ids, wanted) => json!(self.local_fields(&ids, wanted).await),
             LiveQuestion::Inspect(request) => json!(self.inspect_here(request).await),
+            LiveQuestion::Alerts(ids, selector) => {
+                json!(self.live_alerts_here(&ids, selector).await)
+            }
             LiveQuestion::HttpOut(id, name) => json!(self.runner.http_out(&id, &name).await),
         }
     }
@@ -168,7 +179,7 @@ impl Tasks {
         Err(TaskError::Failed(error))
     }
 
-    async fn ask<T: DeserializeOwned>(
+    pub(super) async fn ask<T: DeserializeOwned>(
         &self,
         other: &Callee,
         question: &LiveQuestion,

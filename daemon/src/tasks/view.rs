@@ -32,6 +32,8 @@ pub(crate) struct FoundTasks {
     /// The first matching tasks.
     pub(crate) ids: Vec<String>,
     pub(crate) matching: usize,
+    /// The number of matching tasks with an error. They come first.
+    pub(crate) matching_failing: usize,
     pub(crate) total: usize,
     /// Tasks with an error, matching or not.
     pub(crate) failing: usize,
@@ -192,7 +194,8 @@ impl Tasks {
         let failing = all.partition_point(|(_, error)| error.is_some());
         all.retain(|(id, error)| matches(&[id, error.as_deref().unwrap_or_default()]));
         let ids = all.iter().take(limit).map(|(id, _)| (*id).clone()).collect();
-        FoundTasks { ids, matching: all.len(), total: known.tasks.len(), failing }
+        let matching_failing = all.partition_point(|(_, error)| error.is_some());
+        FoundTasks { ids, matching: all.len(), matching_failing, total: known.tasks.len(), failing }
     }
 
     /// Returns the reason why an enabled task is not processing points.

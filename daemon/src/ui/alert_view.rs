@@ -6,27 +6,28 @@ use alert::{AnonymousTopic, CurrentAlert, Level};
 use axum::Extension;
 use axum::body::Bytes;
 use axum::response::Redirect;
-use engine::JudgedValues;
+use engine::{JudgedField, JudgedValues};
 use maud::{Markup, html};
 use member::Member;
-use model::{Str, Time};
-use notify::{Acknowledgement, AlertRecord, History, HistoryQuery, Silence, WaitReason};
+use model::{Duration, Str, Time};
+use notify::{
+    Acknowledgement, AlertRecord, DeliveryRecord, DeliveryState, History, HistoryQuery, Selector,
+    Silence, WaitReason,
+};
 
 use super::deliveries::delivery;
-use super::filter::AlertFilter;
 use super::layout::{self, Tab, card, task_address};
 use super::plot::plot;
 use super::rows::{headline, silence_address};
 use super::strip::{DAY, strip};
 use super::text::{
-    LINE, NAME, PARAGRAPH, address, badge, cut, level_word, literal, moment, pair, period,
+    LINE, NAME, PARAGRAPH, address, badge, count, cut, level_word, literal, moment, pair, period,
 };
 use super::{PageResult, form, inspect_task};
 use crate::access::auth::permissions::Caller;
-use crate::api::acknowledgements::{self, NewAcknowledgement};
 use crate::api::request::Params;
 use crate::api::response::ApiError;
-use crate::api::{AppState, alerts, history};
+use crate::api::{AppState, acknowledgements, alerts, history};
 use crate::app::App;
 use crate::system::clock;
 use crate::tasks::inspect::{InspectionRequest, TaskInspection};
@@ -71,9 +72,13 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
     let (inspection, history) =
         tokio::join!(inspect_task(&app, request), read_history(&app, &facts.alert, now));
     let history = history?;
+    let is_deadman = inspection.judged.as_ref().is_some_and(|it| it.deadman_interval.is_some());
     let token = form::token_field(&app, &caller).await?;
     let content = html! {
         (tokio::task::block_in_place(|| heading(&app, &facts, now, &token)))
+        @if let Some(since) = inspection.no_data_since {
+            p #no-data .notice .warning { "No data since " (moment(since)) ", so this alert cannot recover." }
+        }
         div #columns .columns {
             div {
                 (card("Last 24 hours", &strip(&changes(&facts.alert, &history.history), now)))
@@ -81,7 +86,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
                 (card("Notifications", &notifications(&facts, &history)))
             }
             div {
-                (card("About", &about(&facts, history.history.last())))
+                (card("About", &about(&facts, history.history.last().filter(|_| !is_deadman))))
                 @if facts.alert.level > Level::Ok { (card("End", &end_form(&facts.alert, &token))) }
             }
         }
@@ -107,12 +112,11 @@ pub(super) async fn acknowledge(
     body: Bytes,
 ) -> PageResult<Redirect> {
     let fields = form::read(&app, &caller, &body).await?;
-    let alert = fields.get("id").into();
+    let ids = [fields.get("id").into()].into();
     if fields.get("undo").is_empty() {
-        let new = NewAcknowledgement { alert, author: String::new(), comment: String::new() };
-        acknowledgements::add(&app, &caller, new).await?;
+        acknowledgements::add(&app, &caller, ids, "", "").await?;
     } else {
-        acknowledgements::remove(&app, alert).await?;
+        acknowledgements::remove(&app, ids).await?;
     }
     Ok(Redirect::to(&address("alert", ["topic", "id"].map(|name| (name, fields.get(name))))))
 }
@@ -141,8 +145,7 @@ async fn read_history(app: &App, alert: &CurrentAlert, now: Time) -> PageResult<
     let id = &alert.id;
     let query = HistoryQuery {
         until: now,
-        task: task.to_string(),
-        alert: literal(id),
+        selector: Selector { task: task.to_string(), alert: literal(id), ..Selector::default() },
         ..HistoryQuery::default()
     };
     let changes = HistoryQuery { changes_only: true, limit: MAX_CHANGES, ..query.clone() };
@@ -168,7 +171,7 @@ fn changes(alert: &CurrentAlert, records: &[AlertRecord]) -> Vec<(Time, Level)> 
 
 fn heading(app: &App, facts: &AlertFacts, now: Time, token: &Markup) -> Markup {
     let AlertFacts { alert, silences, acknowledgement, .. } = facts;
-    let silence = silences.iter().filter(|it| it.matcher()(alert)).max_by_key(|it| it.end);
+    let silence = silences.iter().filter(|it| it.selector.matcher()(alert)).max_by_key(|it| it.end);
     let annotations = &alert.origin.annotations;
     let configured = || app.config.http.alert_link.as_ref().map(|link| link.render(alert));
     let link = annotations.link("dashboard").map(Ok).or_else(configured);
@@ -257,7 +260,9 @@ fn end_form(alert: &CurrentAlert, token: &Markup) -> Markup {
 
 fn values(level: Level, inspection: &TaskInspection) -> Markup {
     html! {
-        @if let Some(JudgedValues { conditions, fields }) = &inspection.judged {
+        @if let Some(JudgedValues { fields, deadman_interval: Some(interval), .. }) = &inspection.judged {
+            @for field in fields { (point_count(field, *interval)) }
+        } @else if let Some(JudgedValues { conditions, fields, .. }) = &inspection.judged {
             @for field in fields { (plot(field)) }
             @if fields.is_empty() { p .meta { "The conditions use no numeric field." } }
             ul .legend .conditions {
@@ -275,7 +280,26 @@ fn values(level: Level, inspection: &TaskInspection) -> Markup {
     }
 }
 
+/// What a `deadman` has counted.
+fn point_count(field: &JudgedField, interval: Duration) -> Markup {
+    let latest = field.values.last().map_or(0, |(_, points)| points.round() as usize);
+    html! {
+        p #points {
+            @if latest == 0 { "No points" } @else { "Only " (count(latest, "point")) }
+            " arrived in the last " (period(interval)) "."
+            @for (_, threshold) in field.thresholds.iter().filter(|(_, threshold)| *threshold > 0.0) {
+                " The rule expects more than " (threshold) "."
+            }
+        }
+    }
+}
+
 fn notifications(facts: &AlertFacts, history: &History) -> Markup {
+    let is_listed_as_waiting = |record: &DeliveryRecord| {
+        record.state == DeliveryState::Waiting
+            && record.topic == facts.alert.topic
+            && facts.waiting.iter().any(|(handler, _)| *handler == record.handler)
+    };
     html! {
         @if !history.unanswered.is_empty() {
             p #unanswered .notice .warning {
@@ -295,7 +319,7 @@ fn notifications(facts: &AlertFacts, history: &History) -> Markup {
                 li {
                     p { (badge(record.level)) " " span .meta { (moment(record.time)) } }
                     ul {
-                        @for it in record.deliveries.iter().take(MAX_ITEMS) { (delivery(it)) }
+                        @for it in record.deliveries.iter().filter(|it| !is_listed_as_waiting(it)).take(MAX_ITEMS) { (delivery(it)) }
                     }
                 }
             }
@@ -309,18 +333,19 @@ fn notifications(facts: &AlertFacts, history: &History) -> Markup {
 fn about(AlertFacts { alert, details, .. }: &AlertFacts, last: Option<&AlertRecord>) -> Markup {
     let origin = &alert.origin;
     let details = plain_details(details);
+    let tags = origin.alert_tags().to_tags();
     let with_tag = |name: &str, value: &str| {
-        AlertFilter { tags: vec![format!("{name}={value}")], ..AlertFilter::default() }.address()
+        address("alerts", [("tag", &*format!("{name}={}", literal(value)))])
     };
     html! {
         dl {
             @if alert.message.chars().nth(LINE).is_some() { dt { "Message" } dd .text { (cut(&alert.message, PARAGRAPH)) } }
             @if !details.is_empty() { dt { "Details" } dd .text { (details) } }
             @for (name, text) in origin.annotations.notes() { dt { (cut(name, NAME)) } dd .text { (text) } }
-            @if !origin.tags.is_empty() {
+            @if !tags.is_empty() {
                 dt { "Tags" }
                 dd .tags {
-                    @for (name, value) in origin.tags.iter().take(MAX_ITEMS) {
+                    @for (name, value) in tags.iter().take(MAX_ITEMS) {
                         a .tag href=(with_tag(name, value)) { (pair(name, value)) } " "
                     }
                 }

@@ -4,18 +4,23 @@ use std::sync::Arc;
 
 use alert::Level;
 use axum::Extension;
+use client::alerts::AlertState;
 use maud::{Markup, html};
-use model::{Duration, Time};
+use model::Time;
+use notify::Selector;
 
-use super::PageResult;
-use super::filter::{AlertFilter, Shown};
+use super::filter::AlertFilter;
 use super::groups::{GroupedBy, Grouping, ListedGroup, TagCounts};
 use super::layout::{self, Tab, first_row, paged};
-use super::rows::group_row;
-use super::snapshot::{AlertSnapshot, ListedAlert};
-use super::text::{NAME, PARAGRAPH, count, cut, element_id, level_word, number, pair, period};
+use super::rows::{group_row, incomplete_notice};
+use super::text::{
+    NAME, PARAGRAPH, address, count, cut, element_id, level_word, number, pair, period, term,
+};
+use super::{PageResult, actions, form};
+use crate::access::auth::permissions::Caller;
 use crate::api::AppState;
 use crate::api::request::Params;
+use crate::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 use crate::status::problems::{ClusterProblem, Problems};
 
 /// Problems shown. `kapacitorctl doctor` lists all.
@@ -27,16 +32,22 @@ const MAX_CHOICES: usize = 20;
 /// The headline names a group that has this many alerts, and most of all.
 const FLOOD: usize = 10;
 
-/// How long a recovered alert is listed.
-const RECENT: Duration = Duration::from_secs(24 * 3600);
-
 pub(super) async fn show(
     app: AppState,
+    caller: Extension<Caller>,
     problems: Extension<Arc<Problems>>,
     params: Params,
 ) -> PageResult {
-    let snapshot = AlertSnapshot::take(&app).await?;
-    let render = || render(&snapshot, &problems.all(), &params);
+    let filter = AlertFilter::parse(&params)?;
+    // The chips count the other levels, too.
+    let selector = Selector { level: None, ..filter.selector.clone() };
+    let selection = Selection::resolve(&app, &selector).await?;
+    let mut snapshot = AlertSnapshot::take(&app).await?;
+    if filter.state == Some(AlertState::Pending) {
+        snapshot.ask_tasks(&app, &selector).await;
+    }
+    let token = form::token_field(&app, &caller).await?;
+    let render = || render(&snapshot, &problems.all(), &filter, &selection, &params, &token);
     let (title, content) = tokio::task::block_in_place(render);
     layout::page(&app, Tab::Alerts, &title, content).await
 }
@@ -45,19 +56,25 @@ pub(super) async fn show(
 fn render(
     snapshot: &AlertSnapshot,
     problems: &[ClusterProblem],
+    filter: &AlertFilter,
+    selection: &Selection,
     params: &Params,
+    token: &Markup,
 ) -> (String, Markup) {
-    let filter = AlertFilter::parse(params);
     let now = snapshot.now;
-    let mut all = snapshot.listed();
-    all.retain(|it| it.alert.level > Level::Ok || now.since(it.alert.since) <= RECENT);
-    let firing: Vec<_> = all.iter().copied().filter(|it| Shown::Firing.includes(it)).collect();
-    let silenced = all.iter().filter(|it| Shown::Silenced.includes(it)).count();
-    let matching: Vec<_> = all.iter().copied().filter(|it| filter.matches(it)).collect();
-    let shown: Vec<_> = matching.iter().copied().filter(|it| filter.show.includes(it)).collect();
+    let all = snapshot.listed(&Selection::default());
+    let firing: Vec<_> = all.iter().copied().filter(ListedAlert::is_active).collect();
+    let silenced = all.iter().filter(|it| it.state() == AlertState::Silenced).count();
+    let mut matching =
+        if filter.selector.is_empty() { all.clone() } else { snapshot.listed(selection) };
+    matching.retain(|it| filter.finds(it));
+    let shown: Vec<_> = matching.iter().copied().filter(|it| filter.shows(it)).collect();
     let tags = TagCounts::of(&shown);
     let best = Grouping::best(&shown, &tags);
-    let groups = Grouping::parse(&filter.group).unwrap_or(best).apply(&shown);
+    let groups = match Grouping::parse(&filter.group) {
+        Some(chosen) => chosen.apply(&shown),
+        None => best.apply_to_each_task(&shown),
+    };
     let from = first_row(params, groups.len());
     let title = headline(&firing, problems.len());
     let tone = match firing.first() {
@@ -71,16 +88,17 @@ fn render(
             p { (explanation(&firing, silenced)) }
         }
         @if !problems.is_empty() { (problem_list(problems, now)) }
-        (snapshot.warning())
-        (controls(&filter, &matching, &tags, best))
+        (incomplete_notice(snapshot))
+        (controls(filter, &matching, &tags, best))
+        (actions::buttons(filter, selection, &shown, token))
         div #list {
             @if groups.is_empty() {
                 p .card .empty {
                     @if matching.len() < all.len() { "No alert matches this filter." }
-                    @else { "No " (filter.show.word()) " alerts." }
+                    @else { "No " (chip_name(filter)) " alerts." }
                 }
             } @else {
-                @let rows = groups[from..].iter().map(|group| group_row(group, &filter, now));
+                @let rows = groups[from..].iter().map(|group| group_row(group, filter, now));
                 (paged(rows, from, groups.len(), &filter.address()))
             }
         }
@@ -162,19 +180,9 @@ fn controls(
     let best = if let Grouping::Tag(name) = best { name } else { "task" };
     html! {
         div #controls {
-            nav .chips aria-label="Levels" {
-                @for show in Shown::ALL {
-                    @let count = matching.iter().filter(|it| show.includes(it)).count();
-                    @if count > 0 || show == filter.show || show == Shown::Firing {
-                        a .chip id=(show.word()) href=(AlertFilter { show, ..filter.clone() }.address())
-                            aria-current=[(show == filter.show).then_some("true")] {
-                            (show.word()) " " b { (number(count as u64)) }
-                        }
-                    }
-                }
-            }
+            (chips(filter, matching))
             form #search role="search" action="alerts" {
-                span hidden { @for (name, value) in filter.fixed() { input type="hidden" name=(name) value=(value); } }
+                span hidden { (form::hidden_fields(&filter.fixed())) }
                 input #q type="search" name="q" value=(filter.words) aria-label="Search alerts"
                     placeholder="Search" autocapitalize="off" autocomplete="off";
                 select #group name="group" aria-label="Group by" {
@@ -190,25 +198,57 @@ fn controls(
     }
 }
 
-/// The tags and the task of the filter, each as a link that removes it.
-fn active_terms(filter: &AlertFilter) -> Markup {
-    let term = |name: &str, value: &str, without: AlertFilter| {
-        html! {
-            a .chip .term href=(without.address()) {
-                span .unseen { "Remove filter " } (pair(name, value)) span aria-hidden="true" { " ×" }
+/// Links to the levels and states that have alerts. Pending alerts are only read when they are
+/// shown, so their link is always there.
+fn chips(filter: &AlertFilter, matching: &[ListedAlert<'_>]) -> Markup {
+    let with = |level, state| {
+        let selector = Selector { level, ..filter.selector.clone() };
+        AlertFilter { selector, state, ..filter.clone() }
+    };
+    let levels = [None, Some(Level::Critical), Some(Level::Warning), Some(Level::Info)];
+    let levels = levels.map(|level| with(level, None));
+    let states = AlertState::ALL.map(|state| with(None, Some(state)));
+    let has_acknowledged = matching.iter().any(|it| it.state() == AlertState::Acknowledged);
+    html! {
+        nav .chips aria-label="Levels and states" {
+            @for chip in levels.iter().chain(&states) {
+                @let count = matching.iter().filter(|it| chip.shows(it)).count();
+                @let is_current = chip_name(chip) == chip_name(filter);
+                @let is_useful = match (chip.state, chip.selector.level) {
+                    (None, None) | (Some(AlertState::Pending), _) => true,
+                    (Some(AlertState::Firing), _) => count > 0 && has_acknowledged,
+                    _ => count > 0,
+                };
+                @if is_current || is_useful {
+                    a .chip id=(chip_name(chip)) href=(chip.address()) aria-current=[is_current.then_some("true")] {
+                        (chip_name(chip))
+                        @if is_current || chip.state != Some(AlertState::Pending) { " " b { (number(count as u64)) } }
+                    }
+                }
             }
         }
-    };
+    }
+}
+
+fn chip_name(filter: &AlertFilter) -> &'static str {
+    let level = filter.selector.level.map(level_word);
+    filter.state.map(AlertState::name).or(level).unwrap_or("active")
+}
+
+/// The patterns of the filter, each as a link that removes it.
+fn active_terms(filter: &AlertFilter) -> Markup {
+    let mut patterns = filter.selector.parameters();
+    patterns.retain(|(name, _)| *name != "level");
+    let all = filter.parameters();
     html! {
-        @if !filter.task.is_empty() || !filter.tags.is_empty() {
+        @if !patterns.is_empty() {
             p #terms .chips {
-                @if !filter.task.is_empty() {
-                    (term("task", &filter.task, AlertFilter { task: String::new(), ..filter.clone() }))
-                }
-                @for tag in &filter.tags {
-                    @let (name, value) = tag.split_once('=').unwrap_or_default();
-                    @let tags = filter.tags.iter().filter(|it| *it != tag).cloned().collect();
-                    (term(name, value, AlertFilter { tags, ..filter.clone() }))
+                @for pattern in &patterns {
+                    @let others = all.iter().filter(|other| *other != pattern);
+                    @let (name, value) = term(pattern.0, &pattern.1);
+                    a .chip .term href=(address("alerts", others.map(|(name, value)| (*name, &**value)))) {
+                        span .unseen { "Remove filter " } (pair(name, value)) span aria-hidden="true" { " ×" }
+                    }
                 }
             }
         }

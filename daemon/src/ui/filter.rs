@@ -1,112 +1,96 @@
 //! The reader's selection of alerts. All of it is in the address, so that a link can be shared.
 
-use alert::Level;
+use client::alerts::AlertState;
+use notify::Selector;
 
-use super::snapshot::ListedAlert;
-use super::text::{LINE, PARAGRAPH, address, level_word};
+use super::text::{LINE, PARAGRAPH, address};
+use crate::api::alerts::parse_state;
 use crate::api::request::Params;
+use crate::api::response::{ApiError, ApiResult};
+use crate::status::alerts::ListedAlert;
 
-/// Maximum number of tags, and of words, in a filter.
-const MAX_TERMS: usize = 10;
+/// Maximum number of words in a search.
+const MAX_WORDS: usize = 10;
+
+/// Maximum number of tags in an address or a form.
+pub(super) const MAX_TAGS: usize = 20;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct AlertFilter {
-    /// `show=critical`
-    pub(super) show: Shown,
-    /// `tag=host=web1`, as `NAME=VALUE`
-    pub(super) tags: Vec<String>,
-    /// `task=cpu`
-    pub(super) task: String,
+    pub(super) selector: Selector,
+    /// `state=silenced`. Without one, the active alerts are shown.
+    pub(super) state: Option<AlertState>,
     /// `q=disk+full`: all words must occur.
     pub(super) words: String,
     /// `group=tag:host`; see [`super::groups::Grouping`].
     pub(super) group: String,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Shown {
-    /// Not OK and not silenced.
-    #[default]
-    Firing,
-    Level(Level),
-    Silenced,
-    Recovered,
-}
-
-impl Shown {
-    pub(super) const ALL: [Self; 6] = [
-        Self::Firing,
-        Self::Level(Level::Critical),
-        Self::Level(Level::Warning),
-        Self::Level(Level::Info),
-        Self::Silenced,
-        Self::Recovered,
-    ];
-
-    pub(super) fn word(self) -> &'static str {
-        match self {
-            Self::Firing => "firing",
-            Self::Level(level) => level_word(level),
-            Self::Silenced => "silenced",
-            Self::Recovered => "recovered",
-        }
-    }
-
-    pub(super) fn includes(self, listed: &ListedAlert<'_>) -> bool {
-        match (listed.alert.level, listed.silenced_until) {
-            (Level::Ok, _) => self == Self::Recovered,
-            (_, Some(_)) => self == Self::Silenced,
-            (level, None) => self == Self::Firing || self == Self::Level(level),
-        }
-    }
-}
-
 impl AlertFilter {
-    pub(super) fn parse(params: &Params) -> Self {
-        let tags = params.0.iter().filter(|(name, tag)| name == "tag" && tag.contains('='));
-        let show = Shown::ALL.into_iter().find(|shown| shown.word() == params.get("show"));
-        Self {
-            show: show.unwrap_or_default(),
-            tags: tags.map(|(_, tag)| tag.clone()).take(MAX_TERMS).collect(),
-            task: params.get("task").to_owned(),
+    pub(super) fn parse(params: &Params) -> ApiResult<Self> {
+        Ok(Self {
+            selector: parse_selector(params)?,
+            state: parse_state(params)?,
             words: search_words(params),
             group: params.get("group").to_owned(),
-        }
+        })
+    }
+
+    pub(super) fn of_task(task: &str) -> Self {
+        let selector = Selector { task: task.to_owned(), ..Selector::default() };
+        Self { selector, ..Self::default() }
     }
 
     /// The parameters that have no field in the search form.
-    pub(super) fn fixed(&self) -> impl Iterator<Item = (&str, &str)> {
-        let show = if self.show == Shown::Firing { "" } else { self.show.word() };
-        let tags = self.tags.iter().map(|tag| ("tag", &**tag));
-        let all = [("show", show), ("task", &*self.task)].into_iter().chain(tags);
-        all.filter(|(_, value)| !value.is_empty())
+    pub(super) fn fixed(&self) -> Vec<(&'static str, String)> {
+        let state = self.state.map(|state| ("state", state.name().to_owned()));
+        state.into_iter().chain(self.selector.parameters()).collect()
+    }
+
+    /// The reverse of [`Self::parse`].
+    pub(super) fn parameters(&self) -> Vec<(&'static str, String)> {
+        let mut all = self.fixed();
+        all.extend([("q", self.words.clone()), ("group", self.group.clone())]);
+        all
     }
 
     pub(super) fn address(&self) -> String {
-        address("alerts", self.fixed().chain([("q", &*self.words), ("group", &*self.group)]))
+        address("alerts", self.parameters().iter().map(|(name, value)| (*name, &**value)))
     }
 
-    /// True if an alert has the tags, the task and the words. Ignores [`Self::show`].
-    pub(super) fn matches(&self, ListedAlert { alert, .. }: &ListedAlert<'_>) -> bool {
-        let origin = &alert.origin;
-        let has_tag =
-            |name: &str, value: &str| origin.tags.get(name).is_some_and(|it| **it == *value);
-        let has_word = |word: &str| {
-            let texts = [&alert.message, &alert.id, &alert.topic, &origin.task];
-            let mut texts = texts.into_iter().chain(origin.tags.iter().map(|(_, value)| value));
+    /// True if an alert has the state and the level, which are chosen with the chips.
+    pub(super) fn shows(&self, listed: &ListedAlert<'_>) -> bool {
+        self.state.map_or(listed.is_active(), |state| state == listed.state())
+            && self.selector.level.is_none_or(|level| level == listed.alert.level)
+    }
+
+    /// True if an alert has all the words.
+    pub(super) fn finds(&self, ListedAlert { alert, .. }: &ListedAlert<'_>) -> bool {
+        let tags = alert.origin.alert_tags();
+        let has_tag = |name: &str, value: &str| tags.get(name).is_some_and(|it| **it == *value);
+        self.words.split_whitespace().all(|word| {
+            let texts = [&alert.message, &alert.id, &alert.topic];
+            let mut texts = texts.into_iter().chain(tags.iter().map(|(_, value)| value));
             word.split_once('=').is_some_and(|(name, value)| has_tag(name, value))
                 || word.eq_ignore_ascii_case(alert.level.name())
                 || texts.any(|text| contains(text, word))
-        };
-        (self.task.is_empty() || *self.task == *origin.task)
-            && self.tags.iter().filter_map(|tag| tag.split_once('=')).all(|(n, v)| has_tag(n, v))
-            && self.words.split_whitespace().all(has_word)
+        })
     }
+}
+
+/// Reads a selector from an address or a form, whose blank fields do not count.
+pub(super) fn parse_selector(params: &Params) -> ApiResult<Selector> {
+    let filled = params.pairs().filter(|(_, value)| !value.is_empty());
+    let selector = Selector::parse(filled).map_err(ApiError::bad)?;
+    if selector.tags.len() > MAX_TAGS {
+        return Err(ApiError::bad(format!("this page takes at most {MAX_TAGS} tags")));
+    }
+    Ok(selector)
 }
 
 /// The parameter `q`, within limits.
 pub(super) fn search_words(params: &Params) -> String {
-    let words: Vec<&str> = params.get("q").split_whitespace().take(MAX_TERMS).collect();
+    let words: Vec<&str> = params.get("q").split_whitespace().take(MAX_WORDS).collect();
     words.join(" ").chars().take(LINE).collect()
 }
 
@@ -118,40 +102,40 @@ pub(super) fn contains(text: &str, word: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::snapshot::tests::alert;
     use super::*;
+    use crate::status::alerts::tests::alert;
 
     fn parse(query: &str) -> AlertFilter {
-        AlertFilter::parse(&Params::of(&format!("/?{query}").parse().expect("a URI")))
+        AlertFilter::parse(&Params::of(&format!("/?{query}").parse().expect("a URI"))).expect(query)
     }
 
     #[test]
     fn all_parts_of_a_filter_must_match() {
         let alert = alert("disk", "host=web1 dc=fra");
-        let listed = ListedAlert {
-            alert: &alert,
-            silenced_until: None,
-            is_disabled: false,
-            acknowledged_by: None,
-        };
+        let listed = ListedAlert::plain(&alert);
         for (query, expect) in [
             ("", true),
             ("q=FULL+critical+dc%3Dfra", true),
             ("q=full+lon", false),
-            ("tag=host%3Dweb1&tag=dc%3Dfra&task=disk&show=critical", true),
+            ("tag=host%3Dweb1&tag=dc%3Dfra&task=disk&level=critical", true),
             ("tag=host%3Dweb", false),
             ("task=cpu", false),
-            ("show=warning", false),
-            ("show=silenced", false),
+            ("level=warning", false),
+            ("state=silenced", false),
         ] {
             let filter = parse(query);
-            assert_eq!(filter.matches(&listed) && filter.show.includes(&listed), expect, "{query}");
+            let is_selected = filter.selector.matcher()(&alert);
+            assert_eq!(
+                is_selected && filter.finds(&listed) && filter.shows(&listed),
+                expect,
+                "{query}"
+            );
         }
     }
 
     #[test]
     fn the_address_keeps_the_filter_and_nothing_else() {
-        let query = "show=silenced&task=t&tag=a%3Db&q=x+y&group=none";
+        let query = "state=silenced&task=t&tag=a%3Db&q=x+y&group=none";
         assert_eq!(parse(&format!("{query}&u=ann&p=pw")).address(), format!("alerts?{query}"));
     }
 }

@@ -25,6 +25,10 @@ pub(super) async fn token_field(app: &App, caller: &Caller) -> PageResult<Markup
     Ok(html! { input type="hidden" name="token" value=(token); })
 }
 
+pub(super) fn hidden_fields(fields: &[(&str, String)]) -> Markup {
+    html! { @for (name, value) in fields { input type="hidden" name=(name) value=(value); } }
+}
+
 /// Returns the fields of a submitted form, if its token is valid.
 pub(super) async fn read(app: &App, caller: &Caller, body: &[u8]) -> PageResult<Params> {
     let fields = Params(form_urlencoded::parse(body).into_owned().collect());

@@ -3,10 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use alert::{CurrentAlert, Level};
-use model::Time;
+use alert::{ALERT_NAME, CurrentAlert, Level};
+use model::{Str, Time};
 
-use super::snapshot::ListedAlert;
+use crate::status::alerts::ListedAlert;
 
 /// Tags of one alert that are considered for grouping.
 const MAX_TAGS: usize = 32;
@@ -37,10 +37,15 @@ pub(super) struct ListedGroup<'a> {
 /// The number of alerts by tag name and value.
 pub(super) struct TagCounts<'a>(BTreeMap<&'a str, BTreeMap<&'a str, usize>>);
 
+/// The tags of an alert without `alertname`, which lists show as its task.
+pub(super) fn data_tags(alert: &CurrentAlert) -> impl Iterator<Item = (&Str, &Str)> {
+    alert.origin.alert_tags().iter().filter(|(name, _)| ***name != *ALERT_NAME)
+}
+
 impl<'a> TagCounts<'a> {
     pub(super) fn of(alerts: &[ListedAlert<'a>]) -> Self {
         let mut counts: BTreeMap<&str, BTreeMap<&str, usize>> = BTreeMap::new();
-        let tags = alerts.iter().flat_map(|it| it.alert.origin.tags.iter().take(MAX_TAGS));
+        let tags = alerts.iter().flat_map(|it| data_tags(it.alert).take(MAX_TAGS));
         // Addresses name a tag as NAME=VALUE, which would be ambiguous.
         for (name, value) in tags.filter(|(name, _)| !name.contains('=')) {
             *counts.entry(name).or_default().entry(value).or_default() += 1;
@@ -83,11 +88,25 @@ impl<'a> Grouping<'a> {
 
     /// Groups sorted alerts. The worst and newest groups come first.
     pub(super) fn apply(self, alerts: &[ListedAlert<'a>]) -> Vec<ListedGroup<'a>> {
-        let mut groups: BTreeMap<GroupedBy<'a>, Vec<ListedAlert<'a>>> = BTreeMap::new();
+        self.apply_within(alerts, |_| "")
+    }
+
+    /// Like [`Self::apply`], but keeps tasks apart: a shared tag does not make their alerts related.
+    pub(super) fn apply_to_each_task(self, alerts: &[ListedAlert<'a>]) -> Vec<ListedGroup<'a>> {
+        self.apply_within(alerts, |alert| &alert.origin.task)
+    }
+
+    fn apply_within(
+        self,
+        alerts: &[ListedAlert<'a>],
+        scope: fn(&CurrentAlert) -> &str,
+    ) -> Vec<ListedGroup<'a>> {
+        let mut groups: BTreeMap<_, Vec<ListedAlert<'a>>> = BTreeMap::new();
         for (place, listed) in alerts.iter().enumerate() {
-            groups.entry(self.key(place, listed.alert)).or_default().push(*listed);
+            let key = (self.key(place, listed.alert), scope(listed.alert));
+            groups.entry(key).or_default().push(*listed);
         }
-        let groups = groups.into_iter().map(|(key, alerts)| ListedGroup { key, alerts });
+        let groups = groups.into_iter().map(|((key, _), alerts)| ListedGroup { key, alerts });
         let mut groups: Vec<_> = groups.collect();
         groups.sort_by_cached_key(|group| (Reverse(group.level()), Reverse(group.since())));
         groups
@@ -95,7 +114,7 @@ impl<'a> Grouping<'a> {
 
     fn key(self, place: usize, CurrentAlert { origin, .. }: &'a CurrentAlert) -> GroupedBy<'a> {
         match self {
-            Self::Tag(name) if let Some(value) = origin.tags.get(name) => {
+            Self::Tag(name) if let Some(value) = origin.alert_tags().get(name) => {
                 GroupedBy::Tag(name, value)
             }
             Self::Tag(_) | Self::Task if !origin.task.is_empty() => GroupedBy::Task(&origin.task),
@@ -109,6 +128,12 @@ impl ListedGroup<'_> {
         self.alerts[0].alert.level
     }
 
+    /// The task that all of its alerts have; otherwise empty.
+    pub(super) fn task(&self) -> &str {
+        let task = &self.alerts[0].alert.origin.task;
+        if self.alerts.iter().all(|listed| listed.alert.origin.task == *task) { task } else { "" }
+    }
+
     /// The start of its oldest alert of the highest level.
     pub(super) fn since(&self) -> Time {
         let worst = self.alerts.iter().filter(|it| it.alert.level == self.level());
@@ -118,14 +143,14 @@ impl ListedGroup<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::snapshot::tests::alert;
     use super::*;
+    use crate::status::alerts::tests::alert;
 
     #[test]
     fn the_default_grouping_names_the_common_cause() {
         // Each line stands for several alerts of one task, with a host each.
         type Line = (usize, &'static str, &'static str);
-        let cases: [(&[Line], _, &[usize]); 6] = [
+        let cases: [(&[Line], _, &[usize]); 7] = [
             (
                 &[(300, "ping", "dc=fra switch=7"), (3, "disk", "dc=fra switch=1")],
                 Grouping::Tag("switch"),
@@ -138,7 +163,8 @@ mod tests {
             ),
             (&[(50, "ping", "dc=fra"), (2, "disk", "")], Grouping::Tag("dc"), &[50, 2]),
             (&[(50, "cpu", ""), (40, "disk", "")], Grouping::Task, &[50, 40]),
-            (&[(1, "cpu", ""), (1, "disk", "")], Grouping::Tag("host"), &[2]),
+            (&[(1, "cpu", ""), (1, "disk", "")], Grouping::Tag("host"), &[1, 1]),
+            (&[(2, "cpu", "team=db"), (1, "disk", "team=db")], Grouping::Tag("team"), &[2, 1]),
             (&[], Grouping::Task, &[]),
         ];
         for (lines, expect, sizes) in cases {
@@ -146,15 +172,10 @@ mod tests {
                 (0..*count).map(move |n| alert(task, &format!("host={n} {tags}")))
             });
             let alerts: Vec<_> = hosts.collect();
-            let listed = alerts.iter().map(|alert| ListedAlert {
-                alert,
-                silenced_until: None,
-                is_disabled: false,
-                acknowledged_by: None,
-            });
-            let listed: Vec<_> = listed.collect();
+            let listed: Vec<_> = alerts.iter().map(ListedAlert::plain).collect();
             let best = Grouping::best(&listed, &TagCounts::of(&listed));
-            let found: Vec<_> = best.apply(&listed).iter().map(|it| it.alerts.len()).collect();
+            let found: Vec<_> =
+                best.apply_to_each_task(&listed).iter().map(|it| it.alerts.len()).collect();
             assert_eq!((best, &*found), (expect, sizes), "{lines:?}");
         }
     }

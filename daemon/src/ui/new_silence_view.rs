@@ -7,18 +7,19 @@ use axum::body::Bytes;
 use axum::http::{HeaderMap, header};
 use axum::response::Redirect;
 use maud::{Markup, html};
-use model::{Duration, Time};
-use notify::Silence;
+use model::Duration;
+use notify::{Selector, Silence};
 
+use super::filter::{MAX_TAGS, parse_selector};
 use super::layout::{self, Tab, first_row, paged};
-use super::rows::{alert_row, level_counts};
-use super::snapshot::AlertSnapshot;
-use super::text::{address, count};
+use super::rows::{alert_row, incomplete_notice, level_counts};
+use super::text::{address, count, term};
 use super::{PageResult, form};
 use crate::access::auth::permissions::Caller;
 use crate::api::request::Params;
 use crate::api::response::ApiError;
 use crate::api::{AppState, silences};
+use crate::status::alerts::AlertSnapshot;
 use crate::system::clock;
 
 /// The choices of the form, as value and label.
@@ -27,9 +28,6 @@ const DURATIONS: [(&str, &str); 5] =
 
 const DEFAULT_DURATION: &str = "2h";
 
-/// Maximum number of tags in the form.
-const MAX_TAGS: usize = 20;
-
 /// `GET /ui/new-silence?task=…&alert=…&topic=…&tag=NAME=PATTERN`
 pub(super) async fn preview(
     app: AppState,
@@ -37,18 +35,16 @@ pub(super) async fn preview(
     headers: HeaderMap,
     params: Params,
 ) -> PageResult {
-    let silence = parse(&params, Time(0), Duration(1))?;
-    let is_blank = fields(&silence).is_empty();
-    let content = match silence.validate() {
-        Ok(()) => {
+    let content = match parse_selector(&params) {
+        Ok(selector) if !selector.is_empty() => {
             let token = form::token_field(&app, &caller).await?;
             let snapshot = AlertSnapshot::take(&app).await?;
-            tokio::task::block_in_place(|| confirmation(&silence, &snapshot, &params, &token))
+            tokio::task::block_in_place(|| confirmation(&selector, &snapshot, &params, &token))
         }
-        Err(error) => html! {
+        blank_or_invalid => html! {
             h1 { "New silence" }
-            @if !is_blank { p .notice .critical .sentence { (error) } }
-            div .card .padded .narrow { (editor(&silence)) }
+            @if let Err(error) = blank_or_invalid { p .notice .critical .sentence { (error.text) } }
+            div .card .padded .narrow { (editor(&params)) }
         },
     };
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
@@ -86,71 +82,55 @@ pub(super) async fn create(
     };
     let length = duration(if fields.get("length").is_empty() { "for" } else { "length" })?;
     let during = fields.get("during").split(';').map(str::trim).filter(|it| !it.is_empty());
-    let during = during.map(str::to_owned).collect();
-    silences::add(&app, &caller, Silence { during, ..parse(&fields, begin, length)? }).await?;
+    let silence = Silence {
+        selector: parse_selector(&fields)?,
+        begin,
+        end: begin.plus(length),
+        during: during.map(str::to_owned).collect(),
+        comment: fields.get("comment").trim().to_owned(),
+        ..Silence::default()
+    };
+    silences::add(&app, &caller, silence).await?;
     Ok(Redirect::to("silences"))
 }
 
-fn parse(params: &Params, begin: Time, duration: Duration) -> Result<Silence, ApiError> {
-    let tags = params.0.iter().filter(|(name, tag)| name == "tag" && !tag.is_empty());
-    if tags.clone().count() > MAX_TAGS {
-        return Err(ApiError::bad(format!("a silence may have at most {MAX_TAGS} tags here")));
-    }
-    let tags = tags.map(|(_, tag)| tag.split_once('=').unwrap_or((tag, "")));
-    Ok(Silence {
-        topic: params.get("topic").to_owned(),
-        task: params.get("task").to_owned(),
-        alert: params.get("alert").to_owned(),
-        tags: tags.map(|(name, pattern)| (name.to_owned(), pattern.to_owned())).collect(),
-        comment: params.get("comment").trim().to_owned(),
-        begin,
-        end: begin.plus(duration),
-        ..Silence::default()
-    })
-}
-
-/// The patterns as fields of a form; the reverse of [`parse`].
-fn fields(silence: &Silence) -> Vec<(&'static str, String)> {
-    let named = [("topic", &silence.topic), ("task", &silence.task), ("alert", &silence.alert)];
-    let named = named.into_iter().map(|(name, pattern)| (name, pattern.clone()));
-    let tags = silence.tags.iter().map(|(name, pattern)| ("tag", format!("{name}={pattern}")));
-    named.filter(|(_, pattern)| !pattern.is_empty()).chain(tags).collect()
-}
-
-/// The address of the preview of a silence with the same patterns.
-pub(super) fn preview_address(silence: &Silence) -> String {
-    address("new-silence", fields(silence).iter().map(|(name, value)| (*name, &**value)))
+/// The address of the preview of a silence.
+pub(super) fn preview_address(selector: &Selector) -> String {
+    address("new-silence", selector.parameters().iter().map(|(name, value)| (*name, &**value)))
 }
 
 /// The patterns in full length.
-pub(super) fn patterns(silence: &Silence) -> Markup {
+pub(super) fn patterns(selector: &Selector) -> Markup {
     html! {
-        @for (name, value) in fields(silence).iter().take(MAX_TAGS + 3) {
-            @let (name, value) = value.split_once('=').filter(|_| *name == "tag").unwrap_or((name, value));
+        @for (name, value) in selector.parameters().iter().take(MAX_TAGS + Selector::PARAMETERS.len()) {
+            @let (name, value) = term(name, value);
             span .tag { span .key { (name) "=" } (value) } " "
         }
     }
 }
 
 fn confirmation(
-    silence: &Silence,
+    selector: &Selector,
     snapshot: &AlertSnapshot,
     params: &Params,
     token: &Markup,
 ) -> Markup {
-    let alerts = snapshot.matching(silence);
+    let alerts = snapshot.matching(selector.matcher());
     let total = count(alerts.len(), "alert");
     let from = first_row(params, alerts.len());
     html! {
         h1 { "New silence" }
-        (snapshot.warning())
+        (incomplete_notice(snapshot))
+        @if selector.matches_all() {
+            p #muting .notice .warning { "This silence mutes all rules, so the heartbeat stops while it is active." }
+        }
         div .columns .form-first {
             div .card .padded {
                 form #confirm method="post" action="new-silence" {
                     (token)
-                    @for (name, value) in fields(silence) { input type="hidden" name=(name) value=(value); }
+                    (form::hidden_fields(&selector.parameters()))
                     p .label { "All alerts with" }
-                    p .tags .large { (patterns(silence)) }
+                    p .tags .large { (patterns(selector)) }
                     p .meta { "Applies on all members, and also to alerts that begin later." }
                     fieldset {
                         legend .label { "For" }
@@ -177,7 +157,7 @@ fn confirmation(
                         a .button href="alerts" { "Cancel" }
                     }
                 }
-                details .editor { summary { "Change the patterns" } (editor(silence)) }
+                details .editor { summary { "Change the patterns" } (editor(params)) }
             }
             section #preview {
                 h2 { "Will be silenced " (level_counts(&alerts)) }
@@ -185,7 +165,7 @@ fn confirmation(
                     p .card .empty { "No firing alert matches. If you expected one, check the patterns." }
                 } @else {
                     @let rows = alerts[from..].iter().map(|it| alert_row(it, snapshot.now, false));
-                    (paged(rows, from, alerts.len(), &preview_address(silence)))
+                    (paged(rows, from, alerts.len(), &preview_address(selector)))
                 }
             }
         }
@@ -193,7 +173,7 @@ fn confirmation(
 }
 
 /// A form for the patterns, which leads to a new preview.
-fn editor(silence: &Silence) -> Markup {
+fn editor(params: &Params) -> Markup {
     let field = |label: &str, name: &str, value: &str, example: &str| {
         html! {
             label {
@@ -202,14 +182,16 @@ fn editor(silence: &Silence) -> Markup {
             }
         }
     };
+    let tags = params.pairs().filter(|(name, tag)| *name == "tag" && !tag.is_empty());
     html! {
         form action="new-silence" {
             p .meta { "An alert must match every field that you fill in. " code { "*" } " matches any text." }
-            @for (name, pattern) in &silence.tags { (field("Tag", "tag", &format!("{name}={pattern}"), "")) }
+            @for (_, tag) in tags.take(MAX_TAGS) { (field("Tag", "tag", tag, "")) }
             (field("Tag", "tag", "", "host=web*"))
-            (field("Task", "task", &silence.task, ""))
-            (field("Topic", "topic", &silence.topic, ""))
-            (field("Alert ID", "alert", &silence.alert, ""))
+            (field("Task", "task", params.get("task"), ""))
+            (field("Topic", "topic", params.get("topic"), ""))
+            (field("Alert ID", "alert", params.get("alert"), ""))
+            (field("Level", "level", params.get("level"), "WARNING"))
             p .buttons { button .button { "Preview" } }
         }
     }

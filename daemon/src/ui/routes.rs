@@ -7,8 +7,8 @@ use axum::response::{IntoResponse, Redirect, Response};
 
 use super::filter::AlertFilter;
 use super::{
-    PageError, alert_view, alerts_view, handlers_view, members_view, new_silence_view,
-    silences_view, task_view, tasks_view, with_headers,
+    PageError, PageResult, actions, alert_view, alerts_view, handlers_view, members_view,
+    new_silence_view, silences_view, task_view, tasks_view, with_headers,
 };
 use crate::access::auth::permissions::Needs::{Api, Read, Silence};
 use crate::api::request::Params;
@@ -23,6 +23,8 @@ pub(crate) fn routes() -> Vec<Route> {
     let routes = [
         route("GET /", Read, start),
         route("GET /ui/alerts", Read, alerts_view::show),
+        route("POST /ui/acknowledge-alerts", Silence, actions::acknowledge),
+        route("POST /ui/end-alerts", Api, actions::end),
         route("GET /ui/alert", Read, alert_view::show),
         route("POST /ui/end-alert", Api, alert_view::end),
         route("POST /ui/acknowledge", Silence, alert_view::acknowledge),
@@ -54,8 +56,8 @@ pub(crate) fn routes() -> Vec<Route> {
 }
 
 /// `GET /`
-async fn start(params: Params) -> Redirect {
-    Redirect::to(&format!("ui/{}", AlertFilter::parse(&params).address()))
+async fn start(params: Params) -> PageResult<Redirect> {
+    Ok(Redirect::to(&format!("ui/{}", AlertFilter::parse(&params)?.address())))
 }
 
 /// Other sites may link to the page, but may not fetch it, embed it or submit its forms.

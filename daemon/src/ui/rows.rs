@@ -4,12 +4,15 @@ use alert::{CurrentAlert, Level};
 use maud::{Markup, html};
 use model::Time;
 
-use super::filter::{AlertFilter, Shown};
-use super::groups::{GroupedBy, ListedGroup, TagCounts};
-use super::snapshot::ListedAlert;
+use super::filter::AlertFilter;
+use super::groups::{GroupedBy, ListedGroup, TagCounts, data_tags};
+use super::layout::task_address;
+use super::new_silence_view::preview_address;
 use super::text::{
-    LINE, NAME, address, badge, count, cut, element_id, level_word, literal, number, pair, period,
+    LINE, NAME, address, badge, count, cut, element_id, level_word, literal, moment, number, pair,
+    period,
 };
+use crate::status::alerts::{AlertSnapshot, ListedAlert};
 
 /// Alerts shown in an open group. A link leads to all of them.
 const GROUP_PREVIEW: usize = 5;
@@ -19,28 +22,30 @@ const ROW_TAGS: usize = 4;
 
 /// `is_actionable` adds the button that silences it.
 pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time, is_actionable: bool) -> Markup {
-    let ListedAlert { alert, silenced_until, is_disabled, acknowledged_by } = *listed;
+    let ListedAlert { alert, due, silenced_until, is_disabled, acknowledged_by } = *listed;
     let own = address("alert", [("topic", &*alert.topic), ("id", &*alert.id)]);
+    let link = if due.is_some() { task_address(&alert.origin.task) } else { own.clone() };
     html! {
         li .row id=(element_id(&own)) {
             div .line {
-                span .state { (badge(alert.level)) }
+                span .state { @if due.is_some() { span .badge { "PENDING" } } @else { (badge(alert.level)) } }
                 span .what {
-                    a .title href=(own) { (headline(alert)) }
+                    a .title href=(link) { (headline(alert)) }
                     span .meta {
-                        @if let Some(end) = silenced_until.filter(|_| alert.level > Level::Ok) {
+                        @if let Some(due) = due { span { "becomes " (alert.level.name()) " at " (moment(due)) } " " }
+                        @if let Some(end) = silenced_until {
                             span { "silence ends in " (period(end.since(now))) } " "
                         }
                         @if let Some(author) = acknowledged_by { span { "acknowledged by " (cut(author, NAME)) } " " }
                         @if is_disabled && alert.level > Level::Ok { span { "task is disabled" } " " }
-                        @for (name, value) in alert.origin.tags.iter().take(ROW_TAGS) {
+                        @for (name, value) in data_tags(alert).take(ROW_TAGS) {
                             span .tag { (pair(name, value)) } " "
                         }
                     }
                 }
                 (age(alert.level, alert.since, now))
             }
-            @if is_actionable && Shown::Firing.includes(listed) {
+            @if is_actionable && listed.is_active() {
                 (silence_button(&silence_address(alert), &cut(&alert.id, NAME)))
             }
         }
@@ -52,30 +57,39 @@ pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time
     let mut all = AlertFilter { group: "none".to_owned(), ..filter.clone() };
     let (name, value) = match *key {
         GroupedBy::Tag(name, value) if alerts.len() > 1 => {
-            all.tags.push(format!("{name}={value}"));
+            all.selector.tags.insert(name.to_owned(), literal(value));
             (name, value)
         }
-        GroupedBy::Task(task) if alerts.len() > 1 => {
-            task.clone_into(&mut all.task);
-            ("task", task)
-        }
+        GroupedBy::Task(task) if alerts.len() > 1 => ("task", task),
         _ => return alert_row(&alerts[0], now, true),
     };
     let shared = TagCounts::of(alerts).most_frequent().into_iter();
     let shared = shared.filter(|(tag, _, count)| *tag != name && *count == alerts.len());
-    let patterns = all.fixed().filter(|(name, _)| *name != "show");
-    let patterns: Vec<_> = patterns.map(|(name, value)| (name, literal(value))).collect();
-    let silence = address("new-silence", patterns.iter().map(|(name, value)| (*name, &**value)));
+    let task = group.task();
+    if !task.is_empty() {
+        all.selector.task = literal(task);
+    }
+    let mut silenced = all.selector.clone();
+    if !silenced.matcher()(alerts[0].alert) {
+        // It is the id of a group's messages, which a silence does not know.
+        silenced.alert.clear();
+    }
+    let silence = preview_address(&silenced);
+    let acknowledged = alerts.iter().filter(|listed| listed.acknowledged_by.is_some()).count();
     let label = cut(&format!("{name}={value}"), NAME);
     html! {
-        li .row .group id=(element_id(&format!("{key:?}"))) {
+        li .row .group id=(element_id(&format!("{key:?} {task}"))) {
             details {
                 summary .line {
-                    span .state { (level_counts(alerts)) }
+                    span .state {
+                        @if alerts[0].due.is_some() { span .badge { (number(alerts.len() as u64)) " PENDING" } }
+                        @else { (level_counts(alerts)) }
+                    }
                     span .what {
                         span .title { (pair(name, value)) }
                         span .meta {
                             span { (headline(alerts[0].alert)) ", and " (number(alerts.len() as u64 - 1)) " more" } " "
+                            @if acknowledged > 0 { span .badge { (number(acknowledged as u64)) " acknowledged" } " " }
                             @for (name, value, _) in shared.take(ROW_TAGS) {
                                 span .tag { (pair(name, value)) } " "
                             }
@@ -85,12 +99,21 @@ pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time
                 }
                 ul .rows {
                     @for listed in alerts.iter().take(GROUP_PREVIEW) { (alert_row(listed, now, true)) }
-                    @if alerts.len() > GROUP_PREVIEW {
-                        li .more { a href=(all.address()) { "Show all " (count(alerts.len(), "alert")) } }
-                    }
+                    li .more { a href=(all.address()) { "Select all " (count(alerts.len(), "alert")) } }
                 }
             }
-            @if Shown::Firing.includes(&alerts[0]) { (silence_button(&silence, &label)) }
+            @if alerts[0].is_active() { (silence_button(&silence, &label)) }
+        }
+    }
+}
+
+/// A notice if alerts may be missing.
+pub(super) fn incomplete_notice(snapshot: &AlertSnapshot) -> Markup {
+    html! {
+        @if snapshot.is_incomplete {
+            p #cut .notice .warning {
+                "Some alerts are not counted or shown: there are too many, or a member did not respond."
+            }
         }
     }
 }

@@ -10,12 +10,12 @@ use notify::Silence;
 
 use super::layout::{self, Tab, first_row, paged};
 use super::new_silence_view::{patterns, preview_address};
-use super::snapshot::AlertSnapshot;
 use super::text::{NAME, count, cut, element_id, moment, period};
 use super::{PageResult, form};
 use crate::access::auth::permissions::Caller;
 use crate::api::request::Params;
 use crate::api::{AppState, silences};
+use crate::status::alerts::AlertSnapshot;
 
 pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
     let token = form::token_field(&app, &caller).await?;
@@ -49,7 +49,7 @@ pub(super) async fn end(
 }
 
 fn row(silence: &Silence, snapshot: &AlertSnapshot, token: &Markup) -> Markup {
-    let Silence { id, begin, end, author, comment, .. } = silence;
+    let Silence { id, selector, begin, end, author, comment, .. } = silence;
     let now = snapshot.now;
     let label = cut(&silence.to_string(), NAME);
     let (tone, state, when) = if *end <= now {
@@ -66,12 +66,12 @@ fn row(silence: &Silence, snapshot: &AlertSnapshot, token: &Markup) -> Markup {
             div .line {
                 span .state { span .badge .(tone) { (state) } }
                 span .what {
-                    span .tags .large { (patterns(silence)) }
+                    span .tags .large { (patterns(selector)) }
                     @if !comment.is_empty() { span { (comment) } }
                     span .meta {
                         span {
                             @if *end > now {
-                                a href=(preview_address(silence)) { (count(snapshot.matching(silence).len(), "firing alert")) } " · "
+                                a href=(preview_address(selector)) { (count(snapshot.matching(selector.matcher()).len(), "firing alert")) } " · "
                             }
                             @for period in &silence.during { (period) " · " }
                             "until " (moment(*end))
@@ -87,7 +87,7 @@ fn row(silence: &Silence, snapshot: &AlertSnapshot, token: &Markup) -> Markup {
                     button .button aria-label={ "End silence " (label) } { "End" }
                 }
             } @else {
-                a .button .action href=(preview_address(silence)) aria-label={ "Renew silence " (label) } { "Renew" }
+                a .button .action href=(preview_address(selector)) aria-label={ "Renew silence " (label) } { "Renew" }
             }
         }
     }

@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use axum::Extension;
+use client::alerts::AlertState;
 use client::task::EventTime;
 use engine::NodeOutline;
 use maud::{Markup, html};
@@ -13,17 +14,24 @@ use serde_json::Value as Json;
 use super::filter::AlertFilter;
 use super::graph::graph;
 use super::layout::{self, Tab, card};
-use super::tasks_view::{pending_count, runs_on, source, state_badge, usage_text};
-use super::text::{LINE, NAME, PARAGRAPH, cut, moment, number};
+use super::rows::alert_row;
+use super::tasks_view::{runs_on, source, state_badge, usage_text};
+use super::text::{LINE, NAME, PARAGRAPH, count, cut, moment};
 use super::{PageResult, inspect_task};
 use crate::access::auth::permissions::{Caller, Needs};
 use crate::api::AppState;
 use crate::api::request::Params;
 use crate::api::response::ApiError;
+use crate::status::alerts::ListedAlert;
+use crate::system::clock;
 use crate::tasks::inspect::InspectionRequest;
+use crate::tasks::live_alerts::{LiveAlerts, as_current};
 
 /// Characters of a script that are shown. `kapacitor show` prints all of it.
 const MAX_SCRIPT: usize = 10_000;
+
+/// Pending alerts shown.
+const MAX_PENDING: usize = 20;
 
 /// Vars shown.
 const MAX_VARS: usize = 50;
@@ -58,7 +66,8 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
     let latest = latest_error(nodes);
     // The card with the last error says the same more precisely.
     let error = error.filter(|error| latest.is_none_or(|(_, text, _)| !error.contains(text)));
-    let alerts = AlertFilter { task: task.id.clone(), ..AlertFilter::default() };
+    let alerts = AlertFilter::of_task(id);
+    let pending = app.tasks.live_alerts(&[id.to_owned()], &alerts.selector).await;
     let shows_script = caller.has(Needs::Api);
     let encoded_id: String = form_urlencoded::byte_serialize(id.as_bytes()).collect();
     let content = html! {
@@ -82,7 +91,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
         div #columns .columns .graph-first {
             div { @if !nodes.is_empty() { (card("Nodes", &graph(nodes))) } }
             div {
-                (pending_alerts(nodes))
+                (pending_alerts(&pending, &alerts))
                 @if let Some(event_time) = &inspection.event_time { (event_time_card(event_time)) }
                 @if let Some((time, text, node)) = latest {
                     section #last-error .card .padded {
@@ -141,27 +150,21 @@ fn event_time_card(event_time: &EventTime) -> Markup {
 }
 
 /// The alerts that wait because of `.for()`.
-fn pending_alerts(nodes: &[NodeOutline]) -> Markup {
-    let shown = nodes.iter().filter_map(|node| node.activity.as_ref()).flat_map(|it| &it.pending);
-    let total = pending_count(nodes);
-    let more = total.saturating_sub(shown.clone().count());
+fn pending_alerts(live: &LiveAlerts, of_task: &AlertFilter) -> Markup {
+    let alerts = &live.pending;
+    let all = AlertFilter { state: Some(AlertState::Pending), ..of_task.clone() };
     let rows = html! {
         ul #pending .rows {
-            @for alert in shown {
-                li .row {
-                    div .line {
-                        span .state { span .badge { "PENDING" } }
-                        span .what {
-                            span .title { (cut(&alert.id, LINE)) }
-                            span .meta { span { "becomes " (alert.level.name()) " at " (moment(alert.due)) } }
-                        }
-                    }
-                }
+            @for (task, pending) in alerts.iter().take(MAX_PENDING) {
+                @let alert = as_current(task, pending);
+                (alert_row(&ListedAlert { due: Some(pending.due), ..ListedAlert::plain(&alert) }, clock::now(), false))
             }
-            @if more > 0 { li .more { "and " (number(more as u64)) " more" } }
+            @if alerts.len() > MAX_PENDING {
+                li .more { a href=(all.address()) { "Show all " (count(alerts.len(), "alert")) } }
+            }
         }
     };
-    html! { @if total > 0 { (card("Pending alerts", &rows)) } }
+    html! { @if !alerts.is_empty() { (card("Pending alerts", &rows)) } }
 }
 
 /// The value of a var, as a script would write it.

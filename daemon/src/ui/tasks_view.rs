@@ -1,17 +1,22 @@
-//! `/ui/tasks`: all tasks, failing ones first.
+//! `/ui/tasks`: all tasks, failing ones first, and then those with the worst alerts.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use client::task::Usage;
-use engine::NodeOutline;
 use futures::future::join_all;
 use maud::{Markup, html};
+use notify::Selector;
 
-use super::filter::{contains, search_words};
+use super::filter::{AlertFilter, contains, search_words};
 use super::layout::{self, PAGE_ROWS, Tab, first_row, paged, task_address};
+use super::rows::level_counts;
 use super::text::{LINE, NAME, address, count, cut, element_id};
 use super::{PageResult, inspect_task};
 use crate::api::AppState;
 use crate::api::request::Params;
 use crate::app::App;
+use crate::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 use crate::tasks::definition::{TaskDefinition, TaskKind, TaskStatus};
 use crate::tasks::inspect::{InspectionRequest, TaskInspection};
 
@@ -20,9 +25,17 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     let matches = |texts: &[&str]| {
         words.split_whitespace().all(|word| texts.iter().any(|text| contains(text, word)))
     };
-    let found = app.tasks.find(usize::MAX, matches);
+    let mut found = app.tasks.find(usize::MAX, matches);
+    let snapshot = AlertSnapshot::take(&app).await?;
+    let active = tokio::task::block_in_place(|| active_by_task(&snapshot));
+    let alerts_of = |id: &str| active.get(id).map_or(&[][..], Vec::as_slice);
+    let working = &mut found.ids[found.matching_failing..];
+    working.sort_by_key(|id| Reverse(alerts_of(id).first().map(|worst| worst.alert.level)));
     let from = first_row(&params, found.matching);
-    let rows = join_all(found.ids.iter().skip(from).take(PAGE_ROWS).map(|id| row(&app, id))).await;
+    let ids = &found.ids[from..found.matching.min(from + PAGE_ROWS)];
+    let pending = app.tasks.live_alerts(ids, &Selector::default()).await.pending;
+    let pending_of = |id: &str| pending.iter().filter(|(task, _)| **task == *id).count();
+    let rows = join_all(ids.iter().map(|id| row(&app, id, alerts_of(id), pending_of(id)))).await;
     let content = html! {
         div .heading {
             h1 { "Tasks" }
@@ -42,8 +55,18 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     layout::page(&app, Tab::Tasks, "Tasks", content).await
 }
 
+/// The worst alerts of each task come first.
+fn active_by_task(snapshot: &AlertSnapshot) -> BTreeMap<&str, Vec<ListedAlert<'_>>> {
+    let mut by_task: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+    for listed in snapshot.listed(&Selection::default()).into_iter().filter(ListedAlert::is_active)
+    {
+        by_task.entry(&listed.alert.origin.task).or_default().push(listed);
+    }
+    by_task
+}
+
 /// `None` if the task has just been deleted.
-async fn row(app: &App, id: &str) -> Option<Markup> {
+async fn row(app: &App, id: &str, active: &[ListedAlert<'_>], pending: usize) -> Option<Markup> {
     let inspection =
         inspect_task(app, InspectionRequest { task: id.to_owned(), ..<_>::default() }).await;
     let (task, _) = app.tasks.task(id)?;
@@ -52,7 +75,6 @@ async fn row(app: &App, id: &str) -> Option<Markup> {
     let sources = activities().filter(|(kind, _)| ["stream", "query"].contains(kind));
     let received: u64 = sources.map(|(_, activity)| activity.emitted).sum();
     let errors: u64 = activities().map(|(_, activity)| activity.errors).sum();
-    let pending = pending_count(&inspection.nodes);
     let unit = if task.kind == TaskKind::Stream { "point" } else { "query result" };
     Some(html! {
         li .row id=(element_id(id)) {
@@ -60,6 +82,7 @@ async fn row(app: &App, id: &str) -> Option<Markup> {
                 span .state { (state_badge(&task, &inspection)) }
                 span .what {
                     a .title href=(task_address(id)) { (cut(id, LINE)) }
+                    @if !active.is_empty() { a .firing href=(AlertFilter::of_task(id).address()) { (level_counts(active)) } }
                     span .meta {
                         @if let Some(error) = &inspection.error { span .sentence { (cut(error, LINE)) } }
                         @else { (source(&task)) @if app.config.cluster.task_members > 0 { (runs_on(&inspection)) } }
@@ -74,10 +97,6 @@ async fn row(app: &App, id: &str) -> Option<Markup> {
             }
         }
     })
-}
-
-pub(super) fn pending_count(nodes: &[NodeOutline]) -> usize {
-    nodes.iter().filter_map(|node| node.activity.as_ref()).map(|it| it.pending_count).sum()
 }
 
 pub(super) fn state_badge(task: &TaskDefinition, inspection: &TaskInspection) -> Markup {

@@ -95,6 +95,11 @@ pub(super) fn badge(level: Level) -> Markup {
     html! { span .badge .(level_word(level)) { (level.name()) } }
 }
 
+/// The name and the pattern to show for a parameter of a selector.
+pub(super) fn term<'a>(name: &'a str, value: &'a str) -> (&'a str, &'a str) {
+    value.split_once('=').filter(|_| name == "tag").unwrap_or((name, value))
+}
+
 /// A tag or a pattern.
 pub(super) fn pair(name: &str, value: &str) -> Markup {
     html! { span .key { (cut(name, NAME)) "=" } (cut(value, NAME)) }

@@ -80,7 +80,7 @@ fn messages(file: &Path) -> Vec<String> {
 }
 
 const DELETED: [&str; 2] = ["a is CRITICAL", "a has ended: the task t was deleted"];
-const ENDED: [&str; 2] = ["a is CRITICAL", "a has ended: 127.0.0.1 ended it"];
+const ENDED: [&str; 2] = ["a is CRITICAL", "a has ended: anonymous (localhost) ended it"];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deleting_or_renaming_a_task_sends_each_recovery_once() {
@@ -157,9 +157,11 @@ async fn a_deadman_forgets_the_host_of_an_alert_that_is_ended() {
         same(&messages(&scene.files[1]).last().map(String::as_str), &Some(ENDED[0]))
     })
     .await;
-    for (query, ended) in
-        [("", json!([])), ("alert=a&topic=other", json!([])), ("alert=a*&topic=ho*", json!(["a"]))]
-    {
+    for (query, ended) in [
+        ("tag=host=c", json!([])),
+        ("alert=a&topic=other", json!([])),
+        ("alert=a*&topic=ho*", json!(["a"])),
+    ] {
         let answer = scene.members[2].ask("DELETE", &format!("/alerts?{query}"), "").await;
         assert_eq!(answer.json()["ended"], ended, "{query}");
     }

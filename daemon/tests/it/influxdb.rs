@@ -22,6 +22,11 @@ pub(crate) struct Influx {
 impl Influx {
     /// Starts the server and returns its URL.
     pub(crate) async fn start(&self) -> String {
+        self.start_with_series(vec![json!({"host": "a"})]).await
+    }
+
+    /// Queries return one series for each set of tags.
+    pub(crate) async fn start_with_series(&self, tags: Vec<Json>) -> String {
         let write = async |State(all): State<Influx>, uri: Uri, body: String| {
             if uri.query().is_some_and(|query| query.contains("db=nodb")) {
                 return StatusCode::NOT_FOUND;
@@ -29,7 +34,7 @@ impl Influx {
             all.lines.lock().expect("no panic").extend(body.lines().map(str::to_owned));
             StatusCode::NO_CONTENT
         };
-        let query = async |State(all): State<Influx>, body: String| {
+        let query = move |State(all): State<Influx>, body: String| async move {
             if body.contains("q=SHOW+") {
                 let names =
                     [("DATABASES", "telegraf"), ("POLICIES", "autogen"), ("MEASUREMENTS", "cpu")];
@@ -38,8 +43,9 @@ impl Influx {
                 return json!({"results": [{"series": series.as_slice()}]}).to_string();
             }
             all.statements.lock().expect("no panic").push(body);
-            let series = json!({"name": "cpu", "tags": {"host": "a"}, "columns": ["time", "mean"], "values": [[1, 99]]});
-            json!({"results": [{"statement_id": 0, "series": [series]}]}).to_string()
+            let row = |tags| json!({"name": "cpu", "tags": tags, "columns": ["time", "mean"], "values": [[1, 99]]});
+            let series: Vec<Json> = tags.iter().map(row).collect();
+            json!({"results": [{"statement_id": 0, "series": series}]}).to_string()
         };
         let router = Router::new()
             .route("/ping", get(async || StatusCode::NO_CONTENT))

@@ -1,6 +1,7 @@
 //! Tests of in-process members on free ports, through their HTTP API. They cover what the daemon adds to the
 //! state machines. Tests that need a separate process (signals, kill, a real InfluxDB) are in `e2e`.
 
+mod alert_tags;
 mod auth;
 mod backup;
 mod chronograf;
@@ -26,6 +27,7 @@ mod receivers;
 mod restart;
 mod rights;
 mod sealed;
+mod selector;
 mod server;
 mod shared;
 mod silences;

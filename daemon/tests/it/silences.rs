@@ -86,7 +86,10 @@ async fn a_silence_outlasts_a_restart_and_so_does_what_it_holds_back() {
 async fn a_silence_that_is_not_valid_is_refused() {
     let member = Daemon::start().await;
     for (silence, expect) in [
-        (json!({"end": "2100-01-01T00:00:00Z"}), "a silence needs a topic, task, alert or tag"),
+        (
+            json!({"end": "2100-01-01T00:00:00Z"}),
+            "select alerts by topic, task, alert, tag or level",
+        ),
         (json!({"topic": "t"}), "the end of a silence must be after its begin"),
         (json!({"topic": "t", "end": "tomorrow"}), "invalid request"),
         (json!({"host": "a"}), "unknown field `host`"),
@@ -100,29 +103,23 @@ async fn a_silence_that_is_not_valid_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn withdrawn_acknowledgements_leave_room_for_definitions() {
-    const CLIENTS: usize = 50;
     const ALERTS: usize = 3_000;
     let member = Daemon::start().await;
     member.define("hosts", &format!("{BY_HOST}.details('').message('')")).await;
-    let lines: Vec<_> = (0..ALERTS).map(|n| format!("m,host={n:0980} v=10")).collect();
+    let lines: Vec<_> = (0..ALERTS).map(|n| format!("m,host={n:04}{:0976} v=10", 0)).collect();
     member.write(&lines.join("\n")).await;
     until("all alerts are on", async || {
         same(&(metric(&member, "kapacitor_alert_states").await >= ALERTS as u64), &true)
     })
     .await;
-    let fill = async |client: usize| {
-        for alert in (client..ALERTS).step_by(CLIENTS).map(|n| format!("{n:0980}")) {
-            let body = json!({"alert": alert}).to_string();
-            let answer = member.ask("POST", "/acknowledgements", &body).await;
-            if answer.text().contains("too many alerts were acknowledged") {
-                return true;
-            }
-            member.send("DELETE", &format!("/acknowledgements/{alert}"), &json!({})).await;
-        }
-        false
-    };
-    let were_refused = futures::future::join_all((0..CLIENTS).map(fill)).await;
-    assert!(were_refused.contains(&true));
+    let mut were_refused = Vec::new();
+    for pattern in (0..ALERTS / 100).map(|hundred| format!("{hundred:02}*")) {
+        let body = json!({"alert": pattern}).to_string();
+        let answer = member.ask("POST", "/acknowledgements", &body).await;
+        were_refused.push(answer.text().contains("too many alerts would be acknowledged"));
+        member.send("DELETE", &format!("/acknowledgements?alert={pattern}"), &json!({})).await;
+    }
+    assert!(!were_refused[0] && were_refused.contains(&true));
     assert_eq!(member.get("/acknowledgements").await["acknowledgements"], json!([]));
     member.define_log_handler("other", "file", &member.path("alerts")).await;
 }

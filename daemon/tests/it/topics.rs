@@ -19,7 +19,7 @@ async fn handlers_are_created_shown_replaced_patched_and_deleted() {
         json!({
             "link": {"rel": "self", "href": "/kapacitor/v1/alerts/topics/cpu/handlers/h"},
             "id": "h", "kind": "post", "options": {"url": "http://127.0.0.1:9/"}, "match": "",
-            "modified-by": "127.0.0.1",
+            "modified-by": "anonymous (localhost)",
         })
     );
     let place = format!("{HANDLERS}/h");

@@ -14,7 +14,8 @@ use serde_json::json;
 const SOON: Duration = Duration::from_secs(15);
 const SCRIPT: &str =
     "stream|from()|alert().message('KEY-IN-SCRIPT').crit(lambda: TRUE).topic('cpu')|httpOut('o')";
-const SILENCE: &str = r#"{"topic": "*", "end": "2200-01-01T00:00:00Z", "author": "boss"}"#;
+const MUTING: &str = r#"{"topic": "*", "end": "2200-01-01T00:00:00Z"}"#;
+const SILENCE: &str = r#"{"topic": "cpu", "end": "2200-01-01T00:00:00Z", "author": "boss"}"#;
 
 fn member() -> Option<Member> {
     let mut member = Member::prepare()?;
@@ -65,6 +66,7 @@ fn without_a_login_people_can_look_write_points_and_silence() {
     for (line, body, status) in [
         ("POST /write?db=d&rp=r&u=influx&p=its-password", "m v=1", 204),
         ("POST /v1/silences", SILENCE, 200),
+        ("POST /v1/silences", MUTING, 401),
         ("GET /metrics", "", 200),
         ("GET /v1/tasks", "", 200),
         ("GET /v1/tasks/cpu", "", 200),
@@ -109,7 +111,7 @@ fn without_a_login_people_can_look_write_points_and_silence() {
         ask(member.http(), &login, "GET /ui/script?id=cpu", "").text().contains("KEY-IN-SCRIPT")
     );
     let author = member.json("/silences").expect("listed")["silences"][0]["author"].to_string();
-    assert!(author.starts_with("\"boss (127."), "{author}");
+    assert_eq!(author, "\"boss (localhost)\"");
 
     assert_eq!(ask(member.http(), "mallory:guess", "GET /v1/config", "").status, 401);
     wait_for_audit(

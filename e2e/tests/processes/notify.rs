@@ -8,7 +8,7 @@ use e2e::program::need;
 use e2e::{Behaviour, Influxd, Member, Receiver, holds, until};
 use serde_json::{Value as Json, json};
 
-use crate::problems::{ROUTES, follow, problems, put, reported};
+use crate::problems::{MUTED, ROUTES, follow, problems, put, reported};
 use crate::state::all_warm;
 
 const SOON: Duration = Duration::from_mins(1);
@@ -114,8 +114,10 @@ fn an_alert_escalates_over_a_kill_of_all_members_unless_it_is_acknowledged() {
     prints(&members[1], &["history", "-alert", "a"], "waiting: escalates at");
     prints(&members[1], &["show-topic", "alerts"], "b is CRITICAL");
     assert_eq!(members[1].cli(&["ack", "-comment", "on my way", "b"]).code, Some(0));
-    assert!(members[1].cli(&["ack", "c"]).err.contains("no alert with the ID \"c\" is on"));
+    assert!(members[1].cli(&["ack", "c"]).err.contains("no alert that is on matches alert=c"));
     prints(&members[2], &["ack"], "on my way");
+    prints(&members[2], &["list", "alerts", "-tag", "host=b"], "acknowledged by");
+    prints(&members[2], &["history", "-alert", "b"], "so it does not escalate");
     members.iter_mut().for_each(Member::kill);
     members.iter_mut().for_each(Member::run);
     everyone_lists(&members.iter().collect::<Vec<_>>(), 3);
@@ -189,6 +191,24 @@ fn a_broken_receiver_of_problems_causes_no_loop_but_stops_the_heartbeat() {
     });
     // Each of the two members tries each message once a minute, and this has taken less than three.
     assert!(broken.count() <= 2 * 2 * 3, "{} requests", broken.count());
+}
+
+#[test]
+fn a_silence_of_all_alerts_is_a_problem_and_stops_the_heartbeat() {
+    let Some(mut members) = cluster(1, |_| {}) else { return };
+    let id = members[0].cli(&["silence", "add", "-topic", "*"]).out;
+    // The first heartbeat is due at the first check for problems.
+    let switch = Receiver::start();
+    members[0].kill();
+    members[0].set("[alert]", "heartbeat-url", &format!("{:?}", switch.url("/"))).run();
+    reported(&members, &MUTED, || {});
+    let metrics = members[0].get("/metrics").expect("metrics").text();
+    assert!(metrics.contains("kapacitor_silences{alerts=\"all\"} 1"), "{metrics}");
+    holds(Duration::from_secs(6), "no heartbeat is sent", || {
+        if switch.count() == 0 { Ok(()) } else { Err("it was sent".to_owned()) }
+    });
+    assert_eq!(members[0].cli(&["silence", "end", id.trim()]).code, Some(0));
+    switch.wait_for(1, SOON);
 }
 
 #[test]

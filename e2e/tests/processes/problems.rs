@@ -49,6 +49,7 @@ const SLOW_TASK: [&str; 1] = ["cpu"];
 const JOINING: [&str; 1] = ["member-not-ready"];
 const CRASHES: [&str; 2] = ["member-crashed", "task-crashed"];
 pub(crate) const ROUTES: [&str; 2] = ["no-handler", "shared-id"];
+pub(crate) const MUTED: [&str; 1] = ["muted"];
 const HOST: [&str; 4] = ["crash", "no-points", "clock", "disk"];
 
 pub(crate) fn problems(member: &Member) -> Result<Vec<Json>, String> {
@@ -124,6 +125,7 @@ fn these_tests_cause_every_kind() {
         &MISSED_WRITES,
         &CRASHES,
         &ROUTES,
+        &MUTED,
         &HOST,
     ]
     .concat();

@@ -1,18 +1,24 @@
 //! `kapacitor ack`: takes alerts, so that they cause no reminder and no escalation.
 
-use notify::Acknowledgement;
+use notify::{Acknowledgement, Selector};
 
-use crate::command::{Call, Command, CommandResult, FORMAT, Output};
+use crate::command::{Call, Command, CommandResult, FORMAT};
 use crate::dates::rfc822;
 use crate::flags::Flag;
+use crate::selector::{ALERT, LEVEL, TAG, TASK, TOPIC, change_alerts};
 use crate::table::left;
 
 pub(crate) const COMMAND: Command = Command {
     name: "ack",
-    arguments: "[alert ID...]",
+    arguments: "[alert ID or pattern]...",
     about: "Acknowledges alerts: they get no reminder and do not escalate until they end or get worse.\n\
-            Without IDs, it lists the acknowledged alerts.",
+            The ID of a group's message stands for its alerts. Without a selection, it lists the acknowledged alerts.",
     flags: &[
+        TOPIC,
+        TASK,
+        ALERT,
+        TAG,
+        LEVEL,
         Flag::value("comment", "TEXT", "a note for the others"),
         Flag::switch("undo", "withdraw the acknowledgements"),
         FORMAT,
@@ -22,7 +28,12 @@ pub(crate) const COMMAND: Command = Command {
 
 async fn run(call: Call) -> CommandResult {
     let client = call.client()?;
-    if call.line.arguments.is_empty() {
+    if call.line.is_on("undo") {
+        let undo = async |selector: &Selector| client.unacknowledge(selector).await;
+        return change_alerts(&call, "acknowledged", "Unacknowledged", undo).await;
+    }
+    let comment = call.line.flag("comment");
+    if comment.is_none() && call.selectors()?.iter().all(Selector::is_empty) {
         let all = client.get_list(&["acknowledgements"], &[]).await?;
         let columns = ["Alert", "Level", "Time", "Author", "Comment"].map(|title| left(title, 0));
         return Ok(call.show_list("acknowledgements", all, columns, |it: Acknowledgement| {
@@ -37,13 +48,7 @@ async fn run(call: Call) -> CommandResult {
         }));
     }
     let author = call.environment.var("USER").unwrap_or_default();
-    let comment = call.line.flag("comment").unwrap_or_default();
-    for id in &call.line.arguments {
-        if call.line.is_on("undo") {
-            client.delete(&["acknowledgements", id]).await?;
-        } else {
-            client.acknowledge(id, author, comment).await?;
-        }
-    }
-    Ok(Output::default())
+    let comment = comment.unwrap_or_default();
+    let add = async |selector: &Selector| client.acknowledge(selector, author, comment).await;
+    change_alerts(&call, "on", "Acknowledged", add).await
 }

@@ -9,6 +9,7 @@ use notify::{AlertRecord, DeliveryRecord, DeliveryState, History};
 use crate::command::{Call, Command, CommandResult, FORMAT, Output};
 use crate::dates::reformat;
 use crate::flags::Flag;
+use crate::selector::{ALERT, LEVEL, TAG, TASK, TOPIC};
 use crate::table::{self, left};
 
 pub(crate) const COMMAND: Command = Command {
@@ -19,11 +20,11 @@ pub(crate) const COMMAND: Command = Command {
     flags: &[
         Flag::value("since", "TIME", "start of the time range (default: 24h)"),
         Flag::value("until", "TIME", "end of the time range (default: now)"),
-        Flag::value("topic", "PATTERN", "filter by topic"),
-        Flag::value("task", "PATTERN", "filter by task"),
-        Flag::value("alert", "PATTERN", "filter by alert ID"),
-        Flag::value("tag", "NAME=PATTERN", "filter by tag; may be repeated"),
-        Flag::value("level", "LEVEL", "filter by level: OK, INFO, WARNING or CRITICAL"),
+        TOPIC,
+        TASK,
+        ALERT,
+        TAG,
+        LEVEL,
         FORMAT,
     ],
     run: |call| Box::pin(run(call)),
@@ -33,10 +34,9 @@ pub(crate) const COMMAND: Command = Command {
 const MESSAGE_CHARS: usize = 60;
 
 async fn run(call: Call) -> CommandResult {
-    let filters = ["since", "until", "topic", "task", "alert", "tag", "level"].into_iter();
-    let query: Vec<_> =
-        filters.flat_map(|name| call.line.all(name).map(move |v| (name, v))).collect();
-    let history: History = call.client()?.get(&["history"], &query).await?;
+    let given = |name| Some((name, call.line.flag(name)?));
+    let range: Vec<_> = ["since", "until"].into_iter().filter_map(given).collect();
+    let history = call.client()?.history(&call.selector()?, &range).await?;
     let output = call.show(&history, || render(&history, &call.environment.zone));
     Ok(if call.is_json() { output } else { Output { note: warnings(&history), ..output } })
 }

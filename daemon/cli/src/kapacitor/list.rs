@@ -12,7 +12,7 @@ use crate::table::{left, right};
 
 pub(crate) const COMMAND: Command = Command {
     name: "list",
-    arguments: "(tasks|templates|recordings|replays|topics|topic-handlers|service-tests) [ID or pattern]...",
+    arguments: "(tasks|templates|recordings|replays|topics|topic-handlers|service-tests|alerts) [ID or pattern]...",
     about: "Lists tasks, templates, recordings, replays, topics, handlers or services.\n\
             For topic-handlers, the first pattern selects the topics and the others select the handlers.",
     flags: &[FORMAT],

@@ -46,8 +46,8 @@ fn member(request: &ReceivedRequest) -> (u16, &'static str, String) {
             r#"{"id":"x"}"#.to_owned()
         }
         "PATCH tasks/saw" => saw,
-        "DELETE alerts?alert=web*&topic=hosts" => r#"{"ended":["web1","web2"]}"#.to_owned(),
-        "DELETE alerts?alert=none&topic=hosts" => r#"{"ended":[]}"#.to_owned(),
+        "DELETE alerts?topic=hosts&alert=web*" => r#"{"ended":["web1","web2"]}"#.to_owned(),
+        "DELETE alerts?topic=hosts&alert=none" => r#"{"ended":[]}"#.to_owned(),
         "GET alerts/topics/furnace/handlers/hh" | "PUT alerts/topics/furnace/handlers/hh" => {
             handler.to_owned()
         }
@@ -457,8 +457,20 @@ fn failures_have_the_originals_texts_and_codes() {
             "define-topic-handler @none.yaml",
             "Error: invalid handler spec: handler ID must contain only",
         ),
-        (3, "delete alerts -topic hosts none", "Error: no alert that is on matches \"none\"\n"),
-        (2, "delete tasks -topic hosts oven", "-topic applies only to alerts\nUsage: kapacitor"),
+        (
+            3,
+            "delete alerts -topic hosts none",
+            "Error: no alert that is on matches topic=hosts alert=none: see `kapacitor list alerts`\n",
+        ),
+        (2, "delete alerts", "select alerts by topic, task, alert, tag or level"),
+        (2, "ack -undo", "select alerts by topic, task, alert, tag or level"),
+        (2, "ack -tag team=", "tag \"team\" has no value"),
+        (2, "list alerts -state on", "unknown state \"on\": expected one of firing,"),
+        (
+            2,
+            "delete tasks -topic hosts oven",
+            "flag provided but not defined: -topic\nUsage: kapacitor",
+        ),
         (3, "enable oven none", "Error: there is no task none\n"),
         (3, "service-tests mail", "Error: no service matches \"mail\""),
         (2, "enable", "Must pass at least one task ID\nUsage: kapacitor"),

@@ -7,9 +7,6 @@ use super::Task;
 use crate::node::alert::{JudgedValues, PendingAlert};
 use crate::plan::Plan;
 
-/// Maximum number of pending alerts that a node lists.
-const MAX_PENDING: usize = 20;
-
 /// A node and its edges. Edges are indexes in the list of nodes, and always lead to a later node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NodeOutline {
@@ -35,12 +32,6 @@ pub struct NodeActivity {
     pub alerts: Option<u64>,
     /// The wall-clock time and the text of the last error. `None` for a node with `.quiet()`.
     pub last_error: Option<(Time, String)>,
-    /// The number of alerts that wait because of `.for()`.
-    #[serde(default)]
-    pub pending_count: usize,
-    /// The first of them to be due.
-    #[serde(default)]
-    pub pending: Vec<PendingAlert>,
 }
 
 impl Plan {
@@ -63,13 +54,7 @@ impl Task {
         let mut nodes = self.plan.outline();
         for (node, slot) in nodes.iter_mut().zip(&self.graph.slots) {
             let alerts = slot.node.counters().into_iter().find(|it| it.0 == "alerts_triggered");
-            let mut pending = slot.node.pending_alerts();
-            let pending_count = pending.len();
-            pending.sort_unstable_by(|a, b| (a.due, &a.id).cmp(&(b.due, &b.id)));
-            pending.truncate(MAX_PENDING);
             node.activity = Some(NodeActivity {
-                pending_count,
-                pending,
                 received: slot.info.collected,
                 emitted: slot.info.emitted,
                 errors: slot.info.errors,
@@ -83,6 +68,11 @@ impl Task {
     /// The ids of the alerts that are on although their data has stopped, and when it did.
     pub fn alerts_without_data(&self, now: Time) -> Vec<(Str, Time)> {
         self.graph.slots.iter().flat_map(|slot| slot.node.alerts_without_data(now)).collect()
+    }
+
+    /// The alerts that wait because of `.for()`, without those whose data has stopped.
+    pub fn pending_alerts(&self, now: Time) -> impl Iterator<Item = PendingAlert> {
+        self.graph.slots.iter().flat_map(move |slot| slot.node.pending_alerts(now))
     }
 
     /// The recent values of an alert of this node. `None` unless the alert is firing.

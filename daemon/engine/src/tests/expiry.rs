@@ -34,7 +34,7 @@ fn an_alert_ends_when_only_other_groups_have_had_data() {
         ("2bbbbbb2", "C.....OC"),
         ("a          ", "C.........."),
         ("22          bb2", "C.............."),
-        ("22          bbbbbb", "C................O"),
+        ("22          bbbbbb", "C...............O."),
         ("2        2        2", "C.................."),
     ] {
         assert_eq!(

@@ -62,7 +62,6 @@ impl Library {
     fn check(&self, bytes: usize) {
         let sizes: BTreeMap<_, _> =
             self.rules.iter().map(|(name, rule)| (name, estimate(&rule.task))).collect();
-        eprintln!("{} {sizes:?}", sizes.values().sum::<usize>());
         assert!(sizes.values().sum::<usize>() < bytes, "{sizes:#?}");
         for (name, rule) in &self.rules {
             assert!(rule.task.dropped().counts().all(|(_, count)| count == 0), "{name}");

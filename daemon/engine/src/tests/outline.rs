@@ -42,3 +42,21 @@ fn the_last_values_are_kept_while_an_alert_fires() {
         assert_eq!(bench.task.judged_values("alert2", "a"), None);
     }
 }
+
+#[test]
+fn conditions_are_shown_without_the_traces_of_their_vars() {
+    for (filter, condition, expected) in [
+        ("TRUE", r#""v" > 1 AND filter"#, r#""v" > 1"#),
+        ("TRUE", r#"filter AND ("v" > 1 OR "v" < 0)"#, r#""v" > 1 OR "v" < 0"#),
+        (r#""v" > 1 OR FALSE"#, r#""v" > 0 AND filter"#, r#""v" > 0 AND ("v" > 1 OR FALSE)"#),
+        (r#""v" < 1"#, "!filter", r#"!("v" < 1)"#),
+    ] {
+        let script = format!(
+            "var filter = lambda: {filter}\nstream|from()|alert().id('a').crit(lambda: {condition})"
+        );
+        let mut bench = Bench::start(&script, &settings()).expect("starts");
+        bench.write(&["m v=2 1"]);
+        let judged = bench.task.judged_values("alert2", "a").expect("firing");
+        assert_eq!(judged.conditions[0].1, expected);
+    }
+}

@@ -127,11 +127,23 @@ fn pending_alerts_are_listed_with_their_next_level() {
         (8, "0", ""),
     ] {
         play(&mut bench, second, value);
-        let activity = bench.task.outline().remove(2).activity.expect("it runs");
+        let pending: Vec<_> = bench.task.pending_alerts(bench.clock).collect();
         let show = |it: &crate::PendingAlert| {
             format!("{} {} {}", it.id, it.level, it.due.0 / 1_000_000_000)
         };
-        assert_eq!(activity.pending.iter().map(show).collect::<String>(), expected, "{second}");
+        assert_eq!(pending.iter().map(show).collect::<String>(), expected, "{second}");
+    }
+}
+
+#[test]
+fn an_alert_is_not_listed_as_pending_once_its_data_has_stopped() {
+    for (step, silence, expected) in [(10, 290, 1), (10, 310, 0), (600, 1_700, 1), (600, 1_900, 0)]
+    {
+        let mut bench = started("", &format!("{WARN_AND_CRIT}.for(1h)"));
+        play(&mut bench, 1, "9");
+        play(&mut bench, 1 + step, "9");
+        let later = bench.clock.plus(Duration::from_secs(silence));
+        assert_eq!(bench.task.pending_alerts(later).count(), expected, "{step} {silence}");
     }
 }
 

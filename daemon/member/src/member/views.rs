@@ -165,6 +165,11 @@ impl Member {
         &self.events.acknowledgements
     }
 
+    /// See [`notify::Reporter::group_alerts`].
+    pub fn group_alerts(&self, id: &str) -> Option<(Str, BTreeSet<Str>)> {
+        self.events.reporter.group_alerts(id)
+    }
+
     /// Why a handler with `notify` has not reported the current level of an alert yet.
     pub fn wait_reason(&self, handler: &HandlerName, id: &Str) -> Option<notify::WaitReason> {
         self.events.wait_reason(handler, id)

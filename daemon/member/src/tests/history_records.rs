@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use model::Time;
 use notify::DeliveryState::{Done, Filtered, Refused, Sent, Silenced, Unhandled, Waiting};
-use notify::{DeliveryState, Outcome, Silence};
+use notify::{DeliveryState, Outcome, Selector, Silence};
 use rpc::SpecKey;
 
 use super::world::{World, member_id, put_handler};
@@ -58,7 +58,8 @@ fn an_event_that_no_handler_gets_is_recorded_with_the_reason() {
     assert_eq!(recorded(&world, 0), [Unhandled, Filtered]);
     world.put_handler(0, "mem", "h", "post");
     let end: Time = "2100-01-01T00:00:00Z".parse().expect("a time");
-    let silence = Silence { topic: "mem".to_owned(), end, ..Silence::default() };
+    let selector = Selector { topic: "mem".to_owned(), ..Selector::default() };
+    let silence = Silence { selector, end, ..Silence::default() };
     let text = serde_json::to_string(&silence).expect("plain data").into();
     let share = Command::Share(vec![(SpecKey::Silence { id: "s".into() }, Some(text))]);
     world.command(0, share).expect("shared");

@@ -7,7 +7,7 @@ use dedup::QueueId;
 use expect_test::expect_file;
 use model::wire::{Recording, encode};
 use model::{BootGeneration, Str, Time};
-use notify::Silence;
+use notify::{Selector, Silence};
 use rpc::{ClusterState, PastWrite, SpecKey, SpecState, Stamp, TopicState};
 
 use super::world::{World, event, member_id, new_cluster};
@@ -146,13 +146,14 @@ fn a_spec_of_an_unknown_kind_is_saved_passed_on_and_deleted_like_any_other() {
 fn a_silence_with_an_unknown_field_is_kept_but_silences_nothing() {
     let key = SpecKey::Silence { id: "s".into() };
     let end = "2100-01-01T00:00:00Z".parse().expect("a time");
-    let mut silence = serde_json::json!(Silence { topic: "cpu".into(), end, ..Silence::default() });
+    let selector = Selector { topic: "cpu".into(), ..Selector::default() };
+    let mut silence = serde_json::json!(Silence { selector, end, ..Silence::default() });
     let mut world = World::cluster(2);
     world.put_handler(0, "cpu", "h", "post");
     share(&mut world, 0, &key, Some(&silence.to_string()));
     assert_eq!(world.member(1).silences().count(), 1);
 
-    silence["during"] = "Sat-Sun".into();
+    silence["except"] = "Sat-Sun".into();
     share(&mut world, 0, &key, Some(&silence.to_string()));
     assert_eq!(
         world.member(1).specs().value(&key).map(|text| &**text),

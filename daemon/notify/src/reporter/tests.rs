@@ -3,7 +3,7 @@
 use alert::{Body, HandlerSpec, Position, sample};
 
 use super::*;
-use crate::{Acknowledgement, Silence};
+use crate::{Acknowledgement, Selector, Silence};
 
 /// The tests begin on a Monday at midnight, in UTC.
 const START: &str = "2026-01-05T00:00:00Z";
@@ -145,8 +145,12 @@ impl World {
             }
             ["silence", id, length] => {
                 let end = self.now.plus(Duration::parse_go(length).expect("a duration"));
-                let silence =
-                    Silence { alert: (*id).to_owned(), begin: self.now, end, ..Silence::default() };
+                let silence = Silence {
+                    selector: Selector { alert: (*id).to_owned(), ..Selector::default() },
+                    begin: self.now,
+                    end,
+                    ..Silence::default()
+                };
                 self.silences.put(&(*id).into(), silence);
                 self.reporter.reconsider(self.now);
             }

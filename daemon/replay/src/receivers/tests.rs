@@ -61,9 +61,9 @@ fn a_silence_holds_alerts_back_until_it_ends_but_not_the_end_of_one_that_was_sen
             (&[(5, Critical), (30, Ok)], &["5 CRITICAL slack:#ops", "30 OK slack:#ops"]),
         ] {
             let mut receivers = receivers(&[&handler]);
-            let topic = "cpu".to_owned();
+            let selector = notify::Selector::parse([("topic", "cpu")]).expect("valid");
             receivers.add_silence(Silence {
-                topic,
+                selector,
                 begin: at(10),
                 end: at(100),
                 ..Silence::default()

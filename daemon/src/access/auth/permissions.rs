@@ -82,15 +82,22 @@ impl Caller {
         }
     }
 
-    /// The name under which its changes are recorded: that of its login, or else its address.
+    /// The name under which its changes are recorded: that of its login, or else one such as
+    /// `anonymous (192.0.2.1)`.
     pub(crate) fn author(&self) -> String {
-        if self.name().is_empty() { self.address.to_string() } else { self.name().to_owned() }
+        self.author_claiming("")
     }
 
     /// Like [`Self::author`], for a request that names its author. Without a login, anyone can claim any name.
     pub(crate) fn author_claiming(&self, name: &str) -> String {
-        let is_claimed = self.name().is_empty() && !name.is_empty();
-        if is_claimed { format!("{name} ({})", self.address) } else { self.author() }
+        if !self.name().is_empty() {
+            return self.name().to_owned();
+        }
+        let name = if name.is_empty() { "anonymous" } else { name };
+        match self.address.to_canonical() {
+            address if address.is_loopback() => format!("{name} (localhost)"),
+            address => format!("{name} ({address})"),
+        }
     }
 
     pub(crate) fn has(&self, needs: Needs) -> bool {

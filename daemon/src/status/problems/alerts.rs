@@ -9,7 +9,7 @@ use member::Member;
 use model::{Str, Time};
 
 use super::ClusterProblem;
-use super::kinds::{KINDS, RECEIVER, RESTART};
+use super::kinds::{KINDS, MUTED, RECEIVER, RESTART};
 use crate::app::App;
 use crate::cluster::member_handle::Gone;
 use crate::system::clock;
@@ -45,7 +45,11 @@ impl ProblemAlerts {
         let (has_handler, on): (bool, Vec<CurrentAlert>) = app.member.look(look).await?;
         let now = clock::elapsed();
         let mut events = Vec::new();
-        for problem in problems.iter().filter(|it| has_handler && !would_loop(it)) {
+        // An alert about a silence of all alerts would only be sent after its end.
+        let can_be_sent = |found: &&ClusterProblem| {
+            has_handler && !would_loop(found) && found.problem.kind != MUTED
+        };
+        for problem in problems.iter().filter(can_be_sent) {
             let id = id_of(problem);
             if !on.iter().any(|alert| alert.id == id) {
                 events.push(alert(&id, problem));

@@ -11,7 +11,7 @@ use notify::Outcome;
 use receiver::Action;
 use serde_json::Map;
 
-use super::kinds::RECEIVER;
+use super::kinds::{MUTED, RECEIVER};
 use super::{ClusterProblem, Problems};
 use crate::app::App;
 use crate::cluster::member_handle::Gone;
@@ -63,6 +63,7 @@ fn has_fatal(problems: &Problems) -> bool {
     // A receiver is no problem as long as any member can deliver to it.
     list.all().iter().any(|ClusterProblem { problem, members }| {
         problem.kind == RECEIVER
+            || problem.kind == MUTED
             || (FATAL_EVERYWHERE.contains(&&*problem.kind) && members.len() >= list.members.len())
     })
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use gossip::Status;
 use member::{Readiness, SharedId};
 use model::{Str, Time};
+use notify::Silence;
 use replica::{Cause, Gap};
 
 use super::REMEMBERED;
@@ -48,6 +49,8 @@ pub(super) struct Symptom {
 
 /// The kind for handlers that fail to deliver.
 pub(crate) const RECEIVER: &str = "receiver";
+/// The kind for silences that match all alerts.
+pub(super) const MUTED: &str = "muted";
 /// The kind for handlers whose service is not set up.
 pub(crate) const SECTION: &str = "section";
 /// The kind for tasks that fail on every input.
@@ -58,8 +61,9 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 34] = [
+pub(super) const KINDS: [ProblemKind; 35] = [
     kind(RECEIVER, RETRY, receivers),
+    kind(MUTED, Duration::ZERO, mutings),
     kind("crash", Duration::ZERO, crashes),
     kind("member-crashed", Duration::ZERO, crashed_member),
     kind("task-crashed", Duration::ZERO, crashed_tasks),
@@ -116,6 +120,16 @@ fn receivers(seen: &Observation<'_>) -> Vec<Symptom> {
             is_final: counters.is_final,
             ..symptom(handler, text, remedy)
         }
+    });
+    found.collect()
+}
+
+fn mutings(seen: &Observation<'_>) -> Vec<Symptom> {
+    let found = seen.member.mutings.iter().map(|Silence { id, author, end, selector, .. }| {
+        let end = end.truncate(model::Duration::from_secs(1));
+        let text = format!("the silence {selector} by {author} mutes all rules until {end}");
+        let remedy = format!("end it with `kapacitor silence end {id}`");
+        symptom(format!("silence {id}"), text, &remedy)
     });
     found.collect()
 }

@@ -111,6 +111,8 @@ pub(super) struct MemberFacts {
     /// For each topic: one alert that none of its handlers matches, and the number of them.
     pub(super) unrouted: BTreeMap<Str, (Str, u64)>,
     pub(super) shared_ids: Vec<member::SharedId>,
+    /// The active silences that match all alerts.
+    pub(super) mutings: Vec<notify::Silence>,
     overflowed: u64,
     /// True if this member raises the alerts about problems, and sends the heartbeat.
     is_first: bool,
@@ -170,6 +172,7 @@ impl MemberFacts {
         Self {
             unrouted,
             shared_ids: member.shared_ids(),
+            mutings: member.silences().filter(|silence| silence.mutes_all(now)).cloned().collect(),
             is_first: member.is_first_for(alerts::TOPIC),
             members: member.cluster_view().members,
             readiness: member.readiness(),

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use alert::Level;
 use client::task::DbRp;
 use model::{Duration, Time, nearest};
-use notify::Silence;
+use notify::{Selector, Silence};
 use replay::Receiver;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{self, MapAccess, SeqAccess, Visitor};
@@ -142,6 +142,7 @@ pub(super) struct PlannedSilence {
     task: String,
     alert: String,
     tags: BTreeMap<String, String>,
+    level: Option<Level>,
     #[serde(deserialize_with = "read_duration")]
     from: Option<Duration>,
     #[serde(rename = "for", deserialize_with = "read_duration")]
@@ -156,10 +157,13 @@ impl PlannedSilence {
         let begin = start.plus(self.from.unwrap_or_default());
         let silence = Silence {
             id: number.to_string(),
-            topic: self.topic.clone(),
-            task: self.task.clone(),
-            alert: self.alert.clone(),
-            tags: self.tags.clone(),
+            selector: Selector {
+                topic: self.topic.clone(),
+                task: self.task.clone(),
+                alert: self.alert.clone(),
+                tags: self.tags.clone(),
+                level: self.level,
+            },
             begin,
             end: begin.plus(length),
             during: self.during.clone(),

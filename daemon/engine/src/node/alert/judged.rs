@@ -3,11 +3,12 @@
 use std::collections::VecDeque;
 
 use alert::Level;
-use model::{Str, Time};
+use model::{Duration, Str, Time};
 use serde::{Deserialize, Serialize};
 use tick::Lambda;
 use tick::ast::{BinaryOp, Expr, ExprKind, UnaryOp};
 
+use super::Alert;
 use crate::message::PointView;
 use crate::snapshot::codec::codec;
 
@@ -23,6 +24,8 @@ pub struct JudgedValues {
     /// The text of each condition, highest level first.
     pub conditions: Vec<(Level, String)>,
     pub fields: Vec<JudgedField>,
+    /// For a `deadman`, whose only field is the number of points in this interval.
+    pub deadman_interval: Option<Duration>,
 }
 
 /// A numeric field that a condition refers to.
@@ -87,9 +90,8 @@ impl ValueLog {
         self.id.as_deref() == Some(id)
     }
 
-    /// `conditions` are those for INFO, WARNING and CRITICAL.
-    pub(super) fn explain(&self, conditions: &[Option<Lambda>; 3]) -> JudgedValues {
-        let conditions = conditions.iter().zip(&Level::ALL[1..]).rev();
+    pub(super) fn explain(&self, alert: &Alert) -> JudgedValues {
+        let conditions = alert.conditions.iter().zip(&Level::ALL[1..]).rev();
         let conditions = conditions.filter_map(|(lambda, level)| Some((*level, lambda.as_ref()?)));
         let field = |(name, values): &(Str, VecDeque<(Time, f64)>)| {
             let of = |(level, lambda): (Level, &Lambda)| {
@@ -100,8 +102,39 @@ impl ValueLog {
         };
         JudgedValues {
             fields: self.fields.iter().map(field).collect(),
-            conditions: conditions.map(|(level, lambda)| (level, lambda.to_string())).collect(),
+            conditions: conditions.map(|(level, lambda)| (level, describe(lambda))).collect(),
+            deadman_interval: alert.watched.as_ref().map(|(_, interval)| *interval),
         }
+    }
+}
+
+/// The text of a condition, without the traces of its vars: `lambda:` and `AND TRUE`.
+fn describe(condition: &Lambda) -> String {
+    let mut expr = Expr::clone(&condition.expr);
+    simplify(&mut expr);
+    expr.parens = false;
+    Lambda { expr: expr.into() }.to_string()
+}
+
+fn simplify(expr: &mut Expr) {
+    let is_true = |operand: &Expr| matches!(operand.kind, ExprKind::Bool(true));
+    match &mut expr.kind {
+        ExprKind::Lambda(inner) => {
+            *expr = Expr::clone(inner);
+            simplify(expr);
+            expr.parens = matches!(expr.kind, ExprKind::Binary { .. });
+        }
+        ExprKind::Binary { op, left, right, .. } => {
+            simplify(left);
+            simplify(right);
+            if *op == BinaryOp::And && (is_true(left) || is_true(right)) {
+                let other = Expr::clone(if is_true(left) { right } else { left });
+                *expr = Expr { parens: expr.parens || other.parens, ..other };
+            }
+        }
+        ExprKind::Unary { operand, .. } => simplify(operand),
+        ExprKind::Call(call) => call.args.iter_mut().for_each(simplify),
+        _ => {}
     }
 }
 

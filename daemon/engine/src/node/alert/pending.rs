@@ -1,10 +1,11 @@
 //! `.for()`: an alert enters a level only when it has been at that level, or above, for some time.
 
 use alert::Level;
-use model::{Duration, Str, Time};
+use model::{Duration, Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
 use super::levels::Judgement;
+use super::states::AlertState;
 use crate::graph::Out;
 use crate::message::GroupedPoint;
 use crate::snapshot::codec::codec;
@@ -17,6 +18,11 @@ pub struct PendingAlert {
     pub level: Level,
     /// The time of the point with which it will do so at the earliest.
     pub due: Time,
+    /// The time of the first point that met the condition.
+    pub since: Time,
+    pub topic: Str,
+    /// The tags that it will have, apart from `alertname`.
+    pub tags: Tags,
 }
 
 /// The levels that an alert waits for.
@@ -118,10 +124,27 @@ impl Delay {
         entered
     }
 
-    pub(super) fn describe(&self, pending: &Pending) -> Option<PendingAlert> {
+    /// Returns `None` unless the alert is pending, and data or barriers keep its timers running.
+    pub(super) fn describe(
+        &self,
+        state: &AlertState,
+        topic: &Str,
+        now: Time,
+    ) -> Option<PendingAlert> {
+        let pending = state.pending.as_deref()?;
+        if pending.point.is_none() && state.last.no_data_since(now).is_some() {
+            return None;
+        }
         let levels = pending.since.iter().zip(&Level::ALL[1..]).rev();
         let waiting = levels.filter_map(|(since, level)| Some(((*since)?, *level)));
         let (since, level) = waiting.min_by_key(|(since, _)| *since)?;
-        Some(PendingAlert { id: pending.id.clone(), level, due: since.plus(self.duration) })
+        Some(PendingAlert {
+            id: pending.id.clone(),
+            level,
+            due: since.plus(self.duration),
+            since,
+            topic: topic.clone(),
+            tags: state.alert_tags(),
+        })
     }
 }

@@ -377,12 +377,14 @@ impl RunningNode for AlertNode {
 
     fn judged_values(&self, alert: &str) -> Option<JudgedValues> {
         let state = self.states.candidates(alert).find(|state| state.values.is_of(alert))?;
-        Some(state.values.explain(&self.evaluator.alert.conditions))
+        Some(state.values.explain(&self.evaluator.alert))
     }
 
-    fn pending_alerts(&self) -> Vec<PendingAlert> {
+    fn pending_alerts(&self, now: Time) -> Vec<PendingAlert> {
         let Some(delay) = &self.evaluator.delay else { return Vec::new() };
-        self.states.pending().filter_map(|pending| delay.describe(pending)).collect()
+        let topic = self.evaluator.named().unwrap_or(self.evaluator.source.name());
+        let states = self.states.iter().filter_map(|(_, tracked)| tracked.slot.as_deref());
+        states.filter_map(|state| delay.describe(state, topic, now)).collect()
     }
 
     fn alerts_without_data(&self, now: Time) -> Vec<(Str, Time)> {

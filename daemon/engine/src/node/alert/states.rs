@@ -195,10 +195,6 @@ impl States {
         all.filter_map(|tracked| tracked.slot.as_deref())
     }
 
-    pub(super) fn pending(&self) -> impl Iterator<Item = &Pending> {
-        self.iter().filter_map(|(_, tracked)| tracked.slot.as_ref()?.pending.as_deref())
-    }
-
     pub(super) fn iter(&self) -> impl Iterator<Item = (&Group, &Tracked)> {
         let by_id = self.ids().flat_map(|(group, ids)| std::iter::repeat(group).zip(ids.values()));
         self.groups.iter().chain(by_id)

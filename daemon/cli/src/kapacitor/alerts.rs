@@ -1,0 +1,81 @@
+//! `kapacitor list alerts` and `kapacitor delete alerts`.
+
+use std::collections::BTreeSet;
+
+use client::alerts::{Alert, AlertList};
+use jiff::tz::TimeZone;
+
+use crate::command::{Call, Command, CommandResult, FORMAT, Failure};
+use crate::dates::reformat;
+use crate::flags::Flag;
+use crate::selector::{ALERT, LEVEL, TAG, TASK, TOPIC, change_alerts};
+use crate::table::{self, left};
+
+pub(crate) const LIST: Command = Command {
+    name: "list alerts",
+    arguments: "[alert ID or pattern]...",
+    about: "Lists the alerts that are firing, acknowledged, silenced or pending.\n\
+            An alert must match all given options. In patterns, * matches any text and ? any character.",
+    flags: &[
+        TOPIC,
+        TASK,
+        ALERT,
+        TAG,
+        LEVEL,
+        Flag::value("state", "STATE", "only firing, acknowledged, silenced, pending or recovered"),
+        FORMAT,
+    ],
+    run: |call| Box::pin(list(call)),
+};
+
+pub(crate) const DELETE: Command = Command {
+    name: "delete alerts",
+    arguments: "[alert ID or pattern]...",
+    about: "Ends alerts that will not recover by themselves.\n\
+            Handlers get a recovery, and a deadman forgets its host: kapacitor delete alerts -tag host=web7",
+    flags: &[TOPIC, TASK, ALERT, TAG, LEVEL],
+    run: |call| Box::pin(delete(call)),
+};
+
+async fn list(call: Call) -> CommandResult {
+    let state = call.line.flag("state").map(str::parse).transpose().map_err(Failure::Usage)?;
+    let client = call.client()?;
+    let mut all = AlertList::default();
+    for selector in call.selectors()? {
+        let found = client.alerts(&selector, state).await?;
+        all.alerts.extend(found.alerts);
+        all.incomplete |= found.incomplete;
+    }
+    let mut seen = BTreeSet::new();
+    all.alerts.retain(|alert| seen.insert((alert.topic.clone(), alert.id.clone(), alert.level)));
+    let mut output = call.show(&all, || {
+        let columns = ["ID", "Level", "Since", "State", "Tags"].map(|title| left(title, 0));
+        table::render(columns, all.alerts.iter().map(|alert| row(alert, &call.environment.zone)))
+    });
+    if all.incomplete {
+        output.note +=
+            "Some alerts may be missing: there are too many, or a member did not respond.\n";
+    }
+    Ok(output)
+}
+
+fn row(alert: &Alert, zone: &TimeZone) -> [String; 5] {
+    let time = |time: &str| reformat(time, "%b %d %H:%M", zone);
+    let name = alert.state.name();
+    let until = alert.due.as_ref().or(alert.silenced_until.as_ref());
+    let mut state = match (until, &alert.acknowledged_by) {
+        (Some(until), _) => format!("{name} until {}", time(until)),
+        (None, Some(author)) => format!("{name} by {author}"),
+        (None, None) => name.to_owned(),
+    };
+    state.extend(
+        alert.no_data_since.as_ref().map(|since| format!(", no data since {}", time(since))),
+    );
+    let tags: Vec<_> = alert.tags.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    [alert.id.to_string(), alert.level.to_string(), time(&alert.since), state, tags.join(" ")]
+}
+
+async fn delete(call: Call) -> CommandResult {
+    let client = call.client()?;
+    change_alerts(&call, "on", "Ended", async |selector| client.end_alerts(selector).await).await
+}

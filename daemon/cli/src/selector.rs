@@ -1,0 +1,66 @@
+//! The flags that select alerts. They are the same for all commands.
+
+use model::Str;
+use notify::{InvalidSelector, Selector};
+
+use crate::command::{Call, CommandResult, Failure};
+use crate::flags::Flag;
+
+pub(crate) const TOPIC: Flag = Flag::value("topic", "PATTERN", "select alerts by topic");
+pub(crate) const TASK: Flag = Flag::value("task", "PATTERN", "select alerts by task");
+pub(crate) const ALERT: Flag = Flag::value("alert", "PATTERN", "select alerts by ID");
+pub(crate) const TAG: Flag =
+    Flag::value("tag", "NAME=PATTERN", "select alerts by tag; may be repeated");
+pub(crate) const LEVEL: Flag =
+    Flag::value("level", "LEVEL", "select alerts of one level, such as CRITICAL");
+
+impl Call {
+    /// The selector that the flags describe.
+    pub(crate) fn selector(&self) -> Result<Selector, Failure> {
+        self.selector_with(None)
+    }
+
+    /// Each argument stands for an `-alert`, and gives a selector of its own.
+    pub(crate) fn selectors(&self) -> Result<Vec<Selector>, Failure> {
+        match &self.line.arguments[..] {
+            [] => Ok(vec![self.selector()?]),
+            patterns => patterns.iter().map(|pattern| self.selector_with(Some(pattern))).collect(),
+        }
+    }
+
+    fn selector_with(&self, alert: Option<&str>) -> Result<Selector, Failure> {
+        let flags = self.line.flags.iter().map(|(name, value)| (*name, value.as_str()));
+        Ok(Selector::parse(flags.chain(alert.map(|pattern| (ALERT.name, pattern))))?)
+    }
+}
+
+/// Applies a change to the selected alerts, and prints their ids after the word `done`. Fails if a
+/// selector matches no alert in the state `needed`.
+pub(crate) async fn change_alerts(
+    call: &Call,
+    needed: &str,
+    done: &str,
+    change: impl AsyncFn(&Selector) -> Result<Vec<Str>, client::Error>,
+) -> CommandResult {
+    let mut changed = String::new();
+    let mut unmatched = Vec::new();
+    for selector in call.selectors()? {
+        selector.validate()?;
+        let ids = change(&selector).await?;
+        unmatched.extend(ids.is_empty().then(|| selector.to_string()));
+        changed.extend(ids.iter().map(|id| format!("{done} {id}\n")));
+    }
+    if unmatched.is_empty() {
+        return Ok(changed.into());
+    }
+    let unmatched = unmatched.join(", or ");
+    let error =
+        format!("no alert that is {needed} matches {unmatched}: see `kapacitor list alerts`");
+    Err(format!("{error}\n{changed}").trim_end().to_owned().into())
+}
+
+impl From<InvalidSelector> for Failure {
+    fn from(error: InvalidSelector) -> Self {
+        Self::Usage(error.to_string())
+    }
+}

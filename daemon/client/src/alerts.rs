@@ -1,0 +1,153 @@
+//! `/alerts`, `/silences` and `/acknowledgements`: the calls that take a [`Selector`].
+
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+use model::Str;
+use notify::{Acknowledgement, History, Selector, Silence};
+use reqwest::Method;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::request::ApiResponse;
+use crate::{Client, Error, Level};
+
+/// An alert that is both silenced and acknowledged counts as silenced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum AlertState {
+    /// On, and neither acknowledged nor silenced.
+    Firing,
+    Acknowledged,
+    Silenced,
+    /// It waits because of `.for()`.
+    Pending,
+    /// It has recovered in the last day.
+    Recovered,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct AlertList {
+    /// The worst and newest first. Pending alerts come last.
+    pub alerts: Vec<Alert>,
+    /// True if alerts may be missing, because there are too many or a member did not respond.
+    pub incomplete: bool,
+}
+
+/// Times are in RFC 3339.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct Alert {
+    pub id: Str,
+    pub state: AlertState,
+    /// For a pending alert, the level that it waits for.
+    pub level: Level,
+    pub since: String,
+    pub topic: Str,
+    pub task: Str,
+    pub tags: BTreeMap<Str, Str>,
+    /// Empty for a pending alert.
+    pub message: Str,
+    /// When a pending alert fires at the earliest.
+    pub due: Option<String>,
+    pub silenced_until: Option<String>,
+    pub acknowledged_by: Option<Str>,
+    /// Set if the alert is on, although its points have stopped.
+    pub no_data_since: Option<String>,
+}
+
+#[derive(Debug, Deserialize)]
+pub struct NewSilence {
+    pub id: String,
+    /// The number of active alerts that the silence matches.
+    pub alerts: usize,
+}
+
+impl AlertState {
+    pub const ALL: [Self; 5] =
+        [Self::Firing, Self::Acknowledged, Self::Silenced, Self::Pending, Self::Recovered];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Firing => "firing",
+            Self::Acknowledged => "acknowledged",
+            Self::Silenced => "silenced",
+            Self::Pending => "pending",
+            Self::Recovered => "recovered",
+        }
+    }
+}
+
+impl FromStr for AlertState {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let found = Self::ALL.into_iter().find(|state| state.name().eq_ignore_ascii_case(text));
+        let known = Self::ALL.map(Self::name).join(", ");
+        found.ok_or_else(|| format!("unknown state {text:?}: expected one of {known}"))
+    }
+}
+
+impl Client {
+    /// Without a state, lists all alerts that are on or pending.
+    pub async fn alerts(
+        &self,
+        selector: &Selector,
+        state: Option<AlertState>,
+    ) -> Result<AlertList, Error> {
+        let state = state.map(|state| ("state", state.name()));
+        self.select(Method::GET, "alerts", selector, state.as_slice()).await?.decode()
+    }
+
+    /// `range` has the parameters `since` and `until`, if they are given.
+    pub async fn history(
+        &self,
+        selector: &Selector,
+        range: &[(&str, &str)],
+    ) -> Result<History, Error> {
+        self.select(Method::GET, "history", selector, range).await?.decode()
+    }
+
+    /// Returns the ids of the alerts that have ended.
+    pub async fn end_alerts(&self, selector: &Selector) -> Result<Vec<Str>, Error> {
+        self.select(Method::DELETE, "alerts", selector, &[]).await?.decode_list("ended")
+    }
+
+    /// Returns the ids of the acknowledged alerts. `author` counts only without a login.
+    pub async fn acknowledge(
+        &self,
+        selector: &Selector,
+        author: &str,
+        comment: &str,
+    ) -> Result<Vec<Str>, Error> {
+        let mut body = json!(selector);
+        body["author"] = author.into();
+        body["comment"] = comment.into();
+        let response = self.post(&["acknowledgements"], body).await?;
+        let added: Vec<Acknowledgement> = response.decode_list("acknowledgements")?;
+        Ok(added.into_iter().map(|acknowledgement| acknowledgement.alert).collect())
+    }
+
+    /// Returns the ids of the alerts that are no longer acknowledged.
+    pub async fn unacknowledge(&self, selector: &Selector) -> Result<Vec<Str>, Error> {
+        let response = self.select(Method::DELETE, "acknowledgements", selector, &[]).await?;
+        response.decode_list("withdrawn")
+    }
+
+    pub async fn add_silence(&self, silence: &Silence) -> Result<NewSilence, Error> {
+        self.post(&["silences"], json!(silence)).await?.decode()
+    }
+
+    async fn select(
+        &self,
+        method: Method,
+        resource: &str,
+        selector: &Selector,
+        others: &[(&str, &str)],
+    ) -> Result<ApiResponse<'_>, Error> {
+        let parameters = selector.parameters();
+        let mut query: Vec<_> = parameters.iter().map(|(name, value)| (*name, &**value)).collect();
+        query.extend(others);
+        self.call(method, &[resource], &query, None).await
+    }
+}
