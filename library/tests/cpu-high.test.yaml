@@ -1,13 +1,13 @@
 script: ../templates/cpu-high.tick
 
 tests:
-- name: a busy host alerts after ten minutes, and recovers at once
+- name: a busy host alerts after ten minutes, and recovers after five
   points:
   - cpu,cpu=cpu-total,host=a usage_idle=4.2 every 10s for 20m
   - cpu,cpu=cpu0,host=a usage_idle=60 every 10s for 20m
-  - cpu,cpu=cpu-total,host=a usage_idle=80 at 20m
+  - cpu,cpu=cpu-total,host=a usage_idle=80 at 20m every 10s for 10m
   alerts:
-  - alert: CRITICAL cpu-high/a:cpu-total at 10m
+  - alert: WARNING cpu-high/a:cpu-total at 10m
     message: The CPU of a is 4 % idle
     to: topic:alerts
   - OK cpu-high/a:cpu-total at 20m
@@ -24,7 +24,7 @@ tests:
   - cpu,cpu=cpu-total,host=a time_idle=81234.5 every 10s for 20m
   - cpu,cpu=cpu-total,host=a usage_idle=1 every 10s for 20m
   alerts:
-  - CRITICAL cpu-high/a:cpu-total at 10m
+  - WARNING cpu-high/a:cpu-total at 10m
 
 - name: the filter leaves hosts out
   vars: {filter: '"host" !~ /^build/'}
@@ -32,7 +32,7 @@ tests:
   - cpu,cpu=cpu-total,host=build1 usage_idle=1 every 10s for 20m
   - cpu,cpu=cpu-total,host=a usage_idle=1 every 10s for 20m
   alerts:
-  - CRITICAL cpu-high/a:cpu-total at 10m
+  - WARNING cpu-high/a:cpu-total at 10m
 
 - name: a busy shutdown and a busy boot do not alert
   points:
@@ -49,4 +49,4 @@ tests:
   - cpu,cpu=cpu-total,host=a usage_idle=1 at 5m10s every 10s for 20m
   - cpu,cpu=cpu-total,host=a usage_idle=80 at 5m delayed 15m
   alerts:
-  - CRITICAL cpu-high/a:cpu-total at 15m10s
+  - WARNING cpu-high/a:cpu-total at 15m10s

@@ -5,7 +5,7 @@ tests:
   points:
   - disk,host=a,mode=rw,path=/ inodes_used=920i,inodes_total=1000i every 10s for 10m
   - disk,host=a,mode=rw,path=/ inodes_used=990i,inodes_total=1000i at 10m every 10s for 10m
-  - disk,host=a,mode=rw,path=/ inodes_used=100i,inodes_total=1000i at 20m
+  - disk,host=a,mode=rw,path=/ inodes_used=100i,inodes_total=1000i at 20m every 10s for 40m
   alerts:
   - WARNING disk-inodes/a:/ at 5m
   - alert: CRITICAL disk-inodes/a:/ at 15m

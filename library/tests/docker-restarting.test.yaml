@@ -4,7 +4,7 @@ tests:
 - name: alerts when it lasts, and recovers
   points:
   - docker_container_status,host=a,container_name=web,container_status=restarting exitcode=1i at 5s every 10s for 30m
-  - docker_container_status,host=a,container_name=web,container_status=running exitcode=0i at 30m5s every 10s for 10m
+  - docker_container_status,host=a,container_name=web,container_status=running exitcode=0i at 30m5s every 10s for 15m
   alerts:
   - alert: CRITICAL docker-restarting/a:web at 10m
     message: Container web on a keeps restarting
@@ -13,7 +13,7 @@ tests:
 - name: the alert ends when the series is gone
   points:
   - docker_container_status,host=a,container_name=web,container_status=restarting exitcode=1i at 5s every 10s for 30m
-  until: 2h
+  - docker_container_status,host=a,container_name=other,container_status=running exitcode=0i at 5s every 10s for 1h
   alerts:
   - CRITICAL docker-restarting/a:web at 10m
   - OK docker-restarting/a:web at 32m

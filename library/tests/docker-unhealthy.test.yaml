@@ -4,7 +4,7 @@ tests:
 - name: alerts when it lasts, and recovers
   points:
   - docker_container_health,host=a,container_name=web,container_status=running health_status="unhealthy" at 5s every 10s for 30m
-  - docker_container_health,host=a,container_name=web,container_status=running health_status="healthy" at 30m5s every 10s for 10m
+  - docker_container_health,host=a,container_name=web,container_status=running health_status="healthy" at 30m5s every 10s for 15m
   alerts:
   - alert: CRITICAL docker-unhealthy/a:web at 8m
     message: Container web on a is unhealthy
@@ -13,7 +13,7 @@ tests:
 - name: the alert ends when the series is gone
   points:
   - docker_container_health,host=a,container_name=web,container_status=running health_status="unhealthy" at 5s every 10s for 30m
-  until: 2h
+  - docker_container_health,host=a,container_name=other,container_status=running health_status="healthy" at 5s every 10s for 1h
   alerts:
   - CRITICAL docker-unhealthy/a:web at 8m
   - OK docker-unhealthy/a:web at 32m

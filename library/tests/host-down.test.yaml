@@ -19,3 +19,12 @@ tests:
 
 - name: without the input there is no alert
   until: 1h
+
+- name: the filter can use any tag
+  vars: {filter: '"env" == ''prod'''}
+  points:
+  - system,host=a,env=prod load1=0.5 every 10s for 10m
+  - system,host=b,env=test load1=0.5 every 10s for 10m
+  until: 1h
+  alerts:
+  - CRITICAL host-down/a at 15m

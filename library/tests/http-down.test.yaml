@@ -4,7 +4,7 @@ tests:
 - name: a server error alerts, and recovers
   points:
   - http_response,host=a,method=GET,server=https://shop,result=success,status_code=503 result_code=0i,http_response_code=503i every 10s for 5m
-  - http_response,host=a,method=GET,server=https://shop,result=success,status_code=200 result_code=0i,http_response_code=200i at 5m
+  - http_response,host=a,method=GET,server=https://shop,result=success,status_code=200 result_code=0i,http_response_code=200i at 5m every 10s for 10m
   alerts:
   - alert: CRITICAL http-down/GET https://shop from a at 2m
     message: 'https://shop fails from a: status 503'
@@ -29,3 +29,14 @@ tests:
   points:
   - http_response,host=a,method=GET,server=https://shop,result=timeout result_code=4i
   - http_response,host=a,method=GET,server=https://shop,result=success,status_code=401 result_code=0i,http_response_code=401i at 10s every 10s for 10m
+
+- name: a check that fails 11 times of 12 is one incident
+  points:
+  - http_response,host=a,method=GET,server=s,result=success http_response_code=503i at 0m every 10s for 110s
+  - http_response,host=a,method=GET,server=s,result=success http_response_code=503i at 2m every 10s for 110s
+  - http_response,host=a,method=GET,server=s,result=success http_response_code=503i at 4m every 10s for 110s
+  - http_response,host=a,method=GET,server=s,result=success http_response_code=503i at 6m every 10s for 110s
+  - http_response,host=a,method=GET,server=s,result=success http_response_code=503i at 8m every 10s for 110s
+  - http_response,host=a,method=GET,server=s,result=success http_response_code=200i at 110s every 2m for 10m
+  alerts:
+  - CRITICAL http-down/GET s from a at 2m

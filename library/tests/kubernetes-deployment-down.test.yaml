@@ -4,7 +4,7 @@ tests:
 - name: alerts when it lasts, and recovers
   points:
   - kubernetes_deployment,namespace=shop,deployment_name=cart replicas_available=0i,replicas_unavailable=2i at 5s every 10s for 30m
-  - kubernetes_deployment,namespace=shop,deployment_name=cart replicas_available=2i,replicas_unavailable=0i at 30m5s every 10s for 10m
+  - kubernetes_deployment,namespace=shop,deployment_name=cart replicas_available=2i,replicas_unavailable=0i at 30m5s every 10s for 15m
   alerts:
   - alert: CRITICAL kubernetes-deployment-down/shop/cart at 10m
     message: Deployment shop/cart has no available pod
@@ -13,7 +13,7 @@ tests:
 - name: the alert ends when the series is gone
   points:
   - kubernetes_deployment,namespace=shop,deployment_name=cart replicas_available=0i,replicas_unavailable=2i at 5s every 10s for 30m
-  until: 2h
+  - kubernetes_deployment,namespace=shop,deployment_name=other replicas_available=2i,replicas_unavailable=0i at 5s every 10s for 1h
   alerts:
   - CRITICAL kubernetes-deployment-down/shop/cart at 10m
   - OK kubernetes-deployment-down/shop/cart at 32m

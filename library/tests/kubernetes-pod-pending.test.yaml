@@ -4,7 +4,7 @@ tests:
 - name: alerts when it lasts, and recovers
   points:
   - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Pending state_code=3i at 5s every 10s for 30m
-  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_code=0i at 30m5s every 10s for 10m
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_code=0i at 30m5s every 10s for 15m
   alerts:
   - alert: WARNING kubernetes-pod-pending/shop/cart-1 at 18m
     message: Pod shop/cart-1 does not start
@@ -13,7 +13,7 @@ tests:
 - name: the alert ends when the series is gone
   points:
   - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Pending state_code=3i at 5s every 10s for 30m
-  until: 2h
+  - kubernetes_pod_container,namespace=shop,pod_name=other,container_name=app,phase=Running state_code=0i at 5s every 10s for 1h
   alerts:
   - WARNING kubernetes-pod-pending/shop/cart-1 at 18m
   - OK kubernetes-pod-pending/shop/cart-1 at 32m

@@ -6,7 +6,7 @@ tests:
     limit: {type: lambda, value: 'if("host" == ''small'', 70.0, 90.0)'}
   points:
   - mem,host=small used_percent=75 every 10s for 10m
-  - mem,host=small used_percent=60 at 10m
+  - mem,host=small used_percent=60 at 10m every 10s for 10m
   - mem,host=other used_percent=75 every 10s for 10m
   alerts:
   - alert: CRITICAL memory-by-host/small at 5m

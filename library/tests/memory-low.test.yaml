@@ -5,7 +5,7 @@ tests:
   points:
   - mem,host=a available_percent=8,available=1073741824i every 10s for 10m
   - mem,host=a available_percent=2,available=268435456i at 10m every 10s for 10m
-  - mem,host=a available_percent=40,available=5368709120i at 20m
+  - mem,host=a available_percent=40,available=5368709120i at 20m every 10s for 10m
   alerts:
   - WARNING memory-low/a at 5m
   - alert: CRITICAL memory-low/a at 15m

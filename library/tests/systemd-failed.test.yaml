@@ -4,7 +4,7 @@ tests:
 - name: alerts when it lasts, and recovers
   points:
   - systemd_units,host=a,name=nginx.service,active=failed active_code=3i at 5s every 10s for 30m
-  - systemd_units,host=a,name=nginx.service,active=active active_code=0i at 30m5s every 10s for 10m
+  - systemd_units,host=a,name=nginx.service,active=active active_code=0i at 30m5s every 10s for 15m
   alerts:
   - alert: CRITICAL systemd-failed/a:nginx.service at 8m
     message: nginx.service on a has failed
@@ -13,7 +13,7 @@ tests:
 - name: the alert ends when the series is gone
   points:
   - systemd_units,host=a,name=nginx.service,active=failed active_code=3i at 5s every 10s for 30m
-  until: 2h
+  - systemd_units,host=a,name=other,active=active active_code=0i at 5s every 10s for 1h
   alerts:
   - CRITICAL systemd-failed/a:nginx.service at 8m
   - OK systemd-failed/a:nginx.service at 32m
@@ -25,3 +25,17 @@ tests:
   - systemd_units,host=a,name=nginx.service,active=failed active_code=3i at 9m every 10s for 2m
   - systemd_units,host=a,name=nginx.service,active=active active_code=0i at 11m every 10s for 30m
   - systemd_units,host=a,name=backup.service,active=inactive active_code=2i every 10s for 40m
+
+- name: a unit that runs for a moment between its restarts alerts once
+  points:
+  - systemd_units,host=a,name=app.service,active=activating,sub=auto-restart active_code=4i every 1m for 1h
+  - systemd_units,host=a,name=app.service,active=active,sub=running active_code=0i at 30s every 1m for 1h
+  alerts:
+  - CRITICAL systemd-failed/a:app.service at 5m
+
+- name: rare points and a pause make no difference
+  points:
+  - systemd_units,host=a,name=app.service,active=failed active_code=3i every 5m for 1h
+  - systemd_units,host=a,name=app.service,active=failed active_code=3i at 2h every 5m for 1h
+  alerts:
+  - CRITICAL systemd-failed/a:app.service at 5m
