@@ -43,6 +43,13 @@ impl Pending {
         self.since.iter().rposition(Option::is_some).map_or(Level::Ok, |i| Level::ALL[i + 1])
     }
 
+    /// The next level that it will enter, and since when it has waited for that.
+    pub(super) fn next(&self) -> Option<(Time, Level)> {
+        let levels = self.since.iter().zip(&Level::ALL[1..]).rev();
+        let waiting = levels.filter_map(|(since, level)| Some(((*since)?, *level)));
+        waiting.min_by_key(|(since, _)| *since)
+    }
+
     pub(super) fn rewind(&mut self, by: Duration) {
         self.since = self.since.map(|since| Some(since?.minus(by)));
     }
@@ -135,9 +142,7 @@ impl Delay {
         if pending.point.is_none() && state.last.no_data_since(now).is_some() {
             return None;
         }
-        let levels = pending.since.iter().zip(&Level::ALL[1..]).rev();
-        let waiting = levels.filter_map(|(since, level)| Some(((*since)?, *level)));
-        let (since, level) = waiting.min_by_key(|(since, _)| *since)?;
+        let (since, level) = pending.next()?;
         Some(PendingAlert {
             id: pending.id.clone(),
             level,

@@ -43,7 +43,8 @@ impl Evaluator {
             (kept.point.as_ref()?, self.keeping.as_ref()?.due(kept)?, kept.judged())
         } else {
             let pending = state.pending.as_ref()?;
-            (pending.point.as_ref()?, self.delay.as_ref()?.describe(pending)?.due, pending.level())
+            let (since, _) = pending.next()?;
+            (pending.point.as_ref()?, since.plus(self.delay.as_ref()?.duration), pending.level())
         };
         let point = last.with(BatchPoint { time, ..last.view().to_batch_point() });
         Some((point, Judgement { level, ..Judgement::default() }))
