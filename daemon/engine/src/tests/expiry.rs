@@ -1,6 +1,7 @@
 //! `.expire()` on `alert`, and alerts without it whose data has stopped.
 
 use super::*;
+use crate::Agreement::{Always, FedLocally};
 
 const MINUTE: i64 = 60_000_000_000;
 const ALERT: &str = r#"|alert().crit(lambda: "v" > 5)"#;
@@ -84,21 +85,18 @@ fn an_edit_can_add_shorten_or_remove_it() {
 }
 
 #[test]
-fn an_alert_that_only_its_topic_remembers_expires() {
-    let mut bench = start(&format!("{ALERT}.expire(3m)"));
-    let empty = bench.snapshot();
-    play(&mut bench, "2");
-    bench.restore(&empty, SnapshotOrigin::Crash);
-    play(&mut bench, "b");
-    let mut topics = alert::Topics::new(true);
-    topics.collect(alert::Event::new("t".into(), bench.topics.raised[0].1.clone()));
-    bench.task.compare_levels(
-        bench.clock,
-        &topics.levels(),
-        crate::Agreement::Always,
-        &bench.topics,
-    );
-    assert_eq!(play(&mut bench, "bbbb"), "..O.");
+fn an_alert_that_only_its_topic_remembers_expires_unless_members_get_different_points() {
+    for (agreement, expected) in [(Always, "..O."), (FedLocally, "....")] {
+        let mut bench = start(&format!("{ALERT}.expire(3m)"));
+        let empty = bench.snapshot();
+        play(&mut bench, "2");
+        bench.restore(&empty, SnapshotOrigin::Crash);
+        play(&mut bench, "b");
+        let mut topics = alert::Topics::new(true);
+        topics.collect(alert::Event::new("t".into(), bench.topics.raised[0].1.clone()));
+        bench.task.compare_levels(bench.clock, &topics.levels(), agreement, &bench.topics);
+        assert_eq!(play(&mut bench, "bbbb"), expected);
+    }
 }
 
 #[test]

@@ -225,7 +225,10 @@ impl RunningNode for AlertNode {
     }
 
     fn compare_levels(&mut self, levels: &TopicLevels, agreement: Agreement, out: &mut Out<'_>) {
-        self.watch_orphans(levels, out);
+        // A group that is unknown here may be writing to another member.
+        if agreement != Agreement::FedLocally {
+            self.watch_orphans(levels, out);
+        }
         self.compare(levels, agreement, out);
     }
 
