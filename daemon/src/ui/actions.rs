@@ -49,7 +49,10 @@ pub(super) async fn end(
     let snapshot = AlertSnapshot::take(&app).await?;
     let alerts = select(&app, &snapshot, &filter).await?;
     let keys: BTreeSet<_> = alerts.iter().map(|listed| listed.alert.key()).collect();
-    app.tasks.end_alerts(|alert| keys.contains(&alert.key()), &caller.author()).await?;
+    app.tasks
+        .end_alerts(|alert| keys.contains(&alert.key()), &caller.author())
+        .await
+        .map_err(ApiError::from)?;
     Ok(Redirect::to(&filter.address()))
 }
 

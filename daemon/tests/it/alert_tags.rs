@@ -59,7 +59,7 @@ async fn each_use_sees_the_team_and_the_name_of_each_shape_of_rule() {
             ("acknowledgement", Probe::Acknowledge(shape), "b".to_owned()),
         ] {
             until(&format!("{usage} of a {shape} selects {expected}"), async || {
-                same(&Vec::from_iter(probe.ids(&member).await).join(" "), &expected)
+                same(&probe.ids(&member).await.into_iter().collect::<Vec<_>>().join(" "), &expected)
             })
             .await;
         }

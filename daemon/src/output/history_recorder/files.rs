@@ -125,7 +125,7 @@ pub(super) fn read(dir: &Path, query: &HistoryQuery) -> History {
     let files = files[first..].iter().filter_map(|file| File::open(&file.path).ok());
     let lines = files.flat_map(|file| BufReader::new(file).split(b'\n').map_while(Result::ok));
     // Parsing is slow, so first look for the parts of the id that JSON does not escape.
-    let words: Vec<_> = query.alert.split(|c: char| !c.is_ascii_alphanumeric()).collect();
+    let words: Vec<_> = query.selector.alert.split(|c: char| !c.is_ascii_alphanumeric()).collect();
     let lines = lines.filter_map(|line| String::from_utf8(line).ok());
     let lines = lines.filter(|line| words.iter().all(|word| line.contains(word)));
     History::collect(query, lines.filter_map(|line| serde_json::from_str(&line).ok()))
