@@ -114,7 +114,7 @@ impl TaskPlan<'_> {
         });
         let edited: BTreeSet<_> = edited.collect();
         let all = self.tasks.tasks().into_iter().map(|(task, _)| task);
-        all.filter(|task| !edited.contains(&task.id)).collect()
+        all.filter(|task| !edited.contains(&task.id)).map(|task| (*task).clone()).collect()
     }
 
     /// Stores all changes in one transaction, and restarts the tasks that have changed.
