@@ -268,7 +268,7 @@ def the_handlers_show_their_last_results_and_send_a_test(world, browser):
     browser.picture(page, 'handlers-phone')
     page.get_by_role('button', name='Send a test with hosts/pager').tap()
     expect(page.locator('#result')).to_contain_text('The receiver has taken')
-    check('the receiver has the test', len(deliveries(world, 'kapacitor-test')) == 1)
+    check('the receiver has the test and its end', len(deliveries(world, 'kapacitor-test')) == 2)
 
 
 @test

@@ -100,6 +100,16 @@ pub struct Data {
     /// of the group. Read them with [`Data::alert_tags`].
     #[serde(default)]
     pub gained_tags: Tags,
+    #[serde(default)]
+    pub inhibits: Arc<[Inhibit]>,
+}
+
+/// One `.inhibit()` of an alert node: while its alert is on, it holds back the alerts of `category`
+/// that have the same values of `tags`. A missing tag counts as empty.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Inhibit {
+    pub category: Str,
+    pub tags: Vec<Str>,
 }
 
 /// The node and the data that an event came from.
@@ -120,6 +130,13 @@ pub struct EventOrigin {
     /// See [`Data::gained_tags`].
     #[serde(default)]
     pub gained_tags: Tags,
+    #[serde(default)]
+    pub category: Str,
+    #[serde(default)]
+    pub inhibits: Arc<[Inhibit]>,
+    /// See [`Event::hops`].
+    #[serde(default)]
+    pub hops: u8,
 }
 
 impl Event {
@@ -154,11 +171,15 @@ impl Event {
             no_recoveries,
             annotations,
             gained_tags,
+            category,
+            inhibits,
+            hops,
         } = origin;
         let data = Data {
             name,
             task,
-            category: Str::default(),
+            category,
+            inhibits,
             group,
             tags,
             fields: Fields::default(),
@@ -180,7 +201,7 @@ impl Event {
             source,
             position,
         };
-        Self { version, level_since, ..Self::new(topic, Arc::new(body)) }
+        Self { hops, version, level_since, ..Self::new(topic, Arc::new(body)) }
     }
 
     /// The same event for another topic, or `None` after [`MAX_HOPS`] hops.
@@ -202,7 +223,15 @@ impl Event {
     }
 
     pub fn origin(&self) -> EventOrigin {
-        EventOrigin { version: self.version, ..self.body.origin() }
+        EventOrigin { version: self.version, hops: self.hops, ..self.body.origin() }
+    }
+
+    /// What it inhibits, if anything. A published copy inhibits nothing, because its topic may
+    /// never get the recovery.
+    pub fn inhibits(&self) -> Option<&Arc<[Inhibit]>> {
+        let Body { level, data, source, .. } = &*self.body;
+        let is_live = *level != Level::Ok && self.hops == 0 && !source.is_replay();
+        Some(&data.inhibits).filter(|inhibits| is_live && !inhibits.is_empty())
     }
 
     /// Approximate size in bytes, for queue limits.
@@ -257,6 +286,9 @@ impl Body {
             no_recoveries: !recoverable,
             annotations: annotations.clone(),
             gained_tags: gained_tags.clone(),
+            category: self.data.category.clone(),
+            inhibits: Arc::clone(&self.data.inhibits),
+            hops: 0,
         }
     }
 

@@ -31,9 +31,13 @@ pub struct GroupedAlert {
 }
 
 impl AlertGroup {
-    /// Such as `40 alerts for switch=a (2 more have ended)`. Returns `None` for an alert that is sent by itself.
+    /// Such as `40 alerts for switch=a (2 more have ended)`, or the first line of its only alert.
+    /// Returns `None` for an alert that is sent by itself.
     pub fn subject(&self) -> Option<String> {
         let key = self.key.as_ref()?;
+        if let Some(line) = self.only_message().and_then(|message| message.lines().next()) {
+            return Some(line.to_owned());
+        }
         let firing = self.firing().count();
         let ended = self.alerts.len() - firing;
         let count = if firing > 0 { firing } else { ended };
@@ -47,6 +51,12 @@ impl AlertGroup {
             (0, _) => format!("{text} {verb} ended"),
             _ => format!("{text} ({ended} more {verb} ended)"),
         })
+    }
+
+    /// The message of its alert, if it has only one.
+    pub fn only_message(&self) -> Option<&str> {
+        let [alert] = &self.alerts[..] else { return None };
+        Some(alert.event.body.message.trim()).filter(|message| !message.is_empty())
     }
 
     /// `dc=north,switch=a`. A comma in a value is escaped, so that different keys get different texts.

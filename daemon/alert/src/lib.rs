@@ -34,8 +34,8 @@ pub use annotations::{Annotations, MAX_ANNOTATIONS};
 pub use data::{AlertData, template_tags, template_value};
 pub use details::{Details, ServerInfo};
 pub use event::{
-    Body, Data, Event, EventOrigin, Forced, HAS_ENDED, MAX_EVENT_BYTES, MAX_HOPS, MEMORY_FACTOR,
-    head, text_of,
+    Body, Data, Event, EventOrigin, Forced, HAS_ENDED, Inhibit, MAX_EVENT_BYTES, MAX_HOPS,
+    MEMORY_FACTOR, head, text_of,
 };
 pub use glob::{BadPattern, Glob};
 pub use group::{AlertGroup, GroupedAlert};

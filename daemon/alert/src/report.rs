@@ -1,6 +1,8 @@
 //! What a handler with `notify` has told its receiver about one group. The members share this.
 
-use model::{Str, Tags, Time};
+use std::collections::BTreeMap;
+
+use model::{Duration, MemberId, Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -10,7 +12,7 @@ use crate::{HandlerName, Level, Position};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupKey(pub u128);
 
-/// The last message of a group. Of two reports, the later one wins.
+/// The last message of a group. See [`Report::merged_with`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     pub topic: Str,
@@ -23,6 +25,13 @@ pub struct Report {
     pub at: Time,
     /// The alerts that are on, and those that have ended recently, sorted by id.
     pub alerts: Vec<ReportedAlert>,
+    /// The time of each member's last message among this one and those that it is known to follow.
+    /// Sorted, and none is [`Report::MAX_AGE`] older than the report.
+    #[serde(default)]
+    pub senders: Vec<(MemberId, Time)>,
+    /// True if the receiver has got different messages in an unknown order, so it needs another.
+    #[serde(default)]
+    pub is_uncertain: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -50,6 +59,10 @@ impl GroupKey {
 }
 
 impl Report {
+    /// A report without alerts that are on is kept this long, so that it replaces those of members
+    /// that were away.
+    pub const MAX_AGE: Duration = Duration::from_secs(24 * 3600);
+
     pub fn group_key(&self) -> GroupKey {
         GroupKey::of(&self.topic, &self.handler, &self.group)
     }
@@ -68,8 +81,46 @@ impl Report {
         found.ok().map(|index| &self.alerts[index])
     }
 
-    pub fn is_later_than(&self, other: &Self) -> bool {
-        (self.at, &self.alerts) > (other.at, &other.alerts)
+    pub fn add_sender(&mut self, member: MemberId, at: Time) {
+        let mut senders: BTreeMap<_, _> = self.senders.drain(..).collect();
+        senders.entry(member).and_modify(|last| *last = at.max(*last)).or_insert(at);
+        self.senders = senders.into_iter().filter(|(_, at)| self.is_recent(*at)).collect();
+    }
+
+    /// The later of two reports of a group. If its sender did not know of the other, the receiver
+    /// may have either. The result then has the alerts that are on in any of them, and is uncertain.
+    #[must_use]
+    pub fn merged_with(&self, other: &Self) -> Self {
+        let is_earlier = (self.at, &self.alerts) < (other.at, &other.alerts);
+        let (earlier, later) = if is_earlier { (self, other) } else { (other, self) };
+        let mut merged = later.clone();
+        if later.follows(earlier) || later.levels().eq(earlier.levels()) {
+            return merged;
+        }
+        merged.at = later.at.plus(Duration(1));
+        merged.is_uncertain = true;
+        for (member, at) in &earlier.senders {
+            merged.add_sender(*member, *at);
+        }
+        merged.alerts.extend(earlier.alerts.iter().cloned());
+        merged.alerts.sort_by(|a, b| a.id.cmp(&b.id).then(b.level.cmp(&a.level)));
+        merged.alerts.dedup_by(|lower, higher| lower.id == higher.id);
+        merged
+    }
+
+    fn follows(&self, earlier: &Self) -> bool {
+        earlier.senders.iter().filter(|(_, at)| self.is_recent(*at)).all(|(member, at)| {
+            self.senders.iter().any(|(sender, last)| sender == member && at <= last)
+        })
+    }
+
+    fn is_recent(&self, at: Time) -> bool {
+        self.at < at.plus(Self::MAX_AGE)
+    }
+
+    fn levels(&self) -> impl Iterator<Item = (&Str, Level)> {
+        let on = self.alerts.iter().filter(|alert| alert.level != Level::Ok);
+        on.map(|alert| (&alert.id, alert.level))
     }
 
     /// Identifies this version of the group's report, for the comparison with other members.

@@ -90,7 +90,7 @@ struct Topic {
 #[derive(Clone, Debug)]
 enum Entry {
     Event(Arc<Event>),
-    Restored(EventState),
+    Restored(Box<EventState>),
 }
 
 impl Entry {
@@ -119,7 +119,7 @@ impl Entry {
     fn state(&self) -> EventState {
         match self {
             Self::Event(event) => event.state(),
-            Self::Restored(state) => state.clone(),
+            Self::Restored(state) => EventState::clone(state),
         }
     }
 }
@@ -152,7 +152,7 @@ impl Topics {
     /// collected. Returns false if the topic is full.
     pub fn restore(&mut self, topic: &Str, id: Str, state: EventState) -> bool {
         let limits = self.limits;
-        let put = self.open_topic(topic).put(id, Entry::Restored(state), limits);
+        let put = self.open_topic(topic).put(id, Entry::Restored(Box::new(state)), limits);
         self.note(put)
     }
 
@@ -225,9 +225,12 @@ impl Topics {
         let states = &self.open.get(topic).or_else(|| self.closed.get(topic))?.states;
         Some(match states.get(id)? {
             Entry::Event(event) => Arc::clone(event),
-            Entry::Restored(state) => {
-                Arc::new(Event::of_state(topic.clone(), id.clone(), position, state.clone()))
-            }
+            Entry::Restored(state) => Arc::new(Event::of_state(
+                topic.clone(),
+                id.clone(),
+                position,
+                EventState::clone(state),
+            )),
         })
     }
 

@@ -24,7 +24,9 @@ use std::time::Duration;
 use alert::{Event, GroupKey, SharedTopics, Topics};
 use dedup::{Cluster as _, Dedup, Message, PendingEvent, QueueId};
 use model::{MemberId, Str};
-use notify::{Acknowledgements, Delivery, DeliveryLimits, Handlers, Publisher, Reporter, Silence};
+use notify::{
+    Acknowledgements, Delivery, DeliveryLimits, Handlers, Inhibitions, Publisher, Reporter, Silence,
+};
 use rpc::RowKey;
 
 use crate::config::Config;
@@ -88,6 +90,7 @@ pub(crate) struct Events {
     pub(crate) corrections: Option<Corrections>,
     publisher: Publisher,
     pub(crate) reporter: Reporter,
+    pub(crate) inhibitions: Inhibitions,
     pub(crate) acknowledgements: Acknowledgements,
     due_messages: DueMessages,
     /// The topics and ids of the alerts that are on, and that no handler of their topic matched.
@@ -124,6 +127,7 @@ impl Events {
             corrections: None,
             publisher: Publisher::default(),
             reporter: Reporter::default(),
+            inhibitions: Inhibitions::default(),
             acknowledgements: Acknowledgements::default(),
             due_messages: DueMessages::default(),
             unrouted: BTreeSet::new(),
@@ -200,7 +204,7 @@ impl Events {
         self.dedup.handle_timeout(now, &self.order);
         self.publisher.handle_timeout(&mut self.handlers, self.now.wall);
         if self.order.may_report() {
-            self.report(|reporter, facts, _| reporter.handle_timeout(facts));
+            self.report(Reporter::handle_timeout);
         }
     }
 

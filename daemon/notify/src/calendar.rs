@@ -1,9 +1,9 @@
-//! Times that recur every week, such as `Mon-Fri 09:00-18:00 Europe/Berlin`.
+//! Periods on weekdays or dates, such as `Mon-Fri 09:00-18:00 Europe/Berlin` or `2027-12-25 UTC`.
 //!
 //! The hours are those of the clocks in the time zone, so they follow daylight saving time. A time that a day skips
 //! means the moment of the change, and one that it has twice means the first.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use jiff::civil::{Date, Weekday};
 use jiff::tz::{AmbiguousOffset, TimeZone};
@@ -16,22 +16,30 @@ const MINUTES_PER_DAY: i64 = 24 * 60;
 /// Maximum number of periods in a calendar.
 const MAX_PERIODS: usize = 100;
 
-/// The union of weekly periods.
+/// The union of periods.
 #[derive(Clone, Debug, Default)]
 pub struct Calendar(Vec<Period>);
 
 #[derive(Clone, Debug)]
 struct Period {
-    /// The days on which it begins, from Monday.
-    days: [bool; 7],
+    /// The days on which it begins.
+    days: Days,
     /// Minutes since the midnight of such a day. The end may be on the next day.
     minutes: Range<i64>,
     zone: TimeZone,
 }
 
+#[derive(Clone, Debug)]
+enum Days {
+    /// From Monday.
+    Weekly([bool; 7]),
+    Dates(RangeInclusive<Date>),
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{text:?} {why}; write days, hours and a time zone, such as 'Mon-Fri 09:00-18:00 Europe/Berlin'"
+    "{text:?} {why}; write days, hours and a time zone, such as 'Mon-Fri 09:00-18:00 Europe/Berlin' \
+     or '2027-12-24..2027-12-26 UTC'"
 )]
 pub struct InvalidPeriod {
     text: String,
@@ -68,12 +76,13 @@ impl Calendar {
         self.occurrences(time).filter(|range| range.start <= time).max_by_key(|range| range.end)
     }
 
-    /// The occurrences from a week before `time` to a week after it.
+    /// The occurrences from a week before `time` to a week after it, or else the nearest ones.
     fn occurrences(&self, time: Time) -> impl Iterator<Item = Range<Time>> {
         self.0.iter().flat_map(move |period| {
             let today = period.zone.to_datetime(time.to_timestamp()).date();
+            let middle = period.days.nearest(today);
             let dates =
-                (-8..=8).filter_map(move |days| today.checked_add(Span::new().days(days)).ok());
+                (-8..=8).filter_map(move |days| middle.checked_add(Span::new().days(days)).ok());
             dates.filter_map(|date| period.on(date))
         })
     }
@@ -95,14 +104,15 @@ impl Period {
         if hours.is_none() && words.is_empty() {
             return Err("has neither days nor hours".to_owned());
         }
-        let days = if words.is_empty() { [true; 7] } else { parse_days(&words.concat())? };
+        let days =
+            if words.is_empty() { Days::Weekly([true; 7]) } else { Days::parse(&words.concat())? };
         let minutes = hours.map_or(Ok(0..MINUTES_PER_DAY), parse_hours)?;
         Ok(Self { days, minutes, zone })
     }
 
     /// The occurrence that begins on this date.
     fn on(&self, date: Date) -> Option<Range<Time>> {
-        if !self.days[date.weekday().since(Weekday::Monday) as usize] {
+        if !self.days.contains(date) {
             return None;
         }
         let at = |minutes| {
@@ -115,6 +125,40 @@ impl Period {
             i64::try_from(at.as_nanosecond()).ok().map(Time)
         };
         Some(at(self.minutes.start)?..at(self.minutes.end)?)
+    }
+}
+
+impl Days {
+    /// Parses weekdays, `2027-12-25` or `2027-12-24..2027-12-26`.
+    fn parse(text: &str) -> Result<Self, String> {
+        if !text.starts_with(|c: char| c.is_ascii_digit()) {
+            return parse_days(text).map(Self::Weekly);
+        }
+        let date = |text: &str| {
+            let date = text.parse::<Date>().ok().filter(|date| date.to_string() == text);
+            date.ok_or_else(|| format!("has the invalid date {text:?}"))
+        };
+        let (first, last) = text.split_once("..").unwrap_or((text, text));
+        let dates = date(first)?..=date(last)?;
+        if dates.is_empty() {
+            return Err("ends before it begins".to_owned());
+        }
+        Ok(Self::Dates(dates))
+    }
+
+    fn contains(&self, date: Date) -> bool {
+        match self {
+            Self::Weekly(days) => days[date.weekday().since(Weekday::Monday) as usize],
+            Self::Dates(dates) => dates.contains(&date),
+        }
+    }
+
+    /// The date closest to `today` whose week has one of these days.
+    fn nearest(&self, today: Date) -> Date {
+        match self {
+            Self::Weekly(_) => today,
+            Self::Dates(dates) => today.clamp(*dates.start(), *dates.end()),
+        }
     }
 }
 
@@ -175,6 +219,10 @@ mod tests {
             ("Fri 22:00-06:00 UTC", "03-28T05:00", true, "03-28T06:00"),
             ("Fri 22:00-06:00 UTC", "03-27T05:00", false, "03-27T22:00"),
             ("sat, sun America/New_York", "03-28T03:59", false, "03-28T04:00"),
+            ("2026-12-25 Europe/Berlin", "03-01T00:00", false, "12-24T23:00"),
+            ("2026-12-25 Europe/Berlin", "12-25T12:00", true, "12-25T23:00"),
+            ("2026-07-01..2026-08-31 22:00-06:00 UTC", "08-01T12:00", false, "08-01T22:00"),
+            ("2026-07-01..2026-08-31 22:00-06:00 UTC", "09-01T05:00", true, "09-01T06:00"),
             ("Sun-Mon 12:00-24:00 UTC", "03-30T23:59", true, "03-31T00:00"),
         ] {
             let at = |text: &str| format!("2026-{text}:00Z").parse::<Time>().expect("a time");
@@ -192,6 +240,9 @@ mod tests {
             ("Sat,Sun", "has no time zone"),
             ("UTC", "has neither days nor hours"),
             ("Mon-Fri 09:00-18:00 Berlin", "has the unknown time zone \"Berlin\""),
+            ("2026-12-25", "has no time zone"),
+            ("2026-02-30 UTC", "has the invalid date \"2026-02-30\""),
+            ("2026-12-26..2026-12-24 UTC", "ends before it begins"),
             ("Monday UTC", "has the unknown day \"Monday\""),
             ("Mon 9-18 UTC", "has the unknown day \"Mon9\""),
             ("09:00-25:00 UTC", "has the invalid hours \"09:00-25:00\""),

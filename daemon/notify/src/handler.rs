@@ -10,6 +10,23 @@ use crate::matching::Match;
 use crate::policy::{InvalidPolicy, Policy};
 use crate::route::Verdict;
 
+/// The options that tell the receivers of one kind apart.
+const ADDRESSES: &[&str] = &[
+    "address",
+    "channel",
+    "channel-url",
+    "chat-id",
+    "endpoint",
+    "path",
+    "prog",
+    "routing-key",
+    "service-key",
+    "to",
+    "topic",
+    "url",
+    "workspace",
+];
+
 #[derive(Clone, Debug)]
 pub struct Handler {
     spec: Arc<HandlerSpec>,
@@ -87,6 +104,26 @@ impl Handler {
     /// True if it matches an alert in this state, whatever came before. The state of its `match` does not change.
     pub fn takes(&self, event: &Event) -> bool {
         self.matching.as_ref().is_none_or(|matching| matching.takes(event))
+    }
+
+    /// True if it would match the alert at a lower level, apart from OK.
+    pub(crate) fn takes_lower_level(&self, event: &Event) -> bool {
+        let lower = [Level::Info, Level::Warning].into_iter();
+        lower.filter(|level| *level < event.body.level).any(|level| {
+            let mut event = event.clone();
+            Arc::make_mut(&mut event.body).level = level;
+            self.takes(&event)
+        })
+    }
+
+    pub(crate) fn has_match(&self) -> bool {
+        self.matching.is_some()
+    }
+
+    /// True if the messages of both go to the same place, whatever they look like.
+    pub(crate) fn shares_receiver_with(&self, other: &Self) -> bool {
+        let is_equal = |name: &&str| self.spec.options.get(*name) == other.spec.options.get(*name);
+        self.spec.kind == other.spec.kind && ADDRESSES.iter().all(is_equal)
     }
 
     /// Advice for a `match` that is valid, but probably does not do what its author wants.

@@ -9,7 +9,7 @@
 //! | 1 | [`route`] | which handlers of the topic match | [`Verdict`] |
 //! | 2 | [`Publisher`] | which other topics get the event, or a summary | [`Unpublished`] |
 //! | 3 | [`release`], without `notify` | whether a [`Silence`] holds it back, and what is sent when that ends | [`ReleaseReason`] |
-//! | 3 | [`Reporter`], with `notify` | its group, and when a message is due: silences, hours, acknowledgements, timers | [`WaitReason`] |
+//! | 3 | [`Reporter`], with `notify` | its group, and when a message is due: fallback, [`Inhibitions`], silences, hours, acknowledgements, timers | [`WaitReason`] |
 //! | | the crate `dedup` | which member sends it | |
 //! | 4 | [`Delivery`] | when it is attempted, retried or given up | [`End`] |
 //! | 5 | [`AlertRecord`] | what the history says about all of this | [`DeliveryState`] |
@@ -36,6 +36,7 @@ mod publish;
 // Stage 3
 mod acknowledgement;
 mod calendar;
+mod inhibition;
 mod reporter;
 mod silence;
 
@@ -53,6 +54,7 @@ pub use delivery::{
 pub use handler::{Handler, HandlerError};
 pub use handlers::Handlers;
 pub use history::{AlertRecord, AlertUpdate, DeliveryRecord, DeliveryState, History, HistoryQuery};
+pub use inhibition::Inhibitions;
 pub use policy::{InvalidPolicy, Policy};
 pub use publish::{CollectedEvent, Publisher, Unpublished};
 pub use receiver::keeps_incidents;

@@ -87,13 +87,8 @@ struct EventScope<'a> {
 
 impl Scope for EventScope<'_> {
     fn lookup(&self, name: &str) -> Found<'_> {
-        self.event
-            .body
-            .data
-            .tags
-            .get(name)
-            .or(self.missing_tag.as_ref())
-            .map_or(Found::Missing, Found::Tag)
+        let tag = self.event.body.data.alert_tags().get(name);
+        tag.or(self.missing_tag.as_ref()).map_or(Found::Missing, Found::Tag)
     }
 
     fn time(&self) -> Option<Time> {
@@ -101,7 +96,7 @@ impl Scope for EventScope<'_> {
     }
 
     fn names(&self) -> Vec<String> {
-        self.event.body.data.tags.iter().map(|(key, _)| key.to_string()).collect()
+        self.event.body.data.alert_tags().iter().map(|(key, _)| key.to_string()).collect()
     }
 
     fn call(&self, function: &str) -> Option<LValue> {
@@ -135,6 +130,7 @@ mod tests {
             ("\"bay\" == 'a'", Ok(true)),
             ("\"bay\" =~ /^b/", Ok(false)),
             ("name() == 'kiln' AND taskName() == 'al'", Ok(true)),
+            ("\"alertname\" == 'al'", Ok(true)),
             ("\"gone\" == 'a'", Ok(false)),
             ("\"gone\" != 'a' AND \"gone\" == ''", Ok(true)),
             ("isPresent(\"gone\")", Ok(false)),

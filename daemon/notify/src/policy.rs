@@ -38,11 +38,11 @@ pub struct Policy {
     /// The time after which the receiver gets the alerts that it has again, whatever holds back reminders. See
     /// [`receiver::HandlerKind::refresh`].
     pub(crate) refresh: Option<Duration>,
-    /// The time for which an alert must have matched, without being acknowledged.
+    /// The time for which an alert must stay unacknowledged after it could first have been sent.
     pub after: Option<Duration>,
     during: Calendar,
     except: Calendar,
-    /// True if it takes only alerts that no other handler of the topic matches.
+    /// True if it takes only alerts that no other handler of the topic tells anyone of.
     pub is_fallback: bool,
     pub(crate) message: Option<Template>,
 }
@@ -84,12 +84,14 @@ impl Policy {
         })
     }
 
-    /// If `during` or `except` rule out messages now, the next time at which that may change.
-    pub(crate) fn off_duty_until(&self, now: Time) -> Option<Time> {
-        let is_on_duty =
-            (self.during.is_empty() || self.during.contains(now)) && !self.except.contains(now);
-        let boundaries = [&self.during, &self.except].into_iter();
-        (!is_on_duty).then(|| boundaries.filter_map(|it| it.next_boundary(now)).min()).flatten()
+    /// False if `during` or `except` rule out messages now.
+    pub(crate) fn is_on_duty(&self, now: Time) -> bool {
+        (self.during.is_empty() || self.during.contains(now)) && !self.except.contains(now)
+    }
+
+    /// The next time at which [`Self::is_on_duty`] may change.
+    pub(crate) fn next_boundary(&self, now: Time) -> Option<Time> {
+        [&self.during, &self.except].iter().filter_map(|hours| hours.next_boundary(now)).min()
     }
 }
 

@@ -5,6 +5,7 @@
 //! [`message`] what it says.
 
 mod candidate;
+mod deleted;
 mod group;
 mod message;
 #[cfg(test)]
@@ -14,17 +15,17 @@ mod waits_and_reminders;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use alert::{AlertGroup, Event, GroupKey, HandlerName, Level, Report};
+use alert::{AlertGroup, Body, Event, GroupKey, HandlerName, Level, Report};
 use model::{Duration, Str, Tags, Time};
 use rustc_hash::FxHashMap;
 
 pub use candidate::{SavedAlert, WaitReason};
 pub use message::Message;
 
-use self::candidate::Candidate;
+use self::candidate::{Candidate, Situation, taken};
+use self::deleted::Deleted;
 use self::group::Group;
-use crate::route::takes;
-use crate::{Acknowledgements, Handler, Handlers, Policy, Silences};
+use crate::{Acknowledgements, Handler, Handlers, Inhibitions, Policy, Silences};
 
 /// A change makes a group look at all of its alerts. A large group waits this long for each of them first, so that a
 /// flood takes a bounded share of the processor.
@@ -44,6 +45,10 @@ pub struct Reporter {
     /// The handlers with `notify`, by topic and id.
     handlers: BTreeMap<Str, BTreeMap<Str, Tracked>>,
     groups: BTreeMap<GroupKey, Group>,
+    deleted: BTreeMap<HandlerName, Deleted>,
+    /// The groups to check when inhibitions change: they have an alert that is inhibited, or that has
+    /// a category and is not reported yet.
+    inhibitable: BTreeSet<GroupKey>,
     timers: BTreeSet<(Time, GroupKey)>,
     /// XOR of the hashes of all reports.
     digest: u64,
@@ -60,6 +65,8 @@ struct Tracked {
 /// What decisions depend on, apart from the alerts that were observed.
 pub struct Facts<'a> {
     pub now: Time,
+    pub handlers: &'a Handlers,
+    pub inhibitions: &'a Inhibitions,
     pub silences: &'a Silences,
     pub acknowledgements: &'a Acknowledgements,
     /// The last state of an id in a topic, as an event.
@@ -80,6 +87,7 @@ pub enum ReporterOutput {
 impl Reporter {
     /// Follows a change of a topic's handlers. If this returns true, observe all alerts that are on in the topic again.
     pub fn set_handlers(&mut self, now: Time, handlers: &Handlers, topic: &Str) -> bool {
+        self.deleted.retain(|name, _| handlers.get(name).is_none());
         let mut old = self.handlers.remove(topic).unwrap_or_default();
         let mut new = BTreeMap::new();
         for handler in handlers.of_topic(topic).filter(|handler| handler.policy().is_some()) {
@@ -90,7 +98,7 @@ impl Reporter {
         if new.is_empty() && old.is_empty() {
             return false;
         }
-        // The reports of a deleted handler stay, in case it is defined again.
+        // The reports of a deleted handler stay, because they say what it has to resolve.
         for (key, group) in self.groups.iter_mut().filter(|(_, it)| it.handler.topic == *topic) {
             if old.contains_key(&group.handler.handler) {
                 let forgotten = std::mem::take(&mut group.candidates).into_keys();
@@ -113,15 +121,31 @@ impl Reporter {
     }
 
     /// Takes the new state of an alert.
-    pub fn observe(&mut self, facts: &Facts<'_>, handlers: &Handlers, event: &Arc<Event>) {
+    pub fn observe(&mut self, facts: &Facts<'_>, event: &Arc<Event>) {
         let Some(all) = self.handlers.get(&event.topic) else { return };
         for handler in all.values().map(|it| Arc::clone(&it.handler)).collect::<Vec<_>>() {
-            let is_on = event.body.level != Level::Ok && takes(handlers, &handler, event);
-            if is_on {
+            let name = handler.name();
+            self.count_own_duration(facts, &name, event);
+            if event.body.level != Level::Ok && self.matches(&name, event) {
                 self.keep(facts, &handler, event);
             } else {
-                self.end(facts.now, &handler.name(), &event.body.id);
+                self.end(facts, &name, &event.body.id);
             }
+        }
+    }
+
+    /// True if it is up to this handler to report an alert in this state.
+    pub fn is_for(&self, facts: &Facts<'_>, name: &HandlerName, event: &Event) -> bool {
+        let is_taken = self.policy(name).and_then(|policy| taken(facts, policy, event)).is_some();
+        self.matches(name, event) && (!is_taken || self.has_reported(name, event))
+    }
+
+    /// Call this when [`Inhibitions::observe`] returns true.
+    pub fn inhibitions_changed(&mut self, now: Time) {
+        let delay = pause_for(self.inhibitable.len());
+        for key in std::mem::take(&mut self.inhibitable) {
+            let Some(group) = self.groups.get_mut(&key) else { continue };
+            group.wake_by(now.plus(delay).plus(pause(group)), key, &mut self.timers);
         }
     }
 
@@ -162,8 +186,9 @@ impl Reporter {
     /// that was due for its group no longer is.
     pub fn merge(&mut self, now: Time, report: Report) -> bool {
         let key = report.group_key();
+        let report = self.report(key).map(|known| known.merged_with(&report)).unwrap_or(report);
         let is_expired = group::expiry(&report) <= now && report.level() == Level::Ok;
-        if is_expired || self.report(key).is_some_and(|known| !report.is_later_than(known)) {
+        if is_expired || self.report(key) == Some(&report) {
             return false;
         }
         let name = report.handler_name();
@@ -219,17 +244,21 @@ impl Reporter {
     /// The message of a group as it is now. Returns `None` if there is nothing to say any more.
     pub fn compose(&self, facts: &Facts<'_>, key: GroupKey) -> Option<Message> {
         let group = self.groups.get(&key)?;
-        message::compose(facts, self.policy(&group.handler)?, group)
+        match self.policy(&group.handler) {
+            Some(policy) => message::compose(facts, policy, group),
+            None => self.compose_last(facts, group),
+        }
     }
 
-    /// Why a handler has not reported the current level of an alert. Returns `None` if it has, or does not match it.
+    /// Why a handler has not reported the current level of an alert. Returns `None` if it has, or need not.
     pub fn wait_reason(
         &self,
         facts: &Facts<'_>,
         name: &HandlerName,
         id: &Str,
     ) -> Option<WaitReason> {
-        self.group_of(name, id)?.wait_reason(facts, self.policy(name)?, id)
+        let reason = self.group_of(name, id)?.wait_reason(facts, self.policy(name)?, id);
+        reason.filter(|reason| !matches!(reason, WaitReason::Taken(..)))
     }
 
     /// True if this is the event that brought its alert to the level that the handler has to report.
@@ -255,7 +284,10 @@ impl Reporter {
     /// The topic and the alerts of the `group-by` group whose messages have this id.
     pub fn group_alerts(&self, id: &str) -> Option<(Str, BTreeSet<Str>)> {
         let group = self.groups.values().find(|group| group.key.is_some() && *group.id == *id)?;
-        let ids = group.candidates.keys().chain(group.gone().map(|alert| &alert.id));
+        // A fallback also watches the alerts that it leaves to other handlers.
+        let is_fallback = self.policy(&group.handler).is_some_and(|policy| policy.is_fallback);
+        let is_own = |id: &&Str| !is_fallback || group.reported_level(id) != Level::Ok;
+        let ids = group.candidates.keys().filter(is_own).chain(group.gone().map(|alert| &alert.id));
         Some((group.handler.topic.clone(), ids.cloned().collect()))
     }
 
@@ -273,6 +305,48 @@ impl Reporter {
         self.digest
     }
 
+    /// True if a handler's `match` takes the alert. An alert that the handler has reported, or is about
+    /// to, also stays with it when it gets worse: its end there would look like a recovery.
+    fn matches(&self, name: &HandlerName, event: &Event) -> bool {
+        let Some(Tracked { handler, .. }) = self.tracked(name) else { return false };
+        let is_known = || self.is_owed(name, &event.body.id) || self.has_reported(name, event);
+        handler.takes(event) || (is_known() && handler.takes_lower_level(event))
+    }
+
+    /// True if a message about the alert is overdue.
+    fn is_owed(&self, name: &HandlerName, id: &Str) -> bool {
+        let unreported = self.group_of(name, id).and_then(|group| group.unreported(id));
+        unreported.is_some_and(|candidate| candidate.due.is_some())
+    }
+
+    /// See [`Candidate::count_own_duration`].
+    fn count_own_duration(&mut self, facts: &Facts<'_>, name: &HandlerName, event: &Event) {
+        let Body { id, level, time, .. } = &*event.body;
+        let Tracked { handler, group_of } = &self.handlers[&name.topic][&name.handler];
+        let policy = handler.policy().expect("only handlers with notify are tracked");
+        let Some(group) = group_of.get(id).and_then(|key| self.groups.get_mut(key)) else { return };
+        let reported = group.reported_level(id);
+        if let Some(candidate) = group.candidates.get_mut(id)
+            && *level < candidate.event.body.level
+        {
+            candidate.count_own_duration(&Situation::new(facts, policy), reported, *time);
+        }
+    }
+
+    /// Takes back the alerts that had got worse here before a report of them arrived.
+    fn keep_worsened(&mut self, facts: &Facts<'_>, key: GroupKey) {
+        let group = &self.groups[&key];
+        let Some(Tracked { handler, group_of }) = self.tracked(&group.handler) else { return };
+        let gone = group.gone().filter(|alert| !group_of.contains_key(&alert.id));
+        let states = gone.filter_map(|alert| (facts.state)(&group.handler.topic, &alert.id));
+        let on = states.filter(|state| state.body.level != Level::Ok);
+        let worsened: Vec<_> = on.filter(|state| self.matches(&group.handler, state)).collect();
+        let handler = Arc::clone(handler);
+        for state in worsened {
+            self.keep(facts, &handler, &state);
+        }
+    }
+
     /// Adds or updates an alert that a handler should report.
     fn keep(&mut self, facts: &Facts<'_>, handler: &Arc<Handler>, event: &Arc<Event>) {
         let name = handler.name();
@@ -280,31 +354,29 @@ impl Reporter {
         let (group_id, _) = group_for(&name, policy, event);
         let key = GroupKey::of(&name.topic, &name.handler, &group_id);
         let known = self.groups.get_mut(&key).and_then(|it| it.candidates.get_mut(&event.body.id));
-        if let Some(known) = known.filter(|it| it.is_repeated_by(event)) {
+        if let Some(known) = known
+            && known.is_repeated_by(event)
+            && taken(facts, policy, &known.event) == taken(facts, policy, event)
+        {
             known.event = Arc::clone(event);
             return;
         }
-        let unreported =
-            self.group_of(&name, &event.body.id).and_then(|it| it.unreported(&event.body.id));
-        let is_owed = unreported.is_some_and(|it| it.due.is_some());
+        let is_owed = self.is_owed(&name, &event.body.id);
         let mut candidate = match self.remove_candidate(facts.now, &name, &event.body.id) {
             Some(known) => known.changed_to(event, is_owed),
-            // Its timers have run out before, as for an alert that was reported before a restart.
-            None if self.has_reported(&name, event) => Candidate::new(
-                facts.now.minus(policy.after.unwrap_or_default()).minus(policy.wait),
-                event,
-            ),
             None => Candidate::new(facts.now, event),
         };
+        let reported =
+            self.groups.get(&key).map_or(Level::Ok, |group| group.reported_level(&event.body.id));
         // Without a wait, an alert that ends before the next timeout must not be lost.
-        candidate.note_if_due(facts, policy, policy.off_duty_until(facts.now));
+        candidate.advance(&Situation::new(facts, policy), reported);
         self.insert_candidate(facts.now, handler, candidate);
         let saved = self.saved(&name, &event.body.id);
         self.outputs.extend(saved.candidate.is_some().then_some(ReporterOutput::Save(saved)));
     }
 
     /// Notes that an alert is OK for a handler. If a message about it is overdue, it is remembered.
-    fn end(&mut self, now: Time, name: &HandlerName, id: &Str) {
+    fn end(&mut self, facts: &Facts<'_>, name: &HandlerName, id: &Str) {
         let Some(key) = self.tracked(name).and_then(|it| it.group_of.get(id)).copied() else {
             return;
         };
@@ -315,9 +387,11 @@ impl Reporter {
         if let Some((true, _)) = unreported {
             group.candidates.get_mut(id).expect("it was just found").remember();
         } else {
-            self.remove_candidate(now, name, id);
+            self.remove_candidate(facts.now, name, id);
         }
-        if let Some((false, event)) = unreported {
+        if let Some((false, event)) = unreported
+            && self.is_for(facts, name, &event)
+        {
             self.outputs
                 .push_back(ReporterOutput::NeverDue { handler: name.handler.clone(), event });
         }
@@ -346,23 +420,36 @@ impl Reporter {
 
     /// Finds out whether a message is due for a group, and when to look again.
     fn check(&mut self, facts: &Facts<'_>, key: GroupKey) {
+        self.keep_worsened(facts, key);
+        let last_message = self.check_deleted(facts.now, key);
         let group = self.groups.get_mut(&key).expect("a timer belongs to a group");
         group.timer = None;
+        let is_inhibitable = |(id, Candidate { event, .. }): (&Str, &Candidate)| {
+            facts.inhibitions.cause_of(event).is_some()
+                || (!event.body.data.category.is_empty() && group.reported_level(id) == Level::Ok)
+        };
+        if group.candidates.iter().any(is_inhibitable) {
+            self.inhibitable.insert(key);
+        } else {
+            self.inhibitable.remove(&key);
+        }
         let tracked =
             self.handlers.get(&group.handler.topic).and_then(|it| it.get(&group.handler.handler));
         let policy = tracked.and_then(|it| it.handler.policy());
         let is_finished =
             group.candidates.is_empty() && (group.level == Level::Ok || policy.is_none());
+        let is_resolving = group.is_due && self.deleted.contains_key(&group.handler);
         let next = match policy {
             _ if is_finished => {
-                group.report.as_ref().map(group::expiry).filter(|at| *at > facts.now)
+                let expiry = group.report.as_ref().map(group::expiry);
+                last_message.or(expiry.filter(|at| *at > facts.now))
             }
             Some(policy) => group.check(facts, policy, key, &mut self.outputs),
             None => None,
         };
         match next {
             Some(at) => group.wake_by(at, key, &mut self.timers),
-            None if is_finished => {
+            None if is_finished && !is_resolving => {
                 self.digest ^= group.report.as_ref().map_or(0, Report::hash);
                 self.groups.remove(&key);
             }
@@ -388,14 +475,18 @@ impl Reporter {
 }
 
 fn pause(group: &Group) -> Duration {
-    Duration(PAUSE_PER_ALERT.0 * group.candidates.len().saturating_sub(SMALL_GROUP) as i64)
+    pause_for(group.candidates.len())
+}
+
+fn pause_for(alerts: usize) -> Duration {
+    Duration(PAUSE_PER_ALERT.0 * alerts.saturating_sub(SMALL_GROUP) as i64)
 }
 
 /// The id of an alert's group, such as `alerts/pager:switch=a`, and its values of the `group-by` tags. A missing tag
 /// counts as empty.
 fn group_for(name: &HandlerName, policy: &Policy, event: &Event) -> (Str, Option<Tags>) {
     let Some(names) = &policy.group_by else { return (event.body.id.clone(), None) };
-    let value = |name: &Str| event.body.data.tags.get(name).cloned().unwrap_or_default();
+    let value = |name: &Str| event.body.data.alert_tags().get(name).cloned().unwrap_or_default();
     let tags: Tags = names.iter().map(|name| (name.clone(), value(name))).collect();
     let id = if tags.is_empty() {
         name.to_string()

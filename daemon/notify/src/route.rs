@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use alert::{Body, Event, Level};
-use model::Str;
+use model::{Str, Time};
 
 use crate::handlers::carried_by;
-use crate::{Handler, Handlers};
+use crate::{Handler, Handlers, Policy};
 
 /// The result of a handler's `match` for an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,18 +34,10 @@ pub fn route(handlers: &Handlers, event: &Event) -> Vec<Route> {
     let loaded = handlers.external(&event.topic).filter(|(id, _)| !is_replaced(id));
     let loaded = loaded.map(|(id, handler)| (id.clone(), Arc::clone(handler)));
     let judge = |(id, handler): (Str, Arc<Handler>)| {
-        let verdict = match handler.judge(event) {
-            Verdict::Matched if yields(handlers, &handler, event) => Verdict::Filtered,
-            verdict => verdict,
-        };
+        let verdict = handler.judge(event);
         Route { id, handler, verdict }
     };
     loaded.chain(carried_by(event)).map(judge).collect()
-}
-
-/// True if a handler with `notify` should report an alert in this state.
-pub(crate) fn takes(handlers: &Handlers, handler: &Handler, event: &Event) -> bool {
-    handler.takes(event) && !yields(handlers, handler, event)
 }
 
 /// True if the alert is on, and no handler of its topic matches it. A topic may lack handlers if its alerts have
@@ -60,9 +52,18 @@ pub fn is_unrouted(handlers: &Handlers, event: &Event) -> bool {
         && !all.any(|handler| handler.takes(event))
 }
 
-/// True for a `fallback` handler if another handler matches.
-fn yields(handlers: &Handlers, handler: &Handler, event: &Event) -> bool {
-    let is_fallback = |handler: &Handler| handler.policy().is_some_and(|policy| policy.is_fallback);
-    is_fallback(handler)
-        && handlers.of_topic(&event.topic).any(|other| !is_fallback(other) && other.takes(event))
+/// A handler that tells someone of an alert now, so that a fallback need not.
+pub(crate) fn responsible_for<'a>(
+    handlers: &'a Handlers,
+    event: &Event,
+    now: Time,
+) -> Option<&'a Arc<Handler>> {
+    let sends_now =
+        |policy: &Policy| !policy.is_fallback && policy.after.is_none() && policy.is_on_duty(now);
+    handlers.of_topic(&event.topic).find(|handler| {
+        handler.has_match()
+            && handler.action().kind.name != "log"
+            && handler.takes(event)
+            && handler.policy().is_none_or(sends_now)
+    })
 }

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use alert::{Event, EventState, HandlerName, HandlerSpec, Position, Topics};
 use model::{Str, Time, nearest};
 use notify::{
-    Acknowledgement, Acknowledgements, Facts, Handler, HandlerError, Handlers, Publisher, Reporter,
-    ReporterOutput, Route, Silence, Silences, Unpublished, Verdict,
+    Acknowledgement, Acknowledgements, Facts, Handler, HandlerError, Handlers, Inhibitions,
+    Publisher, Reporter, ReporterOutput, Route, Silence, Silences, Unpublished, Verdict,
 };
 use receiver::{HandlerKind, KINDS, Work};
 
@@ -25,6 +25,7 @@ pub struct Receivers {
     handlers: Handlers,
     publisher: Publisher,
     reporter: Reporter,
+    inhibitions: Inhibitions,
     acknowledgements: Acknowledgements,
     silences: Silences,
     held: HeldEvents,
@@ -62,6 +63,7 @@ impl Receivers {
             handlers,
             publisher: Publisher::default(),
             reporter,
+            inhibitions: Inhibitions::default(),
             acknowledgements: Acknowledgements::default(),
             silences: Silences::default(),
             held: HeldEvents::default(),
@@ -129,26 +131,24 @@ impl Receivers {
     }
 
     /// Gives an input to the reporter.
-    fn report<T>(
-        &mut self,
-        now: Time,
-        input: impl FnOnce(&mut Reporter, &Facts<'_>, &Handlers) -> T,
-    ) -> T {
+    fn report<T>(&mut self, now: Time, input: impl FnOnce(&mut Reporter, &Facts<'_>) -> T) -> T {
         let facts = Facts {
+            handlers: &self.handlers,
+            inhibitions: &self.inhibitions,
             now,
             silences: &self.silences,
             acknowledgements: &self.acknowledgements,
             state: &|topic, id| self.topics.last_event(topic, id, Position::FIRST),
         };
-        input(&mut self.reporter, &facts, &self.handlers)
+        input(&mut self.reporter, &facts)
     }
 
     /// Sends the messages of handlers with `notify` that are due. Every receiver takes them at once.
     fn send_due_messages(&mut self, now: Time, sent: &mut Vec<Notification>) {
-        self.report(now, |reporter, facts, _| reporter.handle_timeout(facts));
+        self.report(now, Reporter::handle_timeout);
         while let Some(output) = self.reporter.poll_output() {
             let ReporterOutput::Due { key, handler, .. } = output else { continue };
-            let message = self.report(now, |reporter, facts, _| reporter.compose(facts, key));
+            let message = self.report(now, |reporter, facts| reporter.compose(facts, key));
             let Some((message, handler)) = message.zip(self.handlers.get(&handler)) else {
                 continue;
             };
@@ -166,7 +166,10 @@ impl Receivers {
 
     fn collect(&mut self, now: Time, event: Event, sent: &mut Vec<Notification>) {
         let event = self.topics.collect(event).event;
-        self.report(now, |reporter, facts, handlers| reporter.observe(facts, handlers, &event));
+        if self.inhibitions.observe(&event.topic, &event.body.id, Some(&event)) {
+            self.reporter.inhibitions_changed(now);
+        }
+        self.report(now, |reporter, facts| reporter.observe(facts, &event));
         if event.body.quiet {
             return;
         }

@@ -104,6 +104,7 @@ fn event() -> Event {
             name: "cpu".into(),
             task: "t".into(),
             category: "".into(),
+            inhibits: [].into(),
             group: "host=a".into(),
             tags: [("host".into(), "a".into())].into_iter().collect(),
             fields: [("usage".into(), Value::Int(91))].into_iter().collect(),

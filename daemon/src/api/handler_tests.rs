@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use alert::{AlertGroup, Body, Details, Event, GroupedAlert, HandlerName};
+use alert::{AlertGroup, Body, Details, Event, GroupedAlert, HandlerName, Level};
 use axum::extract::{Extension, Path};
 use model::Str;
-use notify::Outcome;
+use notify::{Handler, Outcome};
 use serde_json::json;
 
 use super::AppState;
@@ -24,7 +24,8 @@ pub(super) async fn post(
     Ok(ok(&json!({"success": failure.is_none(), "message": failure.unwrap_or_default()})))
 }
 
-/// Makes one attempt from this member, whatever the handler's `match` and timers say. Returns the reason if it fails.
+/// Sends an alert and its recovery from this member, whatever the handler's `match` and timers say.
+/// Each gets one attempt. Returns the reason if one fails.
 pub(crate) async fn send(
     app: &App,
     caller: &Caller,
@@ -40,11 +41,24 @@ pub(crate) async fn send(
             handler.spec().kind
         )));
     }
+    let text = format!("This is a test of the handler {name}, sent by {}.", caller.author());
+    if let Some(why) = attempt(app, &handler, Level::Critical, text).await {
+        return Ok(Some(why));
+    }
+    let text = format!("The test of the handler {name} is over.");
+    let failure = attempt(app, &handler, Level::Ok, text).await;
+    Ok(failure.map(|why| format!("the receiver has taken the alert, but not its recovery: {why}")))
+}
+
+async fn attempt(app: &App, handler: &Handler, level: Level, text: String) -> Option<String> {
     let mut body = Body::of_rows("kapacitor-test", "test", clock::now(), Vec::new());
-    body.message =
-        format!("This is a test of the handler {name}, sent by {}.", caller.author()).into();
-    body.details = Details::of_plain(&body.message);
-    let mut event = Event::new(name.topic, Arc::new(body));
+    body.level = level;
+    body.details = Details::of_plain(&text);
+    body.message = text.into();
+    let mut event = Event::new(handler.name().topic, Arc::new(body));
+    if level == Level::Ok {
+        event.previous = Level::Critical;
+    }
     if handler.policy().is_some() {
         let alert = GroupedAlert {
             event: Arc::new(event.clone()),
@@ -55,13 +69,10 @@ pub(crate) async fn send(
     }
     let action = handler.action();
     let privileged = handler.spec().privileged;
-    Ok(
-        match app.services.attempt(action.kind, &action.options, &Arc::new(event), privileged).await
-        {
-            Outcome::Delivered => None,
-            Outcome::Failed { text, .. } | Outcome::Busy { text, .. } => {
-                Some(handler.spec().redact(&text))
-            }
-        },
-    )
+    match app.services.attempt(action.kind, &action.options, &Arc::new(event), privileged).await {
+        Outcome::Delivered => None,
+        Outcome::Failed { text, .. } | Outcome::Busy { text, .. } => {
+            Some(handler.spec().redact(&text))
+        }
+    }
 }

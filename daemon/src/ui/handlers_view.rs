@@ -62,7 +62,7 @@ pub(super) async fn test(app: AppState, caller: Extension<Caller>, body: Bytes) 
             p #result .notice .critical .sentence { "The test failed: " (cut(&why, PARAGRAPH)) }
         } @else {
             p #result .notice {
-                "The receiver has taken a CRITICAL test alert. If it has opened an incident, close that there."
+                "The receiver has taken a CRITICAL test alert, and then its recovery."
             }
         }
         p { a href="handlers" { "Back to the handlers" } }

@@ -219,6 +219,7 @@ fn body() -> Body {
             name: "m".into(),
             task: "t".into(),
             category: "".into(),
+            inhibits: Arc::default(),
             group: "h=a".into(),
             tags: [("h".into(), "a".into())].into_iter().collect(),
             fields: [("f".into(), Value::Int(1))].into_iter().collect(),

@@ -134,6 +134,22 @@ fn an_alert_escalates_over_a_kill_of_all_members_unless_it_is_acknowledged() {
 }
 
 #[test]
+fn neither_a_test_of_a_handler_nor_its_deletion_leaves_an_incident_open() {
+    let Some(members) = cluster(2, |_| {}) else { return };
+    let receiver = Receiver::start();
+    define_handler(&members[0], "alerts", "pager", &receiver, json!({"notify": {}}));
+    members[0].send("POST", "/alerts/topics/alerts/handler-tests/pager", &json!({})).expect("sent");
+    define_everywhere(&members, "ping", PING);
+    write(&members, "ping,host=a loss=100");
+    prints(&members[1], &["history", "-alert", "a"], "sent");
+    assert_eq!(members[1].cli(&["delete", "topic-handlers", "alerts", "pager"]).code, Some(0));
+    receiver.wait_for(4, SOON);
+    let sent = all_received(&receiver, &members).into_iter();
+    let sent: Vec<_> = sent.map(|alert| alert.id + " " + &alert.level).collect();
+    assert_eq!(sent, ["kapacitor-test CRITICAL", "kapacitor-test OK", "a CRITICAL", "a OK"]);
+}
+
+#[test]
 fn mistakes_in_routes_are_problems_and_page_once() {
     let Some(members) = cluster(2, |_| {}) else { return };
     let (receiver, operators) = (Receiver::start(), Receiver::start());

@@ -75,7 +75,8 @@ const PROPERTIES: &[Property<Alert>] = &[
     Property::Custom(
         Signature::variadic("inhibit", &[ArgType::String], ArgType::String),
         |node, args| {
-            node.inhibits.push((args.str(0), args.strs(1)));
+            let added = alert::Inhibit { category: args.str(0), tags: args.strs(1) };
+            node.inhibits = node.inhibits.iter().cloned().chain([added]).collect();
         },
     ),
     Property::Int("history", |node| &mut node.history),
@@ -152,8 +153,7 @@ pub(crate) struct Alert {
     /// The named topic; may be empty.
     pub(crate) topic: Str,
     category: Str,
-    /// Category and tag names of each `.inhibit()`.
-    inhibits: Vec<(Str, Vec<Str>)>,
+    inhibits: Arc<[alert::Inhibit]>,
     history: i64,
     flapping: bool,
     flap_low: f64,
@@ -173,11 +173,15 @@ impl Alert {
     /// Puts `prefix` before the names that tasks share: the topic and the categories.
     pub(crate) fn add_prefix(&mut self, prefix: &str) {
         // Without a prefix, `inhibit('')` would reach every alert that has no category.
-        let inhibited = self.inhibits.iter_mut().map(|(category, _)| category);
+        let inhibited = Arc::make_mut(&mut self.inhibits).iter_mut().map(|call| &mut call.category);
         let own = [&mut self.topic, &mut self.category].into_iter().filter(|it| !it.is_empty());
         for name in inhibited.chain(own) {
             *name = format!("{prefix}{name}").into();
         }
+    }
+
+    fn inhibits_own_category(&self) -> bool {
+        self.inhibits.iter().any(|call| call.category == self.category)
     }
 
     pub(crate) fn uses_inhibition(&self) -> bool {

@@ -137,7 +137,7 @@ fn after_a_crash_the_level_in_the_topic_wins() {
 fn a_restored_alert_inhibits_before_its_next_point() {
     let mut bench = start("stream|from()|alert().crit(lambda: \"v\" > 5).inhibit('c').topic('x')");
     let inhibitors = bench.settings.inhibitors.clone();
-    let is_inhibited = || inhibitors.is_inhibited("c", &model::Tags::empty());
+    let is_inhibited = || inhibitors.is_inhibited("c", &model::Tags::empty(), false);
     bench.write(&["m v=9 1"]);
     bench.restart(Duration(0));
     assert!(is_inhibited());

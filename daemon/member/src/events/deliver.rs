@@ -1,9 +1,11 @@
 //! Connects de-duplication, which decides which member sends, with delivery, which decides when to retry.
 
-use alert::{HandlerName, HandlerSpec, Position};
+use std::sync::Arc;
+
+use alert::{Event, HandlerName, HandlerSpec, Position};
 use dedup::{Message, QueueId};
 use model::MemberId;
-use notify::{Attempt, End, Finished};
+use notify::{Attempt, End, Finished, Handler};
 
 use super::{Effect, Events};
 use crate::output::Output;
@@ -24,7 +26,7 @@ impl Events {
                 if self.order.unconfirmed.contains(&offer.event) => {}
             dedup::Output::Send(to, message) => self.effects.push_back(Effect::Send(to, message)),
             dedup::Output::Start { queue, handler, event, since } => {
-                if self.handlers.for_event(&handler, &event).is_some() {
+                if self.sender_of(&handler, &event).is_some() {
                     // A queue sends one event at a time, so its id is a unique key.
                     self.delivery.offer(now, &handler, queue.0, event, since);
                 } else {
@@ -74,11 +76,17 @@ impl Events {
             };
             attempt.event = message;
         }
-        match self.handlers.for_event(&attempt.handler, &attempt.event) {
+        match self.sender_of(&attempt.handler, &attempt.event) {
             Some(handler) => self.output(Output::Attempt { attempt, handler }),
             None => self.delivery.remove_handler(&attempt.handler),
         }
         true
+    }
+
+    fn sender_of(&self, name: &HandlerName, event: &Event) -> Option<Arc<Handler>> {
+        self.handlers
+            .for_event(name, event)
+            .or_else(|| self.reporter.deleted_handler(name).cloned())
     }
 
     /// Merges a position from a sync with `peer`.

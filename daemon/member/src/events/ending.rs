@@ -84,7 +84,6 @@ impl Events {
         let last = self.states.position(&alert.topic, &alert.id);
         let time = self.now.wall;
         let message = format!("{}{HAS_ENDED}{reason}", alert.id);
-        let category = Str::default();
         let fields = Fields::default();
         let recoverable = !no_recoveries;
         let series = Series::Point;
@@ -98,7 +97,8 @@ impl Events {
             data: Data {
                 name,
                 task,
-                category,
+                category: alert.origin.category.clone(),
+                inhibits: Arc::default(),
                 group,
                 tags,
                 fields,

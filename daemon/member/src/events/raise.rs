@@ -160,7 +160,7 @@ impl Events {
         for Route { id, handler, verdict } in notify::route(&self.handlers, event) {
             records.push(match verdict {
                 Verdict::Matched | Verdict::Filtered if handler.policy().is_some() => {
-                    self.reported_record(event, id, &verdict)
+                    self.reported_record(event, id)
                 }
                 Verdict::Matched => {
                     matching.push(id.clone());

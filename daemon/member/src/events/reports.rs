@@ -10,8 +10,8 @@ use alert::{Body, Event, GroupKey, HandlerName, Level, Report, Source, Topics};
 use dedup::QueueId;
 use model::{Duration, MemberId, Str, Time};
 use notify::{
-    Acknowledgement, DeliveryRecord, DeliveryState, End, Facts, Finished, Handlers, Message,
-    Reporter, ReporterOutput, SavedAlert, Verdict, WaitReason,
+    Acknowledgement, DeliveryRecord, DeliveryState, End, Facts, Finished, Message, Reporter,
+    ReporterOutput, SavedAlert, WaitReason,
 };
 
 use super::states::{States, ok_without_texts, row_key};
@@ -39,42 +39,50 @@ pub(super) struct DueMessages {
 
 impl Events {
     /// Gives an input to the reporter.
-    pub(super) fn report<T>(
-        &mut self,
-        input: impl FnOnce(&mut Reporter, &Facts<'_>, &Handlers) -> T,
-    ) -> T {
+    pub(super) fn report<T>(&mut self, input: impl FnOnce(&mut Reporter, &Facts<'_>) -> T) -> T {
         let topics = self.topics.read();
         let facts = Facts {
+            handlers: &self.handlers,
+            inhibitions: &self.inhibitions,
             now: self.now.wall,
             silences: &self.order.silences,
             acknowledgements: &self.acknowledgements,
             state: &|topic, id| last_event(&topics, &self.states, topic, id),
         };
-        input(&mut self.reporter, &facts, &self.handlers)
+        input(&mut self.reporter, &facts)
     }
 
     pub(crate) fn wait_reason(&self, handler: &HandlerName, id: &Str) -> Option<WaitReason> {
+        self.with_facts(|facts| self.reporter.wait_reason(facts, handler, id))
+    }
+
+    fn with_facts<T>(&self, read: impl FnOnce(&Facts<'_>) -> T) -> T {
         let topics = self.topics.read();
         let facts = Facts {
+            handlers: &self.handlers,
+            inhibitions: &self.inhibitions,
             now: self.now.wall,
             silences: &self.order.silences,
             acknowledgements: &self.acknowledgements,
             state: &|topic, id| last_event(&topics, &self.states, topic, id),
         };
-        self.reporter.wait_reason(&facts, handler, id)
+        read(&facts)
     }
 
     /// Call this after the state of an id has changed.
     pub(super) fn state_changed(&mut self, topic: &Str, id: &Str) {
+        let event = last_event(&self.topics.read(), &self.states, topic, id);
+        if self.inhibitions.observe(topic, id, event.as_deref()) {
+            self.reporter.inhibitions_changed(self.now.wall);
+        }
         let is_unrouted =
             !self.unrouted.is_empty() && self.unrouted.contains(&(topic.clone(), id.clone()));
         if !self.reporter.watches(topic) && !is_unrouted {
             return;
         }
-        let event = last_event(&self.topics.read(), &self.states, topic, id);
         match &event {
             Some(event) => {
-                self.report(|reporter, facts, handlers| reporter.observe(facts, handlers, event));
+                self.report(|reporter, facts| reporter.observe(facts, event));
             }
             None => self.reporter.forget(self.now.wall, topic, id),
         }
@@ -109,6 +117,10 @@ impl Events {
         reports: Vec<Report>,
         unreported: impl Iterator<Item = SavedAlert>,
     ) {
+        for cause in self.alerts_on(|alert| !alert.origin.inhibits.is_empty()) {
+            let state = last_event(&self.topics.read(), &self.states, &cause.topic, &cause.id);
+            self.inhibitions.observe(&cause.topic, &cause.id, state.as_deref());
+        }
         for report in reports {
             self.reporter.merge(self.now.wall, report);
         }
@@ -179,14 +191,10 @@ impl Events {
     }
 
     /// The first state of an event at a handler with `notify`, for the history.
-    pub(super) fn reported_record(
-        &self,
-        event: &Event,
-        handler: Str,
-        verdict: &Verdict,
-    ) -> DeliveryRecord {
+    pub(super) fn reported_record(&self, event: &Event, handler: Str) -> DeliveryRecord {
         let name = HandlerName { topic: event.topic.clone(), handler };
-        let is_on = *verdict == Verdict::Matched && event.body.level != Level::Ok;
+        let is_matched = self.with_facts(|facts| self.reporter.is_for(facts, &name, event));
+        let is_on = is_matched && event.body.level != Level::Ok;
         // An event whose state came from another member first looks like a repeat of itself.
         let is_repeat = is_on && !event.changed() && !self.reporter.is_cause(&name, event);
         let (state, reason) = match self.wait_reason(&name, &event.body.id) {
@@ -197,7 +205,7 @@ impl Events {
             None if !is_on && self.reporter.has_reported(&name, event) => {
                 (DeliveryState::Waiting, String::new())
             }
-            None if *verdict == Verdict::Matched => (DeliveryState::Unchanged, String::new()),
+            None if is_matched => (DeliveryState::Unchanged, String::new()),
             None => (DeliveryState::Filtered, String::new()),
         };
         DeliveryRecord { reason, ..self.new_record(event, name.handler, state) }
@@ -210,7 +218,7 @@ impl Events {
             self.dedup.withdraw_queue(self.now.elapsed, queue, &self.order);
             return None;
         };
-        let Some(message) = self.report(|reporter, facts, _| reporter.compose(facts, key)) else {
+        let Some(message) = self.report(|reporter, facts| reporter.compose(facts, key)) else {
             self.withdraw_message(queue);
             self.reporter.postpone(key, self.now.wall);
             return None;
@@ -243,7 +251,8 @@ impl Events {
             return;
         }
         let after_last = self.reporter.report(key).map(|last| last.at.plus(Duration(1)));
-        let report = message.report(after_last.unwrap_or_default().max(self.now.wall));
+        let mut report = message.report(after_last.unwrap_or_default().max(self.now.wall));
+        report.add_sender(self.me, report.at);
         self.due_messages.queued.remove(&queue);
         self.merge_report(report);
         self.effects.push_back(Effect::PushReport(key));
@@ -258,8 +267,10 @@ impl Events {
     pub(crate) fn merge_report(&mut self, report: Report) {
         let queue =
             QueueId::of(&placeholder(&report.topic, &report.group, report.at), &report.handler);
-        if self.reporter.merge(self.now.wall, report.clone()) {
-            self.effects.push_back(Effect::Write(Record::Report(report)));
+        let key = report.group_key();
+        if self.reporter.merge(self.now.wall, report) {
+            let merged = self.reporter.report(key).expect("it was just merged").clone();
+            self.effects.push_back(Effect::Write(Record::Report(merged)));
             self.due_messages.refused.remove(&queue);
             // The sender's progress may come later. It must not be taken for that of the next message.
             let sent = self.dedup.waiting_in(queue).last().map(|it| it.event.body.position);
@@ -285,6 +296,13 @@ impl Events {
         let key = GroupKey::of(&event.topic, handler, &event.body.id);
         let keys = self.reporter.differences(key).into_iter().map(|id| row_key(&event.topic, &id));
         self.effects.extend(keys.map(|key| Effect::PushState(to, key)));
+    }
+
+    /// Gives up the last messages of handlers that were deleted a while ago.
+    pub(crate) fn drop_deleted_handlers(&mut self) {
+        for name in self.reporter.expire_deleted(self.now.wall) {
+            self.remove_handler(&name);
+        }
     }
 
     /// Call this when all queues have been dropped.

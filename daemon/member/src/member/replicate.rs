@@ -119,8 +119,14 @@ impl Member {
     pub(super) fn apply_spec(&mut self, key: &SpecKey) {
         let value = self.specs.value(key).cloned();
         let result = match key {
-            SpecKey::Handler { topic, id } => self
-                .apply_handler(&HandlerName { topic: topic.clone(), handler: id.clone() }, value),
+            SpecKey::Handler { topic, id } => {
+                let name = HandlerName { topic: topic.clone(), handler: id.clone() };
+                // A member that leaves its cluster has no tombstone, and must resolve nothing.
+                if value.is_none() && self.specs.state(key).is_some() {
+                    self.events.reporter.resolve_all(self.now.wall, &name);
+                }
+                self.apply_handler(&name, value)
+            }
             SpecKey::Silence { id } => self.apply_silence(id, value),
             SpecKey::Acknowledgement { alert } => self.apply_acknowledgement(alert, value),
             SpecKey::Deletion { topic } => return self.events.drop_topic(topic),

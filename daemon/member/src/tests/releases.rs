@@ -86,11 +86,16 @@ fn check_records(recording: &mut Recording) {
         key,
         at: Time(5),
         alerts,
+        senders: Vec::new(),
+        is_uncertain: false,
     };
     recording.check_bytes("key of a group", &report.group_key().0.to_le_bytes());
     recording.check_bytes("hash of a report", &report.hash().to_le_bytes());
     let mut with_tags = report.clone();
     with_tags.alerts[0].tags = report.key.clone();
+    let senders = vec![(member_id(1), Time(5))];
+    let uncertain = Report { senders, is_uncertain: true, ..report.clone() };
+    recording.check("uncertain report", &Record::Report(uncertain));
     recording.check("report", &Record::Report(report));
     recording.check("report with tags", &Record::Report(with_tags));
     let range = (Position::FIRST, POSITION);

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Body, Event, HandlerSpec, Level};
+use alert::{Body, Event, HandlerSpec, Inhibit, Level};
 use model::Time;
 use notify::{AlertUpdate, DeliveryState, History, HistoryQuery, Outcome};
 
-use super::world::World;
+use super::world::{World, member_id};
 use crate::{Command, Confirmation, Ending, Input};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -256,5 +256,95 @@ fn a_message_that_has_waited_for_the_verdict_of_another_task_is_sent_after_it() 
         world.input(0, Input::TaskConfirmed("t".into(), verdict));
         world.run(MINUTE);
         assert_eq!(messages(&mut world).len(), 1, "{verdict:?}");
+    }
+}
+
+#[test]
+fn deleting_a_handler_resolves_its_incidents_once_but_leaving_the_cluster_does_not() {
+    let mut world = cluster("{}");
+    raise(&mut world, &ALL, "a1", Level::Critical);
+    world.run(SECOND);
+    world.command(2, Command::RemoveMember { id: member_id(2) }).expect("removed");
+    world.run(MINUTE);
+    assert_eq!(messages(&mut world), [(Level::Critical, 1)]);
+    world
+        .command(0, Command::DeleteHandler { topic: "t".into(), id: "h".into() })
+        .expect("deleted");
+    world.run(10 * MINUTE);
+    assert_eq!(messages(&mut world), [(Level::Ok, 1)]);
+}
+
+#[test]
+fn a_deleted_handler_gives_up_on_a_receiver_that_is_gone() {
+    let mut world = cluster("{}");
+    raise(&mut world, &ALL, "a1", Level::Critical);
+    world.run(SECOND);
+    world.outcome = Outcome::Failed { retryable: true, text: "no route".into() };
+    world
+        .command(0, Command::DeleteHandler { topic: "t".into(), id: "h".into() })
+        .expect("deleted");
+    world.run(2 * MINUTE);
+    assert_eq!(messages(&mut world).last(), Some(&(Level::Ok, 1)));
+    world.run(10 * MINUTE);
+    assert_eq!(messages(&mut world), []);
+}
+
+#[test]
+fn after_a_split_with_different_messages_the_right_level_is_sent_once_more() {
+    use Level::{Critical, Ok, Warning};
+    for (other_side, expect) in [
+        (&[Critical][..], None),
+        (&[Warning], Some((Warning, 1))),
+        (&[Critical, Ok], Some((Ok, 1))),
+    ] {
+        let mut world = cluster("{}");
+        world.cut = [(0, 1), (1, 0), (0, 2), (2, 0)].into();
+        world.run(MINUTE);
+        raise(&mut world, &[0], "a1", Critical);
+        for level in other_side {
+            world.run(MINUTE);
+            raise(&mut world, &[1, 2], "a1", *level);
+        }
+        world.run(MINUTE);
+        assert_eq!(messages(&mut world).len(), 1 + other_side.len());
+        world.cut.clear();
+        world.run(30 * MINUTE);
+        assert_eq!(messages(&mut world), expect.as_slice(), "{other_side:?}");
+        world.assert_agreement();
+    }
+}
+
+#[test]
+fn a_cause_in_another_topic_inhibits_on_all_members_and_over_a_restart() {
+    let mut world = cluster(r#"{"wait": "30s"}"#);
+    let raise_cause = |world: &mut World, level| {
+        let mut body = Body { level, ..Body::sample("switch", Time(world.now.as_nanos() as i64)) };
+        body.data.inhibits = [Inhibit { category: "host".into(), tags: Vec::new() }].into();
+        world.input(0, Input::Raise(Event::new("network".into(), Arc::new(body))));
+        world.run(MINUTE);
+    };
+    let mut symptom = Body::sample("a1", Time(1));
+    symptom.data.category = "host".into();
+    world.input(1, Input::Raise(Event::new("t".into(), Arc::new(symptom))));
+    raise_cause(&mut world, Level::Critical);
+    for member in ALL {
+        world.kill(member);
+        world.start(member);
+    }
+    world.run(10 * MINUTE);
+    assert_eq!(messages(&mut world), []);
+    raise_cause(&mut world, Level::Ok);
+    assert_eq!(messages(&mut world), [(Level::Critical, 1)]);
+}
+
+#[test]
+fn an_alert_that_gets_worse_before_its_report_arrives_does_not_end() {
+    for sender in ALL {
+        let mut world = cluster(r#"{}, "match": "level() == WARNING""#);
+        raise(&mut world, &[sender], "a1", Level::Warning);
+        world.run(Duration::from_nanos(1));
+        raise(&mut world, &ALL, "a1", Level::Critical);
+        world.run(30 * MINUTE);
+        assert_eq!(messages(&mut world).last(), Some(&(Level::Critical, 1)), "{sender}");
     }
 }

@@ -3,12 +3,13 @@
 use std::fmt;
 use std::sync::Arc;
 
-use alert::{Event, HandlerName, ReportedAlert};
+use alert::{Event, HandlerName, Level, ReportedAlert};
 use model::{Str, Time};
 use serde::{Deserialize, Serialize};
 
 use super::Facts;
 use crate::Policy;
+use crate::route::responsible_for;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Candidate {
@@ -18,12 +19,25 @@ pub struct Candidate {
     pub(super) cause: Arc<Event>,
     /// An earlier event with a higher level that was due, and that no message has had.
     pub(super) peak: Option<Arc<Event>>,
-    /// When it began to match, by this member's clock.
+    /// When `after` and `wait` began to run, by this member's clock.
     pub(super) since: Time,
     /// When this member found that it had outlasted `wait`, with nothing holding it back.
     pub(super) due: Option<Time>,
     /// True if it has ended while it was due. It is kept until a message has reported it.
     pub(super) has_ended: bool,
+    /// True while `after` and `wait` do not run, so that `since` follows the clock.
+    #[serde(default)]
+    pub(super) is_paused: bool,
+    /// Like `since`, but by the times of its events.
+    #[serde(default)]
+    began: Time,
+}
+
+/// What holds for all alerts of a handler at one moment.
+pub(super) struct Situation<'a> {
+    pub(super) facts: &'a Facts<'a>,
+    pub(super) policy: &'a Policy,
+    off_duty: Option<WaitReason>,
 }
 
 /// The timers of an alert that a handler has not reported yet.
@@ -39,10 +53,14 @@ pub struct SavedAlert {
 /// What a message about an alert waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WaitReason {
+    /// `fallback`, and this other handler has the alert, until this time at least or for good.
+    Taken(Str, Option<Time>),
+    /// The alert with this id inhibits it.
+    Inhibited(Str),
     /// A silence, which ends at this time.
     Silenced(Time),
-    /// `during` or `except`, until this time at least.
-    OffDuty(Time),
+    /// `during` or `except`, until this time at least or for good.
+    OffDuty(Option<Time>),
     /// `after`, and this person has acknowledged the alert.
     Acknowledged(Str),
     /// `after`, until this time.
@@ -55,6 +73,30 @@ pub enum WaitReason {
     Delivery,
 }
 
+impl<'a> Situation<'a> {
+    pub(super) fn new(facts: &'a Facts<'a>, policy: &'a Policy) -> Self {
+        let off_duty = (!policy.is_on_duty(facts.now))
+            .then(|| WaitReason::OffDuty(policy.next_boundary(facts.now)));
+        Self { facts, policy, off_duty }
+    }
+
+    /// A silence, or the handler's hours.
+    fn muted(&self, event: &Event) -> Option<WaitReason> {
+        let silenced = self.facts.silences.active_until(event, self.facts.now);
+        silenced.map(WaitReason::Silenced).or_else(|| self.off_duty.clone())
+    }
+}
+
+/// Returns a reason if this is a fallback, and another handler tells someone of the alert.
+pub(super) fn taken(facts: &Facts<'_>, policy: &Policy, event: &Event) -> Option<WaitReason> {
+    if !policy.is_fallback {
+        return None;
+    }
+    let other = responsible_for(facts.handlers, event, facts.now)?;
+    let until = other.policy().and_then(|policy| policy.next_boundary(facts.now));
+    Some(WaitReason::Taken(other.name().handler, until))
+}
+
 impl Candidate {
     pub(super) fn new(now: Time, event: &Arc<Event>) -> Self {
         Self {
@@ -64,13 +106,19 @@ impl Candidate {
             since: now,
             due: None,
             has_ended: false,
+            is_paused: false,
+            began: event.body.time,
         }
     }
 
     /// True if the event changes nothing that a decision depends on.
     pub(super) fn is_repeated_by(&self, event: &Event) -> bool {
         let (old, new) = (&self.event.body, &event.body);
-        !self.has_ended && old.level == new.level && old.data.tags == new.data.tags
+        !self.has_ended
+            && old.level == new.level
+            && old.data.tags == new.data.tags
+            && old.data.gained_tags == new.data.gained_tags
+            && old.data.category == new.data.category
     }
 
     /// The same alert in another state, or in another group. Its timers go on. `is_owed` is true if a message about it is
@@ -108,41 +156,74 @@ impl Candidate {
         self.since.plus(policy.after.unwrap_or_default())
     }
 
-    /// What holds back a first message about its level, apart from the timers of its group.
-    pub(super) fn hold(
-        &self,
-        facts: &Facts<'_>,
-        policy: &Policy,
-        off_duty: Option<Time>,
-    ) -> Option<WaitReason> {
+    /// What holds back a reminder or a first message about its level, apart from the timers of its
+    /// group. The receiver has the level `reported`.
+    pub(super) fn hold(&self, situation: &Situation<'_>, reported: Level) -> Option<WaitReason> {
+        let Situation { facts, policy, .. } = situation;
         if self.has_ended {
             return None;
+        }
+        // A fallback keeps what it has reported.
+        if reported == Level::Ok
+            && let Some(taken) = taken(facts, policy, &self.event)
+        {
+            return Some(taken);
+        }
+        if let Some(cause) = facts.inhibitions.cause_of(&self.event) {
+            return Some(WaitReason::Inhibited(cause.clone()));
         }
         let acknowledgement = facts.acknowledgements.covering(&self.event);
         if let Some(acknowledgement) = acknowledgement.filter(|_| policy.after.is_some()) {
             return Some(WaitReason::Acknowledged(acknowledgement.author.clone()));
         }
-        let silenced =
-            facts.silences.active_until(&self.event, facts.now).map(WaitReason::Silenced);
-        let escalation =
-            Some(self.eligible(policy)).filter(|at| *at > facts.now).map(WaitReason::Escalation);
-        silenced.or(off_duty.map(WaitReason::OffDuty)).or(escalation)
+        let since = if self.is_paused { facts.now } else { self.since };
+        let escalation = policy.after.map(|after| since.plus(after));
+        let escalation = escalation.filter(|at| reported == Level::Ok && *at > facts.now);
+        situation.muted(&self.event).or(escalation.map(WaitReason::Escalation))
     }
 
-    /// Sets or clears [`Self::due`]. Returns true if that is a change.
-    pub(super) fn note_if_due(
-        &mut self,
-        facts: &Facts<'_>,
-        policy: &Policy,
-        off_duty: Option<Time>,
-    ) -> bool {
-        let has_waited = self.has_ended || self.eligible(policy).plus(policy.wait) <= facts.now;
-        let is_due = has_waited && self.hold(facts, policy, off_duty).is_none();
-        let is_change = is_due != self.due.is_some();
-        if is_change {
-            self.due = is_due.then_some(facts.now);
+    /// Starts or pauses its timers, and sets or clears [`Self::due`]. Returns true after a change.
+    ///
+    /// Escalation begins when the alert can first be sent. The end of an inhibition starts all timers
+    /// anew, because a symptom usually ends a moment after its cause.
+    pub(super) fn advance(&mut self, situation: &Situation<'_>, reported: Level) -> bool {
+        let Situation { facts, policy, .. } = situation;
+        if self.has_ended {
+            return false;
         }
-        is_change
+        let before = (self.is_paused, self.due);
+        let has_not_begun = self.is_paused || self.since == facts.now;
+        if self.is_paused {
+            self.since = facts.now;
+            self.began = facts.now;
+        }
+        let is_inhibited = facts.inhibitions.cause_of(&self.event).is_some();
+        let delays_escalation =
+            has_not_begun && policy.after.is_some() && situation.muted(&self.event).is_some();
+        self.is_paused = reported == Level::Ok && (is_inhibited || delays_escalation);
+        let has_waited =
+            reported != Level::Ok || self.eligible(policy).plus(policy.wait) <= facts.now;
+        let due = self.due.or(has_waited.then_some(facts.now));
+        self.due = due.filter(|_| self.hold(situation, reported).is_none());
+        before != (self.is_paused, self.due)
+    }
+
+    /// Makes it due if it has outlasted `wait` by the time of the event that improves it. An incident
+    /// that is caught up takes no time by the clock. It does not escalate: no one could have taken it.
+    pub(super) fn count_own_duration(
+        &mut self,
+        situation: &Situation<'_>,
+        reported: Level,
+        end: Time,
+    ) {
+        let Situation { facts, policy, .. } = situation;
+        let silence_end = facts.silences.end_for(&self.cause, facts.now, facts.now);
+        let began = silence_end.map_or(self.began, |silence_end| silence_end.max(self.began));
+        let has_waited =
+            policy.after.is_none() && !self.is_paused && began.plus(policy.wait) <= end;
+        if has_waited && self.hold(situation, reported).is_none() {
+            self.due.get_or_insert(self.since.plus(policy.wait).min(facts.now));
+        }
     }
 }
 
@@ -162,15 +243,14 @@ impl SavedAlert {
 }
 
 impl WaitReason {
-    /// When it may be over, unless only a person can end it.
+    /// When it may be over, if time alone can end it.
     pub fn until(&self) -> Option<Time> {
         match self {
-            Self::Silenced(at)
-            | Self::OffDuty(at)
-            | Self::Escalation(at)
-            | Self::Wait(at)
-            | Self::Interval(at) => Some(*at),
-            Self::Acknowledged(_) | Self::Delivery => None,
+            Self::Silenced(at) | Self::Escalation(at) | Self::Wait(at) | Self::Interval(at) => {
+                Some(*at)
+            }
+            Self::Taken(_, until) | Self::OffDuty(until) => *until,
+            Self::Inhibited(_) | Self::Acknowledged(_) | Self::Delivery => None,
         }
     }
 }
@@ -179,6 +259,9 @@ impl fmt::Display for WaitReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let until = self.until().unwrap_or_default().truncate(model::Duration::from_secs(1));
         match self {
+            Self::Taken(handler, _) => write!(f, "left to the handler {handler}"),
+            Self::Inhibited(cause) => write!(f, "inhibited by {cause}"),
+            Self::OffDuty(None) => f.write_str("the handler's last date has passed"),
             Self::Silenced(_) => write!(f, "silenced until {until}"),
             Self::OffDuty(_) => write!(f, "outside the handler's hours until {until}"),
             Self::Acknowledged(author) => {

@@ -14,9 +14,6 @@ pub(super) const MAX_LAG: Duration = Duration::from_secs(5 * 60);
 /// A message that was delivered this long after an alert became due was composed after that, and had it.
 const MAX_ATTEMPT: Duration = Duration::from_secs(60);
 
-/// A report without alerts that are on is kept this long, so that it replaces those of members that were away.
-const REPORT_AGE: Duration = Duration::from_secs(24 * 3600);
-
 pub(super) struct Group {
     pub(super) handler: HandlerName,
     pub(super) id: Str,
@@ -144,5 +141,5 @@ impl Group {
 
 /// The time at which a report that is no longer needed is dropped. It is the same on all members.
 pub(super) fn expiry(report: &Report) -> Time {
-    report.at.plus(REPORT_AGE)
+    report.at.plus(Report::MAX_AGE)
 }

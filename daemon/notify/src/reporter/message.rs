@@ -7,7 +7,7 @@ use alert::{AlertGroup, Body, Details, Event, GroupedAlert, Level, Report, Repor
 use model::{Duration, Str, Tags, Time};
 
 use super::Facts;
-use super::candidate::Candidate;
+use super::candidate::{Candidate, Situation};
 use super::group::{Group, MAX_LAG};
 use crate::Policy;
 
@@ -42,12 +42,12 @@ struct Line {
 }
 
 impl Line {
-    /// Gives the alert the tags that the receiver has. With others, it would be another alert there.
-    fn keep_tags(&mut self, group: &Group) {
+    /// Gives the alert all of its tags, or those that the receiver identifies it by.
+    fn set_tags(&mut self, group: &Group, keeps_tags: bool) {
         let reported = group.reported(&self.event.body.id).filter(|it| it.level != Level::Ok);
-        if let Some(tags) = reported.and_then(|it| it.tags.clone()) {
-            Arc::make_mut(&mut Arc::make_mut(&mut self.event).body).data.tags = tags;
-        }
+        let kept = reported.filter(|_| keeps_tags).and_then(|alert| alert.tags.clone());
+        let data = &mut Arc::make_mut(&mut Arc::make_mut(&mut self.event).body).data;
+        data.tags = kept.unwrap_or_else(|| data.alert_tags().to_tags());
     }
 }
 
@@ -57,10 +57,8 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
         return None;
     }
     let keeps_tags = policy.refresh.is_some();
-    if keeps_tags {
-        for line in &mut lines {
-            line.keep_tags(group);
-        }
+    for line in &mut lines {
+        line.set_tags(group, keeps_tags);
     }
     let report = report(facts.now, group, &lines, keeps_tags);
     lines.sort_by_key(|line| (Reverse(line.event.body.level), line.news.is_none()));
@@ -101,14 +99,14 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
 
 /// The alerts that the receiver should have after the message, and those that end with it.
 fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
-    let off_duty = policy.off_duty_until(facts.now);
+    let situation = Situation::new(facts, policy);
     let (missed, on): (Vec<&Candidate>, Vec<_>) =
         group.candidates.values().partition(|it| it.has_ended);
     let mut lines = Vec::new();
     for alert in on {
         let body = &alert.event.body;
         let reported = group.reported_level(&body.id);
-        let is_held = body.level > reported && alert.hold(facts, policy, off_duty).is_some();
+        let is_held = body.level > reported && alert.hold(&situation, reported).is_some();
         if let Some(peak) = group.peak(alert).filter(|_| !is_held) {
             lines.push(Line {
                 event: Arc::clone(peak),
@@ -201,6 +199,8 @@ fn report(now: Time, group: &Group, lines: &[Line], keeps_tags: bool) -> Report 
         key: group.key.clone(),
         at,
         alerts,
+        senders: previous.map(|report| report.senders.clone()).unwrap_or_default(),
+        is_uncertain: false,
     }
 }
 
@@ -235,8 +235,11 @@ fn summary(now: Time, id: &Str, key: &Tags, content: &AlertGroup) -> Body {
     body
 }
 
-/// `CRITICAL: 40 alerts for switch=a: ping:host=h1, … and 35 more`
+/// `CRITICAL: 40 alerts for switch=a: ping:host=h1, … and 35 more`, or the message of its only alert.
 fn headline(level: Level, content: &AlertGroup) -> String {
+    if let Some(message) = content.only_message() {
+        return message.to_owned();
+    }
     let count = if level == Level::Ok { content.alerts.len() } else { content.firing().count() };
     let named = content.alerts.iter().take(count.min(NAMED));
     let ids: Vec<&str> = named.map(|alert| &*alert.event.body.id).collect();

@@ -1,6 +1,8 @@
 //! One handler with a receiver that takes every message at once. `member` and `sim` test it in a cluster.
 
-use alert::{Body, HandlerSpec, Position, sample};
+mod random;
+
+use alert::{HandlerSpec, Inhibit, Position, sample};
 
 use super::*;
 use crate::{Acknowledgement, Selector, Silence};
@@ -14,30 +16,37 @@ struct World {
     now: Time,
     handlers: Handlers,
     reporter: Reporter,
+    inhibitions: Inhibitions,
     silences: Silences,
     acknowledgements: Acknowledgements,
     states: BTreeMap<Str, Arc<Event>>,
-    saved: BTreeMap<Str, SavedAlert>,
+    saved: BTreeMap<(Str, Str), SavedAlert>,
     /// While this is `Some`, the receiver is down, and these messages are due.
     outage: Option<Vec<GroupKey>>,
     sent: Vec<String>,
+    /// The messages that a test has not looked at yet, with the ids of their handlers.
+    messages: Vec<(Str, Event)>,
+    /// Events are this much older than the clock.
+    lag: Duration,
 }
 
 impl World {
-    fn with<T>(&mut self, input: impl FnOnce(&mut Reporter, &Facts<'_>, &Handlers) -> T) -> T {
+    fn with<T>(&mut self, input: impl FnOnce(&mut Reporter, &Facts<'_>) -> T) -> T {
         let Self { now, silences, acknowledgements, states, .. } = self;
         let facts = Facts {
+            handlers: &self.handlers,
+            inhibitions: &self.inhibitions,
             now: *now,
             silences,
             acknowledgements,
             state: &|_, id| states.get(id).cloned(),
         };
-        input(&mut self.reporter, &facts, &self.handlers)
+        input(&mut self.reporter, &facts)
     }
 
     fn define(&mut self, id: &str, fields: &str) {
-        let log = r#""kind": "log", "options": {"path": "/x"},"#;
-        let kind = if fields.contains(r#""kind""#) { "" } else { log };
+        let post = r#""kind": "post", "options": {"url": "http://r"},"#;
+        let kind = if fields.contains(r#""kind""#) { "" } else { post };
         let json = format!(r#"{{"id": "{id}", "topic": "t", {kind} {fields}}}"#);
         let spec = HandlerSpec::from_json(json.as_bytes()).expect("JSON");
         self.handlers.put(&spec.name(), spec).expect("valid");
@@ -47,31 +56,41 @@ impl World {
     fn observe_all(&mut self) {
         self.reporter.set_handlers(self.now, &self.handlers, &"t".into());
         for event in self.states.clone().values() {
-            self.with(|reporter, facts, handlers| reporter.observe(facts, handlers, event));
+            self.with(|reporter, facts| reporter.observe(facts, event));
         }
     }
 
-    /// The first letter of an id is its tag `rack`.
+    /// The first letter of an id is its gained tag `rack`. If it has an `S`, it is a switch that inhibits
+    /// the hosts of its rack. With an `M`, it does so although it is a host itself.
     fn raise(&mut self, id: &str, level: Level) {
+        let time = self.now.minus(self.lag);
         let last = self.states.get(id).map(|it| &it.body);
-        let since = last
-            .filter(|it| it.level != Level::Ok)
-            .map_or(self.now, |it| it.time.minus(it.duration));
-        let position = last.map_or(Position::FIRST, |it| it.position).next(self.now);
+        let since =
+            last.filter(|it| it.level != Level::Ok).map_or(time, |it| it.time.minus(it.duration));
+        let position = last.map_or(Position::FIRST, |it| it.position).next(time);
         let mut body = Body {
             id: id.into(),
             level,
-            time: self.now,
-            duration: self.now.since(since),
+            time,
+            duration: time.since(since),
             position,
             ..sample::body()
         };
-        body.data.tags = [("rack".into(), id[..1].into())].into_iter().collect();
+        body.message = format!("{id} is {level}").into();
+        body.data.category = if id.contains('S') { "switch" } else { "host" }.into();
+        if id.contains(['S', 'M']) {
+            body.data.inhibits =
+                [Inhibit { category: "host".into(), tags: vec!["rack".into()] }].into();
+        }
+        body.data.gained_tags = [("rack".into(), id[..1].into())].into_iter().collect();
         let same = self.states.get(id).filter(|it| it.body.level == level);
         let level_since = same.map(|it| it.level_since.unwrap_or(it.body.time));
         let event = Arc::new(Event { level_since, ..Event::new("t".into(), Arc::new(body)) });
         self.states.insert(id.into(), Arc::clone(&event));
-        self.with(|reporter, facts, handlers| reporter.observe(facts, handlers, &event));
+        if self.inhibitions.observe(&event.topic, &event.body.id, Some(&event)) {
+            self.reporter.inhibitions_changed(self.now);
+        }
+        self.with(|reporter, facts| reporter.observe(facts, &event));
     }
 
     /// Keeps only what a member saves.
@@ -95,7 +114,7 @@ impl World {
                     (ReporterOutput::Due { key, .. }, Some(due)) => due.push(key),
                     (ReporterOutput::Due { key, .. }, None) => self.send(key),
                     (ReporterOutput::Save(saved), _) => {
-                        self.saved.insert(saved.id.clone(), saved);
+                        self.saved.insert((saved.handler.clone(), saved.id.clone()), saved);
                     }
                     (ReporterOutput::NeverDue { .. }, _) => {}
                 }
@@ -104,14 +123,14 @@ impl World {
                 break;
             };
             self.now = self.now.max(next);
-            self.with(|reporter, facts, _| reporter.handle_timeout(facts));
+            self.with(Reporter::handle_timeout);
         }
         self.now = end;
     }
 
     /// Notes the time, and each alert with the first letter of its level. `!` marks one that was missed.
     fn send(&mut self, key: GroupKey) {
-        let Some(message) = self.with(|reporter, facts, _| reporter.compose(facts, key)) else {
+        let Some(message) = self.with(|reporter, facts| reporter.compose(facts, key)) else {
             return self.reporter.postpone(key, self.now);
         };
         let alerts = message.event.group.as_ref().expect("a group").alerts.iter();
@@ -123,8 +142,12 @@ impl World {
                 if it.was_missed { "!" } else { "" }
             )
         });
-        self.sent.push(format!("{}{}", self.now.since(self.start), alerts.collect::<String>()));
-        self.reporter.merge(self.now, message.report(self.now));
+        let report = message.report(self.now);
+        if &*report.handler == "h" {
+            self.sent.push(format!("{}{}", self.now.since(self.start), alerts.collect::<String>()));
+        }
+        self.messages.push((report.handler.clone(), message.event));
+        self.reporter.merge(self.now, report);
     }
 
     fn act(&mut self, words: &[&str]) {
@@ -155,6 +178,17 @@ impl World {
                 self.reporter.reconsider(self.now);
             }
             ["define", id, fields @ ..] => self.define(id, &fields.join(" ")),
+            ["delete", id] => {
+                let name = HandlerName { topic: "t".into(), handler: (*id).into() };
+                self.reporter.resolve_all(self.now, &name);
+                self.handlers.remove(&name);
+                self.observe_all();
+            }
+            ["late", lag, changes @ ..] => {
+                self.lag = Duration::parse_go(lag).expect("a duration");
+                self.act(changes);
+                self.lag = Duration(0);
+            }
             ["restart"] => self.restart(),
             ["receiver", "down"] => self.outage = Some(Vec::new()),
             ["receiver", "up"] => {
@@ -169,7 +203,8 @@ impl World {
     }
 }
 
-/// Each step is a time and an action. After the last one, half a day passes.
+/// Each step is a time and an action. After the last one, half a day passes. `expect` has the
+/// messages of the handler `h`.
 #[track_caller]
 fn check(fields: &str, steps: &[&str], expect: &[&str]) {
     let start = START.parse().expect("a time");
@@ -296,9 +331,113 @@ fn an_alert_that_is_still_on_is_sent_when_the_hours_begin_and_its_end_at_any_tim
 }
 
 #[test]
-fn a_fallback_takes_what_no_other_handler_matches() {
-    let other = r#"0s define other "match": "\"rack\" == 'a'""#;
-    check(r#""notify": {"fallback": true}"#, &[other, "1m a1=C b1=C"], &["1m b1=C"]);
+fn a_handler_for_a_date_sends_neither_before_nor_after_it() {
+    let holiday = r#""notify": {"during": "2026-02-04 UTC"}"#;
+    check(holiday, &["0s a1=C", "750h a1=O a2=C"], &["30d a1=C", "750h a1=O"]);
+}
+
+const FALLBACK: &str = r#""notify": {"fallback": true}"#;
+const RACK_A: &str = r#""match": "\"rack\" == 'a'""#;
+
+#[test]
+fn a_fallback_takes_what_no_one_else_is_told() {
+    for (matching, fields, expect) in [
+        (RACK_A, r#""notify": null"#, &[][..]),
+        (RACK_A, BY_RACK, &[]),
+        (r#""match": "\"rack\" == 'b'""#, BY_RACK, &["1m a1=C"]),
+        (r#""match": """#, BY_RACK, &["1m a1=C"]),
+        (RACK_A, r#""kind": "log", "options": {"path": "/x"}"#, &["1m a1=C"]),
+        (RACK_A, r#""notify": {"after": "15m"}"#, &["1m a1=C"]),
+        (RACK_A, r#""notify": {"during": "01:00-02:00 UTC"}"#, &["1m a1=C"]),
+        (RACK_A, r#""notify": {"during": "00:00-02:00 UTC"}"#, &["2h a1=C"]),
+        (r#""match": "alertDuration() < 1m""#, BY_RACK, &["5m a1=C"]),
+    ] {
+        let other = format!("0s define other {matching}, {fields}");
+        check(FALLBACK, &[&other, "1m a1=C", "5m a1=C"], expect);
+    }
+}
+
+#[test]
+fn the_group_of_a_fallback_lacks_the_alerts_of_other_handlers() {
+    let mut world = World::default();
+    world.define("h", r#""notify": {"fallback": true, "group-by": []}"#);
+    world.define("other", RACK_A);
+    world.act(&["a1=C", "b1=C"]);
+    world.run_until(Time::default().plus(Duration::from_secs(30)));
+    assert_eq!(world.reporter.group_alerts("t/h"), Some(("t".into(), ["b1".into()].into())));
+}
+
+#[test]
+fn an_alert_does_not_end_because_it_gets_worse_or_another_handler_takes_it() {
+    let pager = r#"0s define pager "match": "level() == CRITICAL""#;
+    let other = format!("2m define other {RACK_A}");
+    for fields in [FALLBACK, r#""match": "level() == WARNING", "notify": {}"#] {
+        let steps = [pager, "0s a1=W a2=C", "1m a1=C", &other, "3m restart", "4m a1=O"];
+        check(fields, &steps, &["0s a1=W", "1m a1=C", "4m a1=O"]);
+    }
+}
+
+#[test]
+fn inhibition_is_decided_when_a_message_is_due() {
+    for (steps, expect) in [
+        (&["0s a1=C b1=C", "1s aS=C"][..], &["30s b1=C", "31s aS=C"][..]),
+        (&["0s a1=C", "1s aS=C", "1h aS=O", "1h5s a1=O"], &["31s aS=C", "1h aS=O"]),
+        (&["0s a1=C aS=C", "9m restart", "1h aS=O"], &["30s aS=C", "1h aS=O", "3630s a1=C"]),
+        (&["0s a1=W", "1m aS=C a1=C", "2m a1=O"], &["30s a1=W", "90s aS=C", "2m a1=O"]),
+        (&["0s a1=C aM1=C", "1s aM2=C"], &["30s aM1=C", "31s aM2=C"]),
+    ] {
+        check(r#""notify": {"wait": "30s"}"#, steps, expect);
+    }
+}
+
+#[test]
+fn escalation_counts_from_when_the_alert_could_first_be_sent() {
+    let after = r#""notify": {"after": "15m"}"#;
+    check(after, &["0s silence a1 1h", "5m a1=C", "30m restart", "70m restart"], &["75m a1=C"]);
+    check(after, &["0s a1=C", "5m silence a1 5m"], &["15m a1=C"]);
+    check(after, &["0s a1=C", "1s aS=C", "1m ack aS", "1h aS=O"], &["75m a1=C"]);
+    check(after, &["0s a1=C", "1s aS=C", "14m aS=O"], &["29m a1=C"]);
+    let office = r#""notify": {"after": "15m", "during": "09:00-18:00 UTC"}"#;
+    check(office, &["5m a1=C"], &["555m a1=C"]);
+}
+
+#[test]
+fn an_incident_that_is_caught_up_counts_with_its_own_duration() {
+    let [begins, ends] = ["1h late 20m a1=C", "1h late 10m a1=O"];
+    check(BY_RACK, &[begins, ends], &["3630s a1=C!", "3930s a1=O"]);
+    check(BY_RACK, &[begins, "1h late 10m a1=W"], &["3630s a1=C!", "3930s a1=W"]);
+    check(BY_RACK, &[begins, "1h late 19m31s a1=O"], &[]);
+    check(BY_RACK, &["0s silence a1 55m", begins, ends], &[]);
+    check(r#""notify": {"after": "5m"}"#, &[begins, ends], &[]);
+}
+
+#[test]
+fn a_deleted_handler_resolves_its_incidents_unless_another_one_has_them() {
+    check(BY_RACK, &["0s a1=C", "1m delete h"], &["30s a1=C", "63s a1=O"]);
+    check(BY_RACK, &["0s a1=C", "48h delete h"], &["30s a1=C", "172803s a1=O"]);
+    for (successor, expect) in [
+        (r#"h "notify": {}"#, &["0s a1=C"][..]),
+        (r#"renamed "notify": {}"#, &["0s a1=C"]),
+        (r#"grouped "notify": {"group-by": [], "wait": 0}"#, &["0s a1=C", "63s a1=O"]),
+        (
+            r#"other "kind": "post", "options": {"url": "http://o"}, "notify": {}"#,
+            &["0s a1=C", "63s a1=O"],
+        ),
+    ] {
+        let define = format!("61s define {successor}");
+        check(r#""notify": {}"#, &["0s a1=C", "1m delete h", &define], expect);
+    }
+}
+
+#[test]
+fn a_group_of_one_has_the_message_and_all_tags_of_its_alert() {
+    let mut world = World::default();
+    world.define("h", r#""notify": {"group-by": ["alertname"]}"#);
+    world.raise("a1", Level::Critical);
+    world.run_until(Time::default().plus(Duration::from_secs(30)));
+    let Body { id, message, data, .. } = &*world.messages[0].1.body;
+    assert_eq!((&**id, &**message), ("t/h:alertname=al", "a1 is CRITICAL"));
+    assert_eq!(AlertGroup::describe_key(&data.tags), "alertname=al,bay=a,rack=a");
 }
 
 #[test]
@@ -330,7 +469,7 @@ fn a_message_has_the_worst_level_the_common_tags_and_a_stable_id() {
         world.raise("a6", Level::Critical);
         let key = GroupKey::of("t", "h", "t/h:rack=a");
         let event =
-            world.with(|reporter, facts, _| reporter.compose(facts, key)).expect("a message").event;
+            world.with(|reporter, facts| reporter.compose(facts, key)).expect("a message").event;
         assert_eq!((&*event.body.message, event.body.level), (expect, Level::Critical));
         let json: serde_json::Value = serde_json::from_str(&event.alert_data()).expect("JSON");
         assert_eq!((&json["id"], &json["alerts"][6]["id"]), (&"t/h:rack=a".into(), &"a5".into()));

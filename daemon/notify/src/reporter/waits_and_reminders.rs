@@ -3,12 +3,15 @@
 use std::collections::VecDeque;
 
 use alert::{GroupKey, Level, ReportedAlert};
-use model::Time;
+use model::{Duration, Time};
 
-use super::candidate::{Candidate, SavedAlert, WaitReason};
+use super::candidate::{Candidate, SavedAlert, Situation, WaitReason};
 use super::group::{Group, MAX_LAG};
 use super::{Facts, ReporterOutput};
 use crate::Policy;
+
+/// After a split, the states of the other side have this long to arrive before a message is repeated.
+const SYNC_TIME: Duration = Duration::from_secs(10);
 
 /// The result of looking at one alert of a group.
 #[derive(Clone, Copy)]
@@ -29,19 +32,21 @@ impl Group {
         key: GroupKey,
         outputs: &mut VecDeque<ReporterOutput>,
     ) -> Option<Time> {
-        let off_duty = policy.off_duty_until(facts.now);
-        self.note_due_alerts(facts, policy, off_duty, outputs);
+        let situation = &Situation::new(facts, policy);
+        self.note_due_alerts(situation, outputs);
         let is_better =
             |it: &Candidate| it.event.body.level < self.reported_level(&it.event.body.id);
         let has_improved = self.gone().next().is_some() || self.candidates.values().any(is_better);
         self.improved_at = self.improved_at.or(Some(facts.now)).filter(|_| has_improved);
-        let on = self.candidates.values().map(|it| self.next_for(facts, policy, off_duty, it));
+        let on = self.candidates.values().map(|it| self.next_for(situation, it));
         let ended = self.gone().map(|it| self.next_for_gone(facts, policy, it));
         let refresh = policy.refresh.filter(|_| self.level != Level::Ok);
         let refresh = refresh.map(|every| Next::Message(self.reported_at.plus(every)));
+        let is_uncertain = self.report.as_ref().is_some_and(|report| report.is_uncertain);
+        let repair = is_uncertain.then(|| Next::Message(self.heard_at.plus(SYNC_TIME)));
         let mut is_due = false;
         let mut look_at = Vec::new();
-        for next in on.chain(ended).chain(refresh) {
+        for next in on.chain(ended).chain(refresh).chain(repair) {
             match next {
                 Next::Message(at) if at.max(self.not_before) <= facts.now => is_due = true,
                 Next::Message(at) => look_at.push(at.max(self.not_before)),
@@ -49,19 +54,23 @@ impl Group {
                 Next::Nothing => {}
             }
         }
-        if is_due && !std::mem::replace(&mut self.is_due, true) {
-            outputs.push_back(ReporterOutput::Due {
-                key,
-                handler: self.handler.clone(),
-                group: self.id.clone(),
-            });
+        if is_due {
+            self.become_due(key, outputs);
         }
         // Each new alert must be seen when it has outlasted `wait`, but a flood needs no look for each.
-        let waiting = self.candidates.values().filter(|it| it.due.is_none());
+        let waiting = self.candidates.values().filter(|it| it.due.is_none() && !it.is_paused);
         let waited =
             waiting.map(|it| it.eligible(policy).plus(policy.wait)).filter(|at| *at > facts.now);
         let waited = waited.min().map(|at| at.max(facts.now.plus(super::pause(self))));
         look_at.into_iter().chain(waited).min()
+    }
+
+    pub(super) fn become_due(&mut self, key: GroupKey, outputs: &mut VecDeque<ReporterOutput>) {
+        if !self.is_due {
+            self.is_due = true;
+            let handler = self.handler.clone();
+            outputs.push_back(ReporterOutput::Due { key, handler, group: self.id.clone() });
+        }
     }
 
     pub(super) fn wait_reason(
@@ -71,14 +80,15 @@ impl Group {
         id: &str,
     ) -> Option<WaitReason> {
         let candidate = self.candidates.get(id)?;
-        let off_duty = policy.off_duty_until(facts.now);
+        let situation = &Situation::new(facts, policy);
         let level = candidate.event.body.level;
         if level == self.reported_level(id) && !candidate.has_ended {
             return None;
         }
-        let hold =
-            candidate.hold(facts, policy, off_duty).filter(|_| level > self.reported_level(id));
-        Some(hold.unwrap_or_else(|| match self.next_for(facts, policy, off_duty, candidate) {
+        let hold = candidate
+            .hold(situation, self.reported_level(id))
+            .filter(|_| level > self.reported_level(id));
+        Some(hold.unwrap_or_else(|| match self.next_for(situation, candidate) {
             Next::Message(at) if at > facts.now && at == self.next_message(policy) => {
                 WaitReason::Interval(at)
             }
@@ -89,14 +99,13 @@ impl Group {
 
     fn note_due_alerts(
         &mut self,
-        facts: &Facts<'_>,
-        policy: &Policy,
-        off_duty: Option<Time>,
+        situation: &Situation<'_>,
         outputs: &mut VecDeque<ReporterOutput>,
     ) {
         for (id, candidate) in &mut self.candidates {
             let reported = self.report.as_ref().and_then(|report| report.alert(id));
-            if !candidate.is_listed_as(reported) && candidate.note_if_due(facts, policy, off_duty) {
+            let level = reported.map_or(Level::Ok, |alert| alert.level);
+            if !candidate.is_listed_as(reported) && candidate.advance(situation, level) {
                 let candidate = Some(candidate.clone());
                 let saved = SavedAlert { candidate, ..SavedAlert::none(&self.handler, id.clone()) };
                 outputs.push_back(ReporterOutput::Save(saved));
@@ -116,13 +125,8 @@ impl Group {
         waited.max(self.next_message(policy))
     }
 
-    fn next_for(
-        &self,
-        facts: &Facts<'_>,
-        policy: &Policy,
-        off_duty: Option<Time>,
-        alert: &Candidate,
-    ) -> Next {
+    fn next_for(&self, situation: &Situation<'_>, alert: &Candidate) -> Next {
+        let Situation { facts, policy, .. } = situation;
         let body = &self.peak(alert).unwrap_or(&alert.event).body;
         let reported = self.reported_level(&body.id);
         if body.level != reported && self.is_ahead(facts.now, &body.id, Some(body.position)) {
@@ -139,7 +143,7 @@ impl Group {
         if let Some(at) = reminder.filter(|at| body.level == reported && *at > facts.now) {
             return Next::Look(at);
         }
-        if let Some(hold) = alert.hold(facts, policy, off_duty) {
+        if let Some(hold) = alert.hold(situation, reported) {
             return hold.until().map_or(Next::Nothing, Next::Look);
         }
         let is_new = reported == Level::Ok;

@@ -2,8 +2,10 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
+use alert::Inhibit;
 use model::{Str, Tags};
 
+use super::Alert;
 use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder};
 use crate::{Inhibitor, Inhibitors};
 
@@ -21,17 +23,17 @@ impl Inhibition {
         Self { tags, is_on: false, active: Arc::default() }
     }
 
-    /// `calls` has the category and the tag names of each call.
-    pub(super) fn set(&mut self, on: bool, calls: &[(Str, Vec<Str>)], inhibitors: &Inhibitors) {
+    pub(super) fn set(&mut self, on: bool, alert: &Alert, inhibitors: &Inhibitors) {
         self.is_on = on;
         let mut active = self.active.lock().unwrap_or_else(PoisonError::into_inner);
         if !on {
             active.clear();
         } else if active.is_empty() {
             let tag = |name: &Str| (name.clone(), self.tags.get(name).cloned().unwrap_or_default());
-            for (category, names) in calls {
+            for Inhibit { category, tags: names } in &*alert.inhibits {
                 let tags = names.iter().map(tag).collect();
-                active.push_mut(inhibitors.register(category.clone(), tags)).set(true);
+                let is_mutual = *category == alert.category;
+                active.push_mut(inhibitors.register(category.clone(), tags, is_mutual)).set(true);
             }
         }
     }

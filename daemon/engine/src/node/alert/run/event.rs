@@ -62,6 +62,7 @@ impl Evaluator {
             name: name.clone(),
             task: self.task.clone(),
             category: self.alert.category.clone(),
+            inhibits: Arc::clone(&self.alert.inhibits),
             group,
             tags: tags.clone(),
             fields: fields.clone(),

@@ -23,12 +23,13 @@ impl Evaluator {
         match &mut state.inhibition {
             // An alert of the past must not inhibit one of the present.
             Some(inhibition) if self.withheld.is_some() => inhibition.is_on = on,
-            Some(inhibition) => inhibition.set(on, &self.alert.inhibits, &self.inhibitors),
+            Some(inhibition) => inhibition.set(on, &self.alert, &self.inhibitors),
             None => {}
         }
     }
 
     pub(super) fn is_inhibited(&self, state: &AlertState) -> bool {
-        self.inhibitors.is_inhibited(&self.alert.category, &state.alert_tags())
+        let is_mutual = self.alert.inhibits_own_category();
+        self.inhibitors.is_inhibited(&self.alert.category, &state.alert_tags(), is_mutual)
     }
 }

@@ -1,5 +1,7 @@
 //! Reads the level of an alert from what its topics remember.
 
+use std::sync::Arc;
+
 use alert::{Annotations, EventOrigin, EventState, Level};
 use model::{Group, Str, Tags};
 
@@ -79,6 +81,9 @@ impl Evaluator {
                 source: self.source.clone(),
                 task: self.task.clone(),
                 version: 0,
+                hops: 0,
+                category: self.alert.category.clone(),
+                inhibits: Arc::clone(&self.alert.inhibits),
                 name: point.name.clone(),
                 group: GroupTexts::new(point.group).group,
                 tags: point.tags.clone(),
