@@ -26,6 +26,8 @@ mod ctl;
 mod kapacitor;
 
 #[cfg(test)]
+mod example;
+#[cfg(test)]
 mod fake_member;
 #[cfg(test)]
 mod library;

@@ -8,6 +8,7 @@ mod chronograf;
 mod cluster;
 mod corpus;
 mod durable;
+mod example;
 mod faults;
 mod gaps;
 mod influx;

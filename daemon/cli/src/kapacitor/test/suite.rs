@@ -36,7 +36,7 @@ pub(super) struct Suite {
     /// The files that `sideload` nodes read.
     #[serde(default)]
     pub(super) sideload: SideloadFiles,
-    /// Files that define topic handlers.
+    /// Files that define topic handlers, or folders of them.
     #[serde(default)]
     pub(super) handlers: Vec<PathBuf>,
     /// The time at which each test begins.

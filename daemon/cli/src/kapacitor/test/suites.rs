@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use alert::HandlerSpec;
+use client::folder::{HANDLERS, takes};
 use client::task::DbRp;
 
 use super::check::check;
@@ -36,6 +37,18 @@ struct Opened {
 pub(super) fn find(paths: &[String]) -> Result<Vec<PathBuf>, String> {
     let is_test = |path: &Path| ENDINGS.iter().any(|end| path.to_string_lossy().ends_with(end));
     search::find(paths, is_test, "*.test.yaml files")
+}
+
+/// The file itself, or the handlers in a folder.
+fn handler_files(path: PathBuf) -> Result<Vec<PathBuf>, String> {
+    if !path.is_dir() {
+        return Ok(vec![path]);
+    }
+    let mut files =
+        search::find(&[path.display().to_string()], |file| takes(HANDLERS, file), "handlers")?;
+    // `kapacitor apply` ignores subfolders, too.
+    files.retain(|file| file.parent() == Some(&path));
+    Ok(files)
 }
 
 impl Suites {
@@ -76,8 +89,7 @@ impl Suites {
         let suite = Suite::read(&text)?;
         let folder = path.parent().unwrap_or(Path::new(""));
         self.read.extend(suite.tests.iter().flat_map(Test::files).map(|file| folder.join(file)));
-        let mut handler = |file: &PathBuf| {
-            let path = folder.join(file);
+        let mut handler = |path: PathBuf| {
             self.read.insert(path.clone());
             let spec = file::decode_definition(&path.to_string_lossy(), &HandlerSpec::KEYS);
             let spec: HandlerSpec = spec?;
@@ -88,7 +100,9 @@ impl Suites {
         for file in &suite.handlers {
             let line = text.lines().position(|line| line.contains(&*file.to_string_lossy()));
             let mistake = |text: String| FileError { line: line.map(|at| at + 1), text };
-            handlers.push(handler(file).map_err(mistake)?);
+            for path in handler_files(folder.join(file)).map_err(mistake)? {
+                handlers.push(handler(path).map_err(mistake)?);
+            }
         }
         Ok(Opened { text, suite, handlers })
     }

@@ -445,28 +445,6 @@ fn the_login_in_the_url_reaches_influxdb() {
 }
 
 #[test]
-fn the_examples_of_notifications_are_those_of_their_page_and_pass() {
-    let folder = root().join("examples/notifications");
-    let page = std::fs::read_to_string(root().join("docs/notifications.md")).expect("readable");
-    let blocks = page
-        .split("```")
-        .skip(1)
-        .step_by(2)
-        .filter_map(|block| block.splitn(3, '\n').collect::<Vec<_>>().try_into().ok());
-    let files = blocks.filter_map(|[_, head, text]: [&str; 3]| {
-        Some((head.strip_prefix("# ").or(head.strip_prefix("// "))?, text))
-    });
-    let mut count = 0;
-    for (name, text) in files {
-        assert_eq!(std::fs::read_to_string(folder.join(name)).expect(name), text, "{name}");
-        count += 1;
-    }
-    assert_eq!(count, 9);
-    let outcome = run(&folder, &["test", &folder.to_string_lossy()]);
-    assert!(outcome.out.ends_with("\n5 passed in 0.00 s\n"), "{}{}", outcome.out, outcome.err);
-}
-
-#[test]
 fn a_thousand_tests_take_seconds() {
     let folder = tempfile::tempdir().expect("a folder");
     let rules = root().join("examples/rules");

@@ -3,4 +3,4 @@ topic: alerts
 kind: slack
 match: '"team" == ''db'''
 options: {channel: '#db'}
-notify: {group-by: [switch]}
+notify: {group-by: [alertname], repeat: 4h}

@@ -3,4 +3,4 @@ topic: alerts
 kind: slack
 match: '"team" == ''web'''
 options: {channel: '#web'}
-notify: {group-by: [switch]}
+notify: {group-by: [alertname], repeat: 4h}

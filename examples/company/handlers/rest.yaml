@@ -2,4 +2,4 @@ id: rest
 topic: alerts
 kind: slack
 options: {channel: '#ops'}
-notify: {fallback: true, group-by: []}
+notify: {fallback: true, group-by: [alertname]}

@@ -3,4 +3,4 @@ topic: alerts
 kind: smtp
 match: '"team" == ''db'' AND level() == CRITICAL'
 options: {to: [lead@example.com]}
-notify: {after: 15m}
+notify: {group-by: [alertname], after: 15m}

@@ -1,0 +1,10 @@
+id: db-night
+topic: alerts
+kind: pagerduty2
+match: '"team" == ''db'' AND level() == CRITICAL'
+notify:
+  group-by: [alertname]
+  during:
+  - 18:00-09:00 Europe/Berlin
+  - Sat,Sun Europe/Berlin
+  - 2027-12-24..2027-12-31 Europe/Berlin

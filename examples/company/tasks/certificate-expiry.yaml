@@ -1,0 +1,2 @@
+template-id: certificate-expiry
+dbrps: [telegraf.autogen]

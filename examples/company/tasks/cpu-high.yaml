@@ -1,0 +1,2 @@
+template-id: cpu-high
+dbrps: [telegraf.autogen]

@@ -1,0 +1,2 @@
+template-id: disk-filling
+dbrps: [telegraf.autogen]

@@ -1,0 +1,2 @@
+template-id: disk-inodes
+dbrps: [telegraf.autogen]

@@ -1,0 +1,2 @@
+template-id: docker-restarting
+dbrps: [telegraf.autogen]

@@ -1,0 +1,2 @@
+template-id: docker-unhealthy
+dbrps: [telegraf.autogen]

@@ -1,0 +1,2 @@
+template-id: host-down
+dbrps: [telegraf.autogen]

@@ -1,0 +1,2 @@
+template-id: http-down
+dbrps: [telegraf.autogen]

@@ -1,0 +1,2 @@
+template-id: http-slow
+dbrps: [telegraf.autogen]

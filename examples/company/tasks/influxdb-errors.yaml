@@ -1,0 +1,2 @@
+template-id: influxdb-errors
+dbrps: [telegraf.autogen]

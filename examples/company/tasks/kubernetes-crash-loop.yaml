@@ -1,0 +1,2 @@
+template-id: kubernetes-crash-loop
+dbrps: [telegraf.autogen]

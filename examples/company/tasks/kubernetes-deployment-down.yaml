@@ -1,0 +1,2 @@
+template-id: kubernetes-deployment-down
+dbrps: [telegraf.autogen]

@@ -1,0 +1,2 @@
+template-id: kubernetes-node-not-ready
+dbrps: [telegraf.autogen]

@@ -1,0 +1,2 @@
+template-id: kubernetes-pod-pending
+dbrps: [telegraf.autogen]

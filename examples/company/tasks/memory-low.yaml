@@ -1,0 +1,2 @@
+template-id: memory-low
+dbrps: [telegraf.autogen]

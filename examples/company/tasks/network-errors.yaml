@@ -1,0 +1,2 @@
+template-id: network-errors
+dbrps: [telegraf.autogen]

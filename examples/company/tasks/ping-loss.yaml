@@ -1,0 +1,2 @@
+template-id: ping-loss
+dbrps: [telegraf.autogen]

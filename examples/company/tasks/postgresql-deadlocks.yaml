@@ -1,0 +1,2 @@
+template-id: postgresql-deadlocks
+dbrps: [telegraf.autogen]

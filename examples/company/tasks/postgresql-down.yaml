@@ -1,0 +1,2 @@
+template-id: postgresql-down
+dbrps: [telegraf.autogen]

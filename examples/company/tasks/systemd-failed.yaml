@@ -1,0 +1,2 @@
+template-id: systemd-failed
+dbrps: [telegraf.autogen]

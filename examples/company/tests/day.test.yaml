@@ -1,0 +1,14 @@
+script: ../templates/host-down.tick
+handlers: [../handlers]
+start: 2027-01-04T16:00:00Z
+tests:
+- name: two hosts die at 17:10 in Berlin, and page once the office has closed
+  points:
+  - system,host=db1,team=db load1=1 every 10s for 10m
+  - system,host=db2,team=db load1=1 every 10s for 10m
+  alerts:
+  - alert: CRITICAL at 15m30s
+    to: 'slack:#db'
+    message: 'CRITICAL: 2 alerts for alertname=host-down: host-down/db1, host-down/db2'
+  - {alert: CRITICAL at 30m30s, to: 'email:lead@example.com'}
+  - {alert: CRITICAL at 1h, to: pagerduty2}
