@@ -103,8 +103,8 @@ fn a_condition_that_fails_for_one_group_is_a_failure_of_the_task() {
     for second in (0..600).step_by(10) {
         let time = second * 1_000_000_000;
         let alive = &hosts[usize::from((180..400).contains(&second))..];
-        bench
-            .write_at(Time(time), &Vec::from_iter(alive.iter().map(|it| format!("m,{it} {time}"))));
+        let lines: Vec<_> = alive.iter().map(|host| format!("m,{host} {time}")).collect();
+        bench.write_at(Time(time), &lines);
         let names_it = bench.task.failure().map(|failure| failure.error.contains("host=a"));
         assert_eq!(names_it, (240..420).contains(&second).then_some(true), "{second}");
     }

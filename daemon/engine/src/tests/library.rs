@@ -16,6 +16,7 @@ struct Library {
 }
 
 impl Library {
+    #[expect(clippy::disallowed_methods, reason = "the rules are files")]
     fn start() -> Self {
         let settings = Settings { budget: Budget::new(LIMIT), ..ordered_settings() };
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../library/templates");

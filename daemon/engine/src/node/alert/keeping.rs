@@ -47,11 +47,11 @@ impl Keeping {
     ) -> Level {
         let mut since = [None; 3];
         let mut level = judged;
-        for i in judged as usize..current as usize {
+        for (i, since) in since[..current as usize].iter_mut().enumerate().skip(judged as usize) {
             let start = kept.as_ref().and_then(|kept| kept.since[i]);
             // A start is ahead if the clock has been set back.
             let start = start.filter(|start| !out.is_ahead(*start)).unwrap_or(time);
-            since[i] = Some(start);
+            *since = Some(start);
             if self.is_used[i] && time.since(start) < self.duration {
                 level = Level::ALL[i + 1];
             }
