@@ -9,7 +9,7 @@ tests:
   alerts:
   - alert: WARNING certificate-expiry/https://shop:443 from a at 1m30s
     message: The certificate shop at https://shop:443 expires in 10d 0h 0m 0s
-  - OK certificate-expiry/https://shop:443 from a at 1h1m30s
+  - OK certificate-expiry/https://shop:443 from a at 1h6m30s
 
 - name: an old and a new certificate with the same name alert once
   points:

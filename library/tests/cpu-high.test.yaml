@@ -10,7 +10,7 @@ tests:
   - alert: WARNING cpu-high/a:cpu-total at 10m
     message: The CPU of a is 4 % idle
     to: topic:alerts
-  - OK cpu-high/a:cpu-total at 20m
+  - OK cpu-high/a:cpu-total at 25m
 
 - name: short peaks and one busy processor do not alert
   points:

@@ -8,7 +8,7 @@ tests:
   alerts:
   - alert: CRITICAL disk-filling/a:/var at 3h40m
     message: /var on a is or will be full within 4h
-  - OK disk-filling/a:/var at 4h30m
+  - OK disk-filling/a:/var at 5h
 
 - name: one large file does not alert
   points:

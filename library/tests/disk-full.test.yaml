@@ -11,7 +11,7 @@ tests:
   - WARNING disk-full/a:/var at 5m
   - alert: CRITICAL disk-full/a:/var at 15m
     message: /var on a is 98 % full, with 2 GiB free
-  - OK disk-full/a:/var at 20m
+  - OK disk-full/a:/var at 50m
 
 - name: a read-only image is always full, and does not alert
   points:

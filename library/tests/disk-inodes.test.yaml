@@ -10,7 +10,7 @@ tests:
   - WARNING disk-inodes/a:/ at 5m
   - alert: CRITICAL disk-inodes/a:/ at 15m
     message: / on a uses 99 % of its inodes
-  - OK disk-inodes/a:/ at 20m
+  - OK disk-inodes/a:/ at 50m
 
 - name: file systems without inodes and read-only images do not alert
   points:

@@ -6,17 +6,17 @@ tests:
   - docker_container_health,host=a,container_name=web,container_status=running health_status="unhealthy" at 5s every 10s for 30m
   - docker_container_health,host=a,container_name=web,container_status=running health_status="healthy" at 30m5s every 10s for 15m
   alerts:
-  - alert: CRITICAL docker-unhealthy/a:web at 8m
+  - alert: CRITICAL docker-unhealthy/a:web at 5m5s
     message: Container web on a is unhealthy
-  - OK docker-unhealthy/a:web at 32m
+  - OK docker-unhealthy/a:web at 35m5s
 
 - name: the alert ends when the series is gone
   points:
   - docker_container_health,host=a,container_name=web,container_status=running health_status="unhealthy" at 5s every 10s for 30m
   - docker_container_health,host=a,container_name=other,container_status=running health_status="healthy" at 5s every 10s for 1h
   alerts:
-  - CRITICAL docker-unhealthy/a:web at 8m
-  - OK docker-unhealthy/a:web at 32m
+  - CRITICAL docker-unhealthy/a:web at 5m5s
+  - OK docker-unhealthy/a:web at 44m55s
 
 - name: short failures, starting and stopped containers do not alert
   points:

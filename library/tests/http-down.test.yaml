@@ -8,7 +8,7 @@ tests:
   alerts:
   - alert: CRITICAL http-down/GET https://shop from a at 2m
     message: 'https://shop fails from a: status 503'
-  - alert: OK http-down/GET https://shop from a at 5m
+  - alert: OK http-down/GET https://shop from a at 10m20s
     message: 'https://shop works again from a: status 200'
 
 - name: failures of different kinds are one alert

@@ -8,7 +8,7 @@ tests:
   alerts:
   - alert: WARNING http-slow/GET https://shop from a at 6m
     message: https://shop responds in 3s from a
-  - OK http-slow/GET https://shop from a at 13m
+  - OK http-slow/GET https://shop from a at 18m
 
 - name: single slow responses and failed requests do not alert
   points:

@@ -8,7 +8,7 @@ tests:
   alerts:
   - alert: CRITICAL influxdb-errors/http://localhost:8086/debug/vars from a at 6m30s
     message: InfluxDB on a fails more than 5 % of its requests (http://localhost:8086/debug/vars)
-  - OK influxdb-errors/http://localhost:8086/debug/vars from a at 11m
+  - OK influxdb-errors/http://localhost:8086/debug/vars from a at 16m20s
 
 - name: a server with few requests alerts, too
   points:

@@ -6,17 +6,17 @@ tests:
   - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_reason="CrashLoopBackOff",state_code=2i at 5s every 10s for 30m
   - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_code=0i at 30m5s every 10s for 15m
   alerts:
-  - alert: WARNING kubernetes-crash-loop/shop/cart-1/app at 14m
+  - alert: WARNING kubernetes-crash-loop/shop/cart-1/app at 15m5s
     message: Container app of pod shop/cart-1 keeps crashing
-  - OK kubernetes-crash-loop/shop/cart-1/app at 32m
+  - OK kubernetes-crash-loop/shop/cart-1/app at 39m55s
 
 - name: the alert ends when the series is gone
   points:
   - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_reason="CrashLoopBackOff",state_code=2i at 5s every 10s for 30m
   - kubernetes_pod_container,namespace=shop,pod_name=other,container_name=app,phase=Running state_code=0i at 5s every 10s for 1h
   alerts:
-  - WARNING kubernetes-crash-loop/shop/cart-1/app at 14m
-  - OK kubernetes-crash-loop/shop/cart-1/app at 32m
+  - WARNING kubernetes-crash-loop/shop/cart-1/app at 15m5s
+  - OK kubernetes-crash-loop/shop/cart-1/app at 44m55s
 
 - name: a few crashes, finished jobs and the conditions of pods do not alert
   points:

@@ -6,17 +6,17 @@ tests:
   - kubernetes_deployment,namespace=shop,deployment_name=cart replicas_available=0i,replicas_unavailable=2i at 5s every 10s for 30m
   - kubernetes_deployment,namespace=shop,deployment_name=cart replicas_available=2i,replicas_unavailable=0i at 30m5s every 10s for 15m
   alerts:
-  - alert: CRITICAL kubernetes-deployment-down/shop/cart at 10m
+  - alert: CRITICAL kubernetes-deployment-down/shop/cart at 5m5s
     message: Deployment shop/cart has no available pod
-  - OK kubernetes-deployment-down/shop/cart at 32m
+  - OK kubernetes-deployment-down/shop/cart at 35m5s
 
 - name: the alert ends when the series is gone
   points:
   - kubernetes_deployment,namespace=shop,deployment_name=cart replicas_available=0i,replicas_unavailable=2i at 5s every 10s for 30m
   - kubernetes_deployment,namespace=shop,deployment_name=other replicas_available=2i,replicas_unavailable=0i at 5s every 10s for 1h
   alerts:
-  - CRITICAL kubernetes-deployment-down/shop/cart at 10m
-  - OK kubernetes-deployment-down/shop/cart at 32m
+  - CRITICAL kubernetes-deployment-down/shop/cart at 5m5s
+  - OK kubernetes-deployment-down/shop/cart at 44m55s
 
 - name: short gaps, rollouts and Deployments without replicas do not alert
   points:

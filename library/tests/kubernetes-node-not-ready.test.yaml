@@ -6,17 +6,17 @@ tests:
   - kubernetes_node,node_name=n1,condition=Ready,status=Unknown status_condition=2i at 5s every 10s for 30m
   - kubernetes_node,node_name=n1,condition=Ready,status=True status_condition=1i at 30m5s every 10s for 15m
   alerts:
-  - alert: WARNING kubernetes-node-not-ready/n1 at 14m
+  - alert: WARNING kubernetes-node-not-ready/n1 at 10m5s
     message: Node n1 is not ready
-  - OK kubernetes-node-not-ready/n1 at 32m
+  - OK kubernetes-node-not-ready/n1 at 35m5s
 
 - name: the alert ends when the series is gone
   points:
   - kubernetes_node,node_name=n1,condition=Ready,status=Unknown status_condition=2i at 5s every 10s for 30m
   - kubernetes_node,node_name=other,condition=Ready,status=True status_condition=1i at 5s every 10s for 1h
   alerts:
-  - WARNING kubernetes-node-not-ready/n1 at 14m
-  - OK kubernetes-node-not-ready/n1 at 32m
+  - WARNING kubernetes-node-not-ready/n1 at 10m5s
+  - OK kubernetes-node-not-ready/n1 at 44m55s
 
 - name: reboots and other points about nodes do not alert
   points:

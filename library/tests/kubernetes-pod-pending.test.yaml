@@ -6,17 +6,17 @@ tests:
   - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Pending state_code=3i at 5s every 10s for 30m
   - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_code=0i at 30m5s every 10s for 15m
   alerts:
-  - alert: WARNING kubernetes-pod-pending/shop/cart-1 at 18m
+  - alert: WARNING kubernetes-pod-pending/shop/cart-1 at 15m5s
     message: Pod shop/cart-1 does not start
-  - OK kubernetes-pod-pending/shop/cart-1 at 32m
+  - OK kubernetes-pod-pending/shop/cart-1 at 35m5s
 
 - name: the alert ends when the series is gone
   points:
   - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Pending state_code=3i at 5s every 10s for 30m
   - kubernetes_pod_container,namespace=shop,pod_name=other,container_name=app,phase=Running state_code=0i at 5s every 10s for 1h
   alerts:
-  - WARNING kubernetes-pod-pending/shop/cart-1 at 18m
-  - OK kubernetes-pod-pending/shop/cart-1 at 32m
+  - WARNING kubernetes-pod-pending/shop/cart-1 at 15m5s
+  - OK kubernetes-pod-pending/shop/cart-1 at 44m55s
 
 - name: normal starts and the conditions of pods do not alert
   points:

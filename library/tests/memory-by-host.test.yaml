@@ -11,7 +11,7 @@ tests:
   alerts:
   - alert: CRITICAL memory-by-host/small at 5m
     message: small uses 75 % of its memory
-  - OK memory-by-host/small at 10m
+  - OK memory-by-host/small at 15m
 
 - name: a host with a higher limit does not alert where others do
   points:

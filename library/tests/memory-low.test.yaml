@@ -10,7 +10,7 @@ tests:
   - WARNING memory-low/a at 5m
   - alert: CRITICAL memory-low/a at 15m
     message: a has 256 MiB of memory available (2 %)
-  - OK memory-low/a at 20m
+  - OK memory-low/a at 25m
 
 - name: a short peak does not alert
   points:

@@ -8,7 +8,7 @@ tests:
   alerts:
   - alert: WARNING network-errors/a:eth0 at 11m30s
     message: eth0 on a has 5.0 errors and 100 packets a second
-  - OK network-errors/a:eth0 at 21m40s
+  - OK network-errors/a:eth0 at 26m40s
 
 - name: old errors, a reboot, an idle interface and the protocol counters do not alert
   points:

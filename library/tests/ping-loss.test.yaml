@@ -9,8 +9,8 @@ tests:
   alerts:
   - alert: WARNING ping-loss/gateway from a at 3m
     message: gateway loses 40 % of the pings from a
-  - CRITICAL ping-loss/gateway from a at 8m
-  - OK ping-loss/gateway from a at 10m
+  - CRITICAL ping-loss/gateway from a at 8m30s
+  - OK ping-loss/gateway from a at 15m20s
 
 - name: a name that does not resolve is critical
   points:

@@ -8,7 +8,7 @@ tests:
   alerts:
   - alert: WARNING postgresql-deadlocks/shop on a:pg1 at 5m10s
     message: The database shop on a had 8 deadlocks in 10m
-  - OK postgresql-deadlocks/shop on a:pg1 at 15m10s
+  - OK postgresql-deadlocks/shop on a:pg1 at 20m10s
 
 - name: one deadlock, a reset and the points of the background writer do not alert
   points:

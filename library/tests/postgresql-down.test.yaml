@@ -8,7 +8,7 @@ tests:
   alerts:
   - alert: CRITICAL postgresql-down/a:pg1 at 15m
     message: Telegraf on a gets no statistics from PostgreSQL (pg1)
-  - OK postgresql-down/a:pg1 at 33m
+  - OK postgresql-down/a:pg1 at 36m
 
 - name: a dropped database does not alert
   points:

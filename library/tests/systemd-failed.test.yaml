@@ -6,17 +6,17 @@ tests:
   - systemd_units,host=a,name=nginx.service,active=failed active_code=3i at 5s every 10s for 30m
   - systemd_units,host=a,name=nginx.service,active=active active_code=0i at 30m5s every 10s for 15m
   alerts:
-  - alert: CRITICAL systemd-failed/a:nginx.service at 8m
-    message: nginx.service on a has failed
-  - OK systemd-failed/a:nginx.service at 32m
+  - alert: CRITICAL systemd-failed/a:nginx.service at 5m5s
+    message: nginx.service on a has failed or keeps restarting
+  - OK systemd-failed/a:nginx.service at 36m55s
 
 - name: the alert ends when the series is gone
   points:
   - systemd_units,host=a,name=nginx.service,active=failed active_code=3i at 5s every 10s for 30m
   - systemd_units,host=a,name=other,active=active active_code=0i at 5s every 10s for 1h
   alerts:
-  - CRITICAL systemd-failed/a:nginx.service at 8m
-  - OK systemd-failed/a:nginx.service at 32m
+  - CRITICAL systemd-failed/a:nginx.service at 5m5s
+  - OK systemd-failed/a:nginx.service at 44m55s
 
 - name: short failures and stopped units do not alert
   points:
