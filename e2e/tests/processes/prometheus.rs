@@ -5,8 +5,9 @@ use std::process::Command;
 use e2e::program::{need, run};
 use serde_json::json;
 
-const HOSTS: usize = 8;
-const MINUTES: usize = 120;
+const HOSTS: usize = 24;
+/// `kapacitor test` lists at most 30 events of a test.
+const MINUTES: usize = 40;
 
 /// Runs of 0 and 1 with random lengths, one value for each minute.
 fn random_series(seed: usize) -> Vec<u64> {
@@ -46,16 +47,17 @@ fn alerts_fire_in_the_same_minutes_as_with_promtool() {
             "stream|from('m').groupBy('host')|alert().crit(lambda: \"v\" > 0).topic('t')\
              .message('{{{{ .Group }}}}; minute {{{{ .Fields.n }}}}').for({hold}).keepFor({keep})"
         );
-        let points = series.iter().enumerate().flat_map(|(host, values)| {
-            let line = move |(n, value)| format!("m,host={host} v={value},n={n}i at {n}m");
-            values.iter().enumerate().map(line)
-        });
-        // This test expects no alerts, so its output lists them all.
-        let test = json!({"name": "random", "points": points.collect::<Vec<_>>()});
-        let test = json!({"script": write("rule.tick", script), "tests": [test]});
-        let said = run("kapacitor", &["test", &write("rule.test.yaml", test.to_string())]);
-        let changes: Vec<_> = (0..HOSTS).map(|host| changes(&said.out, host)).collect();
-        assert!(changes.concat().len() > 2 * HOSTS, "{said:?}");
+        let script = write("rule.tick", script);
+        let of_host = |(host, values): (usize, &Vec<u64>)| {
+            let line = |(n, value)| format!("m,host={host} v={value},n={n}i at {n}m");
+            let points: Vec<_> = values.iter().enumerate().map(line).collect();
+            // This test expects no alerts, so its output lists them all.
+            let test = json!({"script": script, "tests": [{"name": "random", "points": points}]});
+            let said = run("kapacitor", &["test", &write("rule.test.yaml", test.to_string())]);
+            changes(&said.out, host)
+        };
+        let changes: Vec<_> = series.iter().enumerate().map(of_host).collect();
+        assert!(changes.concat().len() > HOSTS, "{changes:?}");
 
         let input = series.iter().enumerate().map(|(host, values)| {
             let values: Vec<_> = values.iter().map(u64::to_string).collect();
