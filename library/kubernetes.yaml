@@ -6,28 +6,47 @@ metadata:
   name: certificate-expiry
 spec:
   script: |
-    // A certificate expires soon, or has expired. Input: x509_cert.
+    // A certificate expires soon, has expired, or fails verification. Input: x509_cert.
+
+    // Warns when fewer days than this are left.
+    var warn = 14
 
     // Critical when fewer days than this are left.
-    var days = 14
+    var crit = 3
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // Critical if Telegraf cannot verify it. For an authority of your own, give Telegraf tls_ca.
+    var verify = TRUE
+
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 3d
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
 
     stream
         |from('x509_cert')
+            .where(filter)
             .groupBy('host', 'source')
             .truncate(1m)
         // Of the certificates in a chain or a file, the one that expires first. It is known when the next check arrives.
         |min('expiry')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "source" }} from {{ index .Tags "host" }}')
-            .message('The certificate {{ with index .Tags "common_name" }}{{ . }} {{ end }}at {{ index .Tags "source" }} {{ if gt (index .Fields "min") 0 }}expires in {{ index .Fields "min" | humanizeDuration }}{{ else }}has expired{{ end }}')
-            .crit(lambda: filter AND "min" < days * 86400)
-            .stateChangesOnly()
+            .message('The certificate {{ with index .Tags "common_name" }}{{ . }} {{ end }}at {{ index .Tags "source" }} {{ if gt (index .Fields "min") 0 }}{{ if eq (index .Tags "verification") "invalid" }}fails verification, and {{ end }}expires in {{ index .Fields "min" | humanizeDuration }}{{ else }}has expired{{ end }}')
+            .warn(lambda: "min" < warn * 86400)
+            .crit(lambda: "min" < crit * 86400 OR (verify AND isPresent("verification") AND "verification" == 'invalid'))
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -49,14 +68,23 @@ spec:
   script: |
     // The processors of a host are busy for a long time. Input: cpu.
 
-    // Critical below this percentage of idle time.
+    // Warns below this percentage of idle time.
     var idle = 10.0
 
     // How long the condition must hold.
     var hold = 10m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 1h
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
@@ -64,13 +92,16 @@ spec:
     stream
         |from('cpu')
             // With collect_cpu_time, Telegraf also sends points that have only times.
-            .where(lambda: isPresent("usage_idle"))
+            .where(lambda: "cpu" == 'cpu-total' AND isPresent("usage_idle") AND filter)
             .groupBy('host', 'cpu')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "cpu" }}')
             .message('The CPU of {{ index .Tags "host" }} is {{ index .Fields "usage_idle" | printf "%.0f" }} % idle')
-            .crit(lambda: filter AND "cpu" == 'cpu-total' AND "usage_idle" < idle)
+            .warn(lambda: "usage_idle" < idle)
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -105,24 +136,39 @@ spec:
     // How long the forecast must hold. With less than the period, one large file causes an alert.
     var hold = 1h
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 30m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 1h
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
 
     stream
         |from('disk')
-            .groupBy('host', 'path', 'mode')
+            .where(lambda: filter AND "mode" != 'ro')
+            .groupBy('host', 'path')
+            // Twelve means show the trend as well as all points do, and take far less memory.
+            .truncate(period / 12)
+        |mean('used_percent')
         |window()
             .period(period)
-            .every(5m)
-        |forecast('used_percent', ahead)
+        |forecast('mean', ahead)
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "path" }}')
             .message('{{ index .Tags "path" }} on {{ index .Tags "host" }} {{ if eq .Level "OK" }}is no longer expected to be{{ else }}is or will be{{ end }} full within ' + string(ahead))
-            .crit(lambda: filter AND "mode" != 'ro' AND "forecast" > crit)
+            .crit(lambda: "forecast" > crit)
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -153,8 +199,17 @@ spec:
     // How long the condition must hold.
     var hold = 5m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 30m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 1h
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
@@ -169,6 +224,9 @@ spec:
             .warn(lambda: "used_percent" > warn)
             .crit(lambda: "used_percent" > crit)
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -199,8 +257,17 @@ spec:
     // How long the condition must hold.
     var hold = 5m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 30m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 1h
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
@@ -217,6 +284,9 @@ spec:
             .warn(lambda: "percent" > warn)
             .crit(lambda: "percent" > crit)
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -238,35 +308,44 @@ spec:
   script: |
     // A container keeps restarting. Input: docker, with container_state_include = ["running", "restarting"].
 
-    // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
-    var interval = 2m
+    // It counts as failing until it has been running for this long.
+    var period = 2m
 
-    // How long each interval must have a bad point; at least two intervals. The alert comes up to two intervals later.
+    // How long it must be failing. Keep this longer than the period.
     var hold = 6m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 15m
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
 
     stream
         |from('docker_container_status')
-            .where(lambda: "container_status" == 'restarting' AND filter)
+            .where(filter)
             .groupBy('host', 'container_name')
-        |barrier()
-            .idle(10 * interval)
-            .delete(TRUE)
-        // Counting the bad points lets the alert end when the series is gone, too.
-        |stats(interval)
-            .align()
-        |derivative('emitted')
-            .nonNegative()
+        |eval(lambda: if("container_status" == 'restarting', 1.0, 0.0))
+            .as('failed')
+        |window()
+            .period(period)
+        |sum('failed')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "container_name" }}')
             .message('Container {{ index .Tags "container_name" }} on {{ index .Tags "host" }} {{ if eq .Level "OK" }}has stopped restarting{{ else }}keeps restarting{{ end }}')
-            .crit(lambda: "emitted" > 0.0)
+            .crit(lambda: "sum" > 0.0)
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -288,35 +367,36 @@ spec:
   script: |
     // A container fails its HEALTHCHECK. Input: docker.
 
-    // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
-    var interval = 2m
+    // How long the condition must hold.
+    var hold = 5m
 
-    // How long each interval must have a bad point; at least two intervals. The alert comes up to two intervals later.
-    var hold = 4m
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 15m
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
 
     stream
         |from('docker_container_health')
-            .where(lambda: "health_status" == 'unhealthy' AND "container_status" == 'running' AND filter)
+            .where(filter)
             .groupBy('host', 'container_name')
-        |barrier()
-            .idle(10 * interval)
-            .delete(TRUE)
-        // Counting the bad points lets the alert end when the series is gone, too.
-        |stats(interval)
-            .align()
-        |derivative('emitted')
-            .nonNegative()
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "container_name" }}')
-            .message('Container {{ index .Tags "container_name" }} on {{ index .Tags "host" }} {{ if eq .Level "OK" }}is healthy or gone{{ else }}is unhealthy{{ end }}')
-            .crit(lambda: "emitted" > 0.0)
+            .message('Container {{ index .Tags "container_name" }} on {{ index .Tags "host" }} {{ if eq .Level "OK" }}is no longer unhealthy{{ else }}is unhealthy{{ end }}')
+            .crit(lambda: "health_status" == 'unhealthy' AND "container_status" == 'running')
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -341,19 +421,29 @@ spec:
     // The alert comes one to two intervals after the last point.
     var interval = 3m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 0s
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
 
     stream
         |from('system')
+            .where(filter)
             .groupBy('host')
-        |deadman(0.0, interval, lambda: isPresent("host") AND filter)
+        |deadman(0.0, interval, lambda: isPresent("host"))
             .id('{{ .TaskName }}/{{ index .Tags "host" }}')
             .message('{{ index .Tags "host" }} {{ if eq .Level "OK" }}sends points again{{ else }}sends no points: the host or its Telegraf is down{{ end }}')
-            .stateChangesOnly()
+            .inhibit('host', 'host')
+            .keepFor(interval)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -378,11 +468,23 @@ spec:
     // Critical from this status code on. With 400, client errors count, too.
     var status = 500
 
+    // More than half of the checks in this period must fail.
+    var period = 1m
+
     // How long the condition must hold.
     var hold = 2m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 1h
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
@@ -391,13 +493,21 @@ spec:
         |from('http_response')
             .where(filter)
             .groupBy('host', 'method', 'server')
-        |default()
-            .field('http_response_code', 0)
+        |eval(lambda: if("result" != 'success' OR (isPresent("http_response_code") AND "http_response_code" >= status), 1, 0))
+            .as('failed')
+        |window()
+            .period(period)
+        // Unlike median, this selects a check, whose result the message can show.
+        |percentile('failed', 50.0)
+            .as('failed')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "method" }} {{ index .Tags "server" }} from {{ index .Tags "host" }}')
             .message('{{ index .Tags "server" }} {{ if eq .Level "OK" }}works again{{ else }}fails{{ end }} from {{ index .Tags "host" }}: {{ if eq (index .Tags "result") "success" }}status {{ index .Tags "status_code" }}{{ else }}{{ index .Tags "result" }}{{ end }}')
-            .crit(lambda: "result" != 'success' OR "http_response_code" >= status)
+            .crit(lambda: "failed" > 0)
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -428,8 +538,17 @@ spec:
     // How long the condition must hold.
     var hold = 5m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 1h
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
@@ -447,6 +566,9 @@ spec:
             .message('{{ index .Tags "server" }} responds in {{ index .Fields "median" | humanizeDuration }} from {{ index .Tags "host" }}')
             .warn(lambda: "median" > warn)
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -478,20 +600,33 @@ spec:
     // How long the condition must hold.
     var hold = 5m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 1h
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
 
     stream
         |from('influxdb_httpd')
+            .where(filter)
             .groupBy('host', 'url')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "url" }} from {{ index .Tags "host" }}')
             .message('InfluxDB on {{ index .Tags "host" }} {{ if eq .Level "OK" }}no longer fails{{ else }}fails{{ end }} more than ' + string(crit) + ' % of its requests ({{ index .Tags "url" }})')
-            .crit(lambda: filter AND 100.0 * rate("serverError", period) > crit * rate("req", period))
+            .crit(lambda: 100.0 * rate("serverError", period) > crit * rate("req", period))
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -513,35 +648,44 @@ spec:
   script: |
     // A container of a pod keeps crashing. Input: kube_inventory.
 
-    // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
-    var interval = 2m
+    // It counts as failing until it has been running for this long.
+    var period = 5m
 
-    // How long each interval must have a bad point; at least two intervals. The alert comes up to two intervals later.
-    var hold = 10m
+    // How long it must be failing. Keep this longer than the period.
+    var hold = 15m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 15m
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
 
     stream
         |from('kubernetes_pod_container')
-            .where(lambda: isPresent("state_reason") AND "state_reason" =~ /^(CrashLoopBackOff|Error|OOMKilled)$/ AND "phase" == 'Running' AND filter)
+            .where(lambda: isPresent("phase") AND filter)
             .groupBy('namespace', 'pod_name', 'container_name')
-        |barrier()
-            .idle(10 * interval)
-            .delete(TRUE)
-        // Counting the bad points lets the alert end when the series is gone, too.
-        |stats(interval)
-            .align()
-        |derivative('emitted')
-            .nonNegative()
+        |eval(lambda: if(isPresent("state_reason") AND "state_reason" =~ /^(CrashLoopBackOff|Error|OOMKilled)$/ AND "phase" == 'Running', 1.0, 0.0))
+            .as('failed')
+        |window()
+            .period(period)
+        |sum('failed')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }}/{{ index .Tags "container_name" }}')
-            .message('Container {{ index .Tags "container_name" }} of pod {{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }} {{ if eq .Level "OK" }}has stopped crashing or is gone{{ else }}keeps crashing{{ end }}')
-            .crit(lambda: "emitted" > 0.0)
+            .message('Container {{ index .Tags "container_name" }} of pod {{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }} {{ if eq .Level "OK" }}has stopped crashing{{ else }}keeps crashing{{ end }}')
+            .warn(lambda: "sum" > 0.0)
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -563,35 +707,36 @@ spec:
   script: |
     // A Deployment should have pods, but none is available. Input: kube_inventory.
 
-    // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
-    var interval = 2m
+    // How long the condition must hold.
+    var hold = 5m
 
-    // How long each interval must have a bad point; at least two intervals. The alert comes up to two intervals later.
-    var hold = 6m
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 15m
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
 
     stream
         |from('kubernetes_deployment')
-            .where(lambda: "replicas_available" == 0 AND "replicas_unavailable" > 0 AND filter)
+            .where(filter)
             .groupBy('namespace', 'deployment_name')
-        |barrier()
-            .idle(10 * interval)
-            .delete(TRUE)
-        // Counting the bad points lets the alert end when the series is gone, too.
-        |stats(interval)
-            .align()
-        |derivative('emitted')
-            .nonNegative()
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "namespace" }}/{{ index .Tags "deployment_name" }}')
-            .message('Deployment {{ index .Tags "namespace" }}/{{ index .Tags "deployment_name" }} {{ if eq .Level "OK" }}is available, scaled to zero or gone{{ else }}has no available pod{{ end }}')
-            .crit(lambda: "emitted" > 0.0)
+            .message('Deployment {{ index .Tags "namespace" }}/{{ index .Tags "deployment_name" }} {{ if eq .Level "OK" }}is available or scaled to zero{{ else }}has no available pod{{ end }}')
+            .crit(lambda: "replicas_available" == 0 AND "replicas_unavailable" > 0)
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -613,35 +758,36 @@ spec:
   script: |
     // A node is not ready, or its kubelet does not report. Input: kube_inventory.
 
-    // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
-    var interval = 2m
-
-    // How long each interval must have a bad point; at least two intervals. The alert comes up to two intervals later.
+    // How long the condition must hold.
     var hold = 10m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 15m
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
 
     stream
         |from('kubernetes_node')
-            .where(lambda: isPresent("condition") AND "condition" == 'Ready' AND "status" != 'True' AND filter)
+            .where(lambda: isPresent("condition") AND "condition" == 'Ready' AND filter)
             .groupBy('node_name')
-        |barrier()
-            .idle(10 * interval)
-            .delete(TRUE)
-        // Counting the bad points lets the alert end when the series is gone, too.
-        |stats(interval)
-            .align()
-        |derivative('emitted')
-            .nonNegative()
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "node_name" }}')
-            .message('Node {{ index .Tags "node_name" }} {{ if eq .Level "OK" }}is ready or gone{{ else }}is not ready{{ end }}')
-            .crit(lambda: "emitted" > 0.0)
+            .message('Node {{ index .Tags "node_name" }} {{ if eq .Level "OK" }}is ready{{ else }}is not ready{{ end }}')
+            .warn(lambda: "status" != 'True')
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -663,35 +809,36 @@ spec:
   script: |
     // A pod does not start, for example because no node has room or its image is missing. Input: kube_inventory.
 
-    // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
-    var interval = 2m
+    // How long the condition must hold.
+    var hold = 15m
 
-    // How long each interval must have a bad point; at least two intervals. The alert comes up to two intervals later.
-    var hold = 14m
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 15m
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
 
     stream
         |from('kubernetes_pod_container')
-            .where(lambda: isPresent("phase") AND "phase" == 'Pending' AND filter)
+            .where(lambda: isPresent("phase") AND filter)
             .groupBy('namespace', 'pod_name')
-        |barrier()
-            .idle(10 * interval)
-            .delete(TRUE)
-        // Counting the bad points lets the alert end when the series is gone, too.
-        |stats(interval)
-            .align()
-        |derivative('emitted')
-            .nonNegative()
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }}')
-            .message('Pod {{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }} {{ if eq .Level "OK" }}has started or is gone{{ else }}does not start{{ end }}')
-            .warn(lambda: "emitted" > 0.0)
+            .message('Pod {{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }} {{ if eq .Level "OK" }}has started{{ else }}does not start{{ end }}')
+            .warn(lambda: "phase" == 'Pending')
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -719,20 +866,33 @@ spec:
     // How long the condition must hold.
     var hold = 5m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 1h
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
 
     stream
         |from('mem')
+            .where(filter)
             .groupBy('host')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "host" }}')
             .message('{{ index .Tags "host" }} uses {{ index .Fields "used_percent" | printf "%.0f" }} % of its memory')
-            .crit(lambda: filter AND "used_percent" > limit)
+            .crit(lambda: "used_percent" > limit)
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -763,8 +923,17 @@ spec:
     // How long the condition must hold.
     var hold = 5m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 1h
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
@@ -779,6 +948,9 @@ spec:
             .warn(lambda: "available_percent" < warn)
             .crit(lambda: "available_percent" < crit)
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -809,8 +981,17 @@ spec:
     // How long the condition must hold.
     var hold = 10m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 1h
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
@@ -826,6 +1007,9 @@ spec:
             .message('{{ index .Tags "interface" }} on {{ index .Tags "host" }} has {{ index .Fields "errors" | printf "%.1f" }} errors and {{ index .Fields "packets" | humanize }} packets a second')
             .warn(lambda: "errors" > ratio * "packets")
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -850,11 +1034,23 @@ spec:
     // Warns above this percentage of lost packets.
     var warn = 20.0
 
+    // The loss is the median of this period.
+    var period = 1m
+
     // How long the condition must hold.
     var hold = 3m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 1h
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
@@ -866,12 +1062,19 @@ spec:
         // A ping that cannot be sent has only a result code.
         |default()
             .field('percent_packet_loss', 100.0)
+        |window()
+            .period(period)
+        // Unlike median, this is never halfway between no loss and total loss.
+        |percentile('percent_packet_loss', 50.0)
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "url" }} from {{ index .Tags "host" }}')
-            .message('{{ index .Tags "url" }} loses {{ index .Fields "percent_packet_loss" | printf "%.0f" }} % of the pings from {{ index .Tags "host" }}')
-            .warn(lambda: "percent_packet_loss" > warn)
-            .crit(lambda: "percent_packet_loss" >= 100.0)
+            .message('{{ index .Tags "url" }} loses {{ index .Fields "percentile" | printf "%.0f" }} % of the pings from {{ index .Tags "host" }}')
+            .warn(lambda: "percentile" > warn)
+            .crit(lambda: "percentile" >= 100.0)
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -899,8 +1102,17 @@ spec:
     // The period in which deadlocks are counted.
     var period = 10m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 1h
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
@@ -920,7 +1132,9 @@ spec:
             .id('{{ .TaskName }}/{{ index .Tags "db" }} on {{ index .Tags "host" }}:{{ index .Tags "server" }}')
             .message('The database {{ index .Tags "db" }} on {{ index .Tags "host" }} had {{ index .Fields "sum" }} deadlocks in ' + string(period))
             .warn(lambda: "sum" > warn)
-            .stateChangesOnly()
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -945,19 +1159,29 @@ spec:
     // The alert comes one to two intervals after the last point.
     var interval = 3m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 0s
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
 
     stream
         |from('postgresql')
+            .where(filter)
             .groupBy('host', 'server')
-        |deadman(0.0, interval, lambda: isPresent("server") AND filter)
+        |deadman(0.0, interval, lambda: isPresent("server"))
             .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "server" }}')
             .message('Telegraf on {{ index .Tags "host" }} {{ if eq .Level "OK" }}gets statistics again{{ else }}gets no statistics{{ end }} from PostgreSQL ({{ index .Tags "server" }})')
-            .stateChangesOnly()
+            .category('host')
+            .keepFor(interval)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -977,37 +1201,46 @@ metadata:
   name: systemd-failed
 spec:
   script: |
-    // A systemd unit has failed. Input: systemd_units.
+    // A systemd unit has failed, or keeps restarting. Input: systemd_units.
 
-    // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
-    var interval = 2m
+    // It counts as failing until it has been running for this long.
+    var period = 2m
 
-    // How long each interval must have a bad point; at least two intervals. The alert comes up to two intervals later.
-    var hold = 4m
+    // How long it must be failing. Keep this longer than the period.
+    var hold = 5m
 
-    // Limits the rule to some series, by the tags in groupBy.
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 15m
+
+    // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
 
     // The topic of the alerts.
     var topic = 'alerts'
 
     stream
         |from('systemd_units')
-            .where(lambda: "active" == 'failed' AND filter)
+            .where(filter)
             .groupBy('host', 'name')
-        |barrier()
-            .idle(10 * interval)
-            .delete(TRUE)
-        // Counting the bad points lets the alert end when the series is gone, too.
-        |stats(interval)
-            .align()
-        |derivative('emitted')
-            .nonNegative()
+        |eval(lambda: if("active" == 'failed' OR (isPresent("sub") AND "sub" == 'auto-restart'), 1.0, 0.0))
+            .as('failed')
+        |window()
+            .period(period)
+        |sum('failed')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "name" }}')
-            .message('{{ index .Tags "name" }} on {{ index .Tags "host" }} {{ if eq .Level "OK" }}is no longer reported as failed{{ else }}has failed{{ end }}')
-            .crit(lambda: "emitted" > 0.0)
+            .message('{{ index .Tags "name" }} on {{ index .Tags "host" }} {{ if eq .Level "OK" }}no longer fails{{ else }}has failed or keeps restarting{{ end }}')
+            .crit(lambda: "sum" > 0.0)
             .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
