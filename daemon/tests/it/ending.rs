@@ -209,7 +209,7 @@ async fn an_alert_that_is_kept_and_then_expires_is_one_incident_in_a_cluster() {
 
 /// Applies some files, and returns the notes.
 async fn apply(member: &Daemon, files: Json) -> String {
-    let request = json!({"files": files, "set": "", "prune": false, "adopt": true});
+    let request = json!({"files": files, "set": "rules", "prune": false, "adopt": true});
     member.send("POST", "/apply", &request).await.json()["notes"].to_string()
 }
 
