@@ -2,7 +2,6 @@
 
 use axum::body::Bytes;
 use axum::extract::{Extension, Path};
-use axum::http::StatusCode;
 use member::{Command, Member};
 use model::{Duration, Time};
 use notify::Silence;
@@ -10,7 +9,7 @@ use rpc::SpecKey;
 use serde_json::json;
 
 use super::AppState;
-use super::login::about;
+use super::login::{about, require};
 use super::request::read;
 use super::response::{ApiError, ApiResult, no_content, ok};
 use crate::access::auth::permissions::{Caller, Needs};
@@ -56,12 +55,12 @@ pub(crate) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> Api
     }
     silence.author = caller.author_claiming(&silence.author);
     silence.validate().map_err(ApiError::bad)?;
-    let is_trusted = !caller.name().is_empty() || caller.has(Needs::Api);
     let is_long = silence.end > clock::now().plus(MAX_ANONYMOUS_MUTING);
-    if silence.selector.matches_all() && is_long && !is_trusted {
-        let text = "without a login, a silence of all alerts must end within a day: shorten it, \
-                    select fewer alerts, or log in";
-        return Err(ApiError::new(StatusCode::UNAUTHORIZED, text));
+    if silence.selector.matches_all() && is_long && caller.name().is_empty() {
+        require(app, caller, Needs::Api).map_err(|denied| {
+            let text = format!("a silence of all alerts for more than a day: {}", denied.text);
+            ApiError::new(denied.status, text)
+        })?;
     }
     if encode(&silence).len() > MAX_SILENCE_BYTES {
         return Err(ApiError::bad(format!(
