@@ -97,5 +97,8 @@ document.addEventListener("input", ({ target: { form } }) => {
   schedule(TYPING_PAUSE);
 });
 document.addEventListener("visibilitychange", () => schedule(0));
+// On a phone, the current chip may be beyond the edge.
+const chip = document.querySelector(".chip[aria-current]");
+if (chip) chip.parentNode.scrollLeft = chip.offsetLeft + chip.offsetWidth / 2 - innerWidth / 2;
 localizeTimes(document);
 schedule(MIN_PAUSE);

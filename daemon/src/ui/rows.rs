@@ -4,7 +4,7 @@ use alert::{CurrentAlert, Level};
 use maud::{Markup, html};
 use model::Time;
 
-use super::filter::AlertFilter;
+use super::filter::{AlertFilter, MAX_TAGS};
 use super::groups::{GroupedBy, ListedGroup, TagCounts, data_tags};
 use super::layout::task_address;
 use super::new_silence_view::preview_address;
@@ -71,8 +71,11 @@ pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time
     }
     let mut silenced = all.selector.clone();
     if !silenced.matcher()(alerts[0].alert) {
-        // It is the id of a group's messages, which a silence does not know.
+        // It is the id of a group's messages, which a silence does not know. The tags that the
+        // alerts share come closest to it.
         silenced.alert.clear();
+        let shared = shared.clone().take(MAX_TAGS.saturating_sub(silenced.tags.len()));
+        silenced.tags.extend(shared.map(|(name, value, _)| (name.to_owned(), literal(value))));
     }
     let silence = preview_address(&silenced);
     let acknowledged = alerts.iter().filter(|listed| listed.acknowledged_by.is_some()).count();
