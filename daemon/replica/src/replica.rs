@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use engine::{Answer, ClockStep, Effect, FromAgent, Snapshot, Task, Token, World};
 use member::{Input, Now};
-use model::{MemberId, Str, Time};
+use model::{Str, Time};
 use rpc::TaskProgress;
 
 use self::phase::{Event, Phase};
@@ -82,10 +82,6 @@ pub struct Replica {
     clock: Now,
     /// A stall after `clock`, in which nobody knows when writes came.
     blind: Option<Range<Instant>>,
-    /// It has gone on without the state of this member, which did not answer or was not known to be better.
-    better_source: Option<MemberId>,
-    /// When it went on without a copy at its start.
-    loaded: Option<Instant>,
     /// It has run while its member was cut off, and has not compared its writes since.
     is_unconfirmed: bool,
     reported: TaskProgress,
@@ -119,10 +115,7 @@ impl Replica {
     /// Like [`Replica::starting`], for a task that has the state of its previous version. All members go on from
     /// the state of one, because they have changed versions between different points.
     pub fn succeeding(spec: Arc<TaskSpec>, state: State, now: Now, log: &WriteLog) -> Self {
-        // One that was behind lets the others start first.
-        let begin =
-            if state.was_behind { Instant::from(now) + HELD_UP } else { Instant::from(now) };
-        let search = Search::new(begin, log.last_shared(&spec.settings.dbrps));
+        let search = Search::new(now.into(), log.last_shared(&spec.settings.dbrps));
         Self::new(spec, state, Phase::Starting { search: search.into(), has_inherited: true }, now)
     }
 
@@ -139,8 +132,6 @@ impl Replica {
             probe_requested: Instant::START,
             blind: None,
             clock: now,
-            better_source: None,
-            loaded: None,
             is_unconfirmed: false,
             reported: TaskProgress::READY,
             lag: Lag::default(),
@@ -225,9 +216,6 @@ impl Replica {
 
     /// Queues points. Writes must come in the order of the log.
     pub fn handle_points(&mut self, points: Points) {
-        if let Phase::Behind { search, .. } = &mut self.phase {
-            search.note_write(points.write);
-        }
         self.inbox.push(points);
     }
 
@@ -270,7 +258,6 @@ impl Replica {
         {
             return;
         }
-        self.better_source = search.unanswered().filter(|_| !is_copied);
         if is_copied && self.is_behind() {
             self.lag.copied(now);
         }
@@ -286,7 +273,6 @@ impl Replica {
             if let Some(state) = stored {
                 self.state = state;
             }
-            self.loaded = Some(now.into());
             self.transition(Event::Loaded(now));
         }
     }

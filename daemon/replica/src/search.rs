@@ -10,7 +10,6 @@ use rpc::{LogPosition, Standing, StateRequest};
 use crate::Instant;
 use crate::state::State;
 use crate::timing::{COMPARE_INTERVAL, GRACE, MAX_WAIT, MIN_ROUND_PAUSE};
-use crate::write_log::Logged;
 
 /// Send `request` to the member that [`member::Member::next_source`] names, and pass the outcome to
 /// [`crate::Replica::handle_response`].
@@ -52,8 +51,8 @@ pub(crate) struct Search {
     pause: Duration,
     /// Since then, members have kept this one waiting for their state.
     waiting_since: Option<Instant>,
-    /// Since then, none of them has answered. This is the first one that did not.
-    failing_since: Option<(Instant, MemberId)>,
+    /// Since then, none of them has answered.
+    failing_since: Option<Instant>,
 }
 
 impl Search {
@@ -67,13 +66,6 @@ impl Search {
             pause: Duration::ZERO,
             waiting_since: None,
             failing_since: None,
-        }
-    }
-
-    /// A copy must also include the backlog that arrives before the first ask.
-    pub(crate) fn note_write(&mut self, write: Logged) {
-        if write.is_shared() && self.next.is_some() && write.arrived < self.asked_at {
-            self.needs.number = self.needs.number.max(write.number);
         }
     }
 
@@ -116,7 +108,7 @@ impl Search {
             }
             Response::Failed(member) => {
                 self.has_hope = true;
-                self.failing_since.get_or_insert((self.asked_at, member));
+                self.failing_since.get_or_insert(self.asked_at);
                 member
             }
             Response::Running if self.asked_at < copy_after => {
@@ -139,17 +131,12 @@ impl Search {
         true
     }
 
-    /// A member that runs the task, and has not answered.
-    pub(crate) fn unanswered(&self) -> Option<MemberId> {
-        self.failing_since.map(|(_, member)| member)
-    }
-
     fn next_round(&mut self, now: Instant, patience: Duration) -> bool {
         self.pause = (2 * self.pause).clamp(MIN_ROUND_PAUSE, COMPARE_INTERVAL);
         self.next = Some(now + self.pause);
         self.has_hope = false;
         self.asked.clear();
         now < *self.waiting_since.get_or_insert(now) + MAX_WAIT
-            && self.failing_since.is_none_or(|(since, _)| now < since + patience)
+            && self.failing_since.is_none_or(|since| now < since + patience)
     }
 }

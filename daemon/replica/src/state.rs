@@ -73,8 +73,6 @@ pub struct State {
     pub(crate) includes: Vec<LogPosition>,
     /// When it began to get live points. Its history ends there, unless it has missed some.
     pub(crate) began: Time,
-    /// It was behind when it was stopped for a restart.
-    pub(crate) was_behind: bool,
     /// Set if InfluxDB has points that the task should have got.
     pub(crate) missed: Option<Missed>,
 }
@@ -102,7 +100,7 @@ impl Missed {
 
 impl State {
     fn new(task: Task, gap: (Time, Time), now: Time) -> Self {
-        Self { task, gap, includes: Vec::new(), began: now, was_behind: false, missed: None }
+        Self { task, gap, includes: Vec::new(), began: now, missed: None }
     }
 
     /// The state of a task that has just started.

@@ -300,20 +300,7 @@ fn a_member_that_is_behind_goes_on_when_the_complete_one_dies_or_hangs() {
 }
 
 #[test]
-fn a_task_that_has_given_up_on_a_member_copies_its_state_when_it_answers_again() {
-    let mut cluster = Cluster::start(3);
-    cluster.hosts[2].replica.stop(Stop::Remove);
-    cluster.write(1, &[1]);
-    cluster.cut = vec![(0, 1)];
-    cluster.write(15, &[0, 1]);
-    assert_eq!(cluster.sums()[..2], [18, 19]);
-    cluster.cut.clear();
-    cluster.write(2, &[0, 1]);
-    assert_eq!(cluster.sums()[..2], [21, 21]);
-}
-
-#[test]
-fn after_a_partition_the_older_state_wins_if_it_has_missed_nothing() {
+fn after_a_partition_a_task_that_has_missed_nothing_takes_no_younger_state() {
     for hosts in [2, 3] {
         let mut cluster = Cluster::start(hosts);
         let all = (0..hosts).collect::<Vec<_>>();
@@ -326,7 +313,7 @@ fn after_a_partition_the_older_state_wins_if_it_has_missed_nothing() {
         cluster.write(5, &all);
         cluster.cut.clear();
         cluster.write(3, &all);
-        assert_eq!((cluster.sums(), cluster.copies()[0]), (vec![16; hosts], 0));
+        assert_eq!((cluster.sums()[0], cluster.copies()[0]), (16, 0));
     }
 }
 

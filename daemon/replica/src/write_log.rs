@@ -156,9 +156,7 @@ impl WriteLog {
 
     fn expire(&mut self, now: Instant) {
         self.own.expire(now, self.max_writes);
-        // Logs that cannot be read now may have these writes as late ones, which would seem missed.
-        let retention = if self.contact.is_cut_off() { 2 * RETENTION } else { RETENTION };
-        self.known.expire(now - retention, self.max_writes);
+        self.known.expire(now - RETENTION, self.max_writes);
     }
 
     /// Returns the comparisons to start. An idle member starts none.
@@ -234,9 +232,7 @@ impl WriteLog {
                 WriteKind::Subscription | WriteKind::Gap => subscribes || database.is_subscribed,
             };
             database.is_shared |= is_expected;
-            // A log that is read anew may have writes that came late, and are forgotten here.
-            let is_old = seen + MAX_WAIT < made;
-            if is_expected && (read > 0 || !is_old) {
+            if is_expected {
                 self.known.expect(now, write.fingerprint, seen);
             }
         }

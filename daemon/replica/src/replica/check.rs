@@ -114,9 +114,7 @@ impl Replica {
     }
 
     fn cause(&self, now: Instant, log: &WriteLog) -> Option<Cause> {
-        let is_back = |member| log.contact.answering().contains(&member);
-        let has_returned =
-            log.contact.returned > Some(self.settled) || self.better_source.is_some_and(is_back);
+        let has_returned = log.contact.returned > Some(self.settled);
         if log.contact.has_peers() && self.has_stalled(log) {
             Some(Cause::Stall)
         } else if log.contact.has_peers() && has_returned {
@@ -141,7 +139,8 @@ impl Replica {
         let begin = if are_writes_held_up { now + HELD_UP } else { now };
         // Members start a task at different moments, so the first one may lack a write that another one has.
         let is_part_of_start = matches!(cause, Cause::MissedWrite(_))
-            && self.loaded.is_some_and(|at| now <= at + GRACE + NO_ANSWER);
+            && self.lag.is_empty()
+            && now <= self.settled + GRACE + NO_ANSWER;
         if !is_part_of_start {
             self.lag.fell_behind(now, cause.clone());
             self.outputs.push_back(Output::FellBehind(cause));
@@ -208,7 +207,7 @@ impl Replica {
         Standing {
             is_starting,
             missed: missed as u64
-                + u64::from(self.state.was_behind || self.inbox.overflow.is_some()),
+                + u64::from(self.state.missed.is_some() || self.inbox.overflow.is_some()),
             has_stalled: self.is_behind() && self.has_stalled(log),
             got_apart: Reverse(if was_cut_off { log.got_while_cut_off(self.dbrps()) } else { 0 }),
             since: if self.has_state() || self.phase.has_inherited() {

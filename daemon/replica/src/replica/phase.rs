@@ -82,11 +82,8 @@ impl Replica {
                 self.outputs.push_back(Output::Load);
                 Loading
             }
-            (Starting { has_inherited: true, .. }, Event::NoCopy(now, _)) => {
-                self.loaded = Some(now.into());
-                self.go_on(now)
-            }
-            (Loading, Event::Loaded(now)) => self.go_on(now),
+            (Starting { has_inherited: true, .. }, Event::NoCopy(now, _))
+            | (Loading, Event::Loaded(now)) => self.go_on(now),
             (CatchingUp(phase), Event::CaughtUp) => self.run_from(phase.settled),
             (Running, Event::FellBehind(now, cause, log)) => self.fall_behind(now, cause, log),
             (&Behind { gap_began, .. }, Event::NoCopy(now, log)) => {
@@ -113,8 +110,7 @@ impl Replica {
     /// Takes the state that another member had after it was `asked`.
     ///
     /// The writes that its source has gone on without are dropped, because they are older than the
-    /// copy. A source that has restarted may also include writes that its log lacks, but it has
-    /// settled all those that the search `needs`.
+    /// copy.
     fn adopt(&mut self, mut state: State, asked: Now, needs: LogPosition, log: &WriteLog) -> Phase {
         let asked_at = Instant::from(asked);
         state.task.keep_dropped(&mut self.state.task);
@@ -138,7 +134,6 @@ impl Replica {
 
     pub(super) fn run_from(&mut self, settled: Instant) -> Phase {
         self.settled = settled;
-        self.state.was_behind = false;
         Phase::Running
     }
 
@@ -154,9 +149,8 @@ impl Replica {
         }
     }
 
-    /// Notes in the state that the next start must copy or read what the task has missed.
+    /// Notes in the state that the next start must read what the task has missed.
     pub(super) fn leave_repair(&mut self) {
-        self.state.was_behind = true;
         if !self.spec.is_batch() {
             self.state.miss(&self.spec, self.clock.wall, self.clock.wall, SnapshotOrigin::Peer);
         }

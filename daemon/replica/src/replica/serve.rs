@@ -37,19 +37,17 @@ impl Replica {
     /// Returns the state for member `from`, or else the reply. Check and step first.
     /// The task must have been given all writes up to `last`.
     pub fn serve(
-        &mut self,
+        &self,
         now: Now,
         (from, request): (MemberId, &StateRequest),
         last: LogPosition,
         log: &WriteLog,
     ) -> Result<StateOffer, StateReply> {
+        let is_too_young = request.since.is_some_and(|since| since < self.state.gap.1);
         match self.phase {
             _ if request.key != self.spec.key => return Err(StateReply::Absent),
             Phase::Stopping(_) | Phase::Cancelled { .. } => return Err(StateReply::Absent),
-            Phase::Running if request.since.is_some_and(|since| since < self.state.gap.1) => {
-                self.better_source = Some(from);
-                return Err(StateReply::Absent);
-            }
+            Phase::Running if is_too_young => return Err(StateReply::Absent),
             Phase::Running if !self.is_lagging(now.into(), log) => {}
             Phase::CatchingUp(_) => return Err(StateReply::Running),
             _ => return Err(StateReply::Quiet(self.standing(Instant::from(now), log))),

@@ -48,19 +48,6 @@ fn a_new_member_skips_a_write_that_its_source_got_while_it_was_alone() {
 }
 
 #[test]
-fn a_write_that_this_member_has_forgotten_is_not_missed() {
-    let mut cluster = Cluster::start(2);
-    cluster.write(1, &[0]);
-    cluster.write(25, &[0, 1]);
-    cluster.deliver(1, 4, WriteKind::Cluster);
-    cluster.write(40, &[0, 1]);
-    // As after a removal, it reads the other log from the beginning.
-    cluster.hosts[0].log.contact.set_peers(cluster.now, &[]);
-    cluster.write(3, &[0, 1]);
-    assert_eq!(cluster.copies(), [0, 1]);
-}
-
-#[test]
 fn the_first_write_of_a_subscription_waits_for_those_that_only_the_others_got() {
     for gap in [STEP, 3 * SECOND] {
         let mut cluster = Cluster::start(2);
