@@ -14,6 +14,7 @@ mod counters;
 mod error;
 mod events;
 mod input;
+mod instant;
 mod member;
 mod output;
 mod persist;
@@ -32,13 +33,14 @@ pub use input::{
     AlertTopics, CallError, CallId, Command, Confirmation, Ending, InboundId, Input, Now, SeenFile,
     SpecFile, TaskEdit, TaskStarted, Ticket, Unanswered,
 };
+pub use instant::Instant;
 pub use member::{Member, Placement};
 pub use output::{Done, LogLine, Output, Severity};
 pub use persist::{
     Damaged, StoreKey, TABLES, Write, WriteNumber, peer_digests, stored_boot, stored_cluster,
     stored_key, stored_member, stored_specs,
 };
-pub use stall::is_stall;
+pub use stall::StallDetector;
 pub use view::{
     Callee, ClusterView, Cut, MemberView, NextSource, PeerSync, Readiness, ReplicationView,
     SharedId, TaskRun, TaskView, TopicView,

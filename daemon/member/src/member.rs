@@ -31,6 +31,7 @@ use crate::input::{Input, Now, Ticket};
 use crate::output::{LogFields, Output, Severity};
 use crate::persist::Write;
 use crate::specs::Specs;
+use crate::stall::StallDetector;
 use calls::Calls;
 use gate::Gate;
 use membership::Membership;
@@ -49,6 +50,7 @@ use sync::Syncs;
 pub struct Member {
     config: Config,
     now: Now,
+    stalls: StallDetector,
     id: MemberId,
     gossip: Gossip,
     /// The digests that gossip currently carries.
@@ -76,10 +78,9 @@ pub struct Member {
 
 impl Member {
     pub fn handle(&mut self, now: Now, input: Input) {
-        let before = self.now.elapsed;
-        self.now = Now { elapsed: before.max(now.elapsed), ..now };
+        self.now = Now { elapsed: self.now.elapsed.max(now.elapsed), ..now };
         self.events.set_now(self.now);
-        self.sync_if_stalled(before);
+        self.sync_if_stalled();
         let now = self.now.elapsed;
         match input {
             Input::Raise(event) => self.events.raise(event),

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
+use member::StallDetector;
 use model::MemberId;
 use rpc::{Call, CompareRequest, LogPage, LogPosition};
 
@@ -85,8 +86,7 @@ impl Stall {
 #[derive(Debug, Default)]
 pub struct Contact {
     peers: BTreeMap<MemberId, PeerContact>,
-    /// The last time at which the process was known to run.
-    running: Option<Instant>,
+    pub(crate) stalls: StallDetector,
     last_tick: Option<Instant>,
     /// The number of recent ticks that were late, and the time of the last of them.
     late_ticks: u32,
@@ -143,29 +143,22 @@ impl Contact {
 
     /// Notes that the process has not stalled, even if it is so busy that the next tick is late.
     pub fn note_running(&mut self, now: Instant) {
-        if let Some(ran) = self.running.filter(|_| self.is_stalling(now)) {
-            // Tasks have had no time to deal with a long stall that has only just ended.
-            let continues =
-                |last: &Stall| last.length() >= NO_ANSWER && ran < last.times.end + HELD_UP;
-            let start = self.stall.take().filter(continues).map_or(ran, |last| last.times.start);
-            self.stall = Some(Stall { times: start..now, is_witnessed: false });
-            self.be_strict_until(now + GRACE);
-            if now.since(start) >= NO_ANSWER {
-                // Even an idle member must find out if another one has witnessed the stall.
-                self.compare_soon(now);
-            }
-            for peer in self.peers.values_mut() {
-                peer.answered = peer.answers(ran).then_some(now);
-                peer.failed = None;
-            }
+        let Some(Range { start: ran, .. }) = self.stalls.handle_run(now, Instant::START) else {
+            return;
+        };
+        // Tasks have had no time to deal with a long stall that has only just ended.
+        let continues = |last: &Stall| last.length() >= NO_ANSWER && ran < last.times.end + HELD_UP;
+        let start = self.stall.take().filter(continues).map_or(ran, |last| last.times.start);
+        self.stall = Some(Stall { times: start..now, is_witnessed: false });
+        self.be_strict_until(now + GRACE);
+        if now.since(start) >= NO_ANSWER {
+            // Even an idle member must find out if another one has witnessed the stall.
+            self.compare_soon(now);
         }
-
-        self.running = self.running.max(Some(now));
-    }
-
-    /// True if the process has stalled, and [`Contact::note_running`] has yet to notice.
-    pub(crate) fn is_stalling(&self, now: Instant) -> bool {
-        self.running.is_some_and(|ran| member::is_stall(now.since(ran)))
+        for peer in self.peers.values_mut() {
+            peer.answered = peer.answers(ran).then_some(now);
+            peer.failed = None;
+        }
     }
 
     /// The end of the last stall, or the start of the process.
@@ -226,8 +219,7 @@ impl Contact {
     /// The peers that answer comparisons. Gossip may take longer to find that they are up. A stall of this member does
     /// not count against them.
     pub(crate) fn answering(&self) -> Vec<MemberId> {
-        let answering =
-            self.peers.iter().filter(|(_, peer)| peer.answers(self.running.unwrap_or_default()));
+        let answering = self.peers.iter().filter(|(_, peer)| peer.answers(self.stalls.last_run()));
         answering.map(|(id, _)| *id).collect()
     }
 
@@ -323,7 +315,7 @@ impl Contact {
     /// has been without a network, gossip takes seconds to find the others.
     pub fn may_be_up(&self, id: MemberId) -> bool {
         self.is_cut_off()
-            || self.is_reconnecting(self.running.unwrap_or_default())
+            || self.is_reconnecting(self.stalls.last_run())
             || self.answering().contains(&id)
     }
 

@@ -175,7 +175,8 @@ impl WriteLog {
 
     pub(crate) fn page(&self, now: Instant, after: Option<LogPosition>, limit: usize) -> LogPage {
         let page = self.own.page(now, after, limit, |index| self.databases[index].dbrp.clone());
-        let resumed = if self.contact.is_stalling(now) { now } else { self.contact.resumed() };
+        let resumed =
+            if self.contact.stalls.is_overdue(now) { now } else { self.contact.resumed() };
         LogPage { uptime: now.since(Instant::START), running_for: now.since(resumed), ..page }
     }
 

@@ -62,6 +62,7 @@ impl Member {
             gossip: Gossip::new(gossip_config, roster, config.seed, nonces, now.elapsed),
             gossip_digests: Digests::default(),
             membership: Membership::new(identity, next_cluster, config.has_seeds, former_address),
+            stalls: crate::StallDetector::default(),
             view_changed: true,
             specs,
             events: Events::new(id, &config, now),

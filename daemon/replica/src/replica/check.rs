@@ -17,7 +17,7 @@ use crate::write_log::{Dbrp, Overdue, Trust, WriteLog};
 impl Replica {
     /// Decides what the task may do next, by what its member knows about writes.
     pub fn check(&mut self, now: Instant, log: &WriteLog) {
-        if log.contact.is_stalling(now) && !self.is_quiet() {
+        if log.contact.stalls.is_overdue(now) && !self.is_quiet() {
             self.cleared_until = Instant::START;
             return;
         }

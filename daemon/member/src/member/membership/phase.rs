@@ -6,13 +6,13 @@ use gossip::Roster;
 use rpc::{Call, ClusterState, Reply, RosterEntries};
 
 use super::Change;
+use crate::Instant;
 use crate::input::InboundId;
 use crate::member::calls::Purpose;
 use crate::member::{Member, Syncs};
 use crate::output::Severity::{Error, Info, Warn};
 use crate::output::{Done, Output};
 use crate::persist::WriteNumber;
-use crate::stall::is_stall;
 
 /// A member becomes ready after this time even if no sync has succeeded.
 const READY_WAIT: Duration = Duration::from_secs(10);
@@ -94,11 +94,14 @@ impl Member {
     }
 
     /// After a long stall, other members may have sent the alerts that this one is about to send.
-    pub(in crate::member) fn sync_if_stalled(&mut self, last_input: Duration) {
-        let now = self.now.elapsed;
-        let may_be_replaced = now >= last_input + self.config.delay_per_member.min(HARMLESS_STALL);
-        let is_late = |due: Duration| is_stall(now.saturating_sub(due));
-        if may_be_replaced && self.next_timeout().is_some_and(is_late) && !self.peers.is_empty() {
+    pub(in crate::member) fn sync_if_stalled(&mut self) {
+        let now = Instant::from(self.now);
+        // Finding the next timeout is too slow to do it for every input.
+        let timeout = if self.stalls.is_overdue(now) { self.next_timeout() } else { None };
+        let due = timeout.map_or(now, |timeout| Instant::START + timeout);
+        let Some(stall) = self.stalls.handle_run(now, due) else { return };
+        let harmless = self.config.delay_per_member.min(HARMLESS_STALL);
+        if stall.start + harmless <= stall.end && !self.peers.is_empty() {
             self.log(Warn, "this member was paused", &[]);
             self.sync_after_absence();
         }

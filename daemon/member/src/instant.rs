@@ -3,8 +3,9 @@
 use std::ops::{Add, Sub};
 use std::time::Duration;
 
-use member::Now;
 use model::Time;
+
+use crate::Now;
 
 /// A reading of a member's monotonic clock. All arithmetic saturates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -13,7 +14,7 @@ pub struct Instant(Duration);
 impl Instant {
     /// The start of the process.
     pub const START: Self = Self(Duration::ZERO);
-    pub(crate) const NEVER: Self = Self(Duration::MAX);
+    pub const NEVER: Self = Self(Duration::MAX);
 
     /// The time from `earlier` to this moment, or zero.
     pub fn since(self, earlier: Self) -> Duration {
@@ -21,19 +22,19 @@ impl Instant {
     }
 
     /// The moment at which the wall clock shows this time.
-    pub(crate) fn of_wall(time: Time, now: Now) -> Self {
+    pub fn of_wall(time: Time, now: Now) -> Self {
         Self(now.at(time))
     }
 
     /// The readings of both clocks at this moment, or now if it is still to come.
-    pub(crate) fn with_wall(self, now: Now) -> Now {
+    pub fn with_wall(self, now: Now) -> Now {
         let age = Self::from(now).since(self);
         let wall = now.wall.minus(model::Duration(age.as_nanos() as i64));
         Now { elapsed: self.0.min(now.elapsed), wall }
     }
 
     /// The next multiple of an interval. Tasks that poll at such moments wake their thread once.
-    pub(crate) fn next_multiple(self, interval: Duration) -> Self {
+    pub fn next_multiple(self, interval: Duration) -> Self {
         let into_interval = self.0.as_nanos() % interval.as_nanos();
         self + interval - Duration::from_nanos(into_interval as u64)
     }
