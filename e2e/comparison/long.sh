@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The long form of the comparison: all faults in clusters of several shapes, the gaps, the writers' faults and set-ups, the scenarios, then overload.
-# Takes about 70 minutes, and needs release programs and the right to create cgroups.
+# Takes about 80 minutes, and needs release programs and the right to create cgroups.
 # Prints the command that repeats each run, and keeps the logs of those that fail.
 #   long.sh PROGRAMS [SEED]
 set -uo pipefail
@@ -66,5 +66,7 @@ together "--overload limit"
 together "--overload "{writers-cut-off,starve-one,expensive}
 against_one starve-all
 against_one burst
+printf '\n== little memory\n'
+if "$(dirname "$0")/little_memory.py" --programs "$1"; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
 printf '\nall runs: %d passed, %d failed\n' "$passed" "$failed"
 [ "$failed" = 0 ]

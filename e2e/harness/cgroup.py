@@ -1,10 +1,38 @@
-"""A CPU limit for a running process, like that of a container. It needs the right to create a cgroup."""
+"""Limits of CPU and memory, like those of a container. They need the right to create a cgroup."""
 
+import os
 import pathlib
 
 ROOT = pathlib.Path('/sys/fs/cgroup')
+IS_V1 = (ROOT / 'cpu').is_dir()
 PERIOD = 100_000  # microseconds: the kernel's default
 LEAST_QUOTA = 1_000  # microseconds: the kernel accepts no less
+
+
+def groups(controller, pid):
+    """The group that a process is in, and the path for a new one."""
+    mount, name = (ROOT / controller, controller) if IS_V1 else (ROOT, '')
+    lines = [line.split(':', 2) for line in pathlib.Path('/proc/%d/cgroup' % pid).read_text().splitlines()]
+    home = mount / next(path[1:] for _, names, path in lines if name in names.split(','))
+    # In version 2, a group with processes cannot limit groups below it.
+    return home, (home if IS_V1 else mount) / ('kapacitor-%d' % pid)
+
+
+class MemoryLimit:
+    """Within a `with` block, limits the commands that begin with `prefix` to this many bytes."""
+
+    def __init__(self, bytes):
+        self.bytes = bytes
+        _, self.group = groups('memory', os.getpid())
+        self.prefix = ['sh', '-c', 'echo $$ >"$0" && exec "$@"', str(self.group / 'cgroup.procs')]
+
+    def __enter__(self):
+        self.group.mkdir()
+        (self.group / ('memory.limit_in_bytes' if IS_V1 else 'memory.max')).write_text(str(self.bytes))
+        return self
+
+    def __exit__(self, *_):
+        self.group.rmdir()
 
 
 class CpuLimit:
@@ -13,13 +41,8 @@ class CpuLimit:
     def __init__(self, process, cores):
         self.process = process
         self.quota = max(LEAST_QUOTA, round(cores * PERIOD))
-        is_v1 = (ROOT / 'cpu').is_dir()
-        mount, controller = (ROOT / 'cpu', 'cpu') if is_v1 else (ROOT, '')
-        lines = [line.split(':', 2) for line in pathlib.Path('/proc/%d/cgroup' % process.pid).read_text().splitlines()]
-        self.home = mount / next(path[1:] for _, names, path in lines if controller in names.split(','))
-        # In version 2, a group with processes cannot limit groups below it.
-        self.group = (self.home if is_v1 else mount) / ('kapacitor-%d' % process.pid)
-        self.quota_file = self.group / ('cpu.cfs_quota_us' if is_v1 else 'cpu.max')
+        self.home, self.group = groups('cpu', process.pid)
+        self.quota_file = self.group / ('cpu.cfs_quota_us' if IS_V1 else 'cpu.max')
 
     def __enter__(self):
         self.group.mkdir()

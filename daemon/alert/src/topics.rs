@@ -22,10 +22,6 @@ pub use shared::{SharedTopics, TopicReader};
 /// Maximum number of OK states per topic. Beyond it, the older half is forgotten.
 const MAX_OK_STATES: usize = 10_000;
 
-/// Maximum number of states per topic. Events with further ids are handled but not stored, and are
-/// counted by [`Topics::overflowed`].
-const MAX_STATES: usize = 1_000_000;
-
 #[derive(Clone, Copy, Debug)]
 struct Limits {
     states: usize,
@@ -127,10 +123,17 @@ impl Entry {
 impl Topics {
     /// `persist` is `[alert] persist-topics`. If it is true, a closed topic keeps its states.
     pub fn new(persist: bool) -> Self {
-        let limits = Limits { states: MAX_STATES, ok: MAX_OK_STATES };
+        let limits = Limits { states: usize::MAX, ok: MAX_OK_STATES };
         let open = BTreeMap::new();
         let closed = BTreeMap::new();
         Self { persist, limits, open, closed, overflowed: 0, forgotten: 0 }
+    }
+
+    /// Bounds the number of states per topic. Events with further ids are handled but not stored,
+    /// and are counted by [`Topics::overflowed`].
+    #[must_use]
+    pub fn within(self, states: usize) -> Self {
+        Self { limits: Limits { states, ok: MAX_OK_STATES.min(states / 8) }, ..self }
     }
 
     /// Sets the event's previous level, stores its state and counts it.
@@ -413,7 +416,7 @@ mod tests {
 
     #[test]
     fn events_of_further_ids_are_handled_but_not_remembered_by_a_full_topic() {
-        let mut topics = Topics { limits: Limits { states: 2, ok: 2 }, ..Topics::new(true) };
+        let mut topics = Topics::new(true).within(2);
         let mut remembered = |id, level| {
             let collected = topics.collect(event("t", id, level, 1));
             (collected.remembered, topics.overflowed())

@@ -21,7 +21,6 @@ pub use offers::OFFER_AFTER;
 const REPORT_AFTER: Duration = Duration::from_millis(100);
 /// Maximum number of waiting events. Further events are dropped and counted.
 pub const MAX_WAITING: usize = 200_000;
-const MAX_WAITING_BYTES: usize = 256 << 20;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
@@ -94,6 +93,7 @@ pub struct Dedup {
     timers: BTreeSet<(Duration, QueueId)>,
     done: Positions,
     backlog: Backlog,
+    max_bytes: usize,
     leaving: bool,
     outputs: VecDeque<Output>,
     counters: Counters,
@@ -124,10 +124,17 @@ impl Dedup {
             timers: BTreeSet::new(),
             done: Positions::new(MAX_DONE),
             backlog: Backlog::default(),
+            max_bytes: usize::MAX,
             leaving: false,
             outputs: VecDeque::new(),
             counters: Counters::default(),
         }
+    }
+
+    /// Bounds the size of the waiting events, and the number of positions.
+    #[must_use]
+    pub fn within(self, max_bytes: usize, positions: usize) -> Self {
+        Self { max_bytes, done: Positions::new(positions), ..self }
     }
 
     /// Restores a position saved for [`Output::Done`]. Call it before adding events.
@@ -158,7 +165,7 @@ impl Dedup {
         if known.is_some_and(|queue| queue.sending.is_some()) {
             self.report(id, from.as_slice());
         } else if is_new {
-            if self.backlog.events >= MAX_WAITING || self.backlog.bytes >= MAX_WAITING_BYTES {
+            if self.backlog.events >= MAX_WAITING || self.backlog.bytes >= self.max_bytes {
                 self.counters.overflowed += 1;
                 return false;
             }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use gossip::{Addresses, Key, KeyRing, Location};
 use model::{BootGeneration, ClusterId, MemberId, Str};
 
+use crate::Limits;
 use crate::persist::StoreKey;
 
 /// Settings, already validated by the daemon.
@@ -42,6 +43,7 @@ pub struct Config {
     pub deduplicate_inline: bool,
     /// `[alert] persist-topics`: event states survive a restart.
     pub persist_topics: bool,
+    pub limits: Limits,
     /// Seeds all randomness. In production it comes from the operating system.
     pub seed: u64,
 }
@@ -66,6 +68,7 @@ impl Config {
             delivery_timeout: Duration::from_hours(1),
             deduplicate_inline: true,
             persist_topics: true,
+            limits: Limits::within(usize::MAX),
             seed: 0,
         }
     }

@@ -106,8 +106,10 @@ impl Events {
             me,
             now,
             persist_topics: config.persist_topics,
-            topics: SharedTopics::new(Topics::new(config.persist_topics)),
-            states: States::default(),
+            topics: SharedTopics::new(
+                Topics::new(config.persist_topics).within(config.limits.topic_states),
+            ),
+            states: States::new(config.limits.ok_states),
             handlers: Handlers::default(),
             tasks: BTreeMap::new(),
             stopped_tasks: BTreeSet::new(),
@@ -308,6 +310,7 @@ impl Events {
 fn new_dedup(me: MemberId, config: &Config) -> Dedup {
     let Config { delay_per_member, redundancy, .. } = *config;
     Dedup::new(dedup::Config { me, delay_per_member, redundancy })
+        .within(config.limits.waiting_bytes, config.limits.positions)
 }
 
 fn new_delivery(config: &Config) -> Delivery {

@@ -15,6 +15,7 @@ mod error;
 mod events;
 mod input;
 mod instant;
+mod limits;
 mod member;
 mod output;
 mod persist;
@@ -34,6 +35,7 @@ pub use input::{
     SpecFile, TaskEdit, TaskStarted, Ticket, Unanswered,
 };
 pub use instant::Instant;
+pub use limits::Limits;
 pub use member::{Member, Placement};
 pub use output::{Done, LogLine, Output, Severity};
 pub use persist::{

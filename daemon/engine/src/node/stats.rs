@@ -30,7 +30,7 @@ pub(crate) const IMPORT_AGE: Duration = Duration::from_secs(24 * 3_600);
 const FIRST_REPORT_POINTS: i64 = 3;
 
 /// The memory of an alert that is on.
-const ALERT_BYTES: usize = 2 << 10;
+pub(super) const ALERT_BYTES: usize = 2 << 10;
 
 pub(super) static KIND: NodeKind = NodeKind {
     placement: Placement::Watching,

@@ -1,6 +1,6 @@
 //! The shared tables of event states: an index over the states of all topics. The texts stay in [`alert::Topics`].
 //!
-//! OK states have a separate digest, because their number is unbounded. Above [`MAX_OK`] the older ones are dropped, and
+//! OK states have a separate digest, because their number is unbounded. Above a limit the older ones are dropped, and
 //! from then on this member compares only the states that are not OK.
 //!
 //! After a restart, a member knows when an event id became OK, but not the message. Such a state is left out of the
@@ -17,13 +17,12 @@ use super::ending::ended_at;
 use super::{Effect, Events};
 use crate::persist::Record;
 
-/// Maximum number of OK states. Above it, the older half is dropped.
-const MAX_OK: usize = 200_000;
-
 #[derive(Debug, Default)]
 pub(crate) struct States {
     slots: BTreeMap<u64, Slot>,
     ok_count: usize,
+    /// Above this number of OK states, the older half is dropped.
+    max_ok: usize,
     /// The number of OK states dropped because there were too many.
     pub(crate) forgotten: u64,
     /// XOR of the hashes of the states that are not OK.
@@ -51,6 +50,10 @@ impl Slot {
 }
 
 impl States {
+    pub(super) fn new(max_ok: usize) -> Self {
+        Self { max_ok, ..Self::default() }
+    }
+
     pub(crate) fn put(&mut self, topic: &Str, id: &Str, version: StateVersion) {
         self.insert(Slot { topic: topic.clone(), id: id.clone(), version, has_texts: true });
     }
@@ -66,8 +69,8 @@ impl States {
         if let Some(old) = self.slots.insert(key, slot) {
             self.account(key, &old, -1);
         }
-        if self.ok_count > MAX_OK {
-            self.forget_ok(MAX_OK / 2);
+        if self.ok_count > self.max_ok {
+            self.forget_ok(self.max_ok / 2);
         }
     }
 
@@ -284,13 +287,15 @@ pub(crate) fn position_hash(seed: u64, position: Position) -> u64 {
 mod tests {
     use super::*;
 
+    const MAX_OK: usize = 1_000;
+
     fn at(time: i64, level: Level) -> StateVersion {
         (Position::at(model::Time(time)), level)
     }
 
     #[test]
     fn equal_states_have_equal_digests_and_ok_states_have_a_separate_one() {
-        let (mut a, mut b) = (States::default(), States::default());
+        let (mut a, mut b) = (States::new(MAX_OK), States::new(MAX_OK));
         let (t, x, y): (Str, Str, Str) = ("t".into(), "x".into(), "y".into());
         a.put(&t, &x, at(1, Level::Info));
         a.put(&t, &x, at(2, Level::Critical));
@@ -308,7 +313,7 @@ mod tests {
 
     #[test]
     fn of_ids_that_are_ok_the_newest_are_kept() {
-        let mut states = States::default();
+        let mut states = States::new(MAX_OK);
         let t: Str = "t".into();
         states.put(&t, &"bad".into(), at(0, Level::Critical));
         for n in 0..=MAX_OK {
@@ -324,7 +329,7 @@ mod tests {
 
     #[test]
     fn a_state_without_texts_is_known_but_not_synced() {
-        let mut states = States::default();
+        let mut states = States::new(MAX_OK);
         states.put_without_texts(&"t".into(), &"x".into(), at(5, Level::Ok));
         assert_eq!(states.version("t", "x"), Some(at(5, Level::Ok)));
         assert_eq!((states.ok_digest(), states.hashes_from(0, true).count()), (Some(0), 0));

@@ -13,8 +13,6 @@ use super::peers::Peer;
 
 /// Maximum number of messages queued for one peer.
 const MAX_QUEUED: usize = 100_000;
-/// Maximum size of those messages. Event bodies are shared between peers.
-const MAX_QUEUED_BYTES: usize = 256 << 20;
 /// Maximum size of a frame. A larger message is sent alone.
 const FRAME_BYTES: usize = 256 << 10;
 /// Minimum time between frames, because a call costs more than its content. The first frame is sent at once.
@@ -35,8 +33,8 @@ pub(super) struct Outbox {
 
 impl Outbox {
     /// Returns false if the outbox is full.
-    fn push(&mut self, now: Duration, message: Message) -> bool {
-        let fits = self.messages.len() < MAX_QUEUED && self.bytes < MAX_QUEUED_BYTES;
+    fn push(&mut self, now: Duration, message: Message, max_bytes: usize) -> bool {
+        let fits = self.messages.len() < MAX_QUEUED && self.bytes < max_bytes;
         if fits {
             self.bytes += message.weight();
             self.messages.push_back((now, message));
@@ -78,7 +76,8 @@ impl Outbox {
 impl Member {
     pub(super) fn queue_message(&mut self, to: MemberId, message: Message) {
         *self.counters.messages.entry(message.name()).or_default() += 1;
-        let fits = self.peers.entry(to).or_default().outbox.push(self.now.elapsed, message);
+        let outbox = &mut self.peers.entry(to).or_default().outbox;
+        let fits = outbox.push(self.now.elapsed, message, self.config.limits.waiting_bytes);
         self.counters.messages_dropped += u64::from(!fits);
     }
 
@@ -134,6 +133,7 @@ mod tests {
     use super::*;
     use crate::tests::world::event;
 
+    const BYTES: usize = 256 << 20;
     const NOW: Duration = Duration::from_secs(1);
 
     fn progress(n: usize) -> Message {
@@ -166,10 +166,10 @@ mod tests {
     fn the_first_frame_is_sent_at_once_and_the_next_one_after_a_gap() {
         let mut outbox = Outbox::default();
         assert_eq!(outbox.due(), None);
-        assert!(outbox.push(NOW, progress(0)));
+        assert!(outbox.push(NOW, progress(0), BYTES));
         assert!(outbox.due().is_some_and(|at| at <= NOW));
         assert_eq!(outbox.next_frame(NOW).len(), 1);
-        assert!(outbox.push(NOW, progress(1)) && outbox.push(NOW, progress(2)));
+        assert!(outbox.push(NOW, progress(1), BYTES) && outbox.push(NOW, progress(2), BYTES));
         assert_eq!(outbox.due(), None, "one frame at a time");
         outbox.frame_ended(NOW, true);
         assert_eq!(outbox.due(), Some(NOW + GAP));
@@ -179,9 +179,9 @@ mod tests {
     #[test]
     fn a_lost_frame_is_resent_before_newer_messages() {
         let mut outbox = Outbox::default();
-        assert!(outbox.push(NOW, progress(0)) && outbox.push(NOW, progress(1)));
+        assert!(outbox.push(NOW, progress(0), BYTES) && outbox.push(NOW, progress(1), BYTES));
         outbox.next_frame(NOW);
-        assert!(outbox.push(NOW, progress(2)));
+        assert!(outbox.push(NOW, progress(2), BYTES));
         outbox.frame_ended(NOW, false);
         assert_eq!(outbox.due(), Some(NOW + RETRY));
         assert_eq!(outbox.next_frame(NOW), [progress(0), progress(1), progress(2)]);
@@ -191,12 +191,12 @@ mod tests {
     fn the_messages_for_an_unresponsive_peer_are_limited() {
         let mut outbox = Outbox::default();
         assert_eq!(
-            (0..MAX_QUEUED + 3).filter(|n| outbox.push(NOW, progress(*n))).count(),
+            (0..MAX_QUEUED + 3).filter(|n| outbox.push(NOW, progress(*n), BYTES)).count(),
             MAX_QUEUED
         );
         drain(&mut outbox);
         let large = offer(1 << 20);
-        let count = (0..400).filter(|_| outbox.push(NOW, large.clone())).count();
+        let count = (0..400).filter(|_| outbox.push(NOW, large.clone(), BYTES)).count();
         assert!((200..=256).contains(&count), "limited by size: {count}");
         drain(&mut outbox);
         assert_eq!(outbox.bytes, 0);
@@ -206,7 +206,7 @@ mod tests {
     fn frames_have_a_size_limit_and_a_larger_message_is_sent_alone() {
         let mut outbox = Outbox::default();
         for bytes in [FRAME_BYTES * 3, 100, FRAME_BYTES / 2, FRAME_BYTES] {
-            assert!(outbox.push(NOW, offer(bytes)));
+            assert!(outbox.push(NOW, offer(bytes), BYTES));
         }
         assert_eq!(drain(&mut outbox), [1, 2, 1]);
     }

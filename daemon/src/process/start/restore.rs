@@ -108,6 +108,7 @@ fn member_config(config: &Config, addresses: Addresses) -> member::Config {
         delivery_timeout: config.alert.delivery_timeout,
         deduplicate_inline: config.alert.deduplicate_inline,
         persist_topics: config.alert.persist_topics,
+        limits: member::Limits::within(crate::system::memory::allowed()),
         seed: u64::from_ne_bytes(random()),
         ..member::Config::new(addresses)
     }

@@ -284,6 +284,11 @@ impl RunningNode for AlertNode {
         self.states.is_on_or_pending(group)
     }
 
+    /// The topics and handlers of the member need this memory.
+    fn reserved(&self) -> usize {
+        self.states.count_on_or_pending() * crate::node::stats::ALERT_BYTES
+    }
+
     fn drop_caches(&mut self) {
         self.states.drop_settled_ids();
     }

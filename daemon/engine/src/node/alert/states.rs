@@ -65,6 +65,15 @@ pub(super) struct States {
     ids: Option<Box<Groups<StatesById>>>,
 }
 
+impl Tracked {
+    fn is_on_or_pending(&self) -> bool {
+        self.slot.as_deref().is_some_and(|state| {
+            let level = state.history.level().max(state.history.published());
+            level != Level::Ok || state.pending.is_some()
+        })
+    }
+}
+
 type StatesById = FxHashMap<Str, Tracked>;
 
 codec!(States { name, groups, ids });
@@ -138,12 +147,15 @@ impl States {
     /// True if an alert of this group is on, here or in its topics, or waits for `.for()`.
     pub(super) fn is_on_or_pending(&self, group: &Group) -> bool {
         let ids = self.ids.as_ref().and_then(|ids| ids.get(group));
-        let all =
-            self.groups.get(group).into_iter().chain(ids.into_iter().flat_map(FxHashMap::values));
-        all.filter_map(|tracked| tracked.slot.as_deref()).any(|state| {
-            let level = state.history.level().max(state.history.published());
-            level != Level::Ok || state.pending.is_some()
-        })
+        let by_id = ids.into_iter().flat_map(FxHashMap::values);
+        self.groups.get(group).into_iter().chain(by_id).any(Tracked::is_on_or_pending)
+    }
+
+    pub(super) fn count_on_or_pending(&self) -> usize {
+        let by_group = self.groups.iter().map(|(_, tracked)| tracked);
+        let by_id =
+            self.ids.iter().flat_map(|groups| groups.iter()).flat_map(|(_, ids)| ids.values());
+        by_group.chain(by_id).filter(|tracked| tracked.is_on_or_pending()).count()
     }
 
     /// Drops the ids that have no state. One group can have any number of them.
