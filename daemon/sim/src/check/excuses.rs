@@ -63,16 +63,13 @@ const EXCUSES: &[Excuse] = &[
     Excuse {
         name: "not-yet-noticed",
         faults: &[LostData, LateData],
-        applies: |case, fault, world| {
-            let raised = world.observed.events.get(&case.name).and_then(|event| event.raised);
-            case.deviation == False && raised.is_some_and(|(_, by)| by == fault.host)
-        },
+        applies: is_false_at_faulty_host,
     },
     // A `deadman` counts points when they arrive, by the clock of its member. InfluxDB does not
     // know that time (changes-and-gaps.md, limits.md).
     Excuse {
         name: "deadman-by-arrival",
-        faults: &[Power, Subscriptions, Influxdb, Overflow, RepeatedData, Clock],
+        faults: &[Power, Subscriptions, Influxdb, Overflow, Upgrade, RepeatedData, Clock],
         applies: |case, _, _| &*case.name.topic == DEADMAN_TOPIC,
     },
     // Only changes of level are sent for a gap (changes-and-gaps.md).
@@ -87,11 +84,16 @@ const EXCUSES: &[Excuse] = &[
         faults: &[Influxdb],
         applies: |case, _, _| &*case.name.topic == RACK_TOPIC,
     },
-    // Without InfluxDB, no member may have all points, or the state that they led to (faults.md).
+    // Without InfluxDB, no member may have all points (faults.md).
     Excuse {
         name: "no-influxdb",
-        faults: &[Power, Overflow, Partition, Tcp, Upgrade],
-        applies: |_, _, world| !world.settings.has_influxdb(),
+        faults: &[Power, Overflow, Partition, Tcp],
+        applies: |case, fault, world| {
+            // A third member that runs the task gets the writes of both ends of a cut connection.
+            let has_witness =
+                fault.kind == Tcp && world.nodes.len() > 2 && world.settings.task_members == 0;
+            !world.settings.has_influxdb() && !has_witness && may_follow_from_lost_points(case)
+        },
     },
     // Without InfluxDB, a window that an edit replaces has to fill anew (changes-and-gaps.md).
     Excuse {
@@ -105,7 +107,10 @@ const EXCUSES: &[Excuse] = &[
     Excuse {
         name: "brief-gap",
         faults: &[Subscriptions],
-        applies: |_, fault, _| fault.to < fault.from + COLLECT_INTERVAL + IN_FLIGHT,
+        applies: |case, fault, _| {
+            fault.to < fault.from + COLLECT_INTERVAL + IN_FLIGHT
+                && may_follow_from_lost_points(case)
+        },
     },
     // A task that reads from InfluxDB assumes that it has all points before the newest of a series
     // (changes-and-gaps.md).
@@ -124,7 +129,14 @@ const EXCUSES: &[Excuse] = &[
     },
     // Points that are over ten minutes ahead of the clock are not ordered, and windows drop them
     // (limits.md).
-    Excuse { name: "points-ahead", faults: &[ClockFarBehind], applies: |_, _, _| true },
+    Excuse {
+        name: "points-ahead",
+        faults: &[ClockFarBehind],
+        applies: |case, fault, world| {
+            matches!(case.deviation, Twice | Order | Total)
+                || is_false_at_faulty_host(case, fault, world)
+        },
+    },
 ];
 
 /// Returns the name of the excuse for a case.
@@ -149,6 +161,21 @@ pub(super) fn excuse(world: &World, case: &Case) -> Option<&'static str> {
             });
             excuse.map(|excuse| excuse.name)
         }
+    }
+}
+
+fn is_false_at_faulty_host(case: &Case, fault: &Fault, world: &World) -> bool {
+    let raised = world.observed.events.get(&case.name).and_then(|event| event.raised);
+    case.deviation == False && raised.is_some_and(|(_, by)| by == fault.host)
+}
+
+/// Lost points cannot change the order of events, or make a plain threshold fire.
+fn may_follow_from_lost_points(case: &Case) -> bool {
+    let has_threshold_fired = &*case.name.topic == "errors" && case.name.level != alert::Level::Ok;
+    match case.deviation {
+        Order => false,
+        False => !has_threshold_fired,
+        _ => true,
     }
 }
 
