@@ -74,6 +74,8 @@ pub(crate) struct Stall {
     pub(crate) times: Range<Instant>,
     /// Another member ran all along, so its log says when the writes of that time came.
     pub(crate) is_witnessed: bool,
+    /// The member is short of CPU, so more stalls are likely.
+    pub(crate) is_overload: bool,
 }
 
 impl Stall {
@@ -149,7 +151,8 @@ impl Contact {
         // Tasks have had no time to deal with a long stall that has only just ended.
         let continues = |last: &Stall| last.length() >= NO_ANSWER && ran < last.times.end + HELD_UP;
         let start = self.stall.take().filter(continues).map_or(ran, |last| last.times.start);
-        self.stall = Some(Stall { times: start..now, is_witnessed: false });
+        self.stall =
+            Some(Stall { times: start..now, is_witnessed: false, is_overload: self.is_slow() });
         self.be_strict_until(now + GRACE);
         if now.since(start) >= NO_ANSWER {
             // Even an idle member must find out if another one has witnessed the stall.
@@ -197,10 +200,15 @@ impl Contact {
         MAX_WAIT.min(Call::Compare.deadline() + self.late_ticks * NO_ANSWER)
     }
 
+    /// True if the member is short of CPU.
+    fn is_slow(&self) -> bool {
+        self.late_ticks >= SLOW_TICKS
+    }
+
     /// The value of [`member::Input::Slow`]. Tell the member when it changes.
     pub fn slow_peers(&self) -> Vec<MemberId> {
         let is_comparing = self.last_tick < Some(self.writing_until);
-        let is_slow = is_comparing && self.late_ticks >= SLOW_TICKS;
+        let is_slow = is_comparing && self.is_slow();
         let is_awaited = |peer: &PeerContact| is_slow && peer.is_up && peer.failed.is_none();
         self.peers.iter().filter(|(_, peer)| is_awaited(peer)).map(|(id, _)| *id).collect()
     }

@@ -8,7 +8,6 @@ mod serve;
 mod step;
 
 use std::collections::VecDeque;
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +20,7 @@ use self::phase::{Event, Phase};
 pub use self::serve::StateOffer;
 use crate::backlog::Backlog;
 use crate::catch_up::{CatchUp, Gap, Read};
+use crate::contact::Stall;
 use crate::inbox::{Inbox, Points};
 use crate::lag::{Cause, Lag};
 use crate::search::{Ask, Response, Search};
@@ -81,7 +81,7 @@ pub struct Replica {
     /// The task's own time. It has handled the writes and timers until then, and none after.
     clock: Now,
     /// A stall after `clock`, in which nobody knows when writes came.
-    blind: Option<Range<Instant>>,
+    blind: Option<Stall>,
     /// It has run while its member was cut off, and has not compared its writes since.
     is_unconfirmed: bool,
     reported: TaskProgress,

@@ -64,6 +64,7 @@ struct Cluster {
     /// The host and the id of each event.
     raised: Vec<(usize, String)>,
     comparisons: usize,
+    gaps: Vec<Gap>,
 }
 
 fn id(n: usize) -> MemberId {
@@ -112,7 +113,15 @@ impl Cluster {
     fn starting(hosts: usize, uptime: Duration) -> Self {
         let now = Instant::START + uptime;
         let hosts = (0..hosts).map(|n| Host::starting(n, now)).collect();
-        Self { now, hosts, cut: Vec::new(), written: 0, raised: Vec::new(), comparisons: 0 }
+        Self {
+            now,
+            hosts,
+            cut: Vec::new(),
+            written: 0,
+            raised: Vec::new(),
+            comparisons: 0,
+            gaps: Vec::new(),
+        }
     }
 
     /// Makes this many writes, one per second, that reach these hosts.
@@ -200,6 +209,7 @@ impl Cluster {
                         self.raised.push((n, body.id.to_string()));
                     }
                     Output::Load => self.hosts[n].replica.handle_loaded(at(self.now), None),
+                    Output::Gap(gap) => self.gaps.push(gap),
                     Output::Copied => self.hosts[n].copies += 1,
                     Output::Tell(Input::TaskConfirmed(_, it)) => {
                         self.hosts[n].confirmations.push(it);

@@ -35,8 +35,9 @@ pub(super) struct Clients {
 
 impl Clients {
     pub(super) fn new(tls: rustls::ClientConfig) -> reqwest::Result<Self> {
-        let comparing =
-            os::with_tcp_user_timeout(http2(tls.clone()), Call::Compare.deadline()).build()?;
+        // A member that is short of CPU answers pings as late as it answers comparisons.
+        let patient = http2(tls.clone()).http2_keep_alive_timeout(replica::MAX_WAIT);
+        let comparing = os::with_tcp_user_timeout(patient, Call::Compare.deadline()).build()?;
         Ok(Self { general: http2(tls).build()?, comparing })
     }
 

@@ -90,7 +90,7 @@ impl Subject {
     fn with_redundancy(me: usize, members: usize, redundancy: usize) -> Self {
         Self {
             dedup: Dedup::new(Config { me: member(me), delay_per_member: DELAY, redundancy })
-                .within(256 << 20, crate::MAX_DONE),
+                .within(256 << 20, MAX_DONE),
             up: Up { members: (0..members).collect(), ..Up::default() },
             now: Duration::from_secs(1),
         }

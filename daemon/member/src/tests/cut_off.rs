@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::Level;
-use dedup::{Message, Offer, Progress, QueueId};
+use dedup::{Message, Progress, QueueId};
 use notify::Outcome;
 use rpc::{Frame, Header, Request};
 

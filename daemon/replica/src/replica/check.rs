@@ -1,7 +1,6 @@
 //! Decides if a task is behind, or has to wait until that is known.
 
 use std::cmp::Reverse;
-use std::ops::Range;
 
 use member::{Confirmation, Input};
 use model::Time;
@@ -9,6 +8,7 @@ use rpc::{Standing, StateRequest, WriteKind};
 
 use super::{Event, Output, Phase, Replica};
 use crate::Instant;
+use crate::contact::Stall;
 use crate::lag::Cause;
 use crate::search::{Ask, Search};
 use crate::timing::{GRACE, HELD_UP, MAX_WAIT, NO_ANSWER};
@@ -61,12 +61,12 @@ impl Replica {
         }
     }
 
-    fn blind_time(&self, log: &WriteLog) -> Option<Range<Instant>> {
+    fn blind_time(&self, log: &WriteLog) -> Option<Stall> {
         let stall = log.contact.stall.as_ref()?;
         let is_blind = Instant::from(self.clock) < stall.times.end
             && stall.length() >= NO_ANSWER
             && !(stall.is_witnessed && self.is_compared(log));
-        is_blind.then(|| stall.times.clone())
+        is_blind.then(|| stall.clone())
     }
 
     /// True if the task cannot make up for the last stall: InfluxDB has given up on the writes of

@@ -11,6 +11,7 @@ use model::{Point, Time};
 use rpc::WriteKind;
 
 use super::{Output, Phase, Replica, Stop};
+use crate::contact::Stall;
 use crate::timing::COMPARE_INTERVAL;
 use crate::{Gap, Instant};
 
@@ -61,12 +62,12 @@ impl Replica {
             self.next_timer(now).filter(|timer| self.inbox.is_empty() || self.is_trusted(*timer));
         let inputs = self.inbox.first_time().into_iter().chain(timer.map(|timer| timer.at));
         let next = inputs.fold(self.cleared_until, Instant::min);
-        if let Some(blind) = self.blind.take_if(|blind| blind.start < next) {
-            self.move_clock(blind.start, now);
-            if blind.end < self.cleared_until {
-                self.skip_to(blind.end, SnapshotOrigin::Stall, now);
+        if let Some(blind) = self.blind.take_if(|blind| blind.times.start < next) {
+            self.move_clock(blind.times.start, now);
+            if blind.times.end < self.cleared_until {
+                self.skip_stall(&blind, now);
             } else {
-                self.cleared_until = blind.start;
+                self.cleared_until = blind.times.start;
             }
             return self.advance_clock(now);
         }
@@ -88,6 +89,17 @@ impl Replica {
         let from = self.clock.wall;
         self.move_clock(end, now);
         self.state.task.skip(origin, from, self.clock.wall);
+    }
+
+    /// One stall only delays a `deadman`. Many can keep it from ever completing a count.
+    fn skip_stall(&mut self, stall: &Stall, now: Now) {
+        let from = self.clock.wall;
+        let timer = self.state.task.poll_timeout();
+        self.skip_to(stall.times.end, SnapshotOrigin::Stall, now);
+        if stall.is_overload && timer != self.state.task.poll_timeout() {
+            let why = "this member lacked the CPU to count them as they came".to_owned();
+            self.outputs.push_back(Output::Gap(Gap { from, until: self.clock.wall, why }));
+        }
     }
 
     /// Goes on without the writes that did not fit into the queue, if their turn has come.

@@ -139,3 +139,15 @@ fn a_short_stall_does_not_hide_a_long_one_just_before() {
     cluster.write_to_all(4);
     assert_eq!((cluster.sums(), cluster.raised), (vec![7; 3], vec![]));
 }
+
+#[test]
+fn stalls_that_keep_a_deadman_from_counting_are_reported_as_a_gap() {
+    for (stalls, is_reported) in [(1, false), (5, true)] {
+        let mut cluster = Cluster::start(1);
+        for _ in 0..stalls {
+            cluster.now = cluster.now + 4 * SECOND;
+            cluster.write_to_all(1);
+        }
+        assert_eq!(!cluster.gaps.is_empty(), is_reported, "{stalls} stalls");
+    }
+}
