@@ -10,6 +10,7 @@ pub(crate) mod write;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use connect::{Tls, Trust};
 use engine::Outage;
@@ -57,6 +58,8 @@ pub(crate) struct InfluxDbs {
     /// Limits concurrent batch queries per InfluxDB, so that one that hangs does not delay the others.
     queries: Mutex<BTreeMap<Str, Arc<Semaphore>>>,
     outages: Mutex<BTreeMap<Str, Outage>>,
+    /// This member is short of CPU, so a timeout says nothing about InfluxDB.
+    is_member_slow: AtomicBool,
     /// The points that each InfluxDB sends to this member, if that is known.
     subscribed: Mutex<BTreeMap<Str, BTreeSet<Source>>>,
     /// The inventory for the last task that was defined, with its time.

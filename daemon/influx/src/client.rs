@@ -116,6 +116,11 @@ impl Error {
         matches!(self, Self::Unreachable { .. } | Self::Refused { status: 502..=504, .. })
     }
 
+    /// True if InfluxDB did not answer in time.
+    pub fn is_timeout(&self) -> bool {
+        matches!(self, Self::Unreachable { text, .. } if text.contains("timed out"))
+    }
+
     /// For a partial write, the number of points that InfluxDB dropped.
     pub fn dropped(&self) -> Option<u64> {
         let Self::Refused { text, .. } = self else { return None };

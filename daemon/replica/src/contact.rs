@@ -201,7 +201,7 @@ impl Contact {
     }
 
     /// True if the member is short of CPU.
-    fn is_slow(&self) -> bool {
+    pub fn is_slow(&self) -> bool {
         self.late_ticks >= SLOW_TICKS
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use engine::Outage;
@@ -102,9 +103,15 @@ impl InfluxDbs {
         }
     }
 
+    /// Records if this member is short of CPU.
+    pub(crate) fn set_member_slow(&self, is_slow: bool) {
+        self.is_member_slow.store(is_slow, Relaxed);
+    }
+
     /// Records the result of a request.
     pub(super) fn note_answer<T>(&self, name: &Str, answer: &Result<T, Error>) {
         match answer {
+            Err(error) if error.is_timeout() && self.is_member_slow.load(Relaxed) => {}
             Err(error) if error.is_outage() => self.note(name, Some(&error.to_string())),
             _ => self.note(name, None),
         }
@@ -150,6 +157,21 @@ mod tests {
         influxdbs.note(&name, None);
         assert_eq!(ask(before), Some(("refused".to_owned(), true)));
         assert_eq!(ask(clock::now()), None);
+    }
+
+    #[test]
+    fn a_member_does_not_take_its_own_slowness_for_an_outage() {
+        for (is_slow, text, is_outage) in [
+            (false, "operation timed out", true),
+            (true, "operation timed out", false),
+            (true, "connection refused", true),
+        ] {
+            let influxdbs = InfluxDbs::default();
+            influxdbs.set_member_slow(is_slow);
+            let error = Error::Unreachable { url: String::new(), text: text.to_owned() };
+            influxdbs.note_answer::<()>(&"a".into(), &Err(error));
+            assert_eq!(influxdbs.outage(Time(0)).is_some(), is_outage, "{is_slow}, {text}");
+        }
     }
 
     #[test]

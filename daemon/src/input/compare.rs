@@ -56,6 +56,7 @@ impl Comparison {
                 Some(Ok((from, answer))) = calls.join_next() => self.end(from, answer),
             }
             self.log.compared();
+            self.influxdbs.set_member_slow(self.log.read().contact.is_slow());
             let found = self.log.read().contact.slow_peers();
             if found != slow_peers {
                 slow_peers.clone_from(&found);

@@ -134,7 +134,8 @@ impl Member {
         if is_unreachable {
             self.direct_probe(peer);
         }
-        is_foreign || is_unreachable
+        // Between members that are short of CPU, a handshake can time out.
+        is_foreign || (is_unreachable && !self.events.order.slow_peers.contains(&peer))
     }
 
     pub(super) fn probe_ended(&mut self, id: CallId, result: Result<(), Unanswered>) {

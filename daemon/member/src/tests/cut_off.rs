@@ -221,3 +221,20 @@ fn an_event_that_arrives_although_it_was_withdrawn_is_in_the_topic_again() {
     world.run(SECOND);
     assert_eq!(levels(&world)[0], Some(Level::Critical));
 }
+
+#[test]
+fn a_slow_member_keeps_its_offers_when_a_connection_fails() {
+    for n in [0, 1] {
+        let mut world = World::cluster(2);
+        world.put_handler(0, "cpu", "h", "post");
+        world.run(5 * SECOND);
+        world.input(n, Input::Slow(vec![member_id(1 - n)]));
+        world.cut.insert((n, 1 - n));
+        raise(&mut world, n, 1, Level::Critical);
+        world.run(SECOND / 3);
+        world.cut.clear();
+        raise(&mut world, n, 2, Level::Ok);
+        world.run(5 * SECOND);
+        assert_eq!(take_times(&mut world), [1, 2], "member {n}");
+    }
+}
