@@ -121,11 +121,14 @@ const EXCUSES: &[Excuse] = &[
         faults: &[Partition, Tcp],
         applies: |case, _, world| case.deviation == False && world.settings.task_members > 0,
     },
-    // A task that can read no state starts its totals over (faults.md).
+    // A task that can read no state starts its totals over. Without InfluxDB, it also sends the
+    // levels again that began while its windows were filling (faults.md).
     Excuse {
-        name: "new-totals",
+        name: "no-state",
         faults: &[Upgrade],
-        applies: |case, _, _| case.deviation == Total,
+        applies: |case, _, world| {
+            case.deviation == Total || (case.deviation == Twice && !world.settings.has_influxdb())
+        },
     },
     // Points that are over ten minutes ahead of the clock are not ordered, and windows drop them
     // (limits.md).
