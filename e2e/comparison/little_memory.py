@@ -53,10 +53,11 @@ def write(influxd, lines):
     influxd.write('\n'.join(lines), DATABASE, precision='s')
 
 
-def run_fleet(influxd, written):
+def run_fleet(influxd, written, done):
     """Notes in `written` when InfluxDB took the points of each second."""
     for second in itertools.count(int(time.time())):
-        time.sleep(max(0, second - time.time()))
+        if done.wait(max(0, second - time.time())):
+            return
         lines = []
         for n in range(second % INTERVAL, HOSTS, INTERVAL):
             lines += lines_of('web%d' % n, second, second if n == second % HOSTS else 0)
@@ -98,10 +99,12 @@ def run(options, influxd, member):
     apply = [os.path.join(options.programs, 'kapacitor'), '-url', member.url, 'apply', LIBRARY]
     subprocess.run(apply, check=True, capture_output=True)
     member.define('checks', RULE, DATABASE)
-    member.define_handler('checks', {'id': 'pager', 'kind': 'post', 'options': {'url': receiver.url}})
+    member.define_handler('checks', {'id': 'pager', 'kind': 'post', 'options': {'url': receiver.url + '/alerts'}})
     until('the member has subscribed', lambda: influxd.subscriptions(DATABASE))
     written = {}
-    threading.Thread(target=run_fleet, args=(influxd, written), daemon=True).start()
+    done = threading.Event()
+    fleet = threading.Thread(target=run_fleet, args=(influxd, written, done), daemon=True)
+    fleet.start()
     time.sleep(60)
 
     member.stop(30)
@@ -116,6 +119,8 @@ def run(options, influxd, member):
     # By then `host-down` has fired for the new hosts that it has taken.
     time.sleep(180)
     yield judge('a burst of new series', began, member, receiver, written)
+    done.set()
+    fleet.join()
 
 
 def main():
