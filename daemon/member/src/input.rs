@@ -85,7 +85,7 @@ pub enum Input {
     /// No other member answers (true), or one does again (false).
     CutOff(bool),
     /// This member is short of CPU, and these others still answer it. Empty when that has ended.
-    Slow(Vec<MemberId>),
+    Slow(BTreeMap<MemberId, Pace>),
     /// A task could not start here.
     TaskFailed(Str),
     /// This member is about to stop, so others should take over the tasks that run nowhere else.
@@ -115,6 +115,14 @@ pub enum Input {
     Stop,
     /// Due at [`crate::Member::next_timeout`].
     Tick,
+}
+
+/// Says if another member is short of CPU.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Pace {
+    #[default]
+    Normal,
+    Slow,
 }
 
 /// What is known about the events that a task raises while its member is cut off from the others.

@@ -31,8 +31,8 @@ pub use config::{Config, Identity, NewCluster, Stored};
 pub use counters::{Counters, EventCounters};
 pub use error::CommandError;
 pub use input::{
-    AlertTopics, CallError, CallId, Command, Confirmation, Ending, InboundId, Input, Now, SeenFile,
-    SpecFile, TaskEdit, TaskStarted, Ticket, Unanswered,
+    AlertTopics, CallError, CallId, Command, Confirmation, Ending, InboundId, Input, Now, Pace,
+    SeenFile, SpecFile, TaskEdit, TaskStarted, Ticket, Unanswered,
 };
 pub use instant::Instant;
 pub use limits::Limits;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use member::StallDetector;
+use member::{Pace, StallDetector};
 use model::MemberId;
 use rpc::{Call, CompareRequest, LogPage, LogPosition};
 
@@ -41,6 +41,7 @@ pub enum Clearance {
 #[derive(Debug, Default)]
 struct PeerContact {
     is_up: bool,
+    pace: Pace,
     /// How far this member has read the peer's log.
     read: Option<LogPosition>,
     /// The start of the comparison that is in progress.
@@ -206,11 +207,15 @@ impl Contact {
     }
 
     /// The value of [`member::Input::Slow`]. Tell the member when it changes.
-    pub fn slow_peers(&self) -> Vec<MemberId> {
+    pub fn slow_peers(&self) -> BTreeMap<MemberId, Pace> {
         let is_comparing = self.last_tick < Some(self.writing_until);
         let is_slow = is_comparing && self.is_slow();
         let is_awaited = |peer: &PeerContact| is_slow && peer.is_up && peer.failed.is_none();
-        self.peers.iter().filter(|(_, peer)| is_awaited(peer)).map(|(id, _)| *id).collect()
+        self.peers
+            .iter()
+            .filter(|(_, peer)| is_awaited(peer))
+            .map(|(id, peer)| (*id, peer.pace))
+            .collect()
     }
 
     /// When a peer made a page. That follows from its last one, however long this one has taken.
@@ -251,6 +256,7 @@ impl Contact {
         let made = self.made(now, id, page).max(began);
         let Some(peer) = self.peers.get_mut(&id) else { return };
         peer.made = Some((made, page.uptime));
+        peer.pace = if page.is_slow { Pace::Slow } else { Pace::Normal };
         // Slow members need their CPU for other things.
         peer.rests_until = now + now.since(began).min(GRACE);
         peer.failed = None;

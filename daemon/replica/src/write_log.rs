@@ -177,7 +177,12 @@ impl WriteLog {
         let page = self.own.page(now, after, limit, |index| self.databases[index].dbrp.clone());
         let resumed =
             if self.contact.stalls.is_overdue(now) { now } else { self.contact.resumed() };
-        LogPage { uptime: now.since(Instant::START), running_for: now.since(resumed), ..page }
+        LogPage {
+            uptime: now.since(Instant::START),
+            running_for: now.since(resumed),
+            is_slow: self.contact.is_slow(),
+            ..page
+        }
     }
 
     /// Ends a comparison; `page` is `None` if it failed. `subscribes` is true for the databases

@@ -50,6 +50,9 @@ pub struct LogPage {
     /// For how long the callee's process has run, and for how long without a stall.
     pub uptime: Duration,
     pub running_for: Duration,
+    /// True while its member is short of CPU.
+    #[serde(default)]
+    pub is_slow: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,5 +1,6 @@
 //! Compares this member's writes with those of the others. [`replica::WriteLog`] decides when, and what follows.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,7 +37,7 @@ impl Comparison {
         let mut looks = JoinSet::new();
         let mut others = Vec::new();
         let mut was_cut_off = false;
-        let mut slow_peers = Vec::new();
+        let mut slow_peers = BTreeMap::new();
         let mut was_in_doubt = false;
         loop {
             tokio::select! {

@@ -10,10 +10,10 @@ use notify::{Release, ReleaseReason, Silences};
 use rpc::TaskProgress;
 
 use super::unconfirmed::Unconfirmed;
-use crate::input::Now;
+use crate::input::{Now, Pace};
 
 /// A member that is short of CPU hears late of what the others have sent. So it leaves an event to
-/// the first member for this much longer.
+/// the first member, or to one that is not slow, for this much longer.
 const SLOW_PATIENCE: Duration = Duration::from_mins(1);
 
 /// The members that are up and the tasks they run, as far as this member knows.
@@ -25,7 +25,7 @@ pub(crate) struct DeliveryOrder {
     /// The members that run each task, sorted by id. A map for each task would take ten times the memory.
     pub(crate) tasks: BTreeMap<Str, Vec<(MemberId, TaskInstance)>>,
     /// See [`crate::Input::Slow`].
-    pub(crate) slow_peers: Vec<MemberId>,
+    pub(crate) slow_peers: BTreeMap<MemberId, Pace>,
     /// `[alert] deduplicate-inline`.
     deduplicate_inline: bool,
     /// This member sends nothing before this time.
@@ -53,7 +53,7 @@ impl DeliveryOrder {
             me,
             members: [(me, true)].into(),
             tasks: BTreeMap::new(),
-            slow_peers: Vec::new(),
+            slow_peers: BTreeMap::new(),
             deduplicate_inline,
             not_before: Duration::ZERO,
             silences: Silences::default(),
@@ -136,8 +136,13 @@ impl DeliveryOrder {
     }
 
     fn patient_until(&self, Waiting { event, since }: &Waiting) -> Duration {
-        let is_patient = !self.slow_peers.is_empty()
-            && self.order(event).first().is_some_and(|first| self.slow_peers.contains(first));
+        if self.slow_peers.is_empty() {
+            return Duration::ZERO;
+        }
+        let order = self.order(event);
+        let mut paces = order.iter().map(|member| self.slow_peers.get(member));
+        let first_answers = paces.next().flatten().is_some();
+        let is_patient = first_answers || paces.any(|pace| pace == Some(&Pace::Normal));
         if is_patient { *since + SLOW_PATIENCE } else { Duration::ZERO }
     }
 
@@ -281,15 +286,19 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_member_leaves_an_event_to_a_first_member_that_answers_but_not_for_ever() {
+    fn a_slow_member_leaves_an_event_to_the_first_or_a_faster_one_but_not_for_ever() {
         let members = order("t", (0..3).map(member_id));
         let waiting = [Waiting { event: Arc::new(event("t", "a", 1)), since: Duration::ZERO }];
-        for (me, answering, seconds) in
-            [(1, &[0, 2][..], 60), (1, &[2], 0), (1, &[], 0), (0, &[1, 2], 0)]
-        {
+        for (me, answering, pace, seconds) in [
+            (1, &[0, 2][..], Pace::Slow, 60),
+            (1, &[2], Pace::Slow, 0),
+            (1, &[], Pace::Normal, 0),
+            (0, &[1, 2], Pace::Slow, 0),
+            (0, &[1, 2], Pace::Normal, 60),
+        ] {
             let mut order = DeliveryOrder::new(members[me], true, Now::default());
             order.members = members.iter().map(|id| (*id, true)).collect();
-            order.slow_peers = answering.iter().map(|n| members[*n]).collect();
+            order.slow_peers = answering.iter().map(|n| (members[*n], pace)).collect();
             let next = order.next(waiting.iter()).expect("an event waits");
             assert_eq!(next.not_before.as_secs(), seconds, "{me}: {answering:?}");
         }

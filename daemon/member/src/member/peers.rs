@@ -12,6 +12,7 @@ use super::Member;
 use super::calls::Purpose;
 use super::frames::Outbox;
 use super::sync::{Changes, SyncStatus};
+use crate::Pace;
 
 /// A peer counts as up for this long after responding to a call, even if gossip does not hear it. UDP may be blocked.
 const RESPONSE_TTL: Duration = Duration::from_secs(12);
@@ -67,7 +68,7 @@ impl Member {
     pub(super) fn is_up(&self, id: MemberId) -> bool {
         let responded = self.peers.get(&id).and_then(|peer| peer.responded);
         self.is_active(id)
-            || self.events.order.slow_peers.contains(&id)
+            || self.events.order.slow_peers.contains_key(&id)
             || responded.is_some_and(|at| self.now.elapsed < at + RESPONSE_TTL)
     }
 
@@ -128,7 +129,7 @@ impl Member {
         }
     }
 
-    pub(super) fn set_slow(&mut self, answering: Vec<MemberId>) {
+    pub(super) fn set_slow(&mut self, answering: BTreeMap<MemberId, Pace>) {
         self.events.order.slow_peers = answering;
         self.update_delivery_order();
         self.events.cluster_changed();

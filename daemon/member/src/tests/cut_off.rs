@@ -228,7 +228,7 @@ fn a_slow_member_keeps_its_offers_when_a_connection_fails() {
         let mut world = World::cluster(2);
         world.put_handler(0, "cpu", "h", "post");
         world.run(5 * SECOND);
-        world.input(n, Input::Slow(vec![member_id(1 - n)]));
+        world.input(n, Input::Slow([(member_id(1 - n), crate::Pace::Slow)].into()));
         world.cut.insert((n, 1 - n));
         raise(&mut world, n, 1, Level::Critical);
         world.run(SECOND / 3);
