@@ -85,6 +85,13 @@ impl Inbox {
         self.overflow = Some(Overflow { after, last, until: now });
     }
 
+    /// Drops the writes that came until that time.
+    pub(crate) fn drop_until(&mut self, end: Instant) {
+        while self.first_time().is_some_and(|time| time <= end) {
+            self.pop();
+        }
+    }
+
     /// The writes that did not fit, if all before them are done.
     pub(crate) fn reached_overflow(&self) -> Option<Overflow> {
         self.overflow

@@ -19,7 +19,7 @@ use crate::system::memory::Share;
 pub(crate) const QUEUE_BYTES: usize = 8 << 20;
 
 /// A queue that has been full for this long drops points, so that its task returns to the present.
-pub(crate) const MAX_FULL: Duration = Duration::from_mins(2);
+pub(crate) const MAX_FULL: Duration = Duration::from_mins(1);
 
 /// How long a writer waits for full queues.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -124,6 +124,13 @@ impl Feed {
                 return;
             }
             drained.await;
+        }
+    }
+
+    /// Keeps the time so far from counting towards [`MAX_FULL`], for a task that reads its past.
+    pub(crate) fn extend_patience(&self, now: Duration) {
+        if let Some(since) = &mut self.queue.lock().full_since {
+            *since = now.saturating_sub(WRITE_TIMEOUT).max(*since);
         }
     }
 

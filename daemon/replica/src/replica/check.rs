@@ -25,6 +25,13 @@ impl Replica {
         self.trust = if self.fills_gaps() { log.trust(self.dbrps()) } else { Trust::FULL };
         self.blind = self.blind_time(log);
         self.inbox.sort(log);
+        if let Some(overflow) = self.inbox.overflow
+            && !self.is_quiet()
+            && self.delay(now) > MAX_WAIT
+        {
+            // The task needs a repair anyway, and these writes would keep it from the present.
+            self.inbox.drop_until(overflow.until);
+        }
         while let Some(next) =
             self.inbox.first().filter(|_| !self.is_quiet() && !self.inbox.has_begun())
             && log.known.is_before(next.fingerprint, &self.state.includes)

@@ -151,3 +151,17 @@ fn stalls_that_keep_a_deadman_from_counting_are_reported_as_a_gap() {
         assert_eq!(!cluster.gaps.is_empty(), is_reported, "{stalls} stalls");
     }
 }
+
+#[test]
+fn a_task_whose_queue_overflows_handles_its_backlog_unless_that_is_old() {
+    for (seconds, sum) in [(20, 5), (40, 4)] {
+        let mut cluster = Cluster::start(1);
+        cluster.deliver(0, 4, WriteKind::Cluster);
+        cluster.now = cluster.now + seconds * SECOND;
+        cluster.overflow(0, 5);
+        cluster.written = 5;
+        cluster.run(SECOND);
+        cluster.write_to_all(1);
+        assert_eq!((cluster.sums(), cluster.gaps.len()), (vec![sum], 1), "{seconds} s");
+    }
+}
