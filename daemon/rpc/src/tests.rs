@@ -227,6 +227,7 @@ fn answers() -> Vec<Answer> {
                 kind: WriteKind::Subscription,
                 age_ms: 20,
             }],
+            is_slow: false,
             influxdb_up_for: std::time::Duration::from_secs(90),
             uptime: std::time::Duration::from_secs(110),
             running_for: std::time::Duration::from_secs(100),
