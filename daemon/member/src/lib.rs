@@ -14,6 +14,8 @@ mod counters;
 mod error;
 mod events;
 mod input;
+mod instant;
+mod limits;
 mod member;
 mod output;
 mod persist;
@@ -30,15 +32,17 @@ pub use counters::{Counters, EventCounters};
 pub use error::CommandError;
 pub use input::{
     AlertTopics, CallError, CallId, Command, Confirmation, Ending, InboundId, Input, Now,
-    OutOfReach, SeenFile, SpecFile, TaskEdit, TaskStarted, Ticket, Unanswered,
+    OutOfReach, Pace, SeenFile, SpecFile, TaskEdit, TaskStarted, Ticket, Unanswered,
 };
+pub use instant::Instant;
+pub use limits::Limits;
 pub use member::{Member, Placement};
 pub use output::{Done, LogLine, Output, Severity};
 pub use persist::{
     Damaged, StoreKey, TABLES, Write, WriteNumber, peer_digests, stored_boot, stored_cluster,
     stored_key, stored_member, stored_specs,
 };
-pub use stall::is_stall;
+pub use stall::StallDetector;
 pub use view::{
     Callee, ClusterView, Cut, MemberView, NextSource, PeerSync, Readiness, ReplicationView,
     SharedId, TaskRun, TaskView, TopicView,

@@ -64,6 +64,7 @@ struct Cluster {
     /// The host and the id of each event.
     raised: Vec<(usize, String)>,
     comparisons: usize,
+    gaps: Vec<Gap>,
 }
 
 fn id(n: usize) -> MemberId {
@@ -112,7 +113,15 @@ impl Cluster {
     fn starting(hosts: usize, uptime: Duration) -> Self {
         let now = Instant::START + uptime;
         let hosts = (0..hosts).map(|n| Host::starting(n, now)).collect();
-        Self { now, hosts, cut: Vec::new(), written: 0, raised: Vec::new(), comparisons: 0 }
+        Self {
+            now,
+            hosts,
+            cut: Vec::new(),
+            written: 0,
+            raised: Vec::new(),
+            comparisons: 0,
+            gaps: Vec::new(),
+        }
     }
 
     /// Makes this many writes, one per second, that reach these hosts.
@@ -200,6 +209,7 @@ impl Cluster {
                         self.raised.push((n, body.id.to_string()));
                     }
                     Output::Load => self.hosts[n].replica.handle_loaded(at(self.now), None),
+                    Output::Gap(gap) => self.gaps.push(gap),
                     Output::Copied => self.hosts[n].copies += 1,
                     Output::Tell(Input::TaskConfirmed(_, it)) => {
                         self.hosts[n].confirmations.push(it);
@@ -300,20 +310,7 @@ fn a_member_that_is_behind_goes_on_when_the_complete_one_dies_or_hangs() {
 }
 
 #[test]
-fn a_task_that_has_given_up_on_a_member_copies_its_state_when_it_answers_again() {
-    let mut cluster = Cluster::start(3);
-    cluster.hosts[2].replica.stop(Stop::Remove);
-    cluster.write(1, &[1]);
-    cluster.cut = vec![(0, 1)];
-    cluster.write(15, &[0, 1]);
-    assert_eq!(cluster.sums()[..2], [18, 19]);
-    cluster.cut.clear();
-    cluster.write(2, &[0, 1]);
-    assert_eq!(cluster.sums()[..2], [21, 21]);
-}
-
-#[test]
-fn after_a_partition_the_older_state_wins_if_it_has_missed_nothing() {
+fn after_a_partition_a_task_that_has_missed_nothing_takes_no_younger_state() {
     for hosts in [2, 3] {
         let mut cluster = Cluster::start(hosts);
         let all = (0..hosts).collect::<Vec<_>>();
@@ -326,7 +323,7 @@ fn after_a_partition_the_older_state_wins_if_it_has_missed_nothing() {
         cluster.write(5, &all);
         cluster.cut.clear();
         cluster.write(3, &all);
-        assert_eq!((cluster.sums(), cluster.copies()[0]), (vec![16; hosts], 0));
+        assert_eq!((cluster.sums()[0], cluster.copies()[0]), (16, 0));
     }
 }
 

@@ -156,9 +156,7 @@ impl WriteLog {
 
     fn expire(&mut self, now: Instant) {
         self.own.expire(now, self.max_writes);
-        // Logs that cannot be read now may have these writes as late ones, which would seem missed.
-        let retention = if self.contact.is_cut_off() { 2 * RETENTION } else { RETENTION };
-        self.known.expire(now - retention, self.max_writes);
+        self.known.expire(now - RETENTION, self.max_writes);
     }
 
     /// Returns the comparisons to start. An idle member starts none.
@@ -177,8 +175,14 @@ impl WriteLog {
 
     pub(crate) fn page(&self, now: Instant, after: Option<LogPosition>, limit: usize) -> LogPage {
         let page = self.own.page(now, after, limit, |index| self.databases[index].dbrp.clone());
-        let resumed = if self.contact.is_stalling(now) { now } else { self.contact.resumed() };
-        LogPage { uptime: now.since(Instant::START), running_for: now.since(resumed), ..page }
+        let resumed =
+            if self.contact.stalls.is_overdue(now) { now } else { self.contact.resumed() };
+        LogPage {
+            uptime: now.since(Instant::START),
+            running_for: now.since(resumed),
+            is_slow: self.contact.is_slow(),
+            ..page
+        }
     }
 
     /// Ends a comparison; `page` is `None` if it failed. `subscribes` is true for the databases
@@ -234,9 +238,7 @@ impl WriteLog {
                 WriteKind::Subscription | WriteKind::Gap => subscribes || database.is_subscribed,
             };
             database.is_shared |= is_expected;
-            // A log that is read anew may have writes that came late, and are forgotten here.
-            let is_old = seen + MAX_WAIT < made;
-            if is_expected && (read > 0 || !is_old) {
+            if is_expected {
                 self.known.expect(now, write.fingerprint, seen);
             }
         }

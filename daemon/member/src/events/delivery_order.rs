@@ -10,10 +10,10 @@ use notify::{Release, ReleaseReason, Silences};
 use rpc::TaskProgress;
 
 use super::unconfirmed::Unconfirmed;
-use crate::input::Now;
+use crate::input::{Now, Pace};
 
 /// A member that is short of CPU hears late of what the others have sent. So it leaves an event to
-/// the first member for this much longer.
+/// the first member, or to one that is not slow, for this much longer.
 const SLOW_PATIENCE: Duration = Duration::from_mins(1);
 
 /// The members that are up and the tasks they run, as far as this member knows.
@@ -25,9 +25,7 @@ pub(crate) struct DeliveryOrder {
     /// The members that run each task, sorted by id. A map for each task would take ten times the memory.
     pub(crate) tasks: BTreeMap<Str, Vec<(MemberId, TaskInstance)>>,
     /// See [`crate::Input::Slow`].
-    pub(crate) slow_peers: Vec<MemberId>,
-    /// By task.
-    awaited_reports: BTreeMap<Str, Vec<AwaitedReports>>,
+    pub(crate) slow_peers: BTreeMap<MemberId, Pace>,
     /// `[alert] deduplicate-inline`.
     deduplicate_inline: bool,
     /// This member sends nothing before this time.
@@ -49,23 +47,13 @@ pub(crate) struct TaskInstance {
     pub(super) not_before: Duration,
 }
 
-/// A task has just stopped or fallen behind on `peer`. The events that it may have sent wait for its reports.
-#[derive(Debug)]
-pub(super) struct AwaitedReports {
-    pub(super) peer: MemberId,
-    pub(super) until: Duration,
-    /// True if it was sending events of the task, which it can also do from a later place in the order.
-    pub(super) was_worker: bool,
-}
-
 impl DeliveryOrder {
     pub(super) fn new(me: MemberId, deduplicate_inline: bool, now: Now) -> Self {
         Self {
             me,
             members: [(me, true)].into(),
             tasks: BTreeMap::new(),
-            slow_peers: Vec::new(),
-            awaited_reports: BTreeMap::new(),
+            slow_peers: BTreeMap::new(),
             deduplicate_inline,
             not_before: Duration::ZERO,
             silences: Silences::default(),
@@ -92,17 +80,6 @@ impl DeliveryOrder {
 
     pub(crate) fn task(&self, member: MemberId, task: &str) -> Option<TaskInstance> {
         instance_on(member, self.tasks.get(task)?)
-    }
-
-    pub(super) fn await_reports(&mut self, task: &Str, reports: AwaitedReports) {
-        self.awaited_reports.entry(task.clone()).or_default().push(reports);
-    }
-
-    pub(super) fn drop_expired_waits(&mut self) {
-        self.awaited_reports.retain(|_, awaited| {
-            awaited.retain(|it| self.now.elapsed < it.until);
-            !awaited.is_empty()
-        });
     }
 
     /// The members that are up, in the hash order of a topic.
@@ -154,23 +131,18 @@ impl DeliveryOrder {
         {
             return Duration::MAX;
         }
-        let id = &event.body.data.task;
-        let Some(task) = self.task(self.me, id) else { return self.not_before };
-        let is_ahead_of = |peer: MemberId| {
-            self.members.get(&self.me) == Some(&true)
-                && task.progress.is_ready()
-                && task.version == event.version
-                && order(&event.topic, [self.me, peer])[0] == self.me
-        };
-        let awaited = self.awaited_reports.get(id).into_iter().flatten();
-        let reported_at =
-            awaited.filter(|it| it.was_worker || !is_ahead_of(it.peer)).map(|it| it.until);
-        reported_at.fold(task.not_before.max(self.not_before), Duration::max)
+        let task = self.task(self.me, &event.body.data.task);
+        task.map_or(self.not_before, |task| task.not_before.max(self.not_before))
     }
 
     fn patient_until(&self, Waiting { event, since }: &Waiting) -> Duration {
-        let is_patient = !self.slow_peers.is_empty()
-            && self.order(event).first().is_some_and(|first| self.slow_peers.contains(first));
+        if self.slow_peers.is_empty() {
+            return Duration::ZERO;
+        }
+        let order = self.order(event);
+        let mut paces = order.iter().map(|member| self.slow_peers.get(member));
+        let first_answers = paces.next().flatten().is_some();
+        let is_patient = first_answers || paces.any(|pace| pace == Some(&Pace::Normal));
         if is_patient { *since + SLOW_PATIENCE } else { Duration::ZERO }
     }
 
@@ -304,30 +276,6 @@ mod tests {
     }
 
     #[test]
-    fn only_a_member_that_was_ahead_of_a_stopped_task_goes_on_without_its_reports() {
-        let until = Duration::from_secs(1);
-        let event = Event { version: 1, ..event("cpu", "a", 1) };
-        let hashed = order("cpu", [member_id(0), member_id(1)]);
-        for (place, is_ready, task, was_worker, waits) in [
-            (0, true, run(1, true), false, false),
-            (1, true, run(1, true), false, true),
-            (0, false, run(1, true), false, true),
-            (0, true, run(2, true), false, true),
-            (0, true, run(1, false), false, true),
-            (0, true, run(1, true), true, true),
-        ] {
-            let (me, peer) = (hashed[place], hashed[1 - place]);
-            let id = &event.body.data.task;
-            let mut order = DeliveryOrder::new(me, true, Now::default());
-            order.members.insert(me, is_ready);
-            order.put_task(me, id, task);
-            order.await_reports(id, AwaitedReports { peer, until, was_worker });
-            let case = (place, is_ready, task, was_worker);
-            assert_eq!(order.may_send_from(&event) == until, waits, "{case:?}");
-        }
-    }
-
-    #[test]
     fn a_replay_is_delivered_by_this_member_only() {
         let mut order = DeliveryOrder::new(member_id(0), true, Now::default());
         order.members.insert(member_id(1), true);
@@ -338,15 +286,19 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_member_leaves_an_event_to_a_first_member_that_answers_but_not_for_ever() {
+    fn a_slow_member_leaves_an_event_to_the_first_or_a_faster_one_but_not_for_ever() {
         let members = order("t", (0..3).map(member_id));
         let waiting = [Waiting { event: Arc::new(event("t", "a", 1)), since: Duration::ZERO }];
-        for (me, answering, seconds) in
-            [(1, &[0, 2][..], 60), (1, &[2], 0), (1, &[], 0), (0, &[1, 2], 0)]
-        {
+        for (me, answering, pace, seconds) in [
+            (1, &[0, 2][..], Pace::Slow, 60),
+            (1, &[2], Pace::Slow, 0),
+            (1, &[], Pace::Normal, 0),
+            (0, &[1, 2], Pace::Slow, 0),
+            (0, &[1, 2], Pace::Normal, 60),
+        ] {
             let mut order = DeliveryOrder::new(members[me], true, Now::default());
             order.members = members.iter().map(|id| (*id, true)).collect();
-            order.slow_peers = answering.iter().map(|n| members[*n]).collect();
+            order.slow_peers = answering.iter().map(|n| (members[*n], pace)).collect();
             let next = order.next(waiting.iter()).expect("an event waits");
             assert_eq!(next.not_before.as_secs(), seconds, "{me}: {answering:?}");
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::Level;
-use dedup::{Message, Offer, Progress, QueueId};
+use dedup::{Message, Progress, QueueId};
 use notify::Outcome;
 use rpc::{Frame, Header, Request};
 
@@ -90,22 +90,6 @@ fn undelivered_events_wait_for_the_verdict_of_their_task() {
             "{verdict:?}"
         );
     }
-}
-
-#[test]
-fn an_event_that_another_member_has_offered_is_not_withdrawn() {
-    let mut world = apart();
-    world.outcome = Outcome::Failed { retryable: true, text: "no route".into() };
-    raise(&mut world, 0, 2, Level::Ok);
-    heal(&mut world);
-    let mut event = event("cpu", "a", 2);
-    Arc::make_mut(&mut event.body).level = Level::Ok;
-    let offer = Offer { event: event.into(), handler: "h".into(), is_sending: false };
-    world.input(0, Input::Offers(member_id(1), vec![offer]));
-    world.input(0, Input::TaskConfirmed("t".into(), Confirmation::Replaced));
-    raise(&mut world, 0, 3, Level::Critical);
-    world.run(30 * SECOND);
-    assert_eq!(take_times(&mut world), [2, 3]);
 }
 
 #[test]
@@ -236,4 +220,21 @@ fn an_event_that_arrives_although_it_was_withdrawn_is_in_the_topic_again() {
     assert_eq!((take_sent(&mut world), levels(&world)[0]), (vec![(0, 2)], Some(Level::Warning)));
     world.run(SECOND);
     assert_eq!(levels(&world)[0], Some(Level::Critical));
+}
+
+#[test]
+fn a_slow_member_keeps_its_offers_when_a_connection_fails() {
+    for n in [0, 1] {
+        let mut world = World::cluster(2);
+        world.put_handler(0, "cpu", "h", "post");
+        world.run(5 * SECOND);
+        world.input(n, Input::Slow([(member_id(1 - n), crate::Pace::Slow)].into()));
+        world.cut.insert((n, 1 - n));
+        raise(&mut world, n, 1, Level::Critical);
+        world.run(SECOND / 3);
+        world.cut.clear();
+        raise(&mut world, n, 2, Level::Ok);
+        world.run(5 * SECOND);
+        assert_eq!(take_times(&mut world), [1, 2], "member {n}");
+    }
 }

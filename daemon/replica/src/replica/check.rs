@@ -1,7 +1,6 @@
 //! Decides if a task is behind, or has to wait until that is known.
 
 use std::cmp::Reverse;
-use std::ops::Range;
 
 use member::{Confirmation, Input};
 use model::Time;
@@ -9,6 +8,7 @@ use rpc::{Standing, StateRequest, WriteKind};
 
 use super::{Event, Output, Phase, Replica};
 use crate::Instant;
+use crate::contact::Stall;
 use crate::lag::Cause;
 use crate::search::{Ask, Search};
 use crate::timing::{GRACE, HELD_UP, MAX_WAIT, NO_ANSWER};
@@ -17,7 +17,7 @@ use crate::write_log::{Dbrp, Overdue, Trust, WriteLog};
 impl Replica {
     /// Decides what the task may do next, by what its member knows about writes.
     pub fn check(&mut self, now: Instant, log: &WriteLog) {
-        if log.contact.is_stalling(now) && !self.is_quiet() {
+        if log.contact.stalls.is_overdue(now) && !self.is_quiet() {
             self.cleared_until = Instant::START;
             return;
         }
@@ -25,6 +25,13 @@ impl Replica {
         self.trust = if self.fills_gaps() { log.trust(self.dbrps()) } else { Trust::FULL };
         self.blind = self.blind_time(log);
         self.inbox.sort(log);
+        if let Some(overflow) = self.inbox.overflow
+            && !self.is_quiet()
+            && self.delay(now) > MAX_WAIT
+        {
+            // The task needs a repair anyway, and these writes would keep it from the present.
+            self.inbox.drop_until(overflow.until);
+        }
         while let Some(next) =
             self.inbox.first().filter(|_| !self.is_quiet() && !self.inbox.has_begun())
             && log.known.is_before(next.fingerprint, &self.state.includes)
@@ -61,12 +68,12 @@ impl Replica {
         }
     }
 
-    fn blind_time(&self, log: &WriteLog) -> Option<Range<Instant>> {
+    fn blind_time(&self, log: &WriteLog) -> Option<Stall> {
         let stall = log.contact.stall.as_ref()?;
         let is_blind = Instant::from(self.clock) < stall.times.end
             && stall.length() >= NO_ANSWER
             && !(stall.is_witnessed && self.is_compared(log));
-        is_blind.then(|| stall.times.clone())
+        is_blind.then(|| stall.clone())
     }
 
     /// True if the task cannot make up for the last stall: InfluxDB has given up on the writes of
@@ -114,9 +121,7 @@ impl Replica {
     }
 
     fn cause(&self, now: Instant, log: &WriteLog) -> Option<Cause> {
-        let is_back = |member| log.contact.answering().contains(&member);
-        let has_returned =
-            log.contact.returned > Some(self.settled) || self.better_source.is_some_and(is_back);
+        let has_returned = log.contact.returned > Some(self.settled);
         if log.contact.has_peers() && self.has_stalled(log) {
             Some(Cause::Stall)
         } else if log.contact.has_peers() && has_returned {
@@ -141,7 +146,8 @@ impl Replica {
         let begin = if are_writes_held_up { now + HELD_UP } else { now };
         // Members start a task at different moments, so the first one may lack a write that another one has.
         let is_part_of_start = matches!(cause, Cause::MissedWrite(_))
-            && self.loaded.is_some_and(|at| now <= at + GRACE + NO_ANSWER);
+            && self.lag.is_empty()
+            && now <= self.settled + GRACE + NO_ANSWER;
         if !is_part_of_start {
             self.lag.fell_behind(now, cause.clone());
             self.outputs.push_back(Output::FellBehind(cause));
@@ -208,7 +214,7 @@ impl Replica {
         Standing {
             is_starting,
             missed: missed as u64
-                + u64::from(self.state.was_behind || self.inbox.overflow.is_some()),
+                + u64::from(self.state.missed.is_some() || self.inbox.overflow.is_some()),
             has_stalled: self.is_behind() && self.has_stalled(log),
             got_apart: Reverse(if was_cut_off { log.got_while_cut_off(self.dbrps()) } else { 0 }),
             since: if self.has_state() || self.phase.has_inherited() {

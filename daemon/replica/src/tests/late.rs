@@ -139,3 +139,29 @@ fn a_short_stall_does_not_hide_a_long_one_just_before() {
     cluster.write_to_all(4);
     assert_eq!((cluster.sums(), cluster.raised), (vec![7; 3], vec![]));
 }
+
+#[test]
+fn stalls_that_keep_a_deadman_from_counting_are_reported_as_a_gap() {
+    for (stalls, is_reported) in [(1, false), (5, true)] {
+        let mut cluster = Cluster::start(1);
+        for _ in 0..stalls {
+            cluster.now = cluster.now + 4 * SECOND;
+            cluster.write_to_all(1);
+        }
+        assert_eq!(!cluster.gaps.is_empty(), is_reported, "{stalls} stalls");
+    }
+}
+
+#[test]
+fn a_task_whose_queue_overflows_handles_its_backlog_unless_that_is_old() {
+    for (seconds, sum) in [(20, 5), (40, 4)] {
+        let mut cluster = Cluster::start(1);
+        cluster.deliver(0, 4, WriteKind::Cluster);
+        cluster.now = cluster.now + seconds * SECOND;
+        cluster.overflow(0, 5);
+        cluster.written = 5;
+        cluster.run(SECOND);
+        cluster.write_to_all(1);
+        assert_eq!((cluster.sums(), cluster.gaps.len()), (vec![sum], 1), "{seconds} s");
+    }
+}
