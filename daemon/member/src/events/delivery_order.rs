@@ -26,6 +26,9 @@ pub(crate) struct DeliveryOrder {
     pub(crate) tasks: BTreeMap<Str, Vec<(MemberId, TaskInstance)>>,
     /// See [`crate::Input::Slow`].
     pub(crate) slow_peers: BTreeMap<MemberId, Pace>,
+    /// The events until this time were left to a faster member. They stay with it, because its turn
+    /// may come just as this member recovers.
+    yielded_until: Duration,
     /// `[alert] deduplicate-inline`.
     deduplicate_inline: bool,
     /// This member sends nothing before this time.
@@ -54,12 +57,20 @@ impl DeliveryOrder {
             members: [(me, true)].into(),
             tasks: BTreeMap::new(),
             slow_peers: BTreeMap::new(),
+            yielded_until: Duration::ZERO,
             deduplicate_inline,
             not_before: Duration::ZERO,
             silences: Silences::default(),
             unconfirmed: Unconfirmed::default(),
             now,
         }
+    }
+
+    pub(crate) fn set_slow(&mut self, answering: BTreeMap<MemberId, Pace>) {
+        if answering.is_empty() && self.slow_peers.values().any(|pace| *pace == Pace::Normal) {
+            self.yielded_until = self.now.elapsed;
+        }
+        self.slow_peers = answering;
     }
 
     pub(super) fn put_task(&mut self, member: MemberId, task: &Str, instance: TaskInstance) {
@@ -136,13 +147,16 @@ impl DeliveryOrder {
     }
 
     fn patient_until(&self, Waiting { event, since }: &Waiting) -> Duration {
-        if self.slow_peers.is_empty() {
+        let is_yielded = *since < self.yielded_until;
+        if self.slow_peers.is_empty() && !is_yielded {
             return Duration::ZERO;
         }
         let order = self.order(event);
         let mut paces = order.iter().map(|member| self.slow_peers.get(member));
         let first_answers = paces.next().flatten().is_some();
-        let is_patient = first_answers || paces.any(|pace| pace == Some(&Pace::Normal));
+        let is_patient = first_answers
+            || paces.any(|pace| pace == Some(&Pace::Normal))
+            || (is_yielded && order.len() > 1 && order[0] == self.me);
         if is_patient { *since + SLOW_PATIENCE } else { Duration::ZERO }
     }
 
@@ -273,6 +287,21 @@ mod tests {
         assert_eq!(order_of("main:t:alert2", &all, &[(1, run(1, true))]), [1]);
         let replaced = order_of("main:t:alert2", &all, &[(0, run(2, true)), (1, run(1, true))]);
         assert_eq!(replaced, [1, 0], "for events raised before the task was replaced");
+    }
+
+    #[test]
+    fn a_member_that_recovers_takes_back_only_new_events() {
+        let members = order("t", (0..2).map(member_id));
+        let mut order = DeliveryOrder::new(members[0], true, Now::default());
+        order.members.insert(members[1], true);
+        order.set_slow([(members[1], Pace::Normal)].into());
+        order.now.elapsed = Duration::from_secs(10);
+        order.set_slow(BTreeMap::new());
+        for (raised, due) in [(9, 69), (11, 0)] {
+            let waiting =
+                Waiting { event: Arc::new(event("t", "a", 1)), since: Duration::from_secs(raised) };
+            assert_eq!(order.patient_until(&waiting).as_secs(), due);
+        }
     }
 
     #[test]

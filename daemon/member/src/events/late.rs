@@ -14,6 +14,7 @@ use model::Str;
 
 use super::Events;
 use super::states::ok_without_texts;
+use super::tasks::SPREAD_TIME;
 
 /// Maximum number of deliveries that are remembered.
 const MAX_DELIVERIES: usize = 10_000;
@@ -23,7 +24,8 @@ const MAX_DELIVERIES: usize = 10_000;
 pub(super) struct RecentDelivery {
     event: Arc<Event>,
     handler: Str,
-    ended: Duration,
+    /// An event that is reported after this time has arrived after this one.
+    settled: Duration,
 }
 
 impl Events {
@@ -34,17 +36,24 @@ impl Events {
         if self.recent.len() >= MAX_DELIVERIES {
             self.recent.pop_first();
         }
+        let queue = QueueId::of(event, handler);
+        // A member that has sent this event, too, may have sent the next one already.
+        let is_duplicate = self.dedup.done(queue) == event.body.position;
+        let margin = if is_duplicate { SPREAD_TIME } else { Duration::ZERO };
         let delivery = RecentDelivery {
             event: Arc::clone(event),
             handler: handler.clone(),
-            ended: self.now.elapsed,
+            settled: self.now.elapsed + margin,
         };
-        self.recent.insert(QueueId::of(event, handler), delivery);
+        self.recent.insert(queue, delivery);
     }
 
     /// A member that is in contact reports at once. So if this is news, it was sent last.
     pub(crate) fn forget_delivery_before(&mut self, progress: &Progress) {
-        if self.dedup.done(progress.queue) < progress.position {
+        let is_settled = |delivery: &RecentDelivery| delivery.settled <= self.now.elapsed;
+        if self.dedup.done(progress.queue) < progress.position
+            && self.recent.get(&progress.queue).is_some_and(is_settled)
+        {
             self.recent.remove(&progress.queue);
         }
     }
@@ -53,7 +62,8 @@ impl Events {
     /// A delivery that was overtaken is kept until the newer level is known.
     pub(crate) fn forget_deliveries_until(&mut self, time: Duration) {
         self.recent.retain(|queue, delivery| {
-            time <= delivery.ended || self.dedup.done(*queue) > delivery.event.body.position
+            time.min(self.now.elapsed) <= delivery.settled
+                || self.dedup.done(*queue) > delivery.event.body.position
         });
     }
 

@@ -14,7 +14,7 @@ use crate::output::{Output, Severity};
 
 /// A member that moves up in the delivery order sends nothing for this long. By then the others know its new place,
 /// and it has their reports of the alerts that they were sending.
-const SPREAD_TIME: Duration = Duration::from_secs(1);
+pub(super) const SPREAD_TIME: Duration = Duration::from_secs(1);
 
 impl Events {
     pub(crate) fn start_task(&mut self, task: TaskStarted) {
