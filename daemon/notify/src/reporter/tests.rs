@@ -342,7 +342,7 @@ const RACK_A: &str = r#""match": "\"rack\" == 'a'""#;
 #[test]
 fn a_fallback_takes_what_no_one_else_is_told() {
     for (matching, fields, expect) in [
-        (RACK_A, r#""notify": null"#, &[][..]),
+        (RACK_A, r#""kind": "slack""#, &[][..]),
         (RACK_A, BY_RACK, &[]),
         (r#""match": "\"rack\" == 'b'""#, BY_RACK, &["1m a1=C"]),
         (r#""match": """#, BY_RACK, &["1m a1=C"]),
