@@ -441,7 +441,8 @@ spec:
             .id('{{ .TaskName }}/{{ index .Tags "host" }}')
             .message('{{ index .Tags "host" }} {{ if eq .Level "OK" }}sends points again{{ else }}sends no points: the host or its Telegraf is down{{ end }}')
             .inhibit('host', 'host')
-            .keepFor(interval)
+            // It must outlast the alerts that it inhibits.
+            .keepFor(interval * 2)
             .expire(expire)
             .annotation('runbook', runbook)
             .topic(topic)
@@ -1156,7 +1157,7 @@ spec:
   script: |
     // Telegraf can no longer query a PostgreSQL server. Input: postgresql.
 
-    // The alert comes one to two intervals after the last point.
+    // The alert comes two to three intervals after the last point.
     var interval = 3m
 
     // The alert ends when its series has had no points for this long. 0s means never.
@@ -1179,6 +1180,8 @@ spec:
             .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "server" }}')
             .message('Telegraf on {{ index .Tags "host" }} {{ if eq .Level "OK" }}gets statistics again{{ else }}gets no statistics{{ end }} from PostgreSQL ({{ index .Tags "server" }})')
             .category('host')
+            // For a dead host, it must not begin before host-down.
+            .for(interval)
             .keepFor(interval)
             .expire(expire)
             .annotation('runbook', runbook)

@@ -9,7 +9,7 @@ tests:
   alerts:
   - alert: CRITICAL host-down/b at 15m
     message: 'b sends no points: the host or its Telegraf is down'
-  - alert: OK host-down/b at 36m
+  - alert: OK host-down/b at 39m
     message: b sends points again
 
 - name: a reboot of two minutes does not alert

@@ -6,7 +6,7 @@ tests:
   - postgresql,host=a,server=pg1,db=shop numbackends=5i every 10s for 10m
   - postgresql,host=a,server=pg1,db=shop numbackends=5i at 31m every 10s for 10m
   alerts:
-  - alert: CRITICAL postgresql-down/a:pg1 at 15m
+  - alert: CRITICAL postgresql-down/a:pg1 at 18m
     message: Telegraf on a gets no statistics from PostgreSQL (pg1)
   - OK postgresql-down/a:pg1 at 36m
 

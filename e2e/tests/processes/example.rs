@@ -40,7 +40,7 @@ fn copy_example(to: &Path) {
     let timers = format!("wait: {WAIT:?}, interval: 1s");
     for (file, old, new) in [
         // The symptom comes before its cause.
-        ("tasks/postgresql-down", "dbrps", "vars: {interval: {type: duration, value: 3s}}\ndbrps"),
+        ("tasks/postgresql-down", "dbrps", "vars: {interval: {type: duration, value: 2s}}\ndbrps"),
         ("tasks/host-down", "dbrps", "vars: {interval: {type: duration, value: 6s}}\ndbrps"),
         ("handlers/db-chat", "repeat: 4h", &timers),
         ("handlers/web-chat", "repeat: 4h", &timers),
