@@ -45,9 +45,11 @@ impl Acknowledgement {
         self.covers_level(alert.level, alert.time, alert.since, alert.level_since)
     }
 
-    /// An alert that has come back to the acknowledged level was worse meanwhile, or has got worse again.
+    /// An alert that has come back to the acknowledged level may have been worse meanwhile, unless
+    /// that level is the highest.
     fn covers_level(&self, level: Level, time: Time, since: Time, level_since: Time) -> bool {
-        let is_unchanged = level == self.level && level_since <= self.event_time;
+        let was_never_worse = level == Level::Critical || level_since <= self.event_time;
+        let is_unchanged = level == self.level && was_never_worse;
         // If the acknowledged event came from a clock that was ahead, the next alert may begin before its time.
         let is_same_alert =
             since <= self.event_time && (since <= self.at || time >= self.event_time);

@@ -303,6 +303,7 @@ fn an_alert_escalates_unless_it_is_acknowledged_or_ends_first() {
     check(after, &["0s a1=C", "1m ack a1", "2m a1=O", "3m a1=C"], &["18m a1=C"]);
     check(after, &["0s a1=W", "1m ack a1", "2m a1=C a1=W"], &["15m a1=W"]);
     check(after, &["0s a1=C", "1m ack a1", "2m a1=C", "3m a1=W"], &[]);
+    check(after, &["0s a1=C", "1m ack a1", "2m a1=W", "3m a1=C"], &[]);
     check(after, &["0s a1=W", "1m ack a1", "1h a1=C"], &["1h a1=C"]);
     check(after, &["0s a1=C", "20m ack a1", "30m a1=O"], &["15m a1=C", "30m a1=O"]);
 }
