@@ -254,9 +254,11 @@ impl Contact {
 
     pub(crate) fn succeeded(&mut self, now: Instant, id: MemberId, began: Instant, page: &LogPage) {
         let made = self.made(now, id, page).max(began);
+        let is_only_peer = self.peers.len() == 1;
         let Some(peer) = self.peers.get_mut(&id) else { return };
         peer.made = Some((made, page.uptime));
-        peer.pace = if page.is_slow { Pace::Slow } else { Pace::Normal };
+        // The only peer of a slow member is cut off again and again, which holds it up, too.
+        peer.pace = if page.is_slow || is_only_peer { Pace::Slow } else { Pace::Normal };
         // Slow members need their CPU for other things.
         peer.rests_until = now + now.since(began).min(GRACE);
         peer.failed = None;
@@ -271,7 +273,7 @@ impl Contact {
         }
         self.reconnected = Some(now);
         let has_restarted = peer.read.is_some_and(|read| read.log != page.last.log);
-        if !has_restarted || self.peers.len() > 1 {
+        if !has_restarted || !is_only_peer {
             self.returned = Some(now);
         }
     }

@@ -216,6 +216,9 @@ impl Replica {
 
     /// Queues points. Writes must come in the order of the log.
     pub fn handle_points(&mut self, points: Points) {
+        if let Phase::Behind { search, .. } = &mut self.phase {
+            search.note_write(points.write);
+        }
         self.inbox.push(points);
     }
 

@@ -10,6 +10,7 @@ use rpc::{LogPosition, Standing, StateRequest};
 use crate::Instant;
 use crate::state::State;
 use crate::timing::{COMPARE_INTERVAL, GRACE, MAX_WAIT, MIN_ROUND_PAUSE};
+use crate::write_log::Logged;
 
 /// Send `request` to the member that [`member::Member::next_source`] names, and pass the outcome to
 /// [`crate::Replica::handle_response`].
@@ -66,6 +67,13 @@ impl Search {
             pause: Duration::ZERO,
             waiting_since: None,
             failing_since: None,
+        }
+    }
+
+    /// A copy must also include the backlog that arrives before the first ask.
+    pub(crate) fn note_write(&mut self, write: Logged) {
+        if write.is_shared() && self.next.is_some() && write.arrived < self.asked_at {
+            self.needs.number = self.needs.number.max(write.number);
         }
     }
 

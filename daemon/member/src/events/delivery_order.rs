@@ -29,6 +29,8 @@ pub(crate) struct DeliveryOrder {
     /// The events until this time were left to a faster member. They stay with it, because its turn
     /// may come just as this member recovers.
     yielded_until: Duration,
+    /// By task.
+    awaited_reports: BTreeMap<Str, Vec<AwaitedReports>>,
     /// `[alert] deduplicate-inline`.
     deduplicate_inline: bool,
     /// This member sends nothing before this time.
@@ -50,6 +52,15 @@ pub(crate) struct TaskInstance {
     pub(super) not_before: Duration,
 }
 
+/// A task has just stopped or fallen behind on `peer`. The events that it may have sent wait for its reports.
+#[derive(Debug)]
+pub(super) struct AwaitedReports {
+    pub(super) peer: MemberId,
+    pub(super) until: Duration,
+    /// True if it was sending events of the task, which it can also do from a later place in the order.
+    pub(super) was_worker: bool,
+}
+
 impl DeliveryOrder {
     pub(super) fn new(me: MemberId, deduplicate_inline: bool, now: Now) -> Self {
         Self {
@@ -58,6 +69,7 @@ impl DeliveryOrder {
             tasks: BTreeMap::new(),
             slow_peers: BTreeMap::new(),
             yielded_until: Duration::ZERO,
+            awaited_reports: BTreeMap::new(),
             deduplicate_inline,
             not_before: Duration::ZERO,
             silences: Silences::default(),
@@ -91,6 +103,17 @@ impl DeliveryOrder {
 
     pub(crate) fn task(&self, member: MemberId, task: &str) -> Option<TaskInstance> {
         instance_on(member, self.tasks.get(task)?)
+    }
+
+    pub(super) fn await_reports(&mut self, task: &Str, reports: AwaitedReports) {
+        self.awaited_reports.entry(task.clone()).or_default().push(reports);
+    }
+
+    pub(super) fn drop_expired_waits(&mut self) {
+        self.awaited_reports.retain(|_, awaited| {
+            awaited.retain(|it| self.now.elapsed < it.until);
+            !awaited.is_empty()
+        });
     }
 
     /// The members that are up, in the hash order of a topic.
@@ -142,8 +165,18 @@ impl DeliveryOrder {
         {
             return Duration::MAX;
         }
-        let task = self.task(self.me, &event.body.data.task);
-        task.map_or(self.not_before, |task| task.not_before.max(self.not_before))
+        let id = &event.body.data.task;
+        let Some(task) = self.task(self.me, id) else { return self.not_before };
+        let is_ahead_of = |peer: MemberId| {
+            self.members.get(&self.me) == Some(&true)
+                && task.progress.is_ready()
+                && task.version == event.version
+                && order(&event.topic, [self.me, peer])[0] == self.me
+        };
+        let awaited = self.awaited_reports.get(id).into_iter().flatten();
+        let reported_at =
+            awaited.filter(|it| it.was_worker || !is_ahead_of(it.peer)).map(|it| it.until);
+        reported_at.fold(task.not_before.max(self.not_before), Duration::max)
     }
 
     fn patient_until(&self, Waiting { event, since }: &Waiting) -> Duration {
@@ -301,6 +334,30 @@ mod tests {
             let waiting =
                 Waiting { event: Arc::new(event("t", "a", 1)), since: Duration::from_secs(raised) };
             assert_eq!(order.patient_until(&waiting).as_secs(), due);
+        }
+    }
+
+    #[test]
+    fn only_a_member_that_was_ahead_of_a_stopped_task_goes_on_without_its_reports() {
+        let until = Duration::from_secs(1);
+        let event = Event { version: 1, ..event("cpu", "a", 1) };
+        let hashed = order("cpu", [member_id(0), member_id(1)]);
+        for (place, is_ready, task, was_worker, waits) in [
+            (0, true, run(1, true), false, false),
+            (1, true, run(1, true), false, true),
+            (0, false, run(1, true), false, true),
+            (0, true, run(2, true), false, true),
+            (0, true, run(1, false), false, true),
+            (0, true, run(1, true), true, true),
+        ] {
+            let (me, peer) = (hashed[place], hashed[1 - place]);
+            let id = &event.body.data.task;
+            let mut order = DeliveryOrder::new(me, true, Now::default());
+            order.members.insert(me, is_ready);
+            order.put_task(me, id, task);
+            order.await_reports(id, AwaitedReports { peer, until, was_worker });
+            let case = (place, is_ready, task, was_worker);
+            assert_eq!(order.may_send_from(&event) == until, waits, "{case:?}");
         }
     }
 

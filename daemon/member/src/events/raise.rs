@@ -100,6 +100,7 @@ impl Events {
     }
 
     pub(crate) fn handle_offer(&mut self, member: MemberId, offer: Offer) {
+        self.note_offer(member, &offer);
         let Offer { event, handler, is_sending } = offer;
         let from = Offerer { member, is_sending };
         let name = HandlerName { topic: event.topic.clone(), handler };

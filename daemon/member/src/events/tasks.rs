@@ -7,7 +7,7 @@ use alert::{AnonymousTopic, Event, HandlerName};
 use model::{MemberId, Str};
 use rpc::{AnnouncedTask, TaskList, TaskProgress};
 
-use super::delivery_order::TaskInstance;
+use super::delivery_order::{AwaitedReports, TaskInstance};
 use super::{Effect, Events};
 use crate::input::TaskStarted;
 use crate::output::{Output, Severity};
@@ -204,16 +204,17 @@ impl Events {
             known != listed.get(*id).map(|it| (it.version, it.progress))
         };
         let changed: BTreeSet<Str> = ids.filter(differs).cloned().collect();
+        self.order.drop_expired_waits();
+        let sent_by_peer = self.dedup.waiting().filter(|it| it.worker == Some(peer));
+        let worked_on: BTreeSet<Str> =
+            sent_by_peer.map(|it| it.event.body.data.task.clone()).collect();
         for id in &changed {
             let was_ready = self.is_ready_on(peer, id);
             self.set_task_of(peer, id, listed.remove(id));
-            if was_ready
-                && !self.is_ready_on(peer, id)
-                && let Some(own) = self.order.task(self.me, id)
-            {
-                // The peer has yet to report the last events that it has sent.
-                let not_before = self.spread_at();
-                self.order.put_task(self.me, id, TaskInstance { not_before, ..own });
+            if was_ready && !self.is_ready_on(peer, id) {
+                let until = self.now.elapsed + SPREAD_TIME;
+                let was_worker = worked_on.contains(id);
+                self.order.await_reports(id, AwaitedReports { peer, until, was_worker });
             }
         }
         self.failed.insert(peer, list.failed.into_iter().collect());

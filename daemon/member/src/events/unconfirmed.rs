@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 
 use alert::{Event, Position};
-use dedup::PendingEvent;
-use model::Str;
+use dedup::{Offer, PendingEvent};
+use model::{MemberId, Str};
 use notify::{DeliveryRecord, DeliveryState};
 use rpc::{RowKey, TopicState};
 
@@ -35,6 +35,8 @@ struct Span {
     last: Position,
     /// The state of the id before them.
     replaced: Option<TopicState>,
+    /// Those that other members have offered, by position and handler. They outlast a withdrawal.
+    offers: BTreeMap<(Position, Str), (MemberId, Offer)>,
 }
 
 impl Unconfirmed {
@@ -98,9 +100,21 @@ impl Events {
         let key = row_key(&event.topic, &event.body.id);
         let replaced = self.state_row(key);
         let (topic, id) = (event.topic.clone(), event.body.id.clone());
-        let new = Span { topic, id, first: position, last: position, replaced };
+        let new =
+            Span { topic, id, first: position, last: position, replaced, offers: BTreeMap::new() };
         let ids = self.order.unconfirmed.tasks.entry(task.clone()).or_default();
         ids.entry(key).or_insert(new).last = position;
+    }
+
+    /// Keeps the offer of an event that is unconfirmed here, because it will not be repeated.
+    pub(super) fn note_offer(&mut self, from: MemberId, offer: &Offer) {
+        let Offer { event, handler, .. } = offer;
+        let position = event.body.position;
+        let ids = self.order.unconfirmed.tasks.get_mut(&event.body.data.task);
+        let span = ids.and_then(|ids| ids.get_mut(&row_key(&event.topic, &event.body.id)));
+        if let Some(span) = span.filter(|span| (span.first..=span.last).contains(&position)) {
+            span.offers.insert((position, handler.clone()), (from, offer.clone()));
+        }
     }
 
     /// An event that a receiver has got cannot be withdrawn.
@@ -151,7 +165,7 @@ impl Events {
             );
         }
         let spans = self.order.unconfirmed.tasks.remove(task).unwrap_or_default().into_values();
-        for Span { topic, id, first, last, replaced } in spans {
+        for Span { topic, id, first, last, replaced, offers } in spans {
             let record = Record::Withdrawn(topic.clone(), id.clone(), (first, last));
             self.effects.push_back(Effect::Write(record));
             if self.states.position(&topic, &id) == last {
@@ -159,6 +173,9 @@ impl Events {
                 if let Some(state) = replaced {
                     self.merge_state(state);
                 }
+            }
+            for (from, offer) in offers.into_values() {
+                self.handle_offer(from, offer);
             }
         }
         // Messages of groups have waited for this.

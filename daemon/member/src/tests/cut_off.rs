@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::Level;
-use dedup::{Message, Progress, QueueId};
+use dedup::{Message, Offer, Progress, QueueId};
 use notify::Outcome;
 use rpc::{Frame, Header, Request};
 
@@ -90,6 +90,22 @@ fn undelivered_events_wait_for_the_verdict_of_their_task() {
             "{verdict:?}"
         );
     }
+}
+
+#[test]
+fn an_event_that_another_member_has_offered_is_not_withdrawn() {
+    let mut world = apart();
+    world.outcome = Outcome::Failed { retryable: true, text: "no route".into() };
+    raise(&mut world, 0, 2, Level::Ok);
+    heal(&mut world);
+    let mut event = event("cpu", "a", 2);
+    Arc::make_mut(&mut event.body).level = Level::Ok;
+    let offer = Offer { event: event.into(), handler: "h".into(), is_sending: false };
+    world.input(0, Input::Offers(member_id(1), vec![offer]));
+    world.input(0, Input::TaskConfirmed("t".into(), Confirmation::Replaced));
+    raise(&mut world, 0, 3, Level::Critical);
+    world.run(30 * SECOND);
+    assert_eq!(take_times(&mut world), [2, 3]);
 }
 
 #[test]

@@ -110,7 +110,8 @@ impl Replica {
     /// Takes the state that another member had after it was `asked`.
     ///
     /// The writes that its source has gone on without are dropped, because they are older than the
-    /// copy.
+    /// copy. A source that has restarted may also include writes that its log lacks, but it has
+    /// settled all those that the search `needs`.
     fn adopt(&mut self, mut state: State, asked: Now, needs: LogPosition, log: &WriteLog) -> Phase {
         let asked_at = Instant::from(asked);
         state.task.keep_dropped(&mut self.state.task);

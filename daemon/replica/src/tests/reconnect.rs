@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use member::Confirmation::{Confirmed, Pending, Replaced};
+use rpc::WriteKind;
 
-use super::{Cluster, SECOND, at, spec};
-use crate::{Replica, Slice, State, Stop, TaskSpec};
+use super::{Cluster, Host, SECOND, STEP, at, spec};
+use crate::{Replica, Slice, State, Stop, TaskSpec, WriteLog};
 
 /// Host 0 has missed five writes, and now reaches only host 1, which does not run the task.
 fn partly_reconnected() -> Cluster {
@@ -84,5 +85,30 @@ fn the_events_from_the_history_of_a_stand_in_can_be_withdrawn() {
         cluster.cut.clear();
         cluster.write(2, &[0, 1]);
         assert_eq!(cluster.hosts[0].confirmations, [Pending, Replaced]);
+    }
+}
+
+#[test]
+fn a_backlog_from_before_the_restart_of_the_source_is_not_handled_again() {
+    for (is_paused, backlog_after) in [(true, 0), (true, 2), (false, 0), (false, 2)] {
+        let mut cluster = Cluster::start(3);
+        cluster.hosts[0].is_paused = is_paused;
+        cluster.cut = vec![(0, 1), (0, 2)];
+        cluster.write(30, &[1, 2]);
+        cluster.hosts[2] = Host { log: WriteLog::new(10), ..Host::starting(2, cluster.now) };
+        cluster.write(3, &[1, 2]);
+        cluster.hosts[1].is_dead = true;
+
+        cluster.hosts[0].is_paused = false;
+        cluster.cut.clear();
+        cluster.raised.clear();
+        cluster.run(backlog_after * STEP);
+        for number in 4..=cluster.written {
+            cluster.deliver(0, number, WriteKind::Cluster);
+        }
+        cluster.write(5, &[0, 2]);
+        let case = format!("paused: {is_paused}, backlog after {backlog_after} steps");
+        assert_eq!(cluster.sums(), [cluster.written; 2], "{case}");
+        assert_eq!(cluster.raised, [], "{case}");
     }
 }
