@@ -109,8 +109,8 @@ def run(options, influxd, member):
 
     member.stop(30)
     time.sleep(options.stop)
-    began = time.time()
     member.run()
+    began = time.time()
     time.sleep(60)
     yield judge('after a stop of %d s' % options.stop, began, member, receiver, written)
 
