@@ -84,11 +84,6 @@ impl Lag {
         self.falls = Some(Box::new(Falls { episodes, last: now, cause }));
     }
 
-    /// True if the task has never fallen behind.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.falls.is_none()
-    }
-
     pub(crate) fn copied(&mut self, now: Instant) {
         self.copy_pause = (2 * self.copy_pause).clamp(GRACE, MAX_COPY_PAUSE);
         self.copy_after = now + self.copy_pause;

@@ -82,6 +82,8 @@ pub struct Replica {
     clock: Now,
     /// A stall after `clock`, in which nobody knows when writes came.
     blind: Option<Stall>,
+    /// When it went on without a copy at its start.
+    loaded: Option<Instant>,
     /// It has run while its member was cut off, and has not compared its writes since.
     is_unconfirmed: bool,
     reported: TaskProgress,
@@ -132,6 +134,7 @@ impl Replica {
             probe_requested: Instant::START,
             blind: None,
             clock: now,
+            loaded: None,
             is_unconfirmed: false,
             reported: TaskProgress::READY,
             lag: Lag::default(),
@@ -276,6 +279,7 @@ impl Replica {
             if let Some(state) = stored {
                 self.state = state;
             }
+            self.loaded = Some(now.into());
             self.transition(Event::Loaded(now));
         }
     }

@@ -146,8 +146,7 @@ impl Replica {
         let begin = if are_writes_held_up { now + HELD_UP } else { now };
         // Members start a task at different moments, so the first one may lack a write that another one has.
         let is_part_of_start = matches!(cause, Cause::MissedWrite(_))
-            && self.lag.is_empty()
-            && now <= self.settled + GRACE + NO_ANSWER;
+            && self.loaded.is_some_and(|at| now <= at + GRACE + NO_ANSWER);
         if !is_part_of_start {
             self.lag.fell_behind(now, cause.clone());
             self.outputs.push_back(Output::FellBehind(cause));

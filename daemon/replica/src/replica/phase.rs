@@ -82,8 +82,11 @@ impl Replica {
                 self.outputs.push_back(Output::Load);
                 Loading
             }
-            (Starting { has_inherited: true, .. }, Event::NoCopy(now, _))
-            | (Loading, Event::Loaded(now)) => self.go_on(now),
+            (Starting { has_inherited: true, .. }, Event::NoCopy(now, _)) => {
+                self.loaded = Some(now.into());
+                self.go_on(now)
+            }
+            (Loading, Event::Loaded(now)) => self.go_on(now),
             (CatchingUp(phase), Event::CaughtUp) => self.run_from(phase.settled),
             (Running, Event::FellBehind(now, cause, log)) => self.fall_behind(now, cause, log),
             (&Behind { gap_began, .. }, Event::NoCopy(now, log)) => {
