@@ -21,7 +21,8 @@ tests:
 - name: a full disk that becomes read-only does not recover
   points:
   - disk,host=a,mode=rw,path=/ used_percent=100,free=0i every 10s for 6m
-  - disk,host=a,mode=ro,path=/ used_percent=100,free=0i at 6m every 10s for 10m
+  - disk,host=a,mode=ro,path=/ used_percent=100,free=0i at 6m every 1m for 2h
+  - disk,host=b,mode=rw,path=/ used_percent=50,free=1i every 1m for 2h
   alerts:
   - CRITICAL disk-full/a:/ at 5m
 

@@ -26,6 +26,8 @@ pub struct GroupedAlert {
     pub event: Arc<Event>,
     /// True if it came and went before any message could report it.
     pub was_missed: bool,
+    /// True if it is OK only for this handler, whose `match` no longer takes it.
+    pub has_left: bool,
     /// Who has acknowledged it.
     pub acknowledged_by: Option<Str>,
 }
@@ -45,11 +47,16 @@ impl AlertGroup {
         if !key.is_empty() {
             let _ = write!(text, " for {}", Self::describe_key(key));
         }
-        let verb = if ended == 1 { "has" } else { "have" };
+        let change = match (self.alerts.iter().any(|alert| alert.has_left), ended) {
+            (false, 1) => "has ended",
+            (false, _) => "have ended",
+            (true, 1) => "no longer belongs here",
+            (true, _) => "no longer belong here",
+        };
         Some(match (firing, ended) {
             (_, 0) => text,
-            (0, _) => format!("{text} {verb} ended"),
-            _ => format!("{text} ({ended} more {verb} ended)"),
+            (0, _) => format!("{text} {change}"),
+            _ => format!("{text} ({ended} more {change})"),
         })
     }
 

@@ -41,7 +41,9 @@ pub struct HandlerSpec {
 }
 
 /// Identifies a handler. Inline handlers belong to the anonymous topic of their node.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize,
+)]
 pub struct HandlerName {
     pub topic: Str,
     /// The handler's id within the topic.

@@ -22,13 +22,15 @@ pub enum AlertState {
     Silenced,
     /// It waits because of `.for()`.
     Pending,
+    /// It began while another alert inhibited it, so it is in no topic.
+    Inhibited,
     /// It has recovered in the last day.
     Recovered,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct AlertList {
-    /// The worst and newest first. Pending alerts come last.
+    /// The worst and newest first. Pending and inhibited alerts come last.
     pub alerts: Vec<Alert>,
     /// True if alerts may be missing, because there are too many or a member did not respond.
     pub incomplete: bool,
@@ -46,7 +48,7 @@ pub struct Alert {
     pub topic: Str,
     pub task: Str,
     pub tags: BTreeMap<Str, Str>,
-    /// Empty for a pending alert.
+    /// Empty for a pending or inhibited alert.
     pub message: Str,
     /// When a pending alert fires at the earliest.
     pub due: Option<String>,
@@ -64,8 +66,19 @@ pub struct NewSilence {
 }
 
 impl AlertState {
-    pub const ALL: [Self; 5] =
-        [Self::Firing, Self::Acknowledged, Self::Silenced, Self::Pending, Self::Recovered];
+    pub const ALL: [Self; 6] = [
+        Self::Firing,
+        Self::Acknowledged,
+        Self::Silenced,
+        Self::Pending,
+        Self::Inhibited,
+        Self::Recovered,
+    ];
+
+    /// True if only its task knows such an alert.
+    pub fn is_held(self) -> bool {
+        matches!(self, Self::Pending | Self::Inhibited)
+    }
 
     pub fn name(self) -> &'static str {
         match self {
@@ -73,6 +86,7 @@ impl AlertState {
             Self::Acknowledged => "acknowledged",
             Self::Silenced => "silenced",
             Self::Pending => "pending",
+            Self::Inhibited => "inhibited",
             Self::Recovered => "recovered",
         }
     }

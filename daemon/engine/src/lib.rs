@@ -47,7 +47,7 @@ pub use effect::{
 pub use graph::Sending;
 pub use inhibit::{Inhibitor, Inhibitors};
 pub use node::Edge;
-pub use node::alert::{AlertOutline, JudgedField, JudgedValues, PendingAlert};
+pub use node::alert::{AlertOutline, HeldAlert, Hold, JudgedField, JudgedValues};
 pub use node::deadman::DeadmanTexts;
 pub use node::query::{PastQueries, UserQuery};
 pub use order::DEFAULT_LATENESS;

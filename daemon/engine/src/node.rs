@@ -439,8 +439,8 @@ pub(crate) trait RunningNode: Send {
         None
     }
 
-    /// For `alert`: the alerts that wait because of `.for()`.
-    fn pending_alerts(&self, _now: Time) -> Vec<alert::PendingAlert> {
+    /// For `alert`: the alerts that are pending or inhibited.
+    fn held_alerts(&self, _now: Time) -> Vec<alert::HeldAlert> {
         Vec::new()
     }
 

@@ -88,6 +88,10 @@ impl Reporter {
     /// Follows a change of a topic's handlers. If this returns true, observe all alerts that are on in the topic again.
     pub fn set_handlers(&mut self, now: Time, handlers: &Handlers, topic: &Str) -> bool {
         self.deleted.retain(|name, _| handlers.get(name).is_none());
+        if handlers.iter().any(|handler| handler.action().targets().contains(&&**topic)) {
+            // The fallback of another topic may rely on these handlers.
+            self.reconsider(now);
+        }
         let mut old = self.handlers.remove(topic).unwrap_or_default();
         let mut new = BTreeMap::new();
         for handler in handlers.of_topic(topic).filter(|handler| handler.policy().is_some()) {
@@ -136,8 +140,25 @@ impl Reporter {
 
     /// True if it is up to this handler to report an alert in this state.
     pub fn is_for(&self, facts: &Facts<'_>, name: &HandlerName, event: &Event) -> bool {
-        let is_taken = self.policy(name).and_then(|policy| taken(facts, policy, event)).is_some();
+        let is_taken =
+            self.policy(name).and_then(|policy| taken(facts, policy, event, &[])).is_some();
         self.matches(name, event) && (!is_taken || self.has_reported(name, event))
+    }
+
+    /// A receiver has refused an alert, or its handler has given up. So fallbacks no longer leave
+    /// the alert to that handler.
+    pub fn handle_failure(&mut self, now: Time, handler: &HandlerName, id: &Str) {
+        let is_fallback =
+            |tracked: &&Tracked| tracked.handler.policy().is_some_and(|policy| policy.is_fallback);
+        let fallbacks = self.handlers.values().flat_map(BTreeMap::values).filter(is_fallback);
+        for key in fallbacks.filter_map(|fallback| fallback.group_of.get(id)) {
+            let group = self.groups.get_mut(key).expect("a candidate keeps its group");
+            let candidate = group.candidates.get_mut(id).expect("the group has its candidates");
+            if !candidate.failed.contains(handler) {
+                candidate.failed.push(handler.clone());
+                group.wake_by(now, *key, &mut self.timers);
+            }
+        }
     }
 
     /// Call this when [`Inhibitions::observe`] returns true.
@@ -356,7 +377,8 @@ impl Reporter {
         let known = self.groups.get_mut(&key).and_then(|it| it.candidates.get_mut(&event.body.id));
         if let Some(known) = known
             && known.is_repeated_by(event)
-            && taken(facts, policy, &known.event) == taken(facts, policy, event)
+            && taken(facts, policy, &known.event, &known.failed)
+                == taken(facts, policy, event, &known.failed)
         {
             known.event = Arc::clone(event);
             return;

@@ -1,8 +1,9 @@
 //! Finds the handlers that should send an event to their receivers.
 
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use alert::{Body, Event, Level};
+use alert::{Body, Event, HandlerName, Level};
 use model::{Str, Time};
 
 use crate::handlers::carried_by;
@@ -52,18 +53,38 @@ pub fn is_unrouted(handlers: &Handlers, event: &Event) -> bool {
         && !all.any(|handler| handler.takes(event))
 }
 
-/// A handler that tells someone of an alert now, so that a fallback need not.
+/// A handler that tells someone of an alert now, so that a fallback need not. It may be in a topic
+/// to which the alert is published. The `failed` handlers have given up on the alert.
 pub(crate) fn responsible_for<'a>(
     handlers: &'a Handlers,
     event: &Event,
+    failed: &[HandlerName],
     now: Time,
 ) -> Option<&'a Arc<Handler>> {
-    let sends_now =
-        |policy: &Policy| !policy.is_fallback && policy.after.is_none() && policy.is_on_duty(now);
-    handlers.of_topic(&event.topic).find(|handler| {
-        handler.has_match()
+    let is_route = |handler: &&Arc<Handler>| {
+        handler.has_match() && handler.policy().is_none_or(|policy| !policy.is_fallback)
+    };
+    let sends_now = |policy: &Policy| policy.after.is_none() && policy.is_on_duty(now);
+    let tells_someone = |handler: &Handler| {
+        !handler.action().is_internal()
             && handler.action().kind.name != "log"
-            && handler.takes(event)
             && handler.policy().is_none_or(sends_now)
-    })
+            && !failed.contains(&handler.name())
+    };
+    let mut open: VecDeque<_> = handlers.of_topic(&event.topic).filter(is_route).collect();
+    let mut visited = BTreeSet::from([&*event.topic]);
+    while let Some(handler) = open.pop_front() {
+        if !handler.takes(event) {
+            continue;
+        }
+        if tells_someone(handler) {
+            return Some(handler);
+        }
+        for topic in handler.action().targets() {
+            if visited.insert(topic) {
+                open.extend(handlers.of_topic(topic));
+            }
+        }
+    }
+    None
 }

@@ -41,6 +41,8 @@ pub enum InvalidSelector {
     Repeated(String),
     #[error("invalid tag {0:?}: expected NAME=PATTERN")]
     Tag(String),
+    #[error("invalid tag {0:?}: there is no !=; write NAME=PATTERN, with * and ?")]
+    Negated(String),
     #[error("unknown alert level '{0}': expected OK, INFO, WARNING or CRITICAL")]
     Level(String),
     #[error("{0} is longer than {MAX_PATTERN} bytes")]
@@ -76,6 +78,9 @@ impl Selector {
                 "tag" => {
                     let invalid = || InvalidSelector::Tag(value.to_owned());
                     let (tag, pattern) = value.split_once('=').ok_or_else(invalid)?;
+                    if tag.ends_with('!') {
+                        return Err(InvalidSelector::Negated(value.to_owned()));
+                    }
                     let part = selector.tags.entry(tag.to_owned()).or_default();
                     set_once(part, &format!("tag {tag:?}"), pattern)?;
                 }
@@ -122,6 +127,17 @@ impl Selector {
         [&self.topic, &self.task, &self.alert].into_iter().all(is_wild)
             && self.tags.iter().all(|(name, pattern)| name == ALERT_NAME && is_wild(pattern))
             && self.level.is_none_or(|level| level == Level::Critical)
+    }
+
+    /// Like [`Self::matches_all`], at a site whose alerts are all in these topics.
+    pub fn matches_all_in<'a>(&self, topics: impl IntoIterator<Item = &'a str>) -> bool {
+        let mut steps = MAX_STEPS;
+        let mut topics = topics.into_iter().peekable();
+        if topics.peek().is_some() && topics.all(|topic| fits(&self.topic, topic, &mut steps)) {
+            Self { topic: String::new(), ..self.clone() }.matches_all()
+        } else {
+            self.matches_all()
+        }
     }
 
     /// Returns a test for the alerts that it matches. All calls share one limit on their work.
@@ -218,6 +234,7 @@ mod tests {
             ("alert=", "alert has no value; use * to match any value"),
             ("tag=host=", "tag \"host\" has no value"),
             ("tag=host", "invalid tag \"host\": expected NAME=PATTERN"),
+            ("tag=host!=a", "invalid tag \"host!=a\": there is no !="),
             ("task=a&task=b", "task is given twice"),
             ("tag=host=a&tag=host=b", "tag \"host\" is given twice"),
             ("level=bad", "unknown alert level 'bad': expected OK,"),
@@ -240,6 +257,19 @@ mod tests {
             ("alert=??", false),
         ] {
             assert_eq!(parse(query).expect(query).matches_all(), expect, "{query}");
+        }
+    }
+
+    #[test]
+    fn the_only_topic_has_all_alerts() {
+        for (query, topics, expect) in [
+            ("topic=alerts", &["alerts"][..], true),
+            ("topic=alerts", &["alerts", "db"], false),
+            ("topic=alerts", &[], false),
+            ("topic=alerts&task=cpu", &["alerts"], false),
+        ] {
+            let selector = parse(query).expect(query);
+            assert_eq!(selector.matches_all_in(topics.iter().copied()), expect, "{query}");
         }
     }
 

@@ -68,11 +68,6 @@ impl Silence {
         Ok(())
     }
 
-    /// True if it is active, and matches all alerts.
-    pub fn mutes_all(&self, now: Time) -> bool {
-        self.selector.matches_all() && self.is_active(now)
-    }
-
     /// True from its beginning until its end, within its periods.
     pub fn is_active(&self, now: Time) -> bool {
         self.active_until(now).is_some()

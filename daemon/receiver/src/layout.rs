@@ -260,7 +260,7 @@ mod tests {
             let body =
                 Body { id: format!("ping/{n}").into(), message: text.into(), ..sample::body() };
             let event = Arc::new(Event::new("t".into(), Arc::new(body)));
-            GroupedAlert { event, was_missed: false, acknowledged_by: None }
+            GroupedAlert { event, was_missed: false, has_left: false, acknowledged_by: None }
         };
         let key = Some(sample::body().data.tags);
         let group =

@@ -63,6 +63,7 @@ async fn attempt(app: &App, handler: &Handler, level: Level, text: String) -> Op
         let alert = GroupedAlert {
             event: Arc::new(event.clone()),
             was_missed: false,
+            has_left: false,
             acknowledged_by: None,
         };
         event.group = Some(Arc::new(AlertGroup { alerts: vec![alert], ..AlertGroup::default() }));

@@ -18,6 +18,7 @@ use crate::app::App;
 use crate::influxdb::write::WriteStatus;
 use crate::input::feed::Feed;
 use crate::input::udp::UdpCounts;
+use crate::status::alerts::selects_all;
 use crate::status::problems::Problems;
 use crate::system::{clock, cpu, memory};
 use crate::tasks::workers::RunningTask;
@@ -188,7 +189,7 @@ async fn alerts(out: &mut Families, app: &App, counters: &Counters) -> ApiResult
     out.gauge("kapacitor_alert_handlers", "Topic handlers of the cluster.").value(handlers);
     let look = |member: &Member| {
         let active = || member.silences().filter(|silence| silence.is_active(clock::now()));
-        let of_all = active().filter(|silence| silence.selector.matches_all()).count();
+        let of_all = active().filter(|silence| selects_all(member, &silence.selector)).count();
         [("all", of_all), ("some", active().count().saturating_sub(of_all))]
     };
     let silences = app.member.look(look).await?;

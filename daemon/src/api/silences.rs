@@ -14,7 +14,7 @@ use super::request::read;
 use super::response::{ApiError, ApiResult, no_content, ok};
 use crate::access::auth::permissions::{Caller, Needs};
 use crate::app::App;
-use crate::status::alerts::AlertSnapshot;
+use crate::status::alerts::{AlertSnapshot, selects_all};
 use crate::system::clock;
 
 /// Silences share their room with tasks and handlers, and by default anyone may create them.
@@ -56,7 +56,9 @@ pub(crate) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> Api
     silence.author = caller.author_claiming(&silence.author);
     silence.validate().map_err(ApiError::bad)?;
     let is_long = silence.end > clock::now().plus(MAX_ANONYMOUS_MUTING);
-    if silence.selector.matches_all() && is_long && caller.name().is_empty() {
+    let selector = silence.selector.clone();
+    let mutes_all = app.member.look(move |member| selects_all(member, &selector)).await?;
+    if mutes_all && is_long && caller.name().is_empty() {
         require(app, caller, Needs::Api).map_err(|denied| {
             let text = format!("a silence of all alerts for more than a day: {}", denied.text);
             ApiError::new(denied.status, text)

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use alert::{AnonymousTopic, CurrentAlert, Level, Source};
 use client::alerts::AlertState;
+use engine::{HeldAlert, Hold};
 use member::Member;
 use model::{Duration, Str, Time};
 use notify::{Acknowledgements, Selector, Silence};
@@ -13,7 +14,6 @@ use notify::{Acknowledgements, Selector, Silence};
 use crate::app::App;
 use crate::cluster::member_handle::Gone;
 use crate::system::clock;
-use crate::tasks::live_alerts::as_current;
 
 /// Maximum number of alerts that are read, highest level first.
 const MAX_ALERTS: usize = 50_000;
@@ -36,8 +36,7 @@ pub(crate) struct AlertSnapshot {
     pub(crate) now: Time,
     /// One for each topic of an alert, including recovered alerts.
     alerts: Vec<CurrentAlert>,
-    /// Each with the time at which it is due.
-    pending: Vec<(CurrentAlert, Time)>,
+    held: Vec<HeldAlert>,
     /// When the data of an alert stopped, by task and id.
     without_data: BTreeMap<(Str, Str), Time>,
     /// True if alerts that are on or pending may be missing.
@@ -51,8 +50,8 @@ pub(crate) struct AlertSnapshot {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ListedAlert<'a> {
     pub(crate) alert: &'a CurrentAlert,
-    /// When it fires at the earliest, if it is pending.
-    pub(crate) due: Option<Time>,
+    /// Set if it is in no topic yet.
+    pub(crate) hold: Option<Hold>,
     /// The latest end of the active silences that match it, if it is on.
     pub(crate) silenced_until: Option<Time>,
     /// True if its task is disabled.
@@ -87,7 +86,7 @@ impl Selection {
 }
 
 impl AlertSnapshot {
-    /// Leaves out the pending alerts, for which it would have to wait for tasks and other members.
+    /// Leaves out the held alerts, for which it would have to wait for tasks and other members.
     pub(crate) async fn take(app: &App) -> Result<Self, Gone> {
         let disabled = app.tasks.disabled();
         let look = |member: &Member| {
@@ -101,7 +100,7 @@ impl AlertSnapshot {
             Self {
                 now: clock::now(),
                 alerts: alerts.by_ref().take(MAX_ALERTS).collect(),
-                pending: Vec::new(),
+                held: Vec::new(),
                 without_data: BTreeMap::new(),
                 is_incomplete: alerts.next().is_some_and(|alert| alert.level > Level::Ok),
                 disabled,
@@ -112,12 +111,11 @@ impl AlertSnapshot {
         app.member.look(look).await
     }
 
-    /// Adds the pending alerts that match a selector, and finds the alerts without data.
+    /// Adds the held alerts that match a selector, and finds the alerts without data.
     pub(crate) async fn ask_tasks(&mut self, app: &App, selector: &Selector) {
         let tasks = app.tasks.find(usize::MAX, |_| true).ids;
         let list = app.tasks.live_alerts(&tasks, selector).await;
-        let pending = list.pending.iter().map(|(task, alert)| (as_current(task, alert), alert.due));
-        self.pending = pending.collect();
+        self.held = list.held;
         self.is_incomplete |= list.is_incomplete;
         self.without_data = list.without_data.into_iter().collect();
     }
@@ -127,7 +125,7 @@ impl AlertSnapshot {
         self.without_data.get(&(alert.origin.task.clone(), alert.id.clone())).copied()
     }
 
-    /// The selected alerts, worst and newest first, and then the pending ones.
+    /// The selected alerts, worst and newest first, and then the held ones.
     pub(crate) fn listed(&self, selection: &Selection) -> Vec<ListedAlert<'_>> {
         let active = self.silences.iter().filter_map(|silence| {
             Some((silence.active_until(self.now)?, silence.selector.matcher()))
@@ -145,9 +143,8 @@ impl AlertSnapshot {
         listed.retain(|ListedAlert { alert, .. }| {
             alert.level > Level::Ok || self.now.since(alert.since) <= RECENT
         });
-        for (alert, due) in self.pending.iter().filter(|(alert, _)| is_selected(alert)) {
-            listed.push(ListedAlert { due: Some(*due), ..ListedAlert::plain(alert) });
-        }
+        let held = self.held.iter().filter(|held| is_selected(&held.alert));
+        listed.extend(held.map(ListedAlert::held));
         listed
     }
 
@@ -178,15 +175,28 @@ impl AlertSnapshot {
 }
 
 impl<'a> ListedAlert<'a> {
-    /// An alert that is neither pending, silenced nor acknowledged.
+    /// An alert that is neither held, silenced nor acknowledged.
     pub(crate) fn plain(alert: &'a CurrentAlert) -> Self {
-        Self { alert, due: None, silenced_until: None, is_disabled: false, acknowledged_by: None }
+        Self { alert, hold: None, silenced_until: None, is_disabled: false, acknowledged_by: None }
+    }
+
+    pub(crate) fn held(held: &'a HeldAlert) -> Self {
+        Self { hold: Some(held.hold), ..Self::plain(&held.alert) }
+    }
+
+    /// When it fires at the earliest, if it is pending.
+    pub(crate) fn due(&self) -> Option<Time> {
+        match self.hold? {
+            Hold::Pending(due) => Some(due),
+            Hold::Inhibited => None,
+        }
     }
 
     pub(crate) fn state(&self) -> AlertState {
         match self {
             _ if self.alert.level == Level::Ok => AlertState::Recovered,
-            Self { due: Some(_), .. } => AlertState::Pending,
+            Self { hold: Some(Hold::Pending(_)), .. } => AlertState::Pending,
+            Self { hold: Some(Hold::Inhibited), .. } => AlertState::Inhibited,
             Self { silenced_until: Some(_), .. } => AlertState::Silenced,
             Self { acknowledged_by: Some(_), .. } => AlertState::Acknowledged,
             _ => AlertState::Firing,
@@ -197,6 +207,14 @@ impl<'a> ListedAlert<'a> {
     pub(crate) fn is_active(&self) -> bool {
         matches!(self.state(), AlertState::Firing | AlertState::Acknowledged)
     }
+}
+
+/// True if a selector matches every alert that any task may raise. So does the name of the only
+/// topic, which is all that a site with the library has.
+pub(crate) fn selects_all(member: &Member, selector: &Selector) -> bool {
+    let topics = member.topics();
+    let names = topics.names().map(|name| &**name);
+    selector.matches_all_in(names.filter(|name| *name != super::problems::alerts::TOPIC))
 }
 
 /// Sorts alerts, and keeps one of those that are in several topics: the one with the latest event.

@@ -4,7 +4,7 @@
 //! every member can show the whole list without waiting for another one. One member turns the list into [`alerts`], and
 //! sends the [`heartbeat`].
 
-mod alerts;
+pub(super) mod alerts;
 mod clocks;
 mod cpu;
 mod heartbeat;

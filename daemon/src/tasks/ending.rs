@@ -9,6 +9,7 @@ use alert::{CurrentAlert, HandlerSpec};
 use futures::future::join_all;
 use member::{Command, Ending, Input, Member, OutOfReach};
 use model::Str;
+use notify::Selector;
 use rpc::{Question, SpecKey};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -86,8 +87,8 @@ impl Tasks {
         join_all(asked).await.iter().any(|has_task| has_task.as_deref() != Ok("false"))
     }
 
-    /// Ends the alerts that are on and match in one of their topics: in all of their topics, and on all members.
-    /// Returns their ids.
+    /// Ends the alerts that match in one of their topics: in all of their topics, and on all
+    /// members. Those that they inhibit end with them, or they would be sent next. Returns the ids.
     pub(crate) async fn end_alerts(
         &self,
         mut matches: impl FnMut(&CurrentAlert) -> bool,
@@ -97,12 +98,21 @@ impl Tasks {
         let caller = &self.runner.caller;
         let on = member.look(|member| member.alerts_on(|_| true)).await;
         let on = on.map_err(|_| TaskError::Failed("this member is shutting down".into()))?;
+        let tasks = self.find(usize::MAX, |_| true).ids;
+        let held = self.live_alerts(&tasks, &Selector::default()).await.held;
+        let inhibiting = on.iter().filter(|alert| !alert.origin.inhibits.is_empty());
+        let causes: Vec<_> = inhibiting.filter(|alert| matches(alert)).collect();
+        let mut ends = |alert: &CurrentAlert| {
+            matches(alert) || causes.iter().any(|cause| cause.inhibits(alert))
+        };
         let mut by_alert: BTreeMap<_, Vec<&CurrentAlert>> = BTreeMap::new();
-        for alert in &on {
+        for alert in on.iter().chain(held.iter().map(|held| &held.alert)) {
             by_alert.entry(alert.key()).or_default().push(alert);
         }
-        let found = by_alert.into_values().filter(|states| states.iter().any(|it| matches(it)));
-        let found: Vec<_> = found.collect();
+        let found = by_alert.into_values().filter(|states| states.iter().any(|alert| ends(alert)));
+        let mut found: Vec<_> = found.collect();
+        // No symptom may outlast its cause, even for a moment.
+        found.sort_by_key(|states| !states[0].origin.inhibits.is_empty());
         for chunk in found.chunks(CHUNK) {
             let alerts = chunk.iter().map(|states| EndedAlert::of(states)).collect();
             let request = EndRequest { author: author.to_owned(), alerts };
@@ -176,22 +186,27 @@ impl Tasks {
         self.runner.member.look(look).await.unwrap_or_default()
     }
 
-    /// The note that names the alerts that end with a definition. Call it before that is stored.
+    /// Names the alerts that end with a definition, or may get no more points. Call it before that
+    /// is stored.
     pub(super) async fn note_ending_alerts(&self, new: &TaskDefinition) -> Option<String> {
         let (old, _) = self.task(&new.id).filter(|_| new.status == TaskStatus::Enabled)?;
         let alerts = Some(self.alerts_of(&new.id).await).filter(|alerts| !alerts.is_empty())?;
         let plan = self.runner.plan(new).ok()?;
-        let out_of_reach = OutOfReach::new(plan.out_of_reach(&self.runner.plan(&old).ok()?));
-        let ending = alerts.iter().filter(|alert| out_of_reach.contains(&alert.origin));
-        let ids: BTreeSet<&str> = ending.map(|alert| &*alert.id).collect();
-        let named = ids.iter().copied().take(MAX_NAMED).collect::<Vec<_>>().join(", ");
-        let alerts = match ids.len() {
-            0 => return None,
-            1 => format!("the alert {named}"),
-            2..=MAX_NAMED => format!("the alerts {named}"),
-            count => format!("the alerts {named} and {} more", count - MAX_NAMED),
-        };
-        Some(format!("this change ends {alerts}, which the task can no longer raise"))
+        let old = self.runner.plan(&old).ok()?;
+        let out_of_reach = OutOfReach::new(plan.out_of_reach(&old));
+        let (ending, mut staying): (Vec<_>, Vec<_>) =
+            alerts.iter().partition(|alert| out_of_reach.contains(&alert.origin));
+        let in_doubt = OutOfReach::new(plan.may_be_out_of_reach(&old));
+        staying.retain(|alert| in_doubt.contains(&alert.origin));
+        let ending = name_alerts(&ending)
+            .map(|alerts| format!("this change ends {alerts}, which the task can no longer raise"));
+        let staying = name_alerts(&staying).map(|alerts| {
+            format!(
+                "the task now selects other points, and {alerts} will stay on until one of them \
+                 arrives: if none will, run `kapacitor delete alerts ID`"
+            )
+        });
+        ending.into_iter().chain(staying).reduce(|first, second| format!("{first}; {second}"))
     }
 
     /// The note for a disabled task that has alerts on.
@@ -217,6 +232,18 @@ impl Tasks {
         let tasks = &self.definitions.lock().tasks;
         let disabled = tasks.iter().filter(|(_, (task, _))| task.status == TaskStatus::Disabled);
         disabled.map(|(id, _)| id.as_str().into()).collect()
+    }
+}
+
+/// Such as `the alerts a, b`. Returns `None` if there are none.
+fn name_alerts(alerts: &[&CurrentAlert]) -> Option<String> {
+    let ids: BTreeSet<&str> = alerts.iter().map(|alert| &*alert.id).collect();
+    let named = ids.iter().copied().take(MAX_NAMED).collect::<Vec<_>>().join(", ");
+    match ids.len() {
+        0 => None,
+        1 => Some(format!("the alert {named}")),
+        2..=MAX_NAMED => Some(format!("the alerts {named}")),
+        count => Some(format!("the alerts {named} and {} more", count - MAX_NAMED)),
     }
 }
 

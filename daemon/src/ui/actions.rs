@@ -75,7 +75,8 @@ async fn select<'a>(
 /// The unfiltered list has no buttons, so that one slip cannot affect all alerts.
 fn has_actions(filter: &AlertFilter) -> bool {
     let is_narrowed = !filter.selector.is_empty() || !filter.words.is_empty();
-    is_narrowed && !matches!(filter.state, Some(AlertState::Pending | AlertState::Recovered))
+    is_narrowed
+        && !filter.state.is_some_and(|state| state.is_held() || state == AlertState::Recovered)
 }
 
 pub(super) fn buttons(

@@ -43,7 +43,7 @@ pub(super) async fn show(
     let selector = Selector { level: None, ..filter.selector.clone() };
     let selection = Selection::resolve(&app, &selector).await?;
     let mut snapshot = AlertSnapshot::take(&app).await?;
-    if filter.state == Some(AlertState::Pending) {
+    if filter.state.is_some_and(AlertState::is_held) {
         snapshot.ask_tasks(&app, &selector).await;
     }
     let token = form::token_field(&app, &caller).await?;
@@ -208,6 +208,9 @@ fn chips(filter: &AlertFilter, matching: &[ListedAlert<'_>]) -> Markup {
     let levels = [None, Some(Level::Critical), Some(Level::Warning), Some(Level::Info)];
     let levels = levels.map(|level| with(level, None));
     let states = AlertState::ALL.map(|state| with(None, Some(state)));
+    let is_cause =
+        |alert: &alert::CurrentAlert| alert.level > Level::Ok && !alert.origin.inhibits.is_empty();
+    let has_cause = matching.iter().any(|listed| is_cause(listed.alert));
     let has_acknowledged = matching.iter().any(|it| it.state() == AlertState::Acknowledged);
     html! {
         nav .chips aria-label="Levels and states" {
@@ -216,13 +219,14 @@ fn chips(filter: &AlertFilter, matching: &[ListedAlert<'_>]) -> Markup {
                 @let is_current = chip_name(chip) == chip_name(filter);
                 @let is_useful = match (chip.state, chip.selector.level) {
                     (None, None) | (Some(AlertState::Pending), _) => true,
+                    (Some(AlertState::Inhibited), _) => has_cause,
                     (Some(AlertState::Firing), _) => count > 0 && has_acknowledged,
                     _ => count > 0,
                 };
                 @if is_current || is_useful {
                     a .chip id=(chip_name(chip)) href=(chip.address()) aria-current=[is_current.then_some("true")] {
                         (chip_name(chip))
-                        @if is_current || chip.state != Some(AlertState::Pending) { " " b { (number(count as u64)) } }
+                        @if is_current || !chip.state.is_some_and(AlertState::is_held) { " " b { (number(count as u64)) } }
                     }
                 }
             }

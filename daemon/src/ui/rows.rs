@@ -22,17 +22,17 @@ const ROW_TAGS: usize = 4;
 
 /// `is_actionable` adds the button that silences it.
 pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time, is_actionable: bool) -> Markup {
-    let ListedAlert { alert, due, silenced_until, is_disabled, acknowledged_by } = *listed;
+    let ListedAlert { alert, hold, silenced_until, is_disabled, acknowledged_by } = *listed;
     let own = address("alert", [("topic", &*alert.topic), ("id", &*alert.id)]);
-    let link = if due.is_some() { task_address(&alert.origin.task) } else { own.clone() };
+    let link = if hold.is_some() { task_address(&alert.origin.task) } else { own.clone() };
     html! {
         li .row id=(element_id(&own)) {
             div .line {
-                span .state { @if due.is_some() { span .badge { "PENDING" } } @else { (badge(alert.level)) } }
+                span .state { @if hold.is_some() { span .badge { (listed.state().name().to_uppercase()) } } @else { (badge(alert.level)) } }
                 span .what {
                     a .title href=(link) { (headline(alert)) }
                     span .meta {
-                        @if let Some(due) = due { span { "becomes " (alert.level.name()) " at " (moment(due)) } " " }
+                        @if let Some(due) = listed.due() { span { "becomes " (alert.level.name()) " at " (moment(due)) } " " }
                         @if let Some(end) = silenced_until {
                             span { "silence ends in " (period(end.since(now))) } " "
                         }
@@ -85,7 +85,7 @@ pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time
             details {
                 summary .line {
                     span .state {
-                        @if alerts[0].due.is_some() { span .badge { (number(alerts.len() as u64)) " PENDING" } }
+                        @if alerts[0].hold.is_some() { span .badge { (number(alerts.len() as u64)) " " (alerts[0].state().name().to_uppercase()) } }
                         @else { (level_counts(alerts)) }
                     }
                     span .what {

@@ -25,7 +25,7 @@ use crate::api::response::ApiError;
 use crate::status::alerts::ListedAlert;
 use crate::system::clock;
 use crate::tasks::inspect::InspectionRequest;
-use crate::tasks::live_alerts::{LiveAlerts, as_current};
+use crate::tasks::live_alerts::LiveAlerts;
 
 /// Characters of a script that are shown. `kapacitor show` prints all of it.
 const MAX_SCRIPT: usize = 10_000;
@@ -151,13 +151,12 @@ fn event_time_card(event_time: &EventTime) -> Markup {
 
 /// The alerts that wait because of `.for()`.
 fn pending_alerts(live: &LiveAlerts, of_task: &AlertFilter) -> Markup {
-    let alerts = &live.pending;
+    let alerts: Vec<_> = live.pending().collect();
     let all = AlertFilter { state: Some(AlertState::Pending), ..of_task.clone() };
     let rows = html! {
         ul #pending .rows {
-            @for (task, pending) in alerts.iter().take(MAX_PENDING) {
-                @let alert = as_current(task, pending);
-                (alert_row(&ListedAlert { due: Some(pending.due), ..ListedAlert::plain(&alert) }, clock::now(), false))
+            @for pending in alerts.iter().take(MAX_PENDING) {
+                (alert_row(&ListedAlert::held(pending), clock::now(), false))
             }
             @if alerts.len() > MAX_PENDING {
                 li .more { a href=(all.address()) { "Show all " (count(alerts.len(), "alert")) } }

@@ -33,8 +33,9 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     working.sort_by_key(|id| Reverse(alerts_of(id).first().map(|worst| worst.alert.level)));
     let from = first_row(&params, found.matching);
     let ids = &found.ids[from..found.matching.min(from + PAGE_ROWS)];
-    let pending = app.tasks.live_alerts(ids, &Selector::default()).await.pending;
-    let pending_of = |id: &str| pending.iter().filter(|(task, _)| **task == *id).count();
+    let live = app.tasks.live_alerts(ids, &Selector::default()).await;
+    let pending_of =
+        |id: &str| live.pending().filter(|held| *held.alert.origin.task == *id).count();
     let rows = join_all(ids.iter().map(|id| row(&app, id, alerts_of(id), pending_of(id)))).await;
     let content = html! {
         div .heading {

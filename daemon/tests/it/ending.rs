@@ -231,3 +231,41 @@ async fn an_alert_that_a_new_filter_excludes_ends_and_apply_names_it() {
     scene.has_sent(&["a is CRITICAL", ended]).await;
     assert_eq!(member.events("hosts").await["b"], "CRITICAL");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_inhibited_alert_is_listed_and_ends_with_its_cause() {
+    let scene = Scene::new(1, false, &format!("{HIGH}.inhibit('host', 'host')")).await;
+    let member = &scene.members[0];
+    let symptom = "stream|from('db').groupBy('host')|deadman(0.0, 300ms, lambda: isPresent(\"host\"))\
+                   .id('db/{{ .Tags.host }}').category('host').topic('symptoms')";
+    member.define("symptom", symptom).await;
+    scene.write("m,host=a v=10\nm,host=b v=10").await;
+    until("both are on", async || same(&member.events("hosts").await.len(), &2)).await;
+    scene.write("db,host=a v=10\ndb,host=b v=10").await;
+    let inhibited =
+        async || member.get("/alerts?state=inhibited").await["alerts"].as_array().map(Vec::len);
+    until("both are listed", async || same(&inhibited().await, &Some(2))).await;
+    assert!(scene.page("/ui/alerts?state=inhibited").await.contains("INHIBITED"));
+
+    let response = member.ask("DELETE", "/alerts?alert=a", "").await;
+    assert_eq!(response.json()["ended"], json!(["db/a", "a"]));
+    scene.write("m,host=b v=0").await;
+    let raised =
+        async || member.get("/alerts?task=symptom&state=firing").await["alerts"][0]["id"].clone();
+    until("the other symptom is raised", async || same(&raised().await, &json!("db/b"))).await;
+    assert_eq!(member.events("symptoms").await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_alert_expires_although_its_task_has_lost_its_state() {
+    let scene = Scene::new(1, false, &format!("{HIGH}.expire(1s)")).await;
+    scene.write("m,host=a v=10").await;
+    scene.has_sent(&["a is CRITICAL"]).await;
+    assert_eq!(scene.members[0].ask("POST", "/tasks/t/reload", "{}").await.json()["id"], "t");
+    until("it ends", async || {
+        scene.write("m,host=b v=0").await;
+        same(&messages(&scene.files[1]).len(), &2)
+    })
+    .await;
+    scene.has_sent(&["a is CRITICAL", "a has ended: it has had no data for 1s"]).await;
+}

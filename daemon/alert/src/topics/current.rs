@@ -6,7 +6,7 @@ use super::{Entry, Topics};
 use crate::{EventOrigin, Level};
 
 /// The last event of an id in one topic.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct CurrentAlert {
     pub topic: Str,
     pub id: Str,
@@ -22,6 +22,19 @@ pub struct CurrentAlert {
 }
 
 impl CurrentAlert {
+    /// True if one of its `.inhibit()` calls applies to the other alert.
+    pub fn inhibits(&self, other: &Self) -> bool {
+        let cause = &self.origin;
+        let symptom = &other.origin;
+        let is_mutual = cause.category == symptom.category
+            && symptom.inhibits.iter().any(|inhibit| inhibit.category == symptom.category);
+        let is_equal = |tag: &Str| cause.alert_tags().get(tag) == symptom.alert_tags().get(tag);
+        !is_mutual
+            && cause.inhibits.iter().any(|inhibit| {
+                inhibit.category == symptom.category && inhibit.tags.iter().all(is_equal)
+            })
+    }
+
     /// Equal for the states of one alert in all of its topics.
     pub fn key(&self) -> (&Str, &Str) {
         let source = self.origin.source.name();

@@ -10,7 +10,11 @@ use crate::{Body, Level, Source};
 
 /// The alerts that were on at one moment, by the node that raised them.
 #[derive(Debug, Default)]
-pub struct TopicLevels(FxHashMap<Source, Vec<TopicLevel>>);
+pub struct TopicLevels {
+    by_source: FxHashMap<Source, Vec<TopicLevel>>,
+    /// True if there are no other members, so that this one has raised all of these alerts.
+    pub are_all_own: bool,
+}
 
 /// An alert that is on in one topic.
 #[derive(Debug)]
@@ -35,7 +39,7 @@ pub struct Correction {
 impl TopicLevels {
     /// The alerts of one node, in no particular order.
     pub fn of(&self, source: &Source) -> &[TopicLevel] {
-        self.0.get(source).map_or(&[], Vec::as_slice)
+        self.by_source.get(source).map_or(&[], Vec::as_slice)
     }
 }
 
@@ -49,7 +53,7 @@ impl Topics {
                     Entry::Event(event) => (&event.body.source, &event.body.data.group),
                     Entry::Restored(state) => (&state.origin.source, &state.origin.group),
                 };
-                levels.0.entry(source.clone()).or_default().push(TopicLevel {
+                levels.by_source.entry(source.clone()).or_default().push(TopicLevel {
                     topic: name.clone(),
                     id: id.clone(),
                     group: group.clone(),

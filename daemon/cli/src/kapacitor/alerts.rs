@@ -14,7 +14,7 @@ use crate::table::{self, left};
 pub(crate) const LIST: Command = Command {
     name: "list alerts",
     arguments: "[alert ID or pattern]...",
-    about: "Lists the alerts that are firing, acknowledged, silenced or pending.\n\
+    about: "Lists the alerts that are firing, acknowledged, silenced, pending or inhibited.\n\
             An alert must match all given options. In patterns, * matches any text and ? any character.",
     flags: &[
         TOPIC,
@@ -22,7 +22,11 @@ pub(crate) const LIST: Command = Command {
         ALERT,
         TAG,
         LEVEL,
-        Flag::value("state", "STATE", "only firing, acknowledged, silenced, pending or recovered"),
+        Flag::value(
+            "state",
+            "STATE",
+            "only firing, acknowledged, silenced, pending, inhibited or recovered",
+        ),
         FORMAT,
     ],
     run: |call| Box::pin(list(call)),
@@ -31,7 +35,7 @@ pub(crate) const LIST: Command = Command {
 pub(crate) const DELETE: Command = Command {
     name: "delete alerts",
     arguments: "[alert ID or pattern]...",
-    about: "Ends alerts that will not recover by themselves.\n\
+    about: "Ends alerts that will not recover by themselves, and those that they inhibit.\n\
             Handlers get a recovery, and a deadman forgets its host: kapacitor delete alerts -tag host=web7",
     flags: &[TOPIC, TASK, ALERT, TAG, LEVEL],
     run: |call| Box::pin(delete(call)),

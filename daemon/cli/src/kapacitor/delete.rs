@@ -8,7 +8,8 @@ pub(crate) const COMMAND: Command = Command {
     name: "delete",
     arguments: "(tasks|templates|recordings|replays|topics|topic-handlers|alerts) <ID or pattern>...",
     about: "Deletes tasks, templates, recordings, replays, topics or handlers.\n\
-            For topic-handlers, give the topic first: kapacitor delete topic-handlers cpu 'slack*'",
+            For topic-handlers, give the topic first: kapacitor delete topic-handlers cpu 'slack*'\n\
+            For alerts, see: kapacitor help delete alerts",
     flags: &[],
     run: |call| Box::pin(run(call)),
 };

@@ -14,7 +14,8 @@ pub(crate) const COMMAND: Command = Command {
     name: "list",
     arguments: "(tasks|templates|recordings|replays|topics|topic-handlers|service-tests|alerts) [ID or pattern]...",
     about: "Lists tasks, templates, recordings, replays, topics, handlers or services.\n\
-            For topic-handlers, the first pattern selects the topics and the others select the handlers.",
+            For topic-handlers, the first pattern selects the topics and the others select the handlers.\n\
+            For alerts, see: kapacitor help list alerts",
     flags: &[FORMAT],
     run: |call| Box::pin(run(call)),
 };

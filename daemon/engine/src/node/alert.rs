@@ -34,7 +34,7 @@ use tick::{ArgType, Lambda, Shape, Signature};
 use self::forward::Additions;
 use self::handlers::InlineHandler;
 pub use self::judged::{JudgedField, JudgedValues};
-pub use self::pending::PendingAlert;
+pub use self::run::held::{HeldAlert, Hold};
 use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
 use crate::plan::fields::needed_by;
 use crate::plan::{Lookback, Ordering, fingerprint};

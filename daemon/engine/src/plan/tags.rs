@@ -1,6 +1,6 @@
 //! Where an alert gets its tags from, which ones it can have, and which ones its filters exclude.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Fields, Str, Tags, Time};
 use tick::ast::{BinaryOp, Expr, ExprKind};
@@ -115,8 +115,7 @@ impl Plan {
     fn filters_out(&self, id: usize, tags: &Tags) -> bool {
         let mut is_out: Vec<bool> = Vec::with_capacity(id + 1);
         for node in &self.nodes[..=id] {
-            let of_from = node.get::<FromDefinition>().and_then(|from| from.condition.as_ref());
-            let condition = of_from.or(node.get::<Where>().map(|node| &node.0));
+            let condition = condition_of(node);
             let is_known = |name: &str| tags.get(name).is_some();
             let gets_none = !node.inputs.is_empty() && node.inputs.iter().all(|id| is_out[*id]);
             is_out.push(
@@ -138,6 +137,56 @@ impl Plan {
             successor.is_none_or(|id| new.filters_out(id, tags) && !old.filters_out(node.id, tags))
         }
     }
+
+    /// Like [`Plan::out_of_reach`], for the alerts of which only later points can tell: their
+    /// measurement is no longer read, or a filter tests a new name that is none of their tags.
+    pub fn may_be_out_of_reach(
+        &self,
+        old: &Self,
+    ) -> impl Fn(&str, &Tags) -> bool + Send + Sync + use<> {
+        let mut changes = BTreeMap::new();
+        for (id, old_id) in self.predecessors(old, false).into_iter().enumerate() {
+            let Some(old_id) = old_id else { continue };
+            changes.insert(
+                old.nodes[old_id].name.clone(),
+                (old.selection(old_id), self.selection(id)),
+            );
+        }
+        move |node, tags| {
+            changes.get(node).is_some_and(|(old, new)| {
+                !old.sources.is_subset(&new.sources)
+                    || new.tested.difference(&old.tested).any(|name| tags.get(name).is_none())
+            })
+        }
+    }
+
+    fn selection(&self, id: usize) -> Selection {
+        let mut selection = Selection::default();
+        for node in lineage(&self.nodes, id).into_iter().map(|id| &self.nodes[id]) {
+            let from = node.get::<FromDefinition>();
+            selection.sources.extend(from.map(|from| from.filter.measurement.clone()));
+            for part in condition_of(node).iter().flat_map(|condition| condition.expr.walk()) {
+                if let ExprKind::Reference(name) = &part.kind {
+                    selection.tested.insert(Str::from(&**name));
+                }
+            }
+        }
+        selection
+    }
+}
+
+/// What decides which points reach a node.
+#[derive(Default)]
+struct Selection {
+    /// The measurements of its `from` nodes.
+    sources: BTreeSet<Str>,
+    /// The tags and fields in its `where` conditions.
+    tested: BTreeSet<Str>,
+}
+
+fn condition_of(node: &PlannedNode) -> Option<&tick::Lambda> {
+    let of_from = node.get::<FromDefinition>().and_then(|from| from.condition.as_ref());
+    of_from.or(node.get::<Where>().map(|node| &node.0))
 }
 
 /// True if the condition is false whatever the values of the names that are not known. A known name

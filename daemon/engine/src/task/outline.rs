@@ -4,7 +4,7 @@ use model::{Str, Time};
 use serde::{Deserialize, Serialize};
 
 use super::Task;
-use crate::node::alert::{JudgedValues, PendingAlert};
+use crate::node::alert::{HeldAlert, JudgedValues};
 use crate::plan::Plan;
 
 /// A node and its edges. Edges are indexes in the list of nodes, and always lead to a later node.
@@ -70,9 +70,9 @@ impl Task {
         self.graph.slots.iter().flat_map(|slot| slot.node.alerts_without_data(now)).collect()
     }
 
-    /// The alerts that wait because of `.for()`, without those whose data has stopped.
-    pub fn pending_alerts(&self, now: Time) -> impl Iterator<Item = PendingAlert> {
-        self.graph.slots.iter().flat_map(move |slot| slot.node.pending_alerts(now))
+    /// The alerts that are inhibited, or pending and still get data.
+    pub fn held_alerts(&self, now: Time) -> impl Iterator<Item = HeldAlert> {
+        self.graph.slots.iter().flat_map(move |slot| slot.node.held_alerts(now))
     }
 
     /// The recent values of an alert of this node. `None` unless the alert is firing.

@@ -150,3 +150,18 @@ fn an_edit_drops_the_alerts_that_its_filters_exclude() {
         }
     }
 }
+
+#[test]
+fn only_later_points_can_tell_if_another_measurement_or_an_unknown_name_excludes_an_alert() {
+    let plan = |from: &str| start(&format!("stream|{from}.groupBy('host'){ALERT}.id('a')")).plan;
+    let old = plan(r#"from('m').where(lambda: "v" > 0)"#);
+    let tags = [("host".into(), "db1".into())].into_iter().collect();
+    for (from, is_in_doubt) in [
+        ("from('m')", false),
+        (r#"from('m').where(lambda: "v" > 0 AND "host" != 'x')"#, false),
+        (r#"from('m').where(lambda: "env" == 'prod')"#, true),
+        ("from('other')", true),
+    ] {
+        assert_eq!(plan(from).may_be_out_of_reach(&old)("alert2", &tags), is_in_doubt, "{from}");
+    }
+}

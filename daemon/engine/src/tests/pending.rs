@@ -127,9 +127,10 @@ fn pending_alerts_are_listed_with_their_next_level() {
         (8, "0", ""),
     ] {
         play(&mut bench, second, value);
-        let pending: Vec<_> = bench.task.pending_alerts(bench.clock).collect();
-        let show = |it: &crate::PendingAlert| {
-            format!("{} {} {}", it.id, it.level, it.due.0 / 1_000_000_000)
+        let pending: Vec<_> = bench.task.held_alerts(bench.clock).collect();
+        let show = |crate::HeldAlert { alert, hold }: &crate::HeldAlert| {
+            let crate::Hold::Pending(due) = hold else { panic!("nothing inhibits it") };
+            format!("{} {} {}", alert.id, alert.level, due.0 / 1_000_000_000)
         };
         assert_eq!(pending.iter().map(show).collect::<String>(), expected, "{second}");
     }
@@ -143,7 +144,7 @@ fn an_alert_is_not_listed_as_pending_once_its_data_has_stopped() {
         play(&mut bench, 1, "9");
         play(&mut bench, 1 + step, "9");
         let later = bench.clock.plus(Duration::from_secs(silence));
-        assert_eq!(bench.task.pending_alerts(later).count(), expected, "{step} {silence}");
+        assert_eq!(bench.task.held_alerts(later).count(), expected, "{step} {silence}");
     }
 }
 

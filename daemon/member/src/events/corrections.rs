@@ -28,7 +28,8 @@ pub(crate) struct Corrections {
 impl Events {
     pub(crate) fn compare_levels(&mut self) {
         if !self.tasks.is_empty() && self.order.may_report() {
-            let levels = self.topics.read().levels();
+            let mut levels = self.topics.read().levels();
+            levels.are_all_own = self.alone_from.is_some();
             self.output(Output::CompareLevels(Arc::new(levels)));
         }
     }

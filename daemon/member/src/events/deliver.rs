@@ -55,6 +55,9 @@ impl Events {
         if let Some(record) = self.finished_record(event, finished) {
             self.record(event, record);
         }
+        if matches!(end, End::Refused(_) | End::GivenUp(_)) {
+            self.reporter.handle_failure(self.now.wall, handler, &event.body.id);
+        }
         if *end == End::Delivered {
             self.confirm_delivered(event);
             self.restore_if_withdrawn(event, &handler.handler);

@@ -242,6 +242,11 @@ impl Events {
             }
             self.record(event, record);
         }
+        if matches!(finished.end, End::Refused(_) | End::GivenUp(_)) {
+            for event in &message.news {
+                self.reporter.handle_failure(self.now.wall, &finished.handler, &event.body.id);
+            }
+        }
         let key = GroupKey::of(&finished.handler.topic, &finished.handler.handler, group);
         // Someone may repair the key or the address, so the message stays due.
         if is_refused && self.due_messages.queued.remove(&queue).is_some() {

@@ -31,6 +31,9 @@ pub struct Candidate {
     /// Like `since`, but by the times of its events.
     #[serde(default)]
     began: Time,
+    /// For a fallback: the handlers whose receivers have not taken the alert.
+    #[serde(default)]
+    pub(super) failed: Vec<HandlerName>,
 }
 
 /// What holds for all alerts of a handler at one moment.
@@ -88,11 +91,16 @@ impl<'a> Situation<'a> {
 }
 
 /// Returns a reason if this is a fallback, and another handler tells someone of the alert.
-pub(super) fn taken(facts: &Facts<'_>, policy: &Policy, event: &Event) -> Option<WaitReason> {
+pub(super) fn taken(
+    facts: &Facts<'_>,
+    policy: &Policy,
+    event: &Event,
+    failed: &[HandlerName],
+) -> Option<WaitReason> {
     if !policy.is_fallback {
         return None;
     }
-    let other = responsible_for(facts.handlers, event, facts.now)?;
+    let other = responsible_for(facts.handlers, event, failed, facts.now)?;
     let until = other.policy().and_then(|policy| policy.next_boundary(facts.now));
     Some(WaitReason::Taken(other.name().handler, until))
 }
@@ -108,6 +116,7 @@ impl Candidate {
             has_ended: false,
             is_paused: false,
             began: event.body.time,
+            failed: Vec::new(),
         }
     }
 
@@ -165,7 +174,7 @@ impl Candidate {
         }
         // A fallback keeps what it has reported.
         if reported == Level::Ok
-            && let Some(taken) = taken(facts, policy, &self.event)
+            && let Some(taken) = taken(facts, policy, &self.event, &self.failed)
         {
             return Some(taken);
         }

@@ -63,9 +63,14 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
     let report = report(facts.now, group, &lines, keeps_tags);
     lines.sort_by_key(|line| (Reverse(line.event.body.level), line.news.is_none()));
     let news: Vec<_> = lines.iter().filter_map(|line| line.news.clone()).collect();
+    let is_on = |event: &Event| {
+        let state = (facts.state)(&event.topic, &event.body.id);
+        state.is_some_and(|state| state.body.level != Level::Ok)
+    };
     let listed = |line: Line| GroupedAlert {
         acknowledged_by: facts.acknowledgements.covering(&line.event).map(|it| it.author.clone()),
         was_missed: line.was_missed,
+        has_left: line.event.body.level == Level::Ok && is_on(&line.event),
         event: Arc::new(Event {
             previous: group.reported_level(&line.event.body.id),
             ..Event::clone(&line.event)

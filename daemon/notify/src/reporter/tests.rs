@@ -47,10 +47,14 @@ impl World {
     fn define(&mut self, id: &str, fields: &str) {
         let post = r#""kind": "post", "options": {"url": "http://r"},"#;
         let kind = if fields.contains(r#""kind""#) { "" } else { post };
-        let json = format!(r#"{{"id": "{id}", "topic": "t", {kind} {fields}}}"#);
+        let (topic, id) = id.split_once('/').unwrap_or(("t", id));
+        let json = format!(r#"{{"id": "{id}", "topic": "{topic}", {kind} {fields}}}"#);
         let spec = HandlerSpec::from_json(json.as_bytes()).expect("JSON");
         self.handlers.put(&spec.name(), spec).expect("valid");
-        self.observe_all();
+        self.reporter.set_handlers(self.now, &self.handlers, &topic.into());
+        if topic == "t" {
+            self.observe_all();
+        }
     }
 
     fn observe_all(&mut self) {
@@ -188,6 +192,10 @@ impl World {
                 self.lag = Duration::parse_go(lag).expect("a duration");
                 self.act(changes);
                 self.lag = Duration(0);
+            }
+            [handler, "refuses", id] => {
+                let name = HandlerName { topic: "t".into(), handler: (*handler).into() };
+                self.reporter.handle_failure(self.now, &name, &(*id).into());
             }
             ["restart"] => self.restart(),
             ["receiver", "down"] => self.outage = Some(Vec::new()),
@@ -356,6 +364,29 @@ fn a_fallback_takes_what_no_one_else_is_told() {
         let other = format!("0s define other {matching}, {fields}");
         check(FALLBACK, &[&other, "1m a1=C", "5m a1=C"], expect);
     }
+}
+
+#[test]
+fn a_fallback_follows_an_alert_to_the_topic_to_which_it_is_published() {
+    let to = |topic| format!(r#""kind": "publish", "options": {{"topics": ["{topic}"]}}"#);
+    let publish = format!("0s define route {RACK_A}, {}", to("u"));
+    let chat = r#"0s define u/chat "kind": "slack""#;
+    check(FALLBACK, &[&publish, "1m a1=C"], &["1m a1=C"]);
+    for (edit, expect) in [
+        (r#""notify": {"fallback": true}"#, &[][..]),
+        (r#""match": "level() == INFO""#, &["2m a1=C"]),
+        (r#""notify": {"during": "00:00-02:00 UTC"}"#, &["2h a1=C"]),
+        (&to("t"), &["2m a1=C"]),
+    ] {
+        check(FALLBACK, &[&publish, chat, "1m a1=C", &format!("2m define u/chat {edit}")], expect);
+    }
+}
+
+#[test]
+fn a_fallback_takes_an_alert_that_all_of_its_receivers_have_refused() {
+    let [chat, pager] = ["chat", "pager"].map(|id| format!("0s define {id} {RACK_A}"));
+    let steps = [&chat, &pager, "0s a1=C a2=C", "1m chat refuses a1", "2m pager refuses a1"];
+    check(FALLBACK, &steps, &["2m a1=C"]);
 }
 
 #[test]

@@ -14,7 +14,7 @@ use crate::app::App;
 use crate::cluster::member_handle::Gone;
 use crate::system::clock;
 
-pub(super) const TOPIC: &str = "kapacitor";
+pub(crate) const TOPIC: &str = "kapacitor";
 
 /// An alert ends when its problem has been gone for this long.
 const QUIET_TIME: Duration = Duration::from_secs(10);

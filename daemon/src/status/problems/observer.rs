@@ -172,7 +172,14 @@ impl MemberFacts {
         Self {
             unrouted,
             shared_ids: member.shared_ids(),
-            mutings: member.silences().filter(|silence| silence.mutes_all(now)).cloned().collect(),
+            mutings: member
+                .silences()
+                .filter(|silence| {
+                    silence.is_active(now)
+                        && crate::status::alerts::selects_all(member, &silence.selector)
+                })
+                .cloned()
+                .collect(),
             is_first: member.is_first_for(alerts::TOPIC),
             members: member.cluster_view().members,
             readiness: member.readiness(),

@@ -1,34 +1,17 @@
 //! `.for()`: an alert enters a level only when it has been at that level, or above, for some time.
 
 use alert::Level;
-use model::{Duration, Str, Tags, Time};
-use serde::{Deserialize, Serialize};
+use model::{Duration, Str, Time};
 
 use super::levels::Judgement;
-use super::states::AlertState;
 use crate::graph::Out;
 use crate::message::GroupedPoint;
 use crate::snapshot::codec::codec;
 
-/// An alert whose condition has not held for long enough yet.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PendingAlert {
-    pub id: Str,
-    /// The next level that it will enter.
-    pub level: Level,
-    /// The time of the point with which it will do so at the earliest.
-    pub due: Time,
-    /// The time of the first point that met the condition.
-    pub since: Time,
-    pub topic: Str,
-    /// The tags that it will have, apart from `alertname`.
-    pub tags: Tags,
-}
-
 /// The levels that an alert waits for.
 #[derive(Clone)]
 pub(super) struct Pending {
-    id: Str,
+    pub(super) id: Str,
     /// For INFO, WARNING and CRITICAL: the time since which the conditions have given that level or a higher one.
     since: [Option<Time>; 3],
     /// After a `barrier`: the last point, whose values hold until the next one.
@@ -129,27 +112,5 @@ impl Delay {
             None => *pending = Some(Box::new(Pending { id: id(), since, point: None })),
         }
         entered
-    }
-
-    /// Returns `None` unless the alert is pending, and data or barriers keep its timers running.
-    pub(super) fn describe(
-        &self,
-        state: &AlertState,
-        topic: &Str,
-        now: Time,
-    ) -> Option<PendingAlert> {
-        let pending = state.pending.as_deref()?;
-        if pending.point.is_none() && state.last.no_data_since(now).is_some() {
-            return None;
-        }
-        let (since, level) = pending.next()?;
-        Some(PendingAlert {
-            id: pending.id.clone(),
-            level,
-            due: since.plus(self.duration),
-            since,
-            topic: topic.clone(),
-            tags: state.alert_tags(),
-        })
     }
 }

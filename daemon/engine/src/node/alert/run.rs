@@ -4,6 +4,7 @@ mod barrier;
 mod compare;
 mod event;
 mod expire;
+pub(super) mod held;
 mod inhibit;
 mod mistakes;
 mod topics;
@@ -15,6 +16,7 @@ use alert::{Body, HandlerSpec, Level, Position, Positions, ServerInfo, Source, T
 use model::{Batch, Duration, Group, Str, Tags, Time};
 
 use self::compare::Differences;
+use self::held::HeldAlert;
 use self::mistakes::Mistakes;
 use super::expiry::Expiry;
 use super::forward::Additions;
@@ -24,7 +26,7 @@ use super::last_data::LastData;
 use super::level_history::{LevelHistory, Rules};
 use super::levels::{ConditionState, Conditions, Judgement};
 use super::outage::OutageWatch;
-use super::pending::{Delay, PendingAlert};
+use super::pending::Delay;
 use super::shared_tags::SharedTags;
 use super::states::{AlertState, StateSlot, States, Tracked};
 use super::text::{GroupTexts, TemplateData, Templates};
@@ -226,7 +228,7 @@ impl RunningNode for AlertNode {
 
     fn compare_levels(&mut self, levels: &TopicLevels, agreement: Agreement, out: &mut Out<'_>) {
         // A group that is unknown here may be writing to another member.
-        if agreement != Agreement::FedLocally {
+        if agreement != Agreement::FedLocally || levels.are_all_own {
             self.watch_orphans(levels, out);
         }
         self.compare(levels, agreement, out);
@@ -388,11 +390,10 @@ impl RunningNode for AlertNode {
         Some(state.values.explain(&self.evaluator.alert))
     }
 
-    fn pending_alerts(&self, now: Time) -> Vec<PendingAlert> {
-        let Some(delay) = &self.evaluator.delay else { return Vec::new() };
-        let topic = self.evaluator.named().unwrap_or(self.evaluator.source.name());
-        let states = self.states.iter().filter_map(|(_, tracked)| tracked.slot.as_deref());
-        states.filter_map(|state| delay.describe(state, topic, now)).collect()
+    fn held_alerts(&self, now: Time) -> Vec<HeldAlert> {
+        let Self { states, evaluator, .. } = self;
+        let held = |state| evaluator.inhibited_alert(state).or(evaluator.pending_alert(state, now));
+        states.iter().filter_map(|(_, tracked)| tracked.slot.as_deref()).filter_map(held).collect()
     }
 
     fn alerts_without_data(&self, now: Time) -> Vec<(Str, Time)> {

@@ -105,7 +105,7 @@ impl Judge {
         self.world.run_until(self.world.now.plus(time));
         for (handler, message) in std::mem::take(&mut self.world.messages) {
             for alert in &message.group.expect("a group").alerts {
-                self.receive(&handler, &alert.event.body);
+                self.receive(&handler, &alert.event.body, &message.body.message);
             }
         }
         for (id, state) in &self.world.states {
@@ -122,7 +122,7 @@ impl Judge {
         }
     }
 
-    fn receive(&mut self, handler: &Str, Body { id, level, .. }: &Body) {
+    fn receive(&mut self, handler: &Str, Body { id, level, .. }: &Body, text: &str) {
         let key = (handler.clone(), id.clone());
         if *level != Level::Ok {
             self.open.insert(key, *level);
@@ -132,6 +132,8 @@ impl Judge {
         let real = self.world.states[id].body.level;
         let is_over = real < self.lowest[handler] || self.handler(handler).is_none();
         assert!(is_over, "{handler} says that {id} is OK, but it is {real}");
+        let is_honest = real == Level::Ok || text.contains("no longer belong");
+        assert!(is_honest || self.handler(handler).is_none(), "{id} is {real}: {text}");
     }
 
     fn is_muted(&self, state: &Event) -> bool {

@@ -1,0 +1,67 @@
+//! Describes the alerts that only the node knows, because they are pending or inhibited.
+
+use alert::{CurrentAlert, EventOrigin, Level};
+use model::{Str, Time};
+use serde::{Deserialize, Serialize};
+
+use super::Evaluator;
+use crate::node::alert::states::AlertState;
+
+/// An alert whose condition holds, and whose node has raised no event for that yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HeldAlert {
+    /// The alert as if it were on. It has no message.
+    pub alert: CurrentAlert,
+    pub hold: Hold,
+}
+
+/// The reason why an alert is held.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Hold {
+    /// `.for()` waits for a point of this time or later.
+    Pending(Time),
+    Inhibited,
+}
+
+impl Evaluator {
+    pub(super) fn inhibited_alert(&self, state: &AlertState) -> Option<HeldAlert> {
+        let AlertState { history, last, .. } = state;
+        let is_unpublished = history.level() != Level::Ok && history.published() == Level::Ok;
+        let id = state.values.id().filter(|_| is_unpublished && self.is_inhibited(state))?;
+        let since = last.time.minus(history.duration(last.time));
+        let alert = self.as_if_on(state, id, history.level(), since);
+        Some(HeldAlert { alert, hold: Hold::Inhibited })
+    }
+
+    /// Returns `None` unless the alert is pending, and data or barriers keep its timers running.
+    pub(super) fn pending_alert(&self, state: &AlertState, now: Time) -> Option<HeldAlert> {
+        let pending = state.pending.as_deref()?;
+        if pending.point.is_none() && state.last.no_data_since(now).is_some() {
+            return None;
+        }
+        let (since, level) = pending.next()?;
+        let hold = Hold::Pending(since.plus(self.alert.delay?));
+        Some(HeldAlert { alert: self.as_if_on(state, &pending.id, level, since), hold })
+    }
+
+    fn as_if_on(&self, state: &AlertState, id: &Str, level: Level, since: Time) -> CurrentAlert {
+        CurrentAlert {
+            topic: self.named().unwrap_or(self.source.name()).clone(),
+            id: id.clone(),
+            level,
+            message: Str::default(),
+            since,
+            level_since: since,
+            time: since,
+            origin: EventOrigin {
+                source: self.source.clone(),
+                task: self.task.clone(),
+                group: state.texts.group.clone(),
+                tags: state.alert_tags(),
+                category: self.alert.category.clone(),
+                inhibits: self.alert.inhibits.clone(),
+                ..EventOrigin::default()
+            },
+        }
+    }
+}
