@@ -236,6 +236,14 @@ impl Events {
         self.alone_from = alone.then_some(from);
     }
 
+    /// See [`crate::Input::Slow`].
+    pub(crate) fn set_slow(&mut self, answering: BTreeMap<MemberId, crate::Pace>) {
+        self.order.set_slow(answering);
+        if self.order.yields() {
+            self.dedup.stop_all();
+        }
+    }
+
     pub(crate) fn send_not_before(&mut self, at: Duration) {
         self.order.not_before = at;
         self.order_changed(|_| false);

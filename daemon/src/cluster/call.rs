@@ -16,6 +16,8 @@ pub(crate) const CONTENT_TYPE: &str = "application/vnd.kapacitor.rpc";
 /// The HTTP/2 flow control window for a response, in bytes.
 const WINDOW: u32 = 4 << 20;
 
+const PING_INTERVAL: Duration = Duration::from_secs(5);
+
 /// How long a caller should wait before retrying a busy member.
 pub(crate) const RETRY_AFTER_MS: u32 = 100;
 
@@ -35,10 +37,8 @@ pub(super) struct Clients {
 
 impl Clients {
     pub(super) fn new(tls: rustls::ClientConfig) -> reqwest::Result<Self> {
-        // A member that is short of CPU answers pings as late as it answers comparisons.
-        let patient = http2(tls.clone()).http2_keep_alive_timeout(replica::MAX_WAIT);
-        let comparing = os::with_tcp_user_timeout(patient, Call::Compare.deadline()).build()?;
-        Ok(Self { general: http2(tls).build()?, comparing })
+        let general = http2(tls.clone(), PING_INTERVAL)?;
+        Ok(Self { general, comparing: http2(tls, Call::Compare.deadline())? })
     }
 
     pub(super) fn of(&self, call: Call) -> reqwest::Client {
@@ -46,16 +46,19 @@ impl Clients {
     }
 }
 
-fn http2(tls: rustls::ClientConfig) -> reqwest::ClientBuilder {
-    reqwest::Client::builder()
+/// A connection ends if its packets are `unacknowledged` for this long. The kernel acknowledges
+/// them even if a member is short of CPU, and a new handshake would cost that member still more.
+fn http2(tls: rustls::ClientConfig, unacknowledged: Duration) -> reqwest::Result<reqwest::Client> {
+    let builder = reqwest::Client::builder()
         .http2_prior_knowledge()
-        .http2_keep_alive_interval(Duration::from_secs(5))
-        .http2_keep_alive_timeout(Duration::from_secs(5))
+        .http2_keep_alive_interval(PING_INTERVAL)
+        .http2_keep_alive_timeout(replica::MAX_WAIT)
         .http2_initial_stream_window_size(WINDOW)
         .http2_initial_connection_window_size(4 * WINDOW)
         .tcp_nodelay(true)
         .no_proxy()
-        .tls_backend_preconfigured(tls)
+        .tls_backend_preconfigured(tls);
+    os::with_tcp_user_timeout(builder, unacknowledged).build()
 }
 
 impl Caller {

@@ -78,8 +78,13 @@ impl DeliveryOrder {
         }
     }
 
-    pub(crate) fn set_slow(&mut self, answering: BTreeMap<MemberId, Pace>) {
-        if answering.is_empty() && self.slow_peers.values().any(|pace| *pace == Pace::Normal) {
+    /// True if this member is short of CPU, and another one is not.
+    pub(super) fn yields(&self) -> bool {
+        self.slow_peers.values().any(|pace| *pace == Pace::Normal)
+    }
+
+    pub(super) fn set_slow(&mut self, answering: BTreeMap<MemberId, Pace>) {
+        if answering.is_empty() && self.yields() {
             self.yielded_until = self.now.elapsed;
         }
         self.slow_peers = answering;

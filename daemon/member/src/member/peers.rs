@@ -130,7 +130,7 @@ impl Member {
     }
 
     pub(super) fn set_slow(&mut self, answering: BTreeMap<MemberId, Pace>) {
-        self.events.order.set_slow(answering);
+        self.events.set_slow(answering);
         self.update_delivery_order();
         self.events.cluster_changed();
         self.view_changed = true;

@@ -480,3 +480,18 @@ fn an_edit_does_not_forget_that_points_were_dropped() {
     lab.start(Some(State::inherit(task, &state.expect("it has one"), lab.now().wall)));
     assert_eq!(lab.finish(), undisturbed(RULES[3]));
 }
+
+#[test]
+fn a_task_that_is_nearly_a_minute_behind_its_full_queue_goes_straight_to_the_present() {
+    for (behind, gaps) in [(35, &[][..]), (55, &["its queue was full"])] {
+        let mut lab = Lab::new(RULES[3]);
+        lab.start(None);
+        lab.run_until(60);
+        let mut slow = lab.replica.take().expect("it runs");
+        lab.run_until(60 + behind);
+        slow.handle_dropped(lab.now().into(), &lab.log);
+        lab.replica = Some(slow);
+        lab.run_until(62 + behind);
+        assert_eq!(lab.gaps.iter().map(|gap| &*gap.why).collect::<Vec<_>>(), gaps, "{behind} s");
+    }
+}

@@ -25,7 +25,7 @@ pub enum Probe {
 /// What is known about the subscription to a database that tasks read.
 #[derive(Debug)]
 pub(super) struct Watch {
-    pace: Pace,
+    rhythm: Rhythm,
     /// The last write to any member, or the last probe that found something wrong.
     silent_since: Instant,
     /// A task wants the next probe without regard to the pace.
@@ -46,7 +46,7 @@ pub(super) struct Watch {
 impl Watch {
     pub(super) fn new(now: Instant) -> Self {
         Self {
-            pace: Pace::default(),
+            rhythm: Rhythm::default(),
             silent_since: now,
             is_urgent: false,
             checked: now,
@@ -70,7 +70,7 @@ impl Watch {
 
     /// Probes begin when a silence is half as long again as usual, and get rarer while it lasts.
     fn next_probe(&self) -> Instant {
-        let unusual = self.silent_since + self.pace.usual * 3 / 2;
+        let unusual = self.silent_since + self.rhythm.usual * 3 / 2;
         let pause = unusual.since(self.checked).max(self.checked.since(self.silent_since) / 2);
         let longest = if self.is_urgent { MIN_PROBE_PAUSE } else { MAX_PROBE_PAUSE };
         self.checked + pause.clamp(MIN_PROBE_PAUSE, longest)
@@ -94,7 +94,7 @@ impl Watch {
         if ends_gap {
             self.note_gap(now);
         } else {
-            self.pace.add(self.heard..now);
+            self.rhythm.add(self.heard..now);
         }
         self.silent_since = now;
         self.is_urgent = false;
@@ -121,7 +121,7 @@ impl Watch {
     fn note_broken(&mut self, at: Instant) {
         self.is_broken = true;
         self.silent_since = self.silent_since.max(at);
-        self.pace = Pace::default();
+        self.rhythm = Rhythm::default();
     }
 
     fn note_gap(&mut self, end: Instant) {
@@ -158,14 +158,14 @@ impl Trust {
 
 /// Learns how long the silences between the writes to a database are.
 #[derive(Debug, Default)]
-struct Pace {
+struct Rhythm {
     /// The longest silences that are recent for their length, longest first.
     silences: Vec<Range<Instant>>,
     /// The second longest, because one outage is no habit.
     usual: Duration,
 }
 
-impl Pace {
+impl Rhythm {
     const MAX_SILENCES: usize = 8;
 
     fn add(&mut self, silence: Range<Instant>) {
