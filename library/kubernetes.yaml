@@ -216,13 +216,15 @@ spec:
 
     stream
         |from('disk')
-            .where(lambda: filter AND "mode" != 'ro')
+            .where(filter)
             .groupBy('host', 'path')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "path" }}')
             .message('{{ index .Tags "path" }} on {{ index .Tags "host" }} is {{ index .Fields "used_percent" | printf "%.0f" }} % full, with {{ index .Fields "free" | humanizeBytes }} free')
-            .warn(lambda: "used_percent" > warn)
-            .crit(lambda: "used_percent" > crit)
+            .warn(lambda: "used_percent" > warn AND "mode" != 'ro')
+            .crit(lambda: "used_percent" > crit AND "mode" != 'ro')
+            // A full file system that becomes read-only has not recovered.
+            .critReset(lambda: "used_percent" <= crit)
             .for(hold)
             .keepFor(keep)
             .expire(expire)
