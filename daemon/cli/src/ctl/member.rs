@@ -104,9 +104,8 @@ async fn add(call: Call) -> CommandResult {
 
 async fn invite(call: Call) -> CommandResult {
     let Invitation { rpc_address, code } = call.client()?.invite().await?;
-    let config = call.value("config").map(|file| format!(" -config {file}")).unwrap_or_default();
     Ok(Output {
-        out: format!("kapacitorctl{config} member add {rpc_address} -code {code}\n"),
+        out: format!("kapacitorctl member add {rpc_address} -code {code}\n"),
         note: "Run this on a member of the cluster within an hour. It works once.\n".to_owned(),
     })
 }

@@ -60,16 +60,34 @@ fn warnings(history: &History) -> String {
 fn render(history: &History, zone: &TimeZone) -> String {
     let mut rows = Vec::new();
     for alert in &history.history {
-        let is_handled = |delivery: &DeliveryRecord| delivery.state != DeliveryState::Unhandled;
-        let has_handler = alert.deliveries.iter().any(is_handled);
+        let has_taker = alert.deliveries.iter().any(is_of_interest);
+        let has_handler =
+            alert.deliveries.iter().any(|delivery| delivery.state != DeliveryState::Unhandled);
         let mut first = describe(alert, zone);
-        for delivery in alert.deliveries.iter().filter(|d| is_handled(d) || !has_handler) {
+        if has_handler && !has_taker {
+            let [time, level, id, message] = first;
+            let result = "not sent: no handler matches".to_owned();
+            rows.push([time, level, id, message, "-".to_owned(), result]);
+            continue;
+        }
+        for delivery in
+            alert.deliveries.iter().filter(|delivery| !has_taker || is_of_interest(delivery))
+        {
             let [time, level, id, message] = std::mem::take(&mut first);
             rows.push([time, level, id, message, handler(delivery), result(delivery, zone)]);
         }
     }
     let titles = ["Time", "Level", "Alert", "Message", "Handler", "Result"];
     table::render(titles.map(|title| left(title, 0)), rows)
+}
+
+/// False for the handlers of other teams, and for topics without handlers.
+fn is_of_interest(delivery: &DeliveryRecord) -> bool {
+    match delivery.state {
+        DeliveryState::Unhandled => false,
+        DeliveryState::Filtered => !delivery.reason.is_empty(),
+        _ => true,
+    }
 }
 
 fn describe(alert: &AlertRecord, zone: &TimeZone) -> [String; 4] {
@@ -149,7 +167,7 @@ mod tests {
             fields: BTreeMap::new(),
             deliveries,
         };
-        use DeliveryState::{Done, Refused, Sent, Silenced, Unhandled};
+        use DeliveryState::{Done, Filtered, Refused, Sent, Silenced, Unhandled};
         let history = History {
             history: vec![
                 alert(
@@ -160,9 +178,11 @@ mod tests {
                         delivery("all", "mail", Refused, "host-a:9092", 2, "550 no such user"),
                         delivery("all", "pager", Silenced, "", 0, "until 1970-01-01T02:00:00Z"),
                         delivery("all", "chat", Done, "", 0, ""),
+                        delivery("all", "web", Filtered, "", 0, ""),
                     ],
                 ),
                 alert("b", vec![delivery("cpu", "", Unhandled, "", 0, "")]),
+                alert("c", vec![delivery("all", "web", Filtered, "", 0, ""); 2]),
             ],
             more: true,
             unanswered: vec!["host-c:9092".to_owned()],
@@ -174,6 +194,7 @@ mod tests {
                                                             all/pager silenced until 1970-01-01T02:00:00Z
                                                             all/chat  handled at 01:02:03 by another member, result unknown
             1970-01-01 01:02:03 CRITICAL b     disk is full cpu       not sent: the topic has no handler
+            1970-01-01 01:02:03 CRITICAL c     disk is full -         not sent: no handler matches
         "#]]
         .assert_eq(&render(&history, &TimeZone::UTC));
         expect_test::expect![[r#"
