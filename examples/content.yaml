@@ -8,8 +8,8 @@ data:
     template-id: threshold
     dbrps: ["telegraf.autogen"]
     vars:
-      warn: {type: float, value: 80}
-      crit: {type: float, value: 90}
+      warn: 80
+      crit: 90
 ---
 apiVersion: v1
 kind: ConfigMap

@@ -28,6 +28,7 @@ pub(crate) mod replays;
 mod restore;
 pub(crate) mod runner;
 pub(crate) mod script;
+pub(crate) mod series_state;
 pub(crate) mod shared;
 pub(crate) mod sideload;
 mod spread;

@@ -1,4 +1,4 @@
-# kapacitor define-topic-handler pager.yaml
+# A topic handler, for handlers/ in a folder of rules.
 id: pager
 topic: disks
 kind: log

@@ -3,7 +3,7 @@ script: ../templates/memory-by-host.tick
 tests:
 - name: a host with a lower limit alerts earlier, and recovers
   vars:
-    limit: {type: lambda, value: 'if("host" == ''small'', 70.0, 90.0)'}
+    limit: 'if("host" == ''small'', 70.0, 90.0)'
   points:
   - mem,host=small used_percent=75 every 10s for 10m
   - mem,host=small used_percent=60 at 10m every 10s for 10m

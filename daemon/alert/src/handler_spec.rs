@@ -38,6 +38,9 @@ pub struct HandlerSpec {
     /// The set of `kapacitor apply` that it belongs to, or empty. The member sets this, too.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub set: String,
+    /// Values among the options that must never be shown.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub secrets: Vec<String>,
 }
 
 /// Identifies a handler. Inline handlers belong to the anonymous topic of their node.
@@ -62,8 +65,6 @@ impl fmt::Display for HandlerName {
 pub struct ManagedHandler {
     /// Empty after a change by hand.
     pub revision: String,
-    /// Values among the options that must never be shown.
-    pub secrets: Vec<String>,
 }
 
 /// Shown in place of a secret.
@@ -117,8 +118,7 @@ impl HandlerSpec {
     }
 
     fn secrets(&self) -> Vec<&str> {
-        let all = self.managed.iter().flat_map(|managed| &managed.secrets);
-        all.map(String::as_str).filter(|secret| !secret.is_empty()).collect()
+        self.secrets.iter().map(String::as_str).filter(|secret| !secret.is_empty()).collect()
     }
 
     pub fn has_secrets(&self) -> bool {

@@ -59,7 +59,7 @@ async fn complete(call: &Call, text: &str) -> Vec<String> {
                 let matches = line.arguments.iter().all(|word| words.next() == Some(word));
                 words.next().filter(|_| matches).map(str::to_owned)
             };
-            call.tool.commands.iter().filter_map(next_word).collect()
+            call.tool.commands().filter_map(next_word).collect()
         }
         Some(Command { arguments, .. }) => {
             // `(tasks|templates) …`, or `<task ID>`.

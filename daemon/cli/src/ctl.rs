@@ -15,7 +15,7 @@ pub static KAPACITORCTL: Tool = Tool {
     name: "kapacitorctl",
     product: "kapacitorctl",
     about: "Manages the members and silences of a Kapacitor cluster.",
-    commands: &[
+    everyday: &[
         member::LIST,
         member::ADD,
         member::INVITE,
@@ -29,5 +29,6 @@ pub static KAPACITORCTL: Tool = Tool {
         completion::COMMAND,
         version::COMMAND,
     ],
+    groups: &[],
     codes: ExitCodes { unknown_command: 2, failed: 1, invalid_url: 2 },
 };

@@ -19,7 +19,7 @@ fn read(file: &str) -> String {
 }
 
 fn rules(folder: &str) -> Vec<String> {
-    list(&path(folder), TASKS).expect("readable").iter().map(|file| stem(file)).collect()
+    list(&path(folder), TASKS).into_iter().map(|file| stem(&file.expect("readable"))).collect()
 }
 
 /// What `kapacitor test` prints.

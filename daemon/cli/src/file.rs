@@ -26,6 +26,17 @@ pub(crate) fn read_at_most(path: &Path, limit: u64) -> Result<String, String> {
     Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
 }
 
+/// Refuses a file that has another extension once links are followed. A test file may come from a
+/// stranger, and errors quote the files that it names.
+pub(crate) fn require_extension(path: &Path, known: &[&str]) -> Result<(), String> {
+    let name = path.display();
+    let target = path.canonicalize().map_err(|error| format!("open {name}: {}", plain(&error)))?;
+    if target.extension().is_some_and(|found| known.iter().any(|known| found == *known)) {
+        return Ok(());
+    }
+    Err(format!("{name} must be a .{} file, or a link to one", known.join(" or .")))
+}
+
 /// Reads a script from standard input.
 pub(crate) fn read_input() -> Result<String, String> {
     let text = io::read_to_string(io::stdin().take(LIMIT));

@@ -9,6 +9,7 @@ mod check;
 mod define;
 mod delete;
 mod enable;
+mod explain;
 mod export;
 mod flux;
 mod fmt;
@@ -28,6 +29,7 @@ mod test;
 pub(crate) mod compile;
 mod dbrp;
 mod excerpt;
+mod handler_file;
 mod job;
 mod search;
 mod value;
@@ -35,53 +37,71 @@ mod value;
 #[cfg(test)]
 mod tests;
 
-use crate::tool::{ExitCodes, Tool};
+use crate::tool::{ExitCodes, Group, Tool};
 use crate::{completion, silence, version};
 
 pub static KAPACITOR: Tool = Tool {
     name: "kapacitor",
     product: "Kapacitor OSS",
     about: "Manages the tasks, templates, topics and handlers of Kapacitor.",
-    commands: &[
+    everyday: &[
         apply::COMMAND,
-        define::TASK,
-        define::TEMPLATE,
-        define::HANDLER,
-        enable::ENABLE,
-        enable::DISABLE,
-        enable::RELOAD,
-        alerts::LIST,
-        list::COMMAND,
-        alerts::DELETE,
-        delete::COMMAND,
+        test::COMMAND,
+        explain::COMMAND,
         show::TASK,
-        show::TEMPLATE,
-        show_topic::TOPIC,
-        show_topic::HANDLER,
+        alerts::LIST,
         history::COMMAND,
         ack::COMMAND,
         silence::ADD,
-        silence::LIST,
-        silence::END,
-        fmt::COMMAND,
-        check::COMMAND,
-        test::COMMAND,
-        record::COMMAND,
-        replay::RECORDING,
-        replay::LIVE,
-        service_tests::COMMAND,
-        logs::WATCH,
-        logs::LOGS,
-        level::COMMAND,
-        stats::STATS,
-        stats::VARS,
-        backup::BACKUP,
-        backup::RESTORE,
-        import::COMMAND,
-        export::COMMAND,
-        flux::COMMAND,
-        completion::COMMAND,
-        version::COMMAND,
+    ],
+    groups: &[
+        Group {
+            title: "Rules",
+            commands: &[
+                check::COMMAND,
+                fmt::COMMAND,
+                list::COMMAND,
+                logs::WATCH,
+                export::COMMAND,
+                import::COMMAND,
+            ],
+        },
+        Group {
+            title: "Alerts",
+            commands: &[silence::LIST, silence::END, alerts::DELETE, service_tests::COMMAND],
+        },
+        Group {
+            title: "Operating",
+            commands: &[
+                backup::BACKUP,
+                backup::RESTORE,
+                logs::LOGS,
+                level::COMMAND,
+                stats::STATS,
+                completion::COMMAND,
+                version::COMMAND,
+            ],
+        },
+        Group {
+            title: "From 1.x",
+            commands: &[
+                define::TASK,
+                define::TEMPLATE,
+                define::HANDLER,
+                enable::ENABLE,
+                enable::DISABLE,
+                enable::RELOAD,
+                delete::COMMAND,
+                show::TEMPLATE,
+                show_topic::TOPIC,
+                show_topic::HANDLER,
+                record::COMMAND,
+                replay::RECORDING,
+                replay::LIVE,
+                stats::VARS,
+                flux::COMMAND,
+            ],
+        },
     ],
     codes: ExitCodes { unknown_command: 1, failed: 3, invalid_url: 4 },
 };

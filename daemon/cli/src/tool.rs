@@ -15,9 +15,35 @@ pub struct Tool {
     /// The name that `version` prints.
     pub(crate) product: &'static str,
     pub(crate) about: &'static str,
-    /// In the order of the help.
-    pub(crate) commands: &'static [Command],
+    /// The help lists these first, each with a summary.
+    pub(crate) everyday: &'static [Command],
+    /// The help only names the other commands.
+    pub(crate) groups: &'static [Group],
     pub(crate) codes: ExitCodes,
+}
+
+/// Commands with a common purpose.
+pub(crate) struct Group {
+    pub(crate) title: &'static str,
+    pub(crate) commands: &'static [Command],
+}
+
+/// Maximum length of a line of names in the help, without the title before it.
+const NAMES_WIDTH: usize = 66;
+
+impl Group {
+    fn names(&self) -> String {
+        let mut lines: Vec<String> = Vec::new();
+        for Command { name, .. } in self.commands {
+            match lines.last_mut() {
+                Some(line) if line.len() + ", ".len() + name.len() <= NAMES_WIDTH => {
+                    line.extend([", ", name]);
+                }
+                _ => lines.push((*name).to_owned()),
+            }
+        }
+        lines.join(",\n")
+    }
 }
 
 /// The exit codes that differ between the tools.
@@ -97,16 +123,20 @@ impl Tool {
         }
     }
 
+    pub(crate) fn commands(&self) -> impl Iterator<Item = &'static Command> + Clone {
+        self.everyday.iter().chain(self.groups.iter().flat_map(|group| group.commands))
+    }
+
     /// The flags of all commands.
     pub(crate) fn all_flags(&self) -> impl Iterator<Item = &'static Flag> + Clone {
-        self.commands.iter().flat_map(|command| command.flags).chain(GLOBAL_FLAGS)
+        self.commands().flat_map(|command| command.flags).chain(GLOBAL_FLAGS)
     }
 
     /// Finds the command that the arguments start with, and removes its name from them.
     pub(crate) fn take_command(&self, arguments: &mut Vec<String>) -> Option<&'static Command> {
         let words = |command: &Command| command.name.split(' ');
         let is_named = |c: &&Command| words(c).eq(arguments.iter().take(words(c).count()));
-        let command = self.commands.iter().find(is_named)?;
+        let command = self.commands().filter(is_named).max_by_key(|command| command.name.len())?;
         arguments.drain(..words(command).count());
         Some(command)
     }
@@ -114,7 +144,7 @@ impl Tool {
     /// Lists all commands, or those of a group if the line starts with one, such as `member`.
     fn without_command(&self, line: &CommandLine, parsed: Result<(), String>) -> Outcome {
         let group = line.arguments.first().map(|word| format!("{word} "));
-        let group = group.filter(|group| self.commands.iter().any(|c| c.name.starts_with(group)));
+        let group = group.filter(|group| self.commands().any(|c| c.name.starts_with(group)));
         let known_words = usize::from(group.is_some());
         let help = self.overview(&group.unwrap_or_default());
         let code = self.codes.unknown_command;
@@ -128,16 +158,25 @@ impl Tool {
         }
     }
 
-    /// The help for all commands whose names start with `group`.
-    fn overview(&self, group: &str) -> String {
+    /// The help for the commands whose names start with `prefix`. Without one, it fits a screen.
+    fn overview(&self, prefix: &str) -> String {
         let Self { name, about, .. } = self;
-        let commands = self.commands.iter().filter(|command| command.name.starts_with(group));
-        let summary = |c: &Command| (c.name.to_owned(), c.about.lines().next().unwrap_or_default());
+        let summary = |command: &Command| {
+            (command.name.to_owned(), command.about.lines().next().unwrap_or_default())
+        };
+        let commands = if prefix.is_empty() {
+            let names: Vec<_> = self.groups.iter().map(Group::names).collect();
+            let groups = self.groups.iter().zip(&names);
+            let groups = groups.map(|(group, names)| (group.title.to_owned(), names.as_str()));
+            section("Commands", self.everyday.iter().map(summary).collect())
+                + &section("More commands", groups.collect())
+        } else {
+            let commands = self.commands().filter(|command| command.name.starts_with(prefix));
+            section("Commands", commands.map(summary).collect())
+        };
         format!(
-            "Usage: {name} [options] {group}[command] [args]\n\n{about}\n{}{}\n\
-             Run \"{name} {group}[command] -h\" for help on a command.\n",
-            section("Commands", commands.map(summary).collect()),
-            flag_section("Global options", GLOBAL_FLAGS),
+            "Usage: {name} [options] {prefix}[command] [args]\n{about}\n{commands}\n\
+             Run \"{name} {prefix}[command] -h\" for its options, such as -url for the member.\n"
         )
     }
 
@@ -185,4 +224,16 @@ fn section(title: &str, entries: Vec<(String, &str)>) -> String {
         format!("  {name:width$}  {}\n", text.replace('\n', &indent))
     };
     format!("\n{title}:\n{}", entries.into_iter().map(line).collect::<String>())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{KAPACITOR, fake_member};
+
+    #[test]
+    fn the_help_names_every_command_on_one_screen() {
+        let help = fake_member::run(&KAPACITOR, &["help"], &[]).out;
+        assert!(help.lines().count() <= 24 && help.lines().all(|line| line.len() <= 80), "{help}");
+        assert!(KAPACITOR.commands().all(|command| help.contains(command.name)), "{help}");
+    }
 }

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Map, Value as Json, json};
 
-use crate::{Client, Error};
+use crate::task::DbRp;
+use crate::{Client, Error, HandlerSpec};
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -19,6 +20,10 @@ pub struct ApplyRequest {
     pub prune: bool,
     /// Takes over definitions that exist outside the set.
     pub adopt: bool,
+    /// The values of the [secrets](crate::secrets) that the files refer to, by name.
+    pub secrets: BTreeMap<String, String>,
+    /// Asks for [`Applied::comparison`].
+    pub compare: bool,
 }
 
 /// What a request has changed, or would change.
@@ -27,6 +32,26 @@ pub struct Applied {
     pub changes: Vec<Change>,
     /// Warnings about the definitions, which were accepted.
     pub notes: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub comparison: Option<Comparison>,
+}
+
+/// What it takes to run the changed tasks on past data, as they are and as they will be.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Comparison {
+    /// Each task that will run differently, before and after. `None` if it is absent or disabled.
+    pub tasks: BTreeMap<String, [Option<Rule>; 2]>,
+    /// All topic handlers as they will be, with their secrets hidden.
+    pub handlers: Vec<HandlerSpec>,
+}
+
+/// The parts of a task that decide what it does.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Rule {
+    pub script: String,
+    pub vars: Map<String, Json>,
+    pub dbrps: Vec<DbRp>,
 }
 
 /// A definition before and after, as text for a diff. The values of a handler's options are hidden.

@@ -1,4 +1,4 @@
-//! Responses of unlimited length, read chunk by chunk: the log and backups.
+//! Responses of unlimited length, read chunk by chunk: the log, backups and queries.
 
 use std::time::Duration;
 
@@ -35,6 +35,11 @@ impl Client {
 }
 
 impl Download {
+    /// For a caller that decodes the response itself.
+    pub fn into_response(self) -> Response {
+        self.response
+    }
+
     /// Returns `None` at the end of the response.
     pub async fn next_chunk(&mut self) -> Result<Option<Vec<u8>>, Error> {
         let chunk = self.response.chunk().await;

@@ -1,11 +1,15 @@
 //! A folder of definitions, as the load directory and `kapacitor apply` have it: its layout, and what its files mean.
 
-use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
+mod walk;
+
+use std::io::ErrorKind;
+use std::path::{self, Path, PathBuf};
 
 use alert::{HandlerSpec, REDACTED};
+use notify::HandlerError;
 use serde_json::{Map, Value as Json, json};
 
+pub use self::walk::{Unreadable, confine, walk};
 use crate::definition::{InvalidDefinition, Place, TASK_KEYS, TaskRequest, check_keys};
 
 pub const TEMPLATES: &str = "templates";
@@ -25,15 +29,46 @@ pub fn takes(subfolder: &str, file: &Path) -> bool {
     SUBFOLDERS.iter().any(|(name, known)| *name == subfolder && known.contains(&extension))
 }
 
-/// Returns the definition files of a subfolder, sorted by name. A missing subfolder has none.
-pub fn list(dir: &Path, subfolder: &str) -> io::Result<Vec<PathBuf>> {
-    let mut files: Vec<PathBuf> = match std::fs::read_dir(dir.join(subfolder)) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-        entries => entries?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?,
+pub fn is_script(file: &Path) -> bool {
+    file.extension().is_some_and(|extension| extension == "tick")
+}
+
+/// Returns the definition files in and below a subfolder, sorted. A missing subfolder has none.
+pub fn list(root: &Path, subfolder: &str) -> Vec<Result<PathBuf, Unreadable>> {
+    let start = root.join(subfolder);
+    if start.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
+        return Vec::new();
+    }
+    // `locate` must find the same subfolder from the path of the file alone.
+    let unambiguous = |path: PathBuf| {
+        let mut between = path.ancestors().take_while(|folder| *folder != start);
+        match between.find_map(subfolder_named) {
+            Some(name) => {
+                let reason =
+                    format!("a folder inside {subfolder} cannot be named {name}: rename it");
+                Err(Unreadable { path, reason })
+            }
+            None => Ok(path),
+        }
     };
-    files.retain(|file| takes(subfolder, file));
-    files.sort();
-    Ok(files)
+    let files = walk(root, &start, &|file| takes(subfolder, file));
+    files.into_iter().map(|file| file.and_then(unambiguous)).collect()
+}
+
+/// Returns the folder of definitions that a file is a definition of, and its subfolder.
+pub fn locate(file: &Path) -> Option<(PathBuf, &'static str)> {
+    let file = path::absolute(file).ok()?;
+    // The names of the folders above a folder of definitions, or above a checkout, mean nothing.
+    let is_top = |folder: &Path| {
+        [TEMPLATES, TASKS, HANDLERS, ".git"].iter().any(|name| folder.join(name).exists())
+    };
+    let mut folders = file.ancestors().skip(1).take_while(|folder| !is_top(folder));
+    let (root, name) = folders.find_map(|folder| folder.parent().zip(subfolder_named(folder)))?;
+    takes(name, &file).then(|| (root.to_owned(), name))
+}
+
+fn subfolder_named(folder: &Path) -> Option<&'static str> {
+    SUBFOLDERS.into_iter().map(|(name, _)| name).find(|name| folder.ends_with(name))
 }
 
 /// The id of a definition whose file names none.
@@ -43,10 +78,14 @@ pub fn stem(file: &Path) -> String {
 
 /// Parses a file of [`TASKS`].
 pub fn parse_task(file: &Path, text: &str) -> Result<TaskRequest, InvalidDefinition> {
-    if file.extension().is_some_and(|extension| extension == "tick") {
+    if is_script(file) {
         return Ok(TaskRequest { id: stem(file), script: text.to_owned(), ..Default::default() });
     }
     let mut fields = object(text)?;
+    if fields.contains_key("tests") {
+        let text = "this is a test file: move it to a folder beside tasks, such as tests";
+        return Err(InvalidDefinition::key("tests", text));
+    }
     fields.entry("id").or_insert_with(|| stem(file).into());
     // `dbrps` may be written as "db"."rp".
     for dbrp in fields.get_mut("dbrps").and_then(Json::as_array_mut).into_iter().flatten() {
@@ -73,7 +112,18 @@ pub fn parse_handler(text: &str) -> Result<(HandlerSpec, String), InvalidDefinit
 
 /// Hides the strings of a handler's options wherever an error quotes them. They may be secrets.
 pub fn hide_options(spec: &HandlerSpec, error: String) -> String {
-    spec.options.values().fold(error, hide)
+    spec.redact(&spec.options.values().fold(error, hide))
+}
+
+/// Describes why a handler is invalid, without its secrets.
+pub fn describe_error(spec: &HandlerSpec, error: &HandlerError) -> String {
+    if spec.has_secrets() && matches!(error, HandlerError::Kind(_)) {
+        // An error may quote only a part of a value, which could not be recognized.
+        return "the kind or an option is invalid. The details are hidden, as they may quote a \
+                secret: run kapacitor check, and verify the values of the secrets"
+            .to_owned();
+    }
+    hide_options(spec, error.to_string())
 }
 
 fn hide(error: String, option: &Json) -> String {

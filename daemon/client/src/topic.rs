@@ -1,6 +1,6 @@
 //! `/alerts/topics`: topics, their events and their handlers.
 
-use alert::{HandlerSpec, Level};
+use alert::{AnonymousTopic, HandlerSpec, Level};
 use serde::{Deserialize, Serialize};
 
 use crate::{Client, Error};
@@ -54,6 +54,17 @@ impl Client {
         let path = ["alerts", "topics", topic, "handlers"];
         let handlers = self.get_list(&path, &[("pattern", pattern)]).await?.into_iter();
         Ok(handlers.map(|spec| HandlerSpec { topic: topic.to_owned(), ..spec }).collect())
+    }
+
+    /// The handlers of all topics, without those in scripts.
+    pub async fn all_handlers(&self) -> Result<Vec<HandlerSpec>, Error> {
+        let mut handlers = Vec::new();
+        for topic in self.topics("", Level::Ok).await? {
+            if !AnonymousTopic::is(&topic.id) {
+                handlers.extend(self.handlers(&topic.id, "").await?);
+            }
+        }
+        Ok(handlers)
     }
 
     /// Creates a handler, or replaces the one with the same id and topic. Returns the member's notes about it.

@@ -1,4 +1,5 @@
 //! Converts vars to and from JSON: `{"NAME": {"type": T, "value": V, "description": D}}`.
+//! People may also write plain values, `{"NAME": V}`, whose types come from the script.
 
 use std::collections::BTreeMap;
 
@@ -14,6 +15,47 @@ type Vars = BTreeMap<String, Var>;
 /// Validates the vars of a request, whatever their names, and converts them to the stored format.
 pub fn normalize(vars: &Map<String, Json>) -> Result<Map<String, Json>, InvalidDefinition> {
     Ok(to_json(&from_json(vars)?, false))
+}
+
+/// Gives plain values the types that the script has `declared`. Vars with a type stay as they are.
+pub fn with_types(
+    given: &Map<String, Json>,
+    declared: &Vars,
+) -> Result<Map<String, Json>, InvalidDefinition> {
+    let convert = |name: &str, value: &Json| {
+        if value.is_object() {
+            return Ok(value.clone());
+        }
+        let unknown = || tick::unknown_var(name, declared.keys().map(String::as_str));
+        let kind = declared.get(name).ok_or_else(unknown)?.kind;
+        with_type(kind, value).map_err(|why| format!("invalid var {name}: {why}"))
+    };
+    let entry = |(name, value): (&String, &Json)| match convert(name, value) {
+        Ok(var) => Ok((name.clone(), var)),
+        Err(error) => Err(InvalidDefinition::var(name, error)),
+    };
+    given.iter().map(entry).collect()
+}
+
+fn with_type(kind: VarType, value: &Json) -> Result<Json, String> {
+    let item =
+        |item: &Json| with_type(if item == "*" { VarType::Star } else { VarType::String }, item);
+    let value = match (kind, value) {
+        (_, Json::Null) => return Err("it has no value: set one, or remove it".to_owned()),
+        (VarType::Duration, Json::Number(_)) if value != 0 => {
+            return Err(format!("{value} needs a unit, as in 30s or 5m"));
+        }
+        (VarType::String | VarType::Regex, Json::Number(_) | Json::Bool(_)) => {
+            return Err(format!("expected type {}: put {value} in quotes", kind.word()));
+        }
+        (VarType::Lambda, Json::Number(_) | Json::Bool(_)) => {
+            value.to_string().to_uppercase().into()
+        }
+        (VarType::Lambda, Json::String(text)) => text.trim().trim_start_matches("lambda:").into(),
+        (VarType::List, Json::Array(items)) => items.iter().map(item).collect::<Result<_, _>>()?,
+        _ => value.clone(),
+    };
+    Ok(json!({"type": kind.word(), "value": value}))
 }
 
 /// Parses the vars of a request, or stored ones.
@@ -138,6 +180,27 @@ mod tests {
             ("star", json!(null), json!(null)),
         ] {
             assert_eq!(read(&json!({"type": kind, "value": value})), Ok(back), "{kind}");
+        }
+    }
+
+    #[test]
+    fn plain_values_get_the_declared_type() {
+        for (kind, value, expected) in [
+            (VarType::Float, json!(80), Ok(json!(80.0))),
+            (VarType::Duration, json!("1s"), Ok(json!(1_000_000_000))),
+            (VarType::Duration, json!(0), Ok(json!(0))),
+            (VarType::Duration, json!(30), Err("30 needs a unit, as in 30s or 5m")),
+            (VarType::Lambda, json!(true), Ok(json!("TRUE"))),
+            (VarType::Lambda, json!(90.0), Ok(json!("90.0"))),
+            (VarType::Lambda, json!("lambda: \"v\" > 1"), Ok(json!("\"v\" > 1"))),
+            (VarType::String, json!(5), Err("expected type string: put 5 in quotes")),
+            (VarType::String, json!(null), Err("it has no value: set one, or remove it")),
+        ] {
+            let declared =
+                [("x".to_owned(), Var { kind, value: None, description: String::new() })];
+            let typed = with_types(&Map::from_iter([("x".to_owned(), value)]), &declared.into());
+            let got = typed.and_then(|vars| read(&vars["x"])).map_err(|error| error.message);
+            assert_eq!(got, expected.map_err(|why| format!("invalid var x: {why}")));
         }
     }
 

@@ -248,8 +248,14 @@ impl Client {
 
     /// Like [`Self::select`], but reads a response of any size in chunks.
     pub async fn select_in_parts(&self, statement: &str) -> Result<Parts, Error> {
-        let query = [("q", statement), ("epoch", "ns"), ("chunked", "true")];
-        Ok(Parts(self.start_query(&query, PARTS_LIMIT).await?.into()))
+        Ok(self.start_select(statement, true).await?.into())
+    }
+
+    /// Sends a read-only statement, and returns the response unread. It has a line for each chunk.
+    pub async fn start_select(&self, statement: &str, chunked: bool) -> Result<Response, Error> {
+        let mut query = vec![("q", statement), ("epoch", "ns")];
+        query.extend(chunked.then_some(("chunked", "true")));
+        self.start_query(&query, if chunked { PARTS_LIMIT } else { SELECT_LIMIT }).await
     }
 
     async fn start_query(
@@ -319,6 +325,12 @@ impl Client {
 /// A query response that is read chunk by chunk.
 #[derive(Debug)]
 pub struct Parts(Lines);
+
+impl From<Response> for Parts {
+    fn from(response: Response) -> Self {
+        Self(response.into())
+    }
+}
 
 impl Parts {
     /// Returns the next chunk of at most 10 000 rows, with its memory reservation, or `None` at the end. A series may

@@ -7,11 +7,16 @@
 //! due earlier fires first, at its own time. The same input produces the same effects.
 //!
 //! Start with [`Player`]. Without a member to handle the task's events, [`Receivers`] works out
-//! which receivers would be notified.
+//! which receivers would be notified. A [`Simulation`] combines the two for rule tests, and a
+//! [`Backtest`] counts what a simulation does with past data.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+mod backtest;
 mod player;
 mod receivers;
+mod simulation;
 
+pub use backtest::{AlertKey, Backtest, Tally};
 pub use player::{Host, Player};
 pub use receivers::{Notification, Receiver, Receivers};
+pub use simulation::{Answers, LogLine, Observations, SentAlert, Simulation};

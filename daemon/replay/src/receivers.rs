@@ -9,7 +9,7 @@ mod held;
 use std::fmt;
 use std::sync::Arc;
 
-use alert::{Event, EventState, HandlerName, HandlerSpec, Position, Topics};
+use alert::{AnonymousTopic, Event, EventState, HandlerName, HandlerSpec, Position, Topics};
 use model::{Str, Time, nearest};
 use notify::{
     Acknowledgement, Acknowledgements, Facts, Handler, HandlerError, Handlers, Inhibitions,
@@ -220,6 +220,17 @@ const TARGETS: &[&str] = &[
 ];
 
 impl Receiver {
+    /// Names a topic handler as `TOPIC/ID`, which reveals none of its options. Other receivers
+    /// have no ID that users know, and are named as they display.
+    pub fn label(&self) -> String {
+        match self {
+            Self::Handler(handler) if !AnonymousTopic::is(&handler.spec().topic) => {
+                handler.name().to_string()
+            }
+            _ => self.to_string(),
+        }
+    }
+
     /// Returns its kind and its destination names, most specific first.
     fn names(&self) -> (&str, Vec<&str>) {
         match self {

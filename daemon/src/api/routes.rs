@@ -10,9 +10,9 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 
 use super::response::ApiError;
 use super::{
-    acknowledgements, alerts, apply, check, cluster, config, history, logs, managed, metrics,
-    problems, recordings, server, service_tests, silences, storage, tasks, topics, users, vars,
-    write,
+    acknowledgements, alerts, apply, check, cluster, config, explain, history, logs, managed,
+    metrics, problems, query, recordings, server, service_tests, silences, storage, tasks, topics,
+    users, vars, write,
 };
 use crate::access::auth::permissions::Needs::{
     self, Admin, Any, Api, ConfigApi, Nothing, Read, Silence, WritePoints,
@@ -74,6 +74,7 @@ fn v1() -> impl Iterator<Item = Route> {
         route("POST /subscriptions", Api, server::subscriptions),
         route("GET /debug/vars", Read, vars::vars),
         route("POST /apply", Api, apply::post),
+        route("GET /influxdb/query", Api, query::get),
         route("GET /managed", Api, managed::list),
         route("POST /managed", Admin, managed::change),
         route("GET /silences", Read, silences::list),
@@ -83,6 +84,7 @@ fn v1() -> impl Iterator<Item = Route> {
         route("POST /acknowledgements", Silence, acknowledgements::create),
         route("DELETE /acknowledgements", Silence, acknowledgements::delete),
         route("GET /history", Read, history::get),
+        route("GET /explain", Api, explain::get),
         route("GET /cluster", Read, cluster::get),
         route("GET /cluster/check", Read, check),
         route("POST /cluster/invitation", Admin, cluster::invite),

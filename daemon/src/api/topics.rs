@@ -190,7 +190,9 @@ async fn patch_handler(app: AppState, right: Right, path: InTopic, body: Bytes) 
     let old = find_handler(&app, &path).await?;
     if old.has_secrets() {
         // A patch could copy them to an option that is shown.
-        return Err(ApiError::bad("cannot patch a handler that has secrets: change its resource"));
+        return Err(ApiError::bad(
+            "cannot patch a handler that has secrets: change its file or resource",
+        ));
     }
     if let Some(field) = later_field(&app, &old).await? {
         return Err(ApiError::bad(format!(

@@ -17,6 +17,9 @@ pub(super) const MAX_QUERIES: usize = 64;
 /// Time limit for each chunk of a chunked response.
 const PART_LIMIT: Duration = Duration::from_mins(5);
 
+/// The statements besides `SELECT` that [`relay`] takes.
+const LISTINGS: [&str; 3] = ["SHOW MEASUREMENTS ", "SHOW TAG KEYS ", "SHOW FIELD KEYS "];
+
 /// Runs a query. Keep the reservation for as long as the series are in use.
 pub(crate) async fn query(
     influxdbs: &InfluxDbs,
@@ -44,6 +47,21 @@ pub(crate) async fn query_in_parts(
         let Some((SeriesList(series), _reservation)) = part else { return Ok(()) };
         series.into_iter().try_for_each(&mut take)?;
     }
+}
+
+/// Starts a query for a client, and returns the response unread. The query counts towards the limit
+/// only until then, so that a slow client cannot hold up the queries of tasks.
+pub(crate) async fn relay(
+    influxdbs: &InfluxDbs,
+    query: Query,
+    chunked: bool,
+) -> Result<reqwest::Response, String> {
+    // The rest of a listing must pass the same check as the rest of a SELECT.
+    let rest = LISTINGS.iter().find_map(|start| query.statement.strip_prefix(start));
+    let statement = rest.map_or_else(|| query.statement.clone(), |rest| format!("SELECT {rest}"));
+    let checked = Query { influxdb: query.influxdb.clone(), statement };
+    let (_, client, _permit) = admit(influxdbs, &checked).await?;
+    client.start_select(&query.statement, chunked).await.map_err(|error| error.to_string())
 }
 
 /// Checks that the statement only reads, looks up its InfluxDB and waits until that may be queried.

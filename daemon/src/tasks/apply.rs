@@ -11,7 +11,7 @@ mod unmatched;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use client::apply::{Applied, ApplyRequest};
+use client::apply::{Applied, ApplyRequest, Comparison};
 use client::folder::{self, HANDLERS, SUBFOLDERS, TASKS, TEMPLATES};
 use tokio::task::block_in_place;
 
@@ -30,12 +30,15 @@ pub(crate) async fn apply(
 ) -> TaskResult<Applied> {
     let scope = Scope::of(request, right)?;
     let mut report = Report::default();
+    let secret = |name: &str| {
+        request.secrets.get(name).cloned().ok_or_else(|| format!("the secret {name} is missing"))
+    };
     let (template_files, task_files, handler_files) = block_in_place(|| {
         check_paths(request, &mut report);
         (
-            parse(request, TEMPLATES, files::template, &mut report),
-            parse(request, TASKS, files::task, &mut report),
-            parse(request, HANDLERS, files::handler, &mut report),
+            parse(request, TEMPLATES, &files::template, &mut report),
+            parse(request, TASKS, &files::task, &mut report),
+            parse(request, HANDLERS, &|_, text| files::handler(text, secret), &mut report),
         )
     });
     let mut task_plan = tasks.begin_apply(scope).await?;
@@ -48,6 +51,10 @@ pub(crate) async fn apply(
         applied.notes.extend(note.map(|note| format!("task {}: {note}", task.id)));
     }
     applied.notes.extend(block_in_place(|| unmatched::notes(tasks, &task_plan, &handler_plan)));
+    applied.comparison = request.compare.then(|| Comparison {
+        tasks: task_plan.changed_rules(),
+        handlers: handler_plan.public_handlers(),
+    });
     if dry_run {
         drop(task_plan);
     } else {
@@ -71,7 +78,7 @@ fn interrupted(error: TaskError) -> TaskError {
 }
 
 fn subfolder_of(path: &str) -> &str {
-    path.rsplit_once('/').map_or("", |(subfolder, _)| subfolder)
+    path.split_once('/').map_or("", |(subfolder, _)| subfolder)
 }
 
 /// Rejects files that would be ignored.
@@ -88,7 +95,7 @@ fn check_paths(request: &ApplyRequest, report: &mut Report) {
 fn parse<K: Ord, V>(
     request: &ApplyRequest,
     subfolder: &str,
-    parse: Parse<K, V>,
+    parse: Parse<'_, K, V>,
     report: &mut Report,
 ) -> Files<K, V> {
     let mut parsed: Files<K, V> = BTreeMap::new();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::definition::{Management, TaskDefinition, TaskRequest, TaskStatus, check_id, id_or_new};
-use super::{Edit, TaskError, TaskResult, Tasks, script, vars};
+use super::{Edit, TaskError, TaskResult, Tasks, script};
 use crate::access::auth::host::HostRight;
 use crate::system::clock;
 
@@ -48,7 +48,7 @@ impl Tasks {
     ) -> TaskResult<TaskDefinition> {
         let id = id_or_new("task", &request.id)?;
         let script = self.script_of(&request.template_id, &request.script)?;
-        let vars = script::normalize_vars(&script, &request.vars)?;
+        let vars = script::normalize_vars(&script, &request.vars, &self.functions())?;
         let checked = script::check(&script, &vars, &self.functions())?;
         let right = right.and(self.is_privileged(&request.template_id));
         checked.permit(&right)?;
@@ -142,8 +142,8 @@ impl Tasks {
         if !request.vars.is_empty() {
             // A template can gain a required var only after its tasks have values for it.
             new.vars = match template {
-                "" => script::normalize_vars(&new.script, &request.vars)?,
-                _ => vars::normalize(&request.vars)?,
+                "" => script::normalize_vars(&new.script, &request.vars, &self.functions())?,
+                _ => script::typed_vars(&new.script, &request.vars, &self.functions())?,
             };
         }
         let checked = self.check_script(&new)?;

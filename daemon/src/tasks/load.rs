@@ -15,7 +15,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::HandlerSpec;
-use client::folder::{HANDLERS, TASKS, TEMPLATES, list};
+use client::folder::{HANDLERS, TASKS, TEMPLATES, Unreadable, describe_error, list};
+use client::secrets;
 use member::{Command, Done, SeenFile, SpecFile};
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -137,12 +138,12 @@ impl Load<'_> {
             result => drop(result?),
         }
         let mut loaded = before.clone();
-        let folder = self.read(TEMPLATES, files::template);
+        let folder = self.read(TEMPLATES, &files::template);
         for (id, (file, script)) in &folder.files {
             self.check(file, tasks.put_template(id, script, right).await);
         }
         self.prune(&mut loaded.templates, folder, Tasks::delete_template).await;
-        let folder = self.read(TASKS, files::task);
+        let folder = self.read(TASKS, &files::task);
         for (file, request) in folder.files.values() {
             self.check(file, tasks.put(request.clone(), right).await);
         }
@@ -163,11 +164,14 @@ impl Load<'_> {
     }
 
     /// Reads a folder. If two files define the same id, the first one wins.
-    fn read<K: Ord, V>(&mut self, name: &str, parse: Parse<K, V>) -> Folder<K, V> {
-        let paths = self.check(&self.dir.join(name), list(self.dir, name));
-        let mut folder: Folder<K, V> = Folder { files: BTreeMap::new(), complete: paths.is_some() };
-        for file in paths.unwrap_or_default() {
-            let parsed = read_text(&file).map_err(Into::into).and_then(|text| parse(&file, &text));
+    fn read<K: Ord, V>(&mut self, name: &str, parse: Parse<'_, K, V>) -> Folder<K, V> {
+        let mut folder: Folder<K, V> = Folder { files: BTreeMap::new(), complete: true };
+        for entry in list(self.dir, name) {
+            let (text, file) = match entry {
+                Ok(file) => (read_text(&file).map_err(Into::into), file),
+                Err(Unreadable { path, reason }) => (Err(anyhow::Error::msg(reason)), path),
+            };
+            let parsed = text.and_then(|text| parse(&file, &text));
             let Some((key, value)) = self.check(&file, parsed) else {
                 folder.complete = false;
                 continue;
@@ -219,7 +223,8 @@ impl Load<'_> {
     }
 
     async fn handlers(&mut self, loaded: &mut Loaded) {
-        let folder = self.read(HANDLERS, files::handler);
+        let secret = |name: &str| secrets::read(name, |variable| std::env::var(variable).ok());
+        let folder = self.read(HANDLERS, &|_, text| files::handler(text, secret));
         for ((topic, id), (file, (spec, hash))) in &folder.files {
             let before = loaded.handlers.get(topic).and_then(|ids| ids.get(id)).copied();
             let put = self.put_handler(spec, SpecFile { hash: *hash, before }, file).await;
@@ -250,7 +255,8 @@ impl Load<'_> {
         let spec =
             Arc::new(HandlerSpec { privileged: true, modified_by: String::new(), ..spec.clone() });
         spec.validate()?;
-        notify::Handler::compile(spec.clone())?;
+        notify::Handler::compile(spec.clone())
+            .map_err(|error| anyhow::Error::msg(describe_error(&spec, &error)))?;
         let put = Command::PutHandler { spec: spec.clone(), create: false, file: Some(from) };
         if self.loader.member.command(put).await? == Done::FileReplaced {
             let topic = &spec.topic;

@@ -5,8 +5,6 @@ use client::managed::{
     RejectionKind,
 };
 use engine::Plan;
-use serde_json::{Map, Value as Json, json};
-use tick::VarType;
 
 use super::definition::{
     Dbrp, Management, TaskDefinition, TaskKind, TaskRequest, TaskStatus, check_id,
@@ -126,7 +124,7 @@ impl Tasks {
         check_id("task", &id)?;
         let request = TaskRequest {
             id,
-            vars: self.with_types(&script, vars)?,
+            vars,
             script,
             dbrps: dbrps.into_iter().map(|it| Dbrp { db: it.db, rp: it.rp }).collect(),
             status: Some(if enabled { TaskStatus::Enabled } else { TaskStatus::Disabled }),
@@ -147,30 +145,6 @@ impl Tasks {
             }
         }
         Ok(new)
-    }
-
-    /// Converts plain values to `{"type": …, "value": …}`, with the types that the script declares.
-    fn with_types(&self, script: &str, vars: Map<String, Json>) -> TaskResult<Map<String, Json>> {
-        if vars.is_empty() {
-            return Ok(vars);
-        }
-        if let Some(error) = script::undeclared(script, &vars).pop() {
-            return Err(TaskError::Invalid(error));
-        }
-        let plan = script::check_template(script, &self.functions())?.plan;
-        let typed = |kind: VarType, value| json!({"type": kind.word(), "value": value});
-        let item = |it: Json| typed(if it == "*" { VarType::Star } else { VarType::String }, it);
-        let convert = |(name, value): (String, Json)| {
-            let Some(var) = plan.vars().get(&name) else {
-                return Err(TaskError::Invalid(format!("var {name} cannot be set")));
-            };
-            let value = match value {
-                Json::Array(items) => items.into_iter().map(item).collect(),
-                value => value,
-            };
-            Ok((name, typed(var.kind, value)))
-        };
-        vars.into_iter().map(convert).collect()
     }
 }
 

@@ -79,10 +79,24 @@ pub(super) fn evaluate(
 pub(super) fn normalize_vars(
     script: &str,
     vars: &Map<String, Json>,
+    udfs: &Functions,
 ) -> TaskResult<Map<String, Json>> {
     parse(script)?;
-    let normalized = vars::normalize(vars)?;
+    let normalized = typed_vars(script, vars, udfs)?;
     undeclared(script, &normalized).pop().map_or(Ok(normalized), |e| Err(TaskError::Invalid(e)))
+}
+
+/// Like [`normalize_vars`], but a var with a type need not be declared.
+pub(super) fn typed_vars(
+    script: &str,
+    vars: &Map<String, Json>,
+    udfs: &Functions,
+) -> TaskResult<Map<String, Json>> {
+    if vars.values().all(Json::is_object) {
+        return Ok(vars::normalize(vars)?);
+    }
+    let plan = check_template(script, udfs)?.plan;
+    Ok(vars::normalize(&vars::with_types(vars, plan.vars())?)?)
 }
 
 /// Returns an error text for each var that the script does not declare.

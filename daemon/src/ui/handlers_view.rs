@@ -41,7 +41,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
         @if handlers.is_empty() {
             p .card .empty {
                 "No topic handlers. They send the alerts of a topic to a receiver: see "
-                code { "kapacitor define-topic-handler" } "."
+                code { "kapacitor apply" } "."
             }
         } @else {
             @let rows = handlers[from..].iter().map(|it| row(it, results.get(&it.name()).copied(), &token));

@@ -46,7 +46,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
             }
         }
         @if found.total == 0 {
-            p .card .empty { "No tasks yet. Create one with " code { "kapacitor define" } "." }
+            p .card .empty { "No tasks yet. Create one with " code { "kapacitor apply" } "." }
         } @else if rows.is_empty() {
             p .card .empty { "No task matches." }
         } @else {

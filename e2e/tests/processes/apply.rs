@@ -4,7 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use e2e::cluster::cluster_of;
-use e2e::{Member, http, until};
+use e2e::program::run_with;
+use e2e::{Member, Receiver, http, until};
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;
 
@@ -85,14 +86,13 @@ fn changes_are_shown_then_made_once_on_any_member() {
     let Some(members) = cluster_of(2, shares) else { return };
     let dir = folder(&[]);
     let gains_var = format!("var name string\n{}", TEMPLATE.replace("'out'", "name"));
-    let with_name = format!("{CPU}  name: {{type: string, value: other}}\n");
+    let with_name = format!("{CPU}  name: other\n");
     let without_every = with_name.replace("  every: {type: duration, value: 5m}\n", "");
     let steps: [(Files<'_>, &[&str]); 8] = [
         (
             &[],
             &[
-                "--- /dev/null\n+++ task cpu\n",
-                "+var every: 5m\n",
+                "+ template watch\n+ task cpu\n+ task disk\n+ handler pager of topic cpu\n",
                 "Created 4, changed 0 and deleted 0.",
             ],
         ),
@@ -180,6 +180,7 @@ fn one_wrong_file_changes_nothing() {
             "{id: pager, topic: cpu, kind: snmptrap, options: {trap-oid: secret}}",
             "handlers/pager.yaml: invalid SNMP trap [REDACTED]",
         ),
+        ("tasks/db/cpu.yaml", CPU, "tasks/db/cpu.yaml: tasks/cpu.yaml defines the same ID"),
         ("set-name", "dev", "tasks/disk.tick: it belongs to the set ops"),
         ("set-name", "", "-prune and -adopt need a name"),
         ("task/new.tick", DISK, "task would be ignored: rename it to tasks"),
@@ -273,4 +274,52 @@ fn an_exported_folder_changes_nothing_here_and_copies_everything_elsewhere() {
     apply(&other, &dir, &[]);
     assert_eq!(ids(&other), ["a.b", "cpu", "disk", "watch", "pager"]);
     assert!(run(&member, &["export"], &dir, 3).contains("is not empty"));
+}
+
+#[test]
+fn moving_a_file_into_a_subfolder_changes_nothing() {
+    let Some(member) = Member::start() else { return };
+    apply(&member, &folder(&[]), &[]);
+    let moved = folder(&[("tasks/disk.tick", ""), ("tasks/db/disk.tick", DISK)]);
+    assert_eq!(apply(&member, &moved, &["-prune"]), UNCHANGED);
+}
+
+#[test]
+fn a_secret_reaches_its_receiver_and_is_shown_nowhere() {
+    let Some(mut member) = Member::prepare() else { return };
+    let receiver = Receiver::start();
+    let post = format!("kind: post, options: {{url: '{}'}}", receiver.url("/${KEY}"));
+    let load = member.directory().join("load");
+    write(&load, &[("handlers/db/a.yaml", &format!("{{id: filed, topic: cpu, {post}}}"))]);
+    member
+        .set("[load]", "enabled", "true")
+        .set("[load]", "dir", &format!("{:?}", load.to_string_lossy()))
+        .set_variable("KAPACITOR_SECRET_KEY", "sesame0")
+        .run();
+    let config = member.config().display().to_string();
+    for (handler, value, code, expected) in [
+        (&*post, "", 3, "handlers/pager.yaml: option url: the secret KEY is missing"),
+        ("kind: log, options: {path: 'a${KEY}'}", "sesame", 3, "The details are hidden"),
+        ("kind: slack, options: {workspace: '${KEY}'}", "sesame", 0, "Created 4"),
+        (&post, "sesame1", 0, "+option url: [REDACTED] from a secret\n"),
+        (&post, "sesame1", 0, UNCHANGED),
+        (&post, "sesame2", 0, "from a secret (changed)"),
+    ] {
+        let dir =
+            folder(&[("handlers/pager.yaml", &format!("{{id: pager, topic: cpu, {handler}}}"))]);
+        let words =
+            ["-config", &config, "-url", &member.url(), "apply", &dir.path().to_string_lossy()];
+        let said =
+            run_with("kapacitor", &words, &[("KAPACITOR_SECRET_KEY", value), ("KEY", "other")]);
+        assert_eq!(said.code, Some(code), "{said:?}");
+        let shown = format!("{}{}{:?}", said.out, said.err, stored(&member));
+        assert!(shown.contains(expected) && !shown.contains("sesame"), "{shown}");
+    }
+    for (id, path) in [("filed", "/sesame0"), ("pager", "/sesame2")] {
+        let test = format!("/alerts/topics/cpu/handler-tests/{id}");
+        member.send("POST", &test, &json!({})).expect("sent");
+        assert!(receiver.received().iter().any(|request| request.path == path), "{path}");
+    }
+    let log = member.log();
+    assert!(!log.contains("sesame") && !log.contains("KAPACITOR_SECRET"), "{log}");
 }

@@ -3,8 +3,10 @@
 use std::fmt::Write as _;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use e2e::Influxd;
 use e2e::program::run;
+use e2e::{Influxd, Member};
+
+use crate::problems::follow;
 
 /// A host that is busy for ten minutes in each hour; `n` is an integer.
 fn fill(influxd: &Influxd) {
@@ -76,5 +78,72 @@ fn a_rule_runs_on_past_data() {
     assert_eq!(said.code, Some(0), "{}{}", said.out, said.err);
     for expect in ["CRITICAL cpu:host=a b", ":10:00Z  ", "12 queries"] {
         assert!(said.out.contains(expect), "{expect}\n{}", said.out);
+    }
+}
+
+#[test]
+fn thresholds_are_compared_through_the_member() {
+    let (Some(influxd), Some(mut member)) = (Influxd::start(), Member::prepare()) else { return };
+    influxd.query("CREATE DATABASE telegraf");
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
+    for (minutes, usage) in [(50, 85), (40, 10), (30, 95), (20, 10)] {
+        let time = now - 60 * minutes;
+        let line = |host| format!("cpu,host={host} usage={usage} {time}000000000\n");
+        influxd.write("telegraf", &["a", "b"].map(line).concat());
+    }
+    follow(&mut member, &influxd);
+    member.run();
+    let folder = member.directory().join("rules");
+    let write = |name: &str, text: &str| {
+        let path = folder.join(name);
+        std::fs::create_dir_all(path.parent().expect("a folder")).expect("created");
+        std::fs::write(&path, text).expect("written");
+        path.display().to_string()
+    };
+    let alert = "|alert().id('{{ .TaskName }}/{{ .Group }}').crit(lambda: \"usage\" > limit)\
+                 .stateChangesOnly().topic('t')";
+    let template = write(
+        "templates/high.tick",
+        &format!("var limit = 80.0 stream|from('cpu').groupBy('host'){alert}"),
+    );
+    let task = "template-id: high\ndbrps: [telegraf.autogen]\n";
+    write("tasks/cpu.yaml", task);
+    write(
+        "handlers/chat.yaml",
+        "{id: chat, topic: t, kind: slack, notify: {group-by: [alertname]}}",
+    );
+    let rules = folder.display().to_string();
+    assert_eq!(member.cli(&["apply", &rules]).code, Some(0));
+
+    let tuned = write("tasks/cpu.yaml", &format!("{task}vars: {{limit: 90}}"));
+    let query = "dbrp \"telegraf\".\"autogen\" var limit = 90.0 \
+                 batch|query('SELECT usage FROM telegraf.autogen.cpu').period(5m).every(5m)";
+    write("tasks/batch.tick", &format!("{query}{alert}"));
+    write("tasks/mem.tick", "dbrp \"telegraf\".\"autogen\" stream|from('mem')|log()");
+    let test = write(
+        "a.test.yaml",
+        "{task: cpu, tests: [{name: a, points: ['cpu,host=a usage=85'], alerts: [CRITICAL at 0s]}]}",
+    );
+    let halved = ["(8 alerts): 0 are new, 4 are gone", "Messages: t/chat 4 → 2"];
+    let table = [
+        "```diff\n+ task batch\n",
+        "| batch | 0 → 2 | t/chat 0 → 2 |",
+        "| cpu | 8 → 4 | t/chat 4 → 2 |",
+        "| mem | 0 → 0 | none | InfluxDB has no points of",
+    ];
+    for (words, expected) in [
+        (&["apply", "-dry-run", "-since", "1h", &rules][..], &table[..]),
+        (&["test", "cpu", "-since", "1h", "-var", "limit=90"], &halved),
+        (&["test", &tuned, "-against", "cpu"], &halved),
+        (&["test", "cpu", "-against", &template], &["(8 alerts): 0 are new, 0 are gone"]),
+        (&["test", &test], &["1 passed"]),
+    ] {
+        let said = member.cli(words);
+        let has_all = expected.iter().all(|text| said.out.contains(text));
+        assert!(said.code == Some(0) && has_all, "{words:?}\n{}{}", said.out, said.err);
+    }
+    for statement in ["DROP+DATABASE+telegraf", "SHOW+USERS", "SHOW+TAG+KEYS+%3BDROP+DATABASE+a"] {
+        let error = member.json(&format!("/influxdb/query?q={statement}")).expect_err(statement);
+        assert!(error.contains("invalid query"), "{error}");
     }
 }

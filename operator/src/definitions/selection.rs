@@ -288,7 +288,8 @@ impl Entry {
                     targets.for_each(|(_, topics)| add_prefix(&self.prefix, topics));
                 }
                 spec.topic.clone_from(&self.key.topic);
-                spec.managed = Some(ManagedHandler { revision, secrets });
+                spec.managed = Some(ManagedHandler { revision });
+                spec.secrets = secrets;
                 ManagedChange::Handler(spec)
             }
         }

@@ -171,10 +171,7 @@ fn an_invitation_is_the_command_to_run_on_the_cluster() {
     });
     for (words, expect) in [
         (&["member", "invite"][..], "kapacitorctl member add b:9091 -code k=\n"),
-        (
-            &["-config", "k.conf", "member", "invite"],
-            "kapacitorctl -config k.conf member add b:9091 -code k=\n",
-        ),
+        (&["-config", "k.conf", "member", "invite"], "kapacitorctl member add b:9091 -code k=\n"),
     ] {
         let outcome = fake.run(&KAPACITORCTL, words);
         assert_eq!((outcome.code, &*outcome.out), (0, expect), "{}", outcome.err);
@@ -319,7 +316,7 @@ fn status_is_shown_as_json_too() {
 fn help_names_every_command() {
     let all = fake_member::run(&KAPACITORCTL, &["help"], &[]);
     assert_eq!(all.code, 0);
-    for command in KAPACITORCTL.commands {
+    for command in KAPACITORCTL.commands() {
         assert!(all.out.contains(command.name), "{}", command.name);
         let words: Vec<&str> = ["help"].into_iter().chain(command.name.split(' ')).collect();
         let one = fake_member::run(&KAPACITORCTL, &words, &[]);
@@ -443,7 +440,7 @@ fn the_doctor_finds_nothing_on_a_healthy_standalone_member() {
 fn every_command_is_documented() {
     let page = include_str!("../../../../docs/api.md");
     for tool in [&KAPACITOR, &KAPACITORCTL] {
-        for name in tool.commands.iter().map(|command| command.name) {
+        for name in tool.commands().map(|command| command.name) {
             let mentions = [format!("`{name}"), format!("`{} {name}", tool.name)];
             assert!(
                 mentions.iter().any(|mentions| page.contains(mentions)),

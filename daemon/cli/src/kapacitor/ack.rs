@@ -11,7 +11,8 @@ use crate::table::left;
 pub(crate) const COMMAND: Command = Command {
     name: "ack",
     arguments: "[alert ID or pattern]...",
-    about: "Acknowledges alerts: they get no reminder and do not escalate until they end or get worse.\n\
+    about: "Acknowledges alerts, which stops reminders and escalation.\n\
+            That lasts until they end or get worse.\n\
             The ID of a group's message stands for its alerts. Without a selection, it lists the acknowledged alerts.",
     flags: &[
         TOPIC,

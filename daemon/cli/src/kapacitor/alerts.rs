@@ -14,7 +14,8 @@ use crate::table::{self, left};
 pub(crate) const LIST: Command = Command {
     name: "list alerts",
     arguments: "[alert ID or pattern]...",
-    about: "Lists the alerts that are firing, acknowledged, silenced, pending or inhibited.\n\
+    about: "Lists the current alerts.\n\
+            They are firing, acknowledged, silenced, pending or inhibited.\n\
             An alert must match all given options. In patterns, * matches any text and ? any character.",
     flags: &[
         TOPIC,

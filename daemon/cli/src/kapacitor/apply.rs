@@ -3,25 +3,36 @@
 //! The member parses and checks the files. The name of the set is in the folder, not in a flag, so that a wrong path
 //! cannot prune the definitions of another folder.
 
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::Path;
 
 use client::apply::{ApplyRequest, Change};
-use client::folder::{self, SUBFOLDERS};
+use client::folder::{self, HANDLERS, SUBFOLDERS};
+use client::secrets;
 use similar::TextDiff;
 
-use crate::command::{Call, Command, CommandResult, Output};
+use super::test;
+use crate::command::{Call, Command, CommandResult, Failure, Output};
+use crate::environment::Environment;
 use crate::file;
 use crate::flags::Flag;
 
 pub(crate) const COMMAND: Command = Command {
     name: "apply",
     arguments: "<folder>",
-    about: "Applies a folder of templates, tasks and topic handlers, and prints the changes.\n\
-            The folder has the subfolders templates, tasks and handlers, like the load directory. If any file is\n\
-            invalid, nothing changes. To use -prune, put a name for the folder's definitions in its file set-name.",
+    about: "Deploys a folder of rules and handlers, and prints the changes.\n\
+            The folder has the subfolders templates, tasks and handlers. If any file is invalid, nothing\n\
+            changes. To use -prune, put a name for the folder's definitions in its file set-name.\n\
+            In a handler's options, ${NAME} is the value of KAPACITOR_SECRET_NAME, or the content of the\n\
+            file that KAPACITOR_SECRET_NAME_FILE names.",
     flags: &[
         Flag::switch("dry-run", "change nothing; only check the folder and print the changes"),
+        Flag::value(
+            "since",
+            "DURATION",
+            "with -dry-run: count what the changed tasks would have sent, in Markdown",
+        ),
         Flag::switch(
             "prune",
             "delete the definitions of this set that are no longer in the folder",
@@ -38,8 +49,18 @@ const SET_FILE: &str = "set-name";
 async fn run(call: Call) -> CommandResult {
     let [dir] = call.exactly("Must provide the path to a folder.")?;
     let is_on = |flag| call.line.is_on(flag);
-    let request =
-        ApplyRequest { prune: is_on("prune"), adopt: is_on("adopt"), ..read(Path::new(dir))? };
+    let range = call.value("since").map(test::range).transpose()?;
+    if range.is_some() && !is_on("dry-run") {
+        return Err(Failure::usage("-since needs -dry-run."));
+    }
+    let folder = read(Path::new(dir))?;
+    let request = ApplyRequest {
+        prune: is_on("prune"),
+        adopt: is_on("adopt"),
+        secrets: read_secrets(&folder.files, &call.environment)?,
+        compare: range.is_some(),
+        ..folder
+    };
     if request.files.is_empty() && !is_on("allow-empty") {
         return Err(format!(
             "{dir} has no definitions in templates, tasks or handlers: check the path, or use -allow-empty"
@@ -54,10 +75,45 @@ async fn run(call: Call) -> CommandResult {
         )
         .into());
     }
-    let applied = call.client()?.apply(&request, is_on("dry-run")).await?;
+    let member = call.client()?;
+    let applied = member.apply(&request, is_on("dry-run")).await?;
     let diffs: String = applied.changes.iter().map(diff).collect();
-    let out = diffs + &summary(&applied.changes, is_on("dry-run"));
+    let mut out = diffs + &summary(&applied.changes, is_on("dry-run"));
+    if let Some((comparison, range)) = applied.comparison.zip(range) {
+        out = code_block(&out) + &test::impact::table(member, comparison, range).await?;
+    }
     Ok(Output { out, ..Output::notes(applied.notes) })
+}
+
+/// Reads the secrets that the handlers refer to. The error has a line for each file that lacks one.
+fn read_secrets(
+    files: &BTreeMap<String, String>,
+    environment: &Environment,
+) -> Result<BTreeMap<String, String>, String> {
+    let mut values = BTreeMap::new();
+    let mut errors = Vec::new();
+    for (path, text) in files.iter().filter(|(path, _)| Path::new(path).starts_with(HANDLERS)) {
+        // The member reports invalid files.
+        let Ok((mut spec, _)) = folder::parse_handler(text) else { continue };
+        let filled = secrets::fill(&mut spec, |name| {
+            let value = secrets::read(name, |variable| environment.vars.get(variable).cloned())?;
+            values.insert(name.to_owned(), value.clone());
+            Ok(value)
+        });
+        errors.extend(filled.err().map(|error| format!("{path}: {error}")));
+    }
+    if errors.is_empty() {
+        Ok(values)
+    } else {
+        Err(format!("nothing was changed:\n{}", errors.join("\n")))
+    }
+}
+
+/// Wraps a diff in a block of Markdown that none of its lines can end.
+fn code_block(diff: &str) -> String {
+    let longest = diff.split(|character| character != '`').map(str::len).fold(2, usize::max);
+    let fence = "`".repeat(longest + 1);
+    format!("{fence}diff\n{diff}{fence}\n\n")
 }
 
 fn read(dir: &Path) -> Result<ApplyRequest, String> {
@@ -67,16 +123,15 @@ fn read(dir: &Path) -> Result<ApplyRequest, String> {
         check_name(&entry.map_err(|error| failed(dir, error))?.path())?;
     }
     for (subfolder, _) in SUBFOLDERS {
-        let paths = folder::list(dir, subfolder).map_err(|e| failed(&dir.join(subfolder), e))?;
-        for path in paths {
-            let name = path.file_name().unwrap_or_default().to_string_lossy();
-            request
-                .files
-                .insert(format!("{subfolder}/{name}"), file::read(&path.to_string_lossy())?);
+        for path in folder::list(dir, subfolder) {
+            let path = path?;
+            let name = path.strip_prefix(dir).unwrap_or(&path).to_string_lossy().into_owned();
+            request.files.insert(name, file::read(&path.to_string_lossy())?);
         }
     }
     let set_file = dir.join(SET_FILE);
     if !set_file.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
+        folder::confine(dir, &set_file)?;
         request.set = file::read(&set_file.to_string_lossy())?.trim().into();
     }
     Ok(request)
@@ -93,8 +148,11 @@ fn check_name(path: &Path) -> Result<(), String> {
 }
 
 fn diff(Change { name, before, after }: &Change) -> String {
+    if before.is_none() {
+        return format!("+ {name}\n");
+    }
     if before == after {
-        return format!("{name} follows its template\n\n");
+        return format!("{name} follows its template\n");
     }
     let label = |text: &Option<String>| if text.is_some() { name } else { "/dev/null" };
     let [old, new] = [before, after].map(|text| text.as_deref().unwrap_or_default());

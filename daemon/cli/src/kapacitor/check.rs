@@ -3,7 +3,7 @@
 //! The name of a file's folder says what the file is, as for `kapacitor apply`. A script in any other folder is a
 //! template if it has a var without a value, and otherwise a task.
 
-mod place;
+pub(super) mod place;
 mod script;
 
 #[cfg(test)]
@@ -14,12 +14,12 @@ use std::path::{self, Path, PathBuf};
 use std::sync::Arc;
 
 use client::definition::{InvalidDefinition, TaskRequest};
-use client::folder::{self, HANDLERS, SUBFOLDERS, TASKS, TEMPLATES};
+use client::folder::{self, HANDLERS, TASKS, TEMPLATES, Unreadable};
 use notify::{Handler, HandlerError};
 use receiver::KindError;
 use tick::Diagnostic;
 
-use super::{excerpt, search};
+use super::{compile, excerpt, handler_file, search};
 use crate::command::{Call, Command, CommandResult, Failure, Output};
 use crate::file;
 
@@ -37,7 +37,7 @@ fn run(call: &Call) -> CommandResult {
     if call.line.arguments.is_empty() {
         return Err(Failure::usage("Must provide a file or a folder."));
     }
-    let is_wanted = |path: &Path| search::is_script(path) || subfolder_of(path).is_some();
+    let is_wanted = |path: &Path| folder::is_script(path) || folder::locate(path).is_some();
     let files = search::find(&call.line.arguments, is_wanted, "scripts, tasks or handlers")?;
     let mut checker = Checker::default();
     let errors: Vec<String> = files.iter().filter_map(|path| checker.check(path).err()).collect();
@@ -50,12 +50,14 @@ fn run(call: &Call) -> CommandResult {
     Err(Failure::InvalidFiles(Output { out, note: errors.join("\n") + "\n" + &notes.note }))
 }
 
-/// The folder of definitions that a file belongs to, and the subfolder that it is in.
-fn subfolder_of(file: &Path) -> Option<(PathBuf, &'static str)> {
-    let file = path::absolute(file).ok()?;
-    let parent = file.parent()?;
-    let (name, _) = SUBFOLDERS.into_iter().find(|(name, _)| parent.ends_with(name))?;
-    Some((parent.parent()?.to_owned(), name)).filter(|_| folder::takes(name, &file))
+/// Checks the definitions in and below a folder. Returns each file with its first error, if any.
+pub(super) fn definitions_in(dir: &Path) -> Vec<(PathBuf, Result<(), String>)> {
+    let mut checker = Checker::default();
+    let check = |entry: Result<PathBuf, Unreadable>| match entry {
+        Ok(path) => (path.clone(), checker.check(&path)),
+        Err(Unreadable { path, reason }) => (path, Err(reason)),
+    };
+    folder::walk(dir, dir, &|path| folder::locate(path).is_some()).into_iter().map(check).collect()
 }
 
 /// A file and its content.
@@ -86,10 +88,16 @@ impl Checker {
     /// Returns the first error of a file, ready to be shown.
     fn check(&mut self, path: &Path) -> Result<(), String> {
         let name = search::shown(path);
+        let location = folder::locate(path);
+        if let Some((root, _)) = &location {
+            folder::confine(root, path)?;
+        }
         let source = &Source { path, text: file::read(&name)?, name };
-        match subfolder_of(path) {
-            Some((_, TEMPLATES)) => {
-                check_id("template", &folder::stem(path)).map_err(|error| source.error(error))?;
+        match location {
+            Some((root, TEMPLATES)) => {
+                let invalid = |error| source.error(error);
+                check_id("template", &folder::stem(path)).map_err(invalid)?;
+                self.define(source, &root, TEMPLATES, folder::stem(path)).map_err(invalid)?;
                 self.note_functions(source, &source.text);
                 self.note_mistakes(source, &source.text);
                 script::check_template(&source.text).map_err(|error| source.script_error(&error))
@@ -99,7 +107,7 @@ impl Checker {
             Some((root, _)) => self.check_handler(source, &root).map_err(|error| {
                 excerpt::headline(&source.name, &place::locate(&source.text, error))
             }),
-            None if search::is_script(path) => {
+            None if folder::is_script(path) => {
                 self.note_functions(source, &source.text);
                 self.note_mistakes(source, &source.text);
                 script::check_alone(&source.text).map_err(|error| source.script_error(&error))
@@ -116,9 +124,11 @@ impl Checker {
         let mut task = folder::parse_task(source.path, &source.text).map_err(invalid)?;
         check_id("task", &task.id).map_err(invalid)?;
         self.define(source, root, TASKS, task.id.clone()).map_err(invalid)?;
-        let template = format!("{TEMPLATES}/{}.tick", task.template_id);
+        let mut template = String::new();
         if !task.template_id.is_empty() {
-            task.script = read_template(root, &template).map_err(invalid)?;
+            let (path, script) = read_template(root, &task.template_id).map_err(invalid)?;
+            template = search::shown(path.strip_prefix(root).unwrap_or(&path));
+            task.script = script;
         } else if task.script.is_empty() {
             return Err(invalid(InvalidDefinition::whole(
                 "a task needs a script or a template-id",
@@ -129,22 +139,24 @@ impl Checker {
             self.note_mistakes(source, &task.script);
         }
         let in_script = |error: Diagnostic| match &*task.template_id {
-            _ if search::is_script(source.path) => source.script_error(&error),
+            _ if folder::is_script(source.path) => source.script_error(&error),
             "" => invalid(InvalidDefinition::key("script", error.message)),
             _ => {
                 invalid(InvalidDefinition::key("template-id", excerpt::headline(&template, &error)))
             }
         };
         let program = tick::parse(&task.script).map_err(in_script)?;
-        let vars = script::read_vars(&program, &task.vars).map_err(invalid)?;
-        let checked = script::check_task(&task.script, &vars, &task.dbrps);
-        checked.map_err(in_script)?;
+        compile::check_var_names(&program, &task.vars).map_err(invalid)?;
+        if program.udfs().is_empty() {
+            let declared = compile::declared_vars(&task.script, &task.vars).map_err(in_script)?;
+            let vars = compile::read_vars(&task.vars, &declared).map_err(invalid)?;
+            script::check_task(&task.script, &vars, &task.dbrps).map_err(in_script)?;
+        }
         check_dbrps(&task, !program.dbrps().is_empty()).map_err(invalid)
     }
 
     fn check_handler(&mut self, source: &Source<'_>, root: &Path) -> Result<(), InvalidDefinition> {
-        let spec = Arc::new(folder::parse_handler(&source.text)?.0);
-        spec.validate().map_err(|error| InvalidDefinition::whole(error.to_string()))?;
+        let spec = Arc::new(handler_file::parse(&source.text)?);
         self.define(source, root, HANDLERS, format!("{}/{}", spec.topic, spec.id))?;
         let handler = Handler::compile(spec.clone()).map_err(|error| {
             let key = match error {
@@ -169,7 +181,7 @@ impl Checker {
     ) -> Result<(), InvalidDefinition> {
         let first = self.defined.entry((root.to_owned(), subfolder, id));
         let first = first.or_insert_with(|| source.path.to_owned());
-        if first.file_name() == source.path.file_name() {
+        if path::absolute(&*first).ok() == path::absolute(source.path).ok() {
             return Ok(());
         }
         let text = format!("{} defines the same ID: remove one of them", search::shown(first));
@@ -196,14 +208,15 @@ fn check_id(noun: &str, id: &str) -> Result<(), InvalidDefinition> {
     checked.map_err(|error| InvalidDefinition::key("id", error))
 }
 
-fn read_template(root: &Path, name: &str) -> Result<String, InvalidDefinition> {
-    let path = root.join(name);
-    let text = if path.exists() {
-        file::read(&path.to_string_lossy())
-    } else {
-        Err(format!("unknown template {}: add {name}", folder::stem(&path)))
-    };
-    text.map_err(|error| InvalidDefinition::key("template-id", error))
+/// Returns the path and the script of a template in a folder of definitions.
+pub(super) fn read_template(root: &Path, id: &str) -> Result<(PathBuf, String), InvalidDefinition> {
+    let invalid = |error: String| InvalidDefinition::key("template-id", error);
+    let found =
+        folder::list(root, TEMPLATES).into_iter().flatten().find(|path| folder::stem(path) == id);
+    let path = found
+        .ok_or_else(|| invalid(format!("unknown template {id}: add {TEMPLATES}/{id}.tick")))?;
+    let script = file::read(&path.to_string_lossy()).map_err(invalid)?;
+    Ok((path, script))
 }
 
 /// Either the script or the task file must name the databases.

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use client::definition::InvalidDefinition;
 use engine::{Definition, Functions, Plan};
+use serde_json::{Map, Value as Json};
+use tick::ast::Program;
 use tick::{Diagnostic, Var};
 
 pub(super) fn task(script: &str, vars: &BTreeMap<String, Var>) -> Result<Plan, Diagnostic> {
@@ -12,6 +15,38 @@ pub(super) fn task(script: &str, vars: &BTreeMap<String, Var>) -> Result<Plan, D
 /// The vars of a template need no values.
 pub(crate) fn template(script: &str) -> Result<Plan, Diagnostic> {
     build(script, &BTreeMap::new(), true)
+}
+
+/// Fails if a var is given that the script does not declare.
+pub(super) fn check_var_names(
+    program: &Program,
+    given: &Map<String, Json>,
+) -> Result<(), InvalidDefinition> {
+    let declared = program.declared_vars();
+    let names = || declared.iter().map(|var| &*var.name);
+    match given.keys().find(|name| !names().any(|known| known == name.as_str())) {
+        Some(name) => Err(InvalidDefinition::var(name, tick::unknown_var(name, names()))),
+        None => Ok(()),
+    }
+}
+
+/// The vars of a script with their types, if any of the given values is plain and so needs them.
+pub(super) fn declared_vars(
+    script: &str,
+    given: &Map<String, Json>,
+) -> Result<BTreeMap<String, Var>, Diagnostic> {
+    if given.values().all(Json::is_object) {
+        return Ok(BTreeMap::new());
+    }
+    Ok(template(script)?.vars().clone())
+}
+
+/// Parses vars as people write them, with or without a type.
+pub(super) fn read_vars(
+    given: &Map<String, Json>,
+    declared: &BTreeMap<String, Var>,
+) -> Result<BTreeMap<String, Var>, InvalidDefinition> {
+    client::vars::from_json(&client::vars::with_types(given, declared)?)
 }
 
 /// An error in a script as a whole.

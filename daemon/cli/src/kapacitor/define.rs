@@ -108,9 +108,13 @@ async fn template(call: Call) -> CommandResult {
 
 async fn handler(call: Call) -> CommandResult {
     let [name] = call.exactly("Must provide a path to a handler file.")?;
-    let spec: HandlerSpec = file::decode_definition(name, &HandlerSpec::KEYS)?;
+    let mut spec: HandlerSpec = file::decode_definition(name, &HandlerSpec::KEYS)?;
     spec.validate().map_err(|why| format!("invalid handler spec: {why}"))?;
-    Ok(Output::notes(call.client()?.define_handler(&spec).await?))
+    let mut notes = call.client()?.define_handler(&spec).await?;
+    if client::secrets::fill(&mut spec, |name| Ok(name.to_owned())).is_ok() && spec.has_secrets() {
+        notes.push("${NAME} was stored as it is: only `kapacitor apply` fills in secrets".into());
+    }
+    Ok(Output::notes(notes))
 }
 
 /// Adds the line of `-tick` that a member's error is about. The API returns only a text, so the script is compiled
@@ -167,7 +171,7 @@ fn task_change(call: &Call, id: &str) -> Result<DefinitionChange, Failure> {
     Ok(change)
 }
 
-pub(super) fn read_vars(name: &str) -> Result<Vars, String> {
+fn read_vars(name: &str) -> Result<Vars, String> {
     let (VarsFile::Vars(vars) | VarsFile::Task { vars }) = file::parse(name, &file::read(name)?)?;
     Ok(vars)
 }

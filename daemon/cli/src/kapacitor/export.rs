@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
 
-use alert::{AnonymousTopic, REDACTED};
+use alert::REDACTED;
 use client::task::{Task, Template, Var};
-use client::{Client, HandlerSpec, Level};
+use client::{Client, HandlerSpec};
 use model::Duration;
 use serde_json::{Map, Value as Json, json};
 
@@ -77,11 +77,7 @@ impl Definitions {
             }
             all.tasks.push(task);
         }
-        for topic in client.topics("", Level::Ok).await? {
-            if !AnonymousTopic::is(&topic.id) {
-                all.handlers.extend(client.handlers(&topic.id, "").await?);
-            }
-        }
+        all.handlers = client.all_handlers().await?;
         Ok(all)
     }
 }
@@ -224,13 +220,13 @@ fn mark_booleans(value: Json) -> Json {
     }
 }
 
-/// Returns the value of a var without its type.
+/// Returns the value of a var without its type, unless it is a duration that has no literal.
 fn plain(var: Var) -> Json {
     match (&*var.kind, var.value) {
         ("star", _) => "*".into(),
         ("duration", Json::Number(ns)) => match ns.as_i64() {
             Some(ns) if ns >= 0 && ns % 1000 == 0 => Duration(ns).to_string().into(),
-            _ => ns.into(),
+            _ => json!({"type": "duration", "value": ns}),
         },
         ("list", Json::Array(items)) => {
             items.into_iter().filter_map(|it| serde_json::from_value(it).ok()).map(plain).collect()

@@ -33,7 +33,7 @@ fn run(call: &Call) -> CommandResult {
         _ => {}
     }
     let mut output = Output::default();
-    for path in search::find(&call.line.arguments, search::is_script, "*.tick files")? {
+    for path in search::find(&call.line.arguments, client::folder::is_script, "*.tick files")? {
         let _ = match format_file(&path, only_checks) {
             Ok(true) => writeln!(output.out, "{}", search::shown(&path)),
             Ok(false) => Ok(()),

@@ -5,15 +5,16 @@ mod answers;
 mod backtest;
 mod check;
 mod data;
+pub(super) mod impact;
 mod junit;
 mod line;
 mod past;
 mod reach;
 mod report;
-mod run;
 mod script;
 mod sentence;
 mod sideload;
+mod subject;
 mod suite;
 mod suites;
 mod verdict;
@@ -25,6 +26,9 @@ mod tests;
 use std::path::{Path, PathBuf};
 use std::time::{Instant, SystemTime};
 
+use client::folder;
+
+pub(super) use self::backtest::range;
 use self::report::Outcome;
 pub(super) use self::script::Script;
 use self::suites::Suites;
@@ -34,22 +38,24 @@ use crate::terminal;
 
 pub(crate) const COMMAND: Command = Command {
     name: "test",
-    arguments: "<files or folders>",
-    about: "Tests TICKscripts without a server.\n\
-            Runs the tests in *.test.yaml files; folders are searched for them. With a .tick file and -from,\n\
-            runs the script on past data from InfluxDB and shows the alerts it would have sent.",
+    arguments: "<test files or folders, or one rule>",
+    about: "Runs the tests of rules, or runs a rule on past data.\n\
+            Folders are checked, and searched for *.test.yaml files. With -since, it takes one rule:\n\
+            a script, a task file or the ID of a task. It shows what that would have sent.\n\
+            To compare two thresholds: kapacitor test cpu-high -since 7d -var idle=5",
     flags: &[
         Flag::value("junit", "FILE", "test files: also write a JUnit report"),
         Flag::switch("watch", "test files: run the tests again when a file changes"),
+        Flag::value("since", "DURATION", "rule: how far back to start (default: 24h)"),
+        Flag::value("var", "NAME=VALUE", "rule: change a var, and compare; may be repeated"),
+        Flag::value("against", "RULE", "rule: another one to compare with"),
         Flag::value(
             "from",
             "URL",
-            "script: the InfluxDB to read, http://[USER:PASSWORD@]HOST:PORT",
+            "rule: read http://[USER:PASSWORD@]HOST:PORT, not the member's InfluxDB",
         ),
-        Flag::value("since", "DURATION", "script: how far back to start (default: 24h)"),
-        Flag::value("against", "FILE", "script: another script to compare the alerts with"),
-        Flag::value("vars", "FILE", "script: JSON file with variables"),
-        Flag::value("dbrp", "DB.RP", "script: database and retention policy, if it declares none"),
+        Flag::value("vars", "FILE", "rule: YAML or JSON file with vars for both rules"),
+        Flag::value("dbrp", "DB.RP", "rule: database and retention policy, if it declares none"),
     ],
     run: |call| Box::pin(run(call)),
 };
@@ -61,20 +67,28 @@ async fn run(call: Call) -> CommandResult {
             "Must provide a test file, or a folder of test files.".to_owned(),
         ));
     }
-    let is_script = |path: &&String| Path::new(path).extension().is_some_and(|e| e == "tick");
-    if let Some(script) = paths.iter().find(is_script) {
+    let of_rules = ["from", "since", "against", "var", "vars", "dbrp"];
+    let is_backtest = of_rules.iter().any(|flag| call.line.flag(flag).is_some());
+    let is_rule = |name: &&String| {
+        let path = Path::new(name);
+        let is_definition = folder::is_script(path) || folder::locate(path).is_some();
+        !suites::is_test(path) && (is_definition || (is_backtest && !path.is_dir()))
+    };
+    if let Some(rule) = paths.iter().find(is_rule) {
+        let refuse = |why| Err(Failure::Usage(format!("{rule} is a rule: {why}")));
         if paths.len() > 1 {
-            return Err(Failure::Usage(format!(
-                "{script} is a script: it cannot be combined with other files."
-            )));
+            return refuse("it cannot be combined with other files.");
         }
-        reject_flags(&call, &["junit", "watch"], "test files, not to a script")?;
-        return backtest::run(&call, script).await;
+        if !is_backtest {
+            return refuse(
+                "write tests for it in a *.test.yaml file, or add -since 24h to run it on past data.",
+            );
+        }
+        reject_flags(&call, &["junit", "watch"], "test files, not to a rule")?;
+        return backtest::run(&call, rule).await;
     }
-    let of_scripts = ["from", "since", "against", "vars", "dbrp"];
-    reject_flags(&call, &of_scripts, "a script, not to test files")?;
-    let junit = call.line.flag("junit");
-    let TestRun { text, has_passed, mut states } = run_all(paths, junit)?;
+    reject_flags(&call, &of_rules, "one rule, not to test files or folders")?;
+    let TestRun { text, has_passed, mut states } = run_all(&call).await?;
     if !call.line.is_on("watch") {
         return if has_passed { Ok(text.into()) } else { Err(Failure::TestsFailed(text)) };
     }
@@ -86,15 +100,16 @@ async fn run(call: Call) -> CommandResult {
             || known.iter().cloned().chain(suites::find(paths).unwrap_or_default()).collect();
         let changed = watch::changed(&states, files).await;
         show(&format!("\n{} has changed\n", changed.display()))?;
-        match run_all(paths, junit) {
+        match run_all(&call).await {
             Ok(run) => {
                 states = run.states;
                 show(&run.text)?;
             }
-            Err(failure) => {
+            Err(Failure::Error(failure)) => {
                 states = watch::snapshot(known);
                 show(&format!("{failure}\n"))?;
             }
+            Err(failure) => return Err(failure),
         }
     }
 }
@@ -115,13 +130,20 @@ struct TestRun {
     states: watch::FileStates,
 }
 
-fn run_all(paths: &[String], junit: Option<&str>) -> Result<TestRun, String> {
+async fn run_all(call: &Call) -> Result<TestRun, Failure> {
+    let paths = &call.line.arguments;
     let start = Instant::now();
     let began = SystemTime::now();
     let mut suites = Suites::default();
     let files = suites::find(paths)?;
-    let outcomes: Vec<Outcome> = files.iter().flat_map(|file| suites.run(file)).collect();
-    if let Some(file) = junit {
+    let folders = paths.iter().map(Path::new).filter(|path| path.is_dir());
+    let mut outcomes: Vec<Outcome> =
+        folders.flat_map(|folder| suites.check_definitions(folder)).collect();
+    for file in &files {
+        suites.fetch_task(call, file).await?;
+        outcomes.extend(suites.run(file));
+    }
+    if let Some(file) = call.line.flag("junit") {
         let failed = |e| format!("cannot write {file}: {e}");
         std::fs::write(file, junit::render(&outcomes)).map_err(failed)?;
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use alert::{HandlerSpec, REDACTED};
-use client::folder::hide_options;
+use client::folder::{describe_error, hide_options};
 use member::{Command, Member};
 use notify::Handler;
 use rpc::{SpecKey, SpecState};
@@ -60,7 +60,7 @@ impl HandlerPlan {
             let (new, old) = (handler.spec(), old.map(|old| &old.spec));
             report.change(name(id), old.map(|it| render(it, None)), Some(render(new, old)));
             if let Some(finding) = missing_section(&sections, handler.action()) {
-                report.note(format!("{}: {finding}", name(id)));
+                report.note(format!("{}: {}", name(id), new.redact(&finding.to_string())));
             }
             if let Some(advice) = handler.advice() {
                 report.note(format!("{}: {advice}", name(id)));
@@ -77,6 +77,16 @@ impl HandlerPlan {
         existing.retain(|id, _| !plan.deletions.contains(id));
         plan.unchanged = existing.into_values().map(|old| Arc::new(old.spec)).collect();
         Ok(plan)
+    }
+
+    /// All handlers as they will be, with their secrets hidden.
+    pub(super) fn public_handlers(&self) -> Vec<HandlerSpec> {
+        let public = |spec: &Arc<HandlerSpec>| HandlerSpec {
+            options: spec.public_options().as_object().cloned().unwrap_or_default(),
+            secrets: Vec::new(),
+            ..HandlerSpec::clone(spec)
+        };
+        self.puts.iter().chain(&self.unchanged).map(public).collect()
     }
 
     pub(super) async fn put(&self, runner: &Runner) -> TaskResult {
@@ -124,8 +134,8 @@ fn build(
         ..spec.clone()
     });
     if let Some(existing @ Existing { spec: old, .. }) = old {
-        if (&old.kind, &old.matching, &old.options, &old.notify, &old.set)
-            == (&new.kind, &new.matching, &new.options, &new.notify, &new.set)
+        if (&old.kind, &old.matching, &old.options, &old.notify, &old.set, &old.secrets)
+            == (&new.kind, &new.matching, &new.options, &new.notify, &new.set, &new.secrets)
         {
             return Ok(None);
         }
@@ -134,7 +144,8 @@ fn build(
     new.validate()?;
     check_size(&SpecKey::handler(&new.topic, &new.id), &new.to_json())?;
     let hidden = |error: String| anyhow::Error::msg(hide_options(&new, error));
-    let handler = Handler::compile(new.clone()).map_err(|error| hidden(error.to_string()))?;
+    let handler = Handler::compile(new.clone())
+        .map_err(|error| anyhow::Error::msg(describe_error(&new, &error)))?;
     scope.right.check(scope.right.needed_by(handler.action())).map_err(hidden)?;
     Ok(Some(handler))
 }
@@ -147,9 +158,11 @@ fn name((topic, id): &HandlerId) -> String {
 fn render(spec: &HandlerSpec, old: Option<&HandlerSpec>) -> String {
     let fields = [("set", &spec.set), ("kind", &spec.kind), ("match", &spec.matching)];
     let fields = fields.into_iter().filter(|(_, value)| !value.is_empty());
+    let public = spec.public_options();
     let options = spec.options.iter().map(|(name, value)| {
         let is_changed = old.and_then(|old| old.options.get(name)).is_some_and(|it| it != value);
-        format!("option {name}: {REDACTED}{}\n", if is_changed { " (changed)" } else { "" })
+        let source = if public[name] == *value { "" } else { " from a secret" };
+        format!("option {name}: {REDACTED}{source}{}\n", if is_changed { " (changed)" } else { "" })
     });
     let notify =
         spec.notify.iter().map(|block| format!("notify: {}\n", Json::Object(block.clone())));

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use client::apply::Rule;
 use rpc::SpecKey;
 
 use super::render;
@@ -104,6 +105,27 @@ impl TaskPlan<'_> {
     pub(crate) fn changed_tasks(&self) -> Vec<TaskDefinition> {
         let task = |edit: &Edit| if let Edit::PutTask(it) = edit { Some(it.clone()) } else { None };
         self.edits.iter().filter_map(task).collect()
+    }
+
+    /// The tasks that will run differently, before and after.
+    pub(crate) fn changed_rules(&self) -> BTreeMap<String, [Option<Rule>; 2]> {
+        let rule = |task: &TaskDefinition| {
+            (task.status == TaskStatus::Enabled).then(|| Rule {
+                script: task.script.clone(),
+                vars: task.vars.clone(),
+                dbrps: task.dbrps.to_vec(),
+            })
+        };
+        let versions = |edit: &Edit| {
+            let (id, after) = match edit {
+                Edit::PutTask(task) => (&task.id, rule(task)),
+                Edit::DeleteTask(id) => (id, None),
+                _ => return None,
+            };
+            let before = self.tasks.task(id).and_then(|(task, _)| rule(&task));
+            (before != after).then(|| (id.clone(), [before, after]))
+        };
+        self.edits.iter().filter_map(versions).collect()
     }
 
     /// The tasks that are neither changed nor deleted.

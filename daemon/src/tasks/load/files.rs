@@ -4,24 +4,22 @@ use std::path::Path;
 
 use alert::HandlerSpec;
 use client::folder::{self, SUBFOLDERS, list};
+use client::secrets;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::config;
 use crate::tasks::definition::TaskRequest;
 
 /// Turns the path and the text of a file into an id and a definition.
-pub(crate) type Parse<K, V> = fn(&Path, &str) -> anyhow::Result<(K, V)>;
+pub(crate) type Parse<'a, K, V> = &'a dyn Fn(&Path, &str) -> anyhow::Result<(K, V)>;
 
 /// Hashes the names and contents of all files. An unreadable file counts as empty.
 pub(crate) fn fingerprint(config: &config::Load) -> u64 {
     let Some(dir) = &config.dir else { return 0 };
-    SUBFOLDERS.iter().flat_map(|(name, _)| list(dir, name).unwrap_or_default()).fold(
-        0,
-        |hash, file| {
-            let hash = xxh3_64_with_seed(file.as_os_str().as_encoded_bytes(), hash);
-            xxh3_64_with_seed(&std::fs::read(&file).unwrap_or_default(), hash)
-        },
-    )
+    SUBFOLDERS.iter().flat_map(|(name, _)| list(dir, name)).flatten().fold(0, |hash, file| {
+        let hash = xxh3_64_with_seed(file.as_os_str().as_encoded_bytes(), hash);
+        xxh3_64_with_seed(&std::fs::read(&file).unwrap_or_default(), hash)
+    })
 }
 
 /// Returns the id and the script of a template.
@@ -36,12 +34,14 @@ pub(crate) fn task(file: &Path, text: &str) -> anyhow::Result<(String, TaskReque
     Ok((request.id.clone(), request))
 }
 
-/// Returns the topic and id of a handler, the handler, and the hash of its file.
+/// Returns the topic and id of a handler, the handler, and the hash of its file and secrets.
 pub(crate) fn handler(
-    _: &Path,
     text: &str,
+    secret: impl Fn(&str) -> Result<String, String>,
 ) -> anyhow::Result<((String, String), (HandlerSpec, u64))> {
-    let (spec, json) = folder::parse_handler(text)?;
+    let (mut spec, json) = folder::parse_handler(text)?;
+    secrets::fill(&mut spec, secret).map_err(anyhow::Error::msg)?;
     // The hash is stored, so it must not change between releases, as that of `std` may.
-    Ok(((spec.topic.clone(), spec.id.clone()), (spec, xxh3_64(json.as_bytes()))))
+    let hash = xxh3_64((json + &spec.secrets.concat()).as_bytes());
+    Ok(((spec.topic.clone(), spec.id.clone()), (spec, hash)))
 }

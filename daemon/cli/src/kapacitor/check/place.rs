@@ -6,7 +6,7 @@ use tick::Diagnostic;
 
 use crate::kapacitor::compile::unplaced;
 
-pub(super) fn locate(text: &str, error: InvalidDefinition) -> Diagnostic {
+pub(in crate::kapacitor) fn locate(text: &str, error: InvalidDefinition) -> Diagnostic {
     let InvalidDefinition { message, place } = error;
     let offset = match place {
         Place::Whole => None,

@@ -3,9 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use client::definition::InvalidDefinition;
 use client::task::DbRp;
-use serde_json::{Map, Value as Json};
 use tick::ast::{ChainOp, ExprKind, Link, LinkTarget, Pos, Program, StatementKind};
 use tick::{Diagnostic, TaskType, Var};
 
@@ -81,17 +79,4 @@ fn chains(program: &Program) -> impl Iterator<Item = &Vec<Link>> {
 
 pub(super) fn likely_mistakes(script: &str) -> Result<Vec<String>, Diagnostic> {
     Ok(compile::template(script)?.likely_mistakes(&tick::parse(script)?))
-}
-
-/// Parses the vars of a task file. The script must declare them.
-pub(super) fn read_vars(
-    program: &Program,
-    given: &Map<String, Json>,
-) -> Result<BTreeMap<String, Var>, InvalidDefinition> {
-    let declared = program.declared_vars();
-    let names = || declared.iter().map(|var| &*var.name);
-    match given.keys().find(|name| !names().any(|known| known == name.as_str())) {
-        Some(name) => Err(InvalidDefinition::var(name, tick::unknown_var(name, names()))),
-        None => client::vars::from_json(given),
-    }
 }

@@ -40,6 +40,7 @@ pub(super) fn write(dir: &Path, all: Definitions) -> Result<Vec<String>, String>
         }
         let mut fields =
             json!({"id": id, "topic": topic, "kind": kind, "match": matching, "options": options});
+        client::secrets::escape(&mut fields["options"]);
         if let Some(notify) = notify {
             fields["notify"] = notify.into();
         }
@@ -69,10 +70,9 @@ fn task_file(task: Task, templates: &[Template]) -> (String, String) {
     (format!("{id}.yaml"), yaml(fields))
 }
 
-/// Writes a duration as `5m`, and not in nanoseconds.
+/// Writes a plain value, unless that would lose a description.
 fn readable(var: Var) -> Json {
-    let value = if var.kind == "duration" { plain(var.clone()) } else { var.value };
-    json!(Var { value, ..var })
+    if var.description.is_empty() { plain(var) } else { json!(var) }
 }
 
 /// Leaves out the empty fields, except for `notify: {}`, which switches notifications on.

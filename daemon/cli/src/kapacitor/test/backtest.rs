@@ -1,132 +1,150 @@
-//! `kapacitor test cpu.tick -since 24h -from URL`: runs a script on past data from InfluxDB, shows the alerts it would
-//! have sent, and optionally compares them with those of another script.
+//! `kapacitor test RULE -since 7d`: runs a rule on past data, shows what it would have sent, and
+//! compares that with another rule, or with other values of its vars.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::path::Path;
-use std::sync::Arc;
 
-use alert::Level;
+use alert::HandlerSpec;
+use client::folder::{self, HANDLERS};
 use client::{Address, Login};
-use engine::NoSideloads;
 use influx::{Client, Settings};
 use model::{Duration, Str, Time};
+use replay::{Receiver, SentAlert, Tally};
+use serde_json::Value as Json;
 
-use super::past::{Past, answer};
-use super::run::{SentAlert, Simulation};
+use super::past::InfluxDb;
 use super::script::Script;
 use super::sentence;
+use super::subject::{Origin, Subject};
 use super::suite::Vars;
 use crate::command::{Call, CommandResult, Failure, Output};
-use crate::kapacitor::{define, excerpt};
+use crate::kapacitor::{define, handler_file};
 use crate::table::{left, render, right};
-use crate::{dates, file, terminal};
+use crate::{dates, file};
 
-/// Maximum number of alerts shown in full.
-const MAX_SHOWN: usize = 5;
+/// Maximum number of differences that are listed.
+const MAX_DIFFERENCES: usize = 20;
 
 /// Maximum number of ids in the table of counts.
 const MAX_IDS: usize = 100;
 
-/// Maximum number of alerts kept for comparing two scripts.
-const MAX_COMPARED: usize = 1_000_000;
-
-/// The progress line is updated after this many points.
-const PROGRESS: u64 = 10_000;
-
-/// Identifies an alert when two scripts are compared. Messages may differ.
-type Key = (Duration, Str, Level);
-
-/// A script that runs on past data, and its results so far.
-struct Rule {
-    name: String,
-    simulation: Simulation,
-    start: Time,
-    counts: BTreeMap<Str, [u64; 4]>,
-    /// The first alerts, as text.
-    first: Vec<String>,
-    keys: BTreeSet<Key>,
-    errors: BTreeMap<String, u64>,
-    /// The number of all errors, including those not kept in `errors`.
-    failures: u64,
-    queries: u64,
+pub(super) async fn run(call: &Call, name: &str) -> CommandResult {
+    let range = range(call.value("since").unwrap_or("24h"))?;
+    let influx = match call.value("from") {
+        Some(url) => InfluxDb::Direct(Box::new(connect(call, url)?)),
+        None => InfluxDb::OfMember(Box::new(call.client()?)),
+    };
+    let scripts = plan(call, name).await?;
+    let handlers = handlers(call, Origin::of(name)).await?;
+    let rules: Vec<_> = scripts.iter().map(|(_, script)| (script, &handlers[..])).collect();
+    let tallies = influx.backtest(&rules, range).await.map_err(|why| {
+        let is_guess = why.contains("not found") && call.value("dbrp").is_none();
+        why + if is_guess { "; name the database to read with -dbrp DB.RP" } else { "" }
+    })?;
+    let (title, script) = &scripts[0];
+    let tally = &tallies[0];
+    let mut out = show(title, tally, range);
+    if let ([_, (title, _)], [new, old]) = (&scripts[..], &tallies[..]) {
+        out += &differences(new, old, title);
+    }
+    if tally.is_broken() {
+        return Err(Failure::TestsFailed(out));
+    }
+    Ok(Output { out, ..Output::notes(lack_of_data(script, tally).into_iter().collect()) })
 }
 
-pub(super) async fn run(call: &Call, name: &str) -> CommandResult {
-    let flag = |name| call.value(name);
-    let from = flag("from").ok_or_else(|| {
-        Failure::Usage(format!(
-            "{name} is a script: write tests for it in a *.test.yaml file, or add -from http://influxdb:8086 to run it \
-             on data from InfluxDB"
-        ))
-    })?;
-    let since = flag("since").unwrap_or("24h");
+/// The time range for a value of `-since`.
+pub(in crate::kapacitor) fn range(since: &str) -> Result<(Time, Time), Failure> {
     let length = sentence::duration(since).filter(|length| length.0 > 0).ok_or_else(|| {
         Failure::Usage(format!(
             "invalid value {since:?} for flag -since: expected a duration such as 24h or 7d"
         ))
     })?;
-    let influx = connect(call, from)?;
     let now = dates::now().truncate(Duration::from_secs(1));
-    let range = (now.minus(length), now);
+    Ok((now.minus(length), now))
+}
 
-    let mut vars = match flag("vars") {
-        Some(file) => read_vars(file)?,
-        None => Vars::new(),
-    };
-    let mut rules = Vec::new();
-    let mut scripts = Vec::new();
-    scripts.push((name, plan(call, name, &vars)?));
-    if let Some(old) = flag("against") {
-        // The old script does not declare the new variables.
-        let known = tick::parse(&file::read(old)?).map(|program| program.declared_vars());
-        let known = known.unwrap_or_default();
-        vars.retain(|name, _| known.iter().any(|var| *var.name == **name));
-        scripts.push((old, plan(call, old, &vars)?));
+/// A warning for a stream task that has had no input.
+pub(super) fn lack_of_data(script: &Script, tally: &Tally) -> Option<String> {
+    let read = script.measurements().into_iter();
+    let read: Vec<String> = read.map(|(db, rp, name)| format!("{db}.{rp}.{name}")).collect();
+    (tally.points == 0 && !read.is_empty()).then(|| {
+        format!("InfluxDB has no points of {} for this rule in this time range.", read.join(", "))
+    })
+}
+
+/// Returns the rule, and then the one to compare it with, if there is one. Each has a title.
+async fn plan(call: &Call, name: &str) -> Result<Vec<(String, Script)>, Failure> {
+    let unchanged = open(call, name).await?;
+    let mut subject = unchanged.clone();
+    let changes: Vec<&str> = call.line.all("var").collect();
+    for change in &changes {
+        let (name, value) = parse_var(change)?;
+        subject.rule.vars.insert(name.to_owned(), value);
     }
-    for (name, script) in &scripts {
-        rules.push(Rule::start(name, script, range.0)?);
-    }
-    let read: Vec<&Script> = scripts.iter().map(|(_, script)| script).collect();
-    let mut past = Past::open(&influx, &read, range).await.map_err(|why| {
-        let is_guess = why.contains("not found") && flag("dbrp").is_none();
-        let hint = if is_guess { "; name the database to read with -dbrp DB.RP" } else { "" };
-        Failure::Error(why + hint)
-    })?;
-    let mut points = 0_u64;
-    while let Some(point) = past.next().await? {
-        points += 1;
-        if points.is_multiple_of(PROGRESS) {
-            terminal::progress(&format!("{points} points, up to {}", point.time));
+    let with = if changes.is_empty() { "" } else { " with " };
+    let mut scripts = vec![(format!("{name}{with}{}", changes.join(", ")), subject.plan()?)];
+    if let Some(name) = call.value("against") {
+        // With another task id, the ids of all alerts could differ.
+        let mut other = Subject { id: subject.id, ..open(call, name).await? };
+        if other.rule.dbrps.is_empty() {
+            other.rule.dbrps = subject.rule.dbrps;
         }
-        for rule in &mut rules {
-            rule.pass(point.time, &influx).await?;
-            rule.simulation.point(point.time, &point)?;
-            rule.count();
-        }
+        scripts.push((name.to_owned(), other.without_unknown_vars().plan()?));
+    } else if !changes.is_empty() {
+        // A template with a required var cannot run unchanged.
+        scripts.extend(unchanged.plan().map(|script| (name.to_owned(), script)));
     }
-    for rule in &mut rules {
-        rule.pass(now, &influx).await?;
-        rule.simulation.release_held();
-        rule.count();
-    }
-    let read = scripts.iter().flat_map(|(_, script)| script.measurements());
-    let read: BTreeSet<String> = read.map(|(db, rp, name)| format!("{db}.{rp}.{name}")).collect();
-    let note = if points == 0 && !read.is_empty() {
-        let read: Vec<String> = read.into_iter().collect();
-        format!("Note: InfluxDB has no points of {} in this time range.\n", read.join(", "))
-    } else {
-        String::new()
+    Ok(scripts)
+}
+
+/// Reads or fetches a rule, and applies `-vars` and `-dbrp`.
+async fn open(call: &Call, name: &str) -> Result<Subject, Failure> {
+    let mut subject = match Origin::of(name) {
+        Origin::File(path) => Subject::read(path)?,
+        Origin::Running(id) => Subject::fetch(call, id).await?,
     };
-    let out = show(&rules, range, points);
-    // A script that fails on every point raises no alerts, and would otherwise look fine.
-    let is_broken =
-        |rule: &Rule| rule.alerts() == 0 && rule.failures >= points.max(rule.queries).max(1);
-    if rules.first().is_some_and(is_broken) {
-        Err(Failure::TestsFailed(out))
-    } else {
-        Ok(Output { out, note })
+    if let Some(name) = call.value("vars") {
+        let vars: Vars = file::parse(name, &file::read(name)?)?;
+        let of_task_file = vars.get("vars").and_then(Json::as_object).cloned();
+        subject.rule.vars.extend(of_task_file.unwrap_or(vars));
     }
+    let dbrps = define::dbrp_flags(call)?;
+    if !dbrps.is_empty() {
+        subject.rule.dbrps = dbrps;
+    }
+    Ok(subject)
+}
+
+/// Reads the value as in a task file. What is not valid there, such as most lambdas, is a string.
+fn parse_var(text: &str) -> Result<(&str, Json), Failure> {
+    let invalid =
+        || Failure::Usage(format!("invalid value {text:?} for flag -var: expected NAME=VALUE"));
+    let (name, value) = text.split_once('=').ok_or_else(invalid)?;
+    match serde_yaml::from_str(value) {
+        Err(_) | Ok(Json::Null | Json::Object(_)) => Ok((name, value.into())),
+        // In a lambda, double quotes name a field.
+        Ok(Json::String(_)) if !value.starts_with('\'') => Ok((name, value.into())),
+        Ok(parsed) => Ok((name, parsed)),
+    }
+}
+
+/// The handlers of the member, if one is used, and those in the folder of the rule.
+async fn handlers(call: &Call, origin: Origin<'_>) -> Result<Vec<HandlerSpec>, Failure> {
+    let mut handlers = Vec::new();
+    if call.value("from").is_none() || matches!(origin, Origin::Running(_)) {
+        let running = call.client()?.all_handlers().await?;
+        handlers.extend(running.into_iter().map(handler_file::with_stand_ins));
+    }
+    if let Origin::File(path) = origin
+        && let Some((root, _)) = folder::locate(path)
+    {
+        let paths: Result<Vec<_>, _> = folder::list(&root, HANDLERS).into_iter().collect();
+        let own = handler_file::read_all(&paths.map_err(String::from)?)?;
+        handlers.retain(|running| own.iter().all(|spec| spec.name() != running.name()));
+        handlers.extend(own);
+    }
+    Ok(handlers)
 }
 
 fn connect(call: &Call, url: &str) -> Result<Client, Failure> {
@@ -149,78 +167,9 @@ fn connect(call: &Call, url: &str) -> Result<Client, Failure> {
     Client::new(settings).map_err(|error| Failure::Error(error.to_string()))
 }
 
-fn read_vars(name: &str) -> Result<Vars, Failure> {
-    let vars = define::read_vars(name)?.into_iter();
-    let vars = vars.map(|(name, var)| serde_yaml::to_value(var).map(|var| (name, var)));
-    vars.collect::<Result<_, _>>().map_err(|why| Failure::Error(format!("{name}: {why}")))
-}
-
-fn plan(call: &Call, name: &str, vars: &Vars) -> Result<Script, Failure> {
-    let text = file::read(name)?;
-    let task = Path::new(name).file_stem().map(|stem| stem.to_string_lossy()).unwrap_or_default();
-    let script = Script::plan(&task, &text, vars, &define::dbrp_flags(call)?);
-    script.map_err(|error| Failure::Error(excerpt::describe(name, &text, &error)))
-}
-
-impl Rule {
-    fn start(name: &str, script: &Script, start: Time) -> Result<Self, String> {
-        Ok(Self {
-            name: name.to_owned(),
-            simulation: Simulation::start(script, &[], Arc::new(NoSideloads), start, None)?,
-            start,
-            counts: BTreeMap::new(),
-            first: Vec::new(),
-            keys: BTreeSet::new(),
-            errors: BTreeMap::new(),
-            failures: 0,
-            queries: 0,
-        })
-    }
-
-    /// Advances the time, and sends the task's queries to InfluxDB as they become due.
-    async fn pass(&mut self, to: Time, influx: &Client) -> Result<(), String> {
-        loop {
-            self.simulation.pass(to)?;
-            let Some((token, query)) = self.simulation.take_query() else { return Ok(()) };
-            self.queries += 1;
-            terminal::progress(&format!("{} queries", self.queries));
-            let answer = answer(influx, &query).await?;
-            self.simulation.answer(token, answer)?;
-            self.count();
-        }
-    }
-
-    /// Records the alerts and errors since the last call.
-    fn count(&mut self) {
-        let observed = self.simulation.take_observations();
-        for alert in observed.alerts {
-            let body = &alert.event.body;
-            self.counts.entry(body.id.clone()).or_default()[body.level as usize] += 1;
-            if self.first.len() < MAX_SHOWN {
-                self.first.push(in_full(&alert, self.start));
-            }
-            if self.keys.len() < MAX_COMPARED {
-                self.keys.insert((alert.at, body.id.clone(), body.level));
-            }
-        }
-        for logged in
-            observed.log.into_iter().filter(|logged| logged.level == engine::LogLevel::Error)
-        {
-            self.failures += 1;
-            if self.errors.len() < MAX_SHOWN || self.errors.contains_key(&logged.text) {
-                *self.errors.entry(logged.text).or_default() += 1;
-            }
-        }
-    }
-
-    fn alerts(&self) -> u64 {
-        self.counts.values().flatten().sum()
-    }
-}
-
 fn in_full(alert: &SentAlert, start: Time) -> String {
     let body = &alert.event.body;
-    let to: Vec<String> = alert.to.iter().map(ToString::to_string).collect();
+    let to: Vec<String> = alert.to.iter().map(Receiver::label).collect();
     format!(
         "{}  {} {}\n    message: {}\n    to: {}\n",
         start.plus(alert.at),
@@ -231,27 +180,23 @@ fn in_full(alert: &SentAlert, start: Time) -> String {
     )
 }
 
-fn show(rules: &[Rule], (from, to): (Time, Time), points: u64) -> String {
-    let mut text = String::new();
-    let Some((rule, other)) = rules.split_first() else { return text };
-    let read = match rule.queries {
-        0 => format!("{points} points"),
+fn show(title: &str, tally: &Tally, (from, to): (Time, Time)) -> String {
+    let read = match tally.queries {
+        0 => format!("{} points", tally.points),
         queries => format!("{queries} queries"),
     };
-    let alerts = rule.alerts();
-    let _ = writeln!(text, "{} from {from} to {to}: {read}, {alerts} alerts", rule.name);
-    if alerts > 0 {
-        text.push('\n');
-        text.push_str(&table(&rule.counts));
-        text.push_str(if alerts > MAX_SHOWN as u64 { "\nFirst alerts:\n" } else { "\n" });
-        text.extend(rule.first.iter().map(String::as_str));
+    let mut text = format!("{title} from {from} to {to}: {read}, {} alerts\n", tally.alerts());
+    if tally.alerts() > 0 {
+        let _ = write!(text, "\n{}", table(&tally.counts));
     }
-    for (error, times) in &rule.errors {
+    if !tally.messages.is_empty() {
+        let rows = tally.messages.iter().map(|(name, count)| [name.clone(), count.to_string()]);
+        let messages = render([left("Handler", 0).gap(2), right("Messages", 8)], rows);
+        let _ = write!(text, "\n{messages}\nFirst messages:\n");
+        text.extend(tally.first_messages.iter().map(|sent| in_full(sent, from)));
+    }
+    for (error, times) in &tally.errors {
         let _ = writeln!(text, "Error, {times} times: {error}");
-    }
-    for other in other {
-        text.push('\n');
-        text.push_str(&differences(rule, other));
     }
     text
 }
@@ -271,31 +216,38 @@ fn table(counts: &BTreeMap<Str, [u64; 4]>) -> String {
     text
 }
 
-/// Lists the alerts that only one of the scripts would have sent.
-fn differences(new: &Rule, old: &Rule) -> String {
-    let more: Vec<&Key> = new.keys.difference(&old.keys).collect();
-    let less: Vec<&Key> = old.keys.difference(&new.keys).collect();
-    let mut text = format!(
-        "Compared with {} ({} alerts): {} are new, {} are gone\n",
-        old.name,
-        old.alerts(),
-        more.len(),
-        less.len()
-    );
-    let marked = |mark, keys: &[&Key]| {
-        keys.iter().map(|key| (*key).clone()).map(|key| (key, mark)).collect::<Vec<_>>()
+/// The number of messages of each handler, before and after: `alerts/chat 12 → 3`.
+pub(super) fn message_counts(old: &Tally, new: &Tally) -> String {
+    let names: BTreeSet<&String> = old.messages.keys().chain(new.messages.keys()).collect();
+    if names.is_empty() {
+        return "none".to_owned();
+    }
+    let describe = |name: &String| {
+        let [before, after] = [old, new].map(|tally| tally.messages.get(name).unwrap_or(&0));
+        format!("{name} {before} → {after}")
     };
-    let mut all = marked('+', &more);
-    all.extend(marked('-', &less));
-    all.sort();
-    for ((at, id, level), mark) in all.iter().take(4 * MAX_SHOWN) {
-        let _ = writeln!(text, "{mark} {}  {level} {id}", new.start.plus(*at));
+    names.into_iter().map(describe).collect::<Vec<_>>().join(", ")
+}
+
+/// Lists the alerts that only one of the rules would have raised.
+fn differences(new: &Tally, old: &Tally, old_title: &str) -> String {
+    let all: Vec<_> = new.keys.symmetric_difference(&old.keys).collect();
+    let added = new.keys.difference(&old.keys).count();
+    let mut text = format!(
+        "\nCompared with {old_title} ({} alerts): {added} are new, {} are gone\n",
+        old.alerts(),
+        all.len() - added
+    );
+    for key @ (at, id, level) in all.iter().copied().take(MAX_DIFFERENCES) {
+        let mark = if new.keys.contains(key) { '+' } else { '-' };
+        let _ = writeln!(text, "{mark} {at}  {level} {id}");
     }
-    if all.len() > 4 * MAX_SHOWN {
-        let _ = writeln!(text, "and {} more", all.len() - 4 * MAX_SHOWN);
+    if all.len() > MAX_DIFFERENCES {
+        let _ = writeln!(text, "and {} more", all.len() - MAX_DIFFERENCES);
     }
-    if new.keys.len().max(old.keys.len()) >= MAX_COMPARED {
-        let _ = writeln!(text, "Only the first {MAX_COMPARED} alerts of each were compared.");
+    if new.keys.len().max(old.keys.len()) >= Tally::MAX_KEYS {
+        let _ = writeln!(text, "Only the first {} alerts of each were compared.", Tally::MAX_KEYS);
     }
+    let _ = writeln!(text, "Messages: {}", message_counts(old, new));
     text
 }

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use alert::HandlerSpec;
 use model::line_protocol::Interner;
 use model::{Duration, Point, Str, Time, nearest};
+use replay::{LogLine, Simulation};
 
 use super::answers::Answers;
 use super::data;
 use super::line::Line;
 use super::reach::{self, InputSummary};
-use super::run::{LogLine, Simulation};
 use super::script::Script;
 use super::sentence::When;
 use super::suite::{Named, Suite, Test};
@@ -81,7 +81,9 @@ pub(super) fn check(
     let checks = checks(test, script, start, &mut length)?;
 
     let sideloads = Arc::new(suite.sideload.with(&test.sideload));
-    let mut simulation = Simulation::start(script, handlers, sideloads, start, Some(answers))?;
+    let (player, receivers) = script.start(handlers, sideloads, start)?;
+    let answers = Box::new(move |statement: &str| answers.to(statement));
+    let mut simulation = Simulation::new(player, receivers, Some(answers));
     simulation.preview(&input);
     for (number, planned) in (1..).zip(&test.silences) {
         simulation.add_silence(planned.to_silence(number, start)?);

@@ -65,6 +65,7 @@ fn read_file(
 ) -> Result<Vec<Arc<Point>>, String> {
     let path = folder.join(&source.file);
     let name = path.to_string_lossy().into_owned();
+    file::require_extension(&path, &["lp", "srpl"])?;
     let is_recording = path.extension().is_some_and(|ending| ending == "srpl");
     let points = if is_recording {
         read_recording(&path)

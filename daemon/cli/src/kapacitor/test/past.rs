@@ -1,17 +1,107 @@
-//! Streams past points from InfluxDB in order of time.
+//! Reads past data from InfluxDB, and feeds it to backtests in order of time.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use engine::{Answer, Query, SeriesList};
-use influx::{Client, Parts, ident};
+use alert::HandlerSpec;
+use engine::{Answer, NoSideloads, Query, SeriesList};
+use influx::{Parts, ident};
 use model::{Fields, Hashes, Point, Str, Tags, Time, Value};
+use replay::{Backtest, Tally};
 use serde_json::Value as Json;
 
 use super::script::Script;
+use crate::terminal;
+
+/// The progress line is updated after this many points.
+const PROGRESS: u64 = 10_000;
+
+/// The way to the past data.
+pub(super) enum InfluxDb {
+    Direct(Box<influx::Client>),
+    OfMember(Box<client::Client>),
+}
+
+impl InfluxDb {
+    /// Runs scripts, each with its topic handlers, on the same data. Returns a tally for each.
+    pub(super) async fn backtest(
+        &self,
+        rules: &[(&Script, &[HandlerSpec])],
+        (from, to): (Time, Time),
+    ) -> Result<Vec<Tally>, String> {
+        let mut backtests = Vec::new();
+        for (script, handlers) in rules {
+            let (player, receivers) = script.start(handlers, Arc::new(NoSideloads), from)?;
+            backtests.push(Backtest::new(player, receivers));
+        }
+        let scripts: Vec<&Script> = rules.iter().map(|(script, _)| *script).collect();
+        let mut past = Past::open(self, &scripts, (from, to)).await?;
+        let mut points = 0_u64;
+        while let Some(point) = past.next().await? {
+            points += 1;
+            if points.is_multiple_of(PROGRESS) {
+                terminal::progress(&format!("{points} points, up to {}", point.time));
+            }
+            for backtest in &mut backtests {
+                self.advance(backtest, point.time).await?;
+                backtest.point(&point)?;
+            }
+        }
+        for backtest in &mut backtests {
+            self.advance(backtest, to).await?;
+        }
+        Ok(backtests.into_iter().map(Backtest::finish).collect())
+    }
+
+    /// Advances the time, and answers the task's queries as they become due.
+    async fn advance(&self, backtest: &mut Backtest, to: Time) -> Result<(), String> {
+        let mut queries = 0;
+        while let Some((token, query)) = backtest.advance(to)? {
+            queries += 1;
+            terminal::progress(&format!("{queries} queries"));
+            backtest.answer(token, self.answer(&query).await?)?;
+        }
+        Ok(())
+    }
+
+    async fn answer(&self, query: &Query) -> Result<Answer, String> {
+        query.check_read_only()?;
+        let mut parts = self.start(&query.influxdb, &query.statement, false).await?;
+        let whole = parts.next().await.map_err(|error| error.to_string())?;
+        Ok(Answer::Series(whole.map(|(SeriesList(series), _)| series).unwrap_or_default()))
+    }
+
+    async fn rows(&self, statement: &str) -> Result<Vec<Vec<Json>>, String> {
+        let mut parts = self.start("", statement, false).await?;
+        let whole = parts.next::<Vec<influx::Series>>().await.map_err(|error| error.to_string())?;
+        Ok(whole.into_iter().flat_map(|(all, _)| all).flat_map(|series| series.values).collect())
+    }
+
+    /// The first column of a `SHOW` statement.
+    async fn names(&self, statement: &str) -> Result<BTreeSet<String>, String> {
+        let rows = self.rows(statement).await?;
+        Ok(rows.iter().filter_map(|row| Some(row.first()?.as_str()?.to_owned())).collect())
+    }
+
+    /// `cluster` names an `[[influxdb]]` of the member, or is empty for the default one.
+    async fn start(&self, cluster: &str, statement: &str, chunked: bool) -> Result<Parts, String> {
+        match self {
+            Self::Direct(influx) => {
+                let response = influx.start_select(statement, chunked).await;
+                Ok(response.map_err(|error| error.to_string())?.into())
+            }
+            Self::OfMember(member) => {
+                let chunked = chunked.to_string();
+                let query = [("cluster", cluster), ("q", statement), ("chunked", &chunked)];
+                let download = member.download(&["influxdb", "query"], &query).await;
+                Ok(download.map_err(|error| error.to_string())?.into_response().into())
+            }
+        }
+    }
+}
 
 /// Merges the measurements that the scripts read.
-pub(super) struct Past {
+struct Past {
     sources: Vec<Source>,
 }
 
@@ -27,8 +117,8 @@ struct Source {
 
 impl Past {
     /// Starts the queries for all measurements that the scripts read in a time range.
-    pub(super) async fn open(
-        influx: &Client,
+    async fn open(
+        influx: &InfluxDb,
         scripts: &[&Script],
         (from, to): (Time, Time),
     ) -> Result<Self, String> {
@@ -36,7 +126,7 @@ impl Past {
         for (database, policy, measurement) in scripts.iter().flat_map(|s| s.measurements()) {
             let names = if measurement.is_empty() {
                 let statement = format!("SHOW MEASUREMENTS ON {}", ident(&database));
-                influx.names(&statement).await.map_err(|e| e.to_string())?
+                influx.names(&statement).await?
             } else {
                 BTreeSet::from([measurement.to_string()])
             };
@@ -54,9 +144,9 @@ impl Past {
             );
             sources.push(Source {
                 place: (database, policy),
-                tags: influx.names(&tags).await.map_err(|e| e.to_string())?,
+                tags: influx.names(&tags).await?,
                 integers: integers(influx, &fields).await?,
-                parts: influx.select_in_parts(&points).await.map_err(|e| e.to_string())?,
+                parts: influx.start("", &points, true).await?,
                 next: VecDeque::new(),
             });
         }
@@ -64,7 +154,7 @@ impl Past {
     }
 
     /// The earliest remaining point of any measurement.
-    pub(super) async fn next(&mut self) -> Result<Option<Arc<Point>>, String> {
+    async fn next(&mut self) -> Result<Option<Arc<Point>>, String> {
         let mut first: Option<(Time, usize)> = None;
         for (at, source) in self.sources.iter_mut().enumerate() {
             if let Some(time) = source.time().await?
@@ -135,16 +225,8 @@ impl Source {
     }
 }
 
-/// Runs the query of a batch task.
-pub(super) async fn answer(influx: &Client, query: &Query) -> Result<Answer, String> {
-    let selected = influx.select(&query.statement).await.map_err(|e| e.to_string())?;
-    let (SeriesList(series), _) = selected;
-    Ok(Answer::Series(series))
-}
-
-async fn integers(influx: &Client, statement: &str) -> Result<BTreeSet<String>, String> {
-    let series = influx.query("", statement).await.map_err(|e| e.to_string())?;
-    let rows = series.into_iter().flat_map(|series| series.values);
+async fn integers(influx: &InfluxDb, statement: &str) -> Result<BTreeSet<String>, String> {
+    let rows = influx.rows(statement).await?.into_iter();
     let name = |row: Vec<Json>| match &row[..] {
         [Json::String(name), kind] if kind == "integer" || kind == "unsigned" => Some(name.clone()),
         _ => None,

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use engine::{LogLevel, NodeStats, TaskStats};
 use model::{Point, Str, nearest};
+use replay::{LogLine, Observations};
 use tick::TaskType;
 
-use super::run::{LogLine, Observations};
 use super::script::Script;
 
 /// A summary of the data that a test feeds to its script.
@@ -78,7 +78,7 @@ pub(super) fn causes(
     let errors = errors(given, &observed.log, stats);
     if errors.is_empty()
         && is_silent
-        && !observed.has_raised
+        && observed.raised.is_empty()
         && (given.has_points || given.has_answers)
     {
         let without_handler = without_handler(stats);

@@ -5,9 +5,9 @@ use std::fmt::Write as _;
 use std::time::Duration as Elapsed;
 
 use model::Duration;
+use replay::LogLine;
 
 use super::check::Verdict;
-use super::run::LogLine;
 use super::verdict::TimelineRow;
 
 /// Passed tests are listed only if there are at most this many tests.

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::HandlerSpec;
+use client::definition::InvalidDefinition;
 use client::task::DbRp;
 use engine::{Filter, Inhibitors, Plan, Settings, Sideloads};
-use model::{Duration, Str, Time};
+use model::{Str, Time};
 use receiver::{Options, Sections};
 use replay::{Player, Receivers};
-use serde_yaml::Value as Yaml;
 use tick::ast::{ExprKind, LinkTarget, Program, StatementKind};
-use tick::{Diagnostic, Lambda, Pattern, TaskType, Value, Var, VarType};
+use tick::{Diagnostic, TaskType, Value, Var};
 
 use super::sideload::SideloadFiles;
 use super::suite::Vars;
@@ -37,11 +37,10 @@ impl Script {
             let text = format!("@{udf}() is a user-defined function, which tests cannot run");
             return Err(unplaced(text));
         }
-        let given = if vars.is_empty() {
-            BTreeMap::new()
-        } else {
-            read_vars(vars, compile::template(text)?.vars()).map_err(unplaced)?
-        };
+        let invalid = |error: InvalidDefinition| unplaced(error.message);
+        compile::check_var_names(&program, vars).map_err(invalid)?;
+        let given =
+            compile::read_vars(vars, &compile::declared_vars(text, vars)?).map_err(invalid)?;
         Self::new(task, &program, compile::task(text, &given)?, places).map_err(unplaced)
     }
 
@@ -163,59 +162,6 @@ fn named(program: &Program, property: &str, vars: &BTreeMap<String, Var>) -> Vec
     names
 }
 
-/// Converts values to the types that the script declares.
-fn read_vars(
-    given: &Vars,
-    declared: &BTreeMap<String, Var>,
-) -> Result<BTreeMap<String, Var>, String> {
-    let read = |(name, value): (&String, &Yaml)| {
-        let unknown = || tick::unknown_var(name, declared.keys().map(String::as_str));
-        let var = declared.get(name).ok_or_else(unknown)?;
-        // As in files for `kapacitor define -vars`.
-        let value = value.get("value").unwrap_or(value);
-        let value = read_value(var.kind, value)
-            .map_err(|why| format!("invalid value for {} var {name}: {why}", var.kind.word()))?;
-        Ok((name.clone(), Var { kind: var.kind, value: Some(value), description: String::new() }))
-    };
-    given.iter().map(read).collect()
-}
-
-fn read_value(kind: VarType, value: &Yaml) -> Result<Value, String> {
-    let text = value.as_str();
-    let found = match kind {
-        VarType::Bool => value.as_bool().map(Value::Bool),
-        VarType::Int => value.as_i64().map(Value::Int),
-        VarType::Float => value.as_f64().map(Value::Float),
-        VarType::String => text.map(|text| Value::String(text.into())),
-        VarType::Duration => {
-            let nanos = value.as_i64().map(Duration);
-            text.and_then(Duration::parse_influx).or(nanos).map(Value::Duration)
-        }
-        VarType::Regex => match text {
-            Some(text) => Some(Value::Regex(Pattern::parse(text)?)),
-            None => None,
-        },
-        VarType::Lambda => match text {
-            Some(text) => Some(Value::Lambda(lambda(text)?)),
-            None => None,
-        },
-        VarType::List => value.as_sequence().and_then(|items| {
-            let item = |item: &Yaml| match item.get("value").unwrap_or(item).as_str() {
-                _ if item.get("type").is_some_and(|kind| kind == "star") => Some(Value::Star),
-                Some("*") => Some(Value::Star),
-                text => text.map(|text| Value::String(text.into())),
-            };
-            items.iter().map(item).collect::<Option<Vec<_>>>().map(Value::List)
-        }),
-        VarType::Star => Some(Value::Star),
-    };
-    found.ok_or_else(|| serde_yaml::to_string(value).unwrap_or_default().trim().to_owned())
-}
-
-fn lambda(text: &str) -> Result<Lambda, String> {
-    tick::parse_lambda(text.trim().trim_start_matches("lambda:")).map_err(|e| e.to_string())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -243,7 +189,7 @@ mod tests {
         let alert = "var limit = 1.5\nstream|from()|alert().crit(lambda: \"v\" > limit)";
         for (script, vars, expect) in [
             (alert, "{limt: 2.0}", "the script has no var limt: did you mean limit?"),
-            (alert, "{limit: high}", "invalid value for float var limit: high"),
+            (alert, "{limit: high}", "invalid var limit: expected type float, got \"high\""),
             ("var a int\nstream|from()|log()", "{}", "missing value for var \"a\"."),
             ("stream|from()@scale()", "{}", "@scale() is a user-defined function"),
             ("stream|fromm()", "{}", "fromm"),

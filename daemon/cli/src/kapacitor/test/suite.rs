@@ -17,15 +17,16 @@ use serde::{Deserialize, Deserializer};
 use super::line::Line;
 use super::sentence::{self, When};
 use super::sideload::SideloadFiles;
+use super::subject::Origin;
 use crate::kapacitor::dbrp;
 
 /// A test file.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "keys such as `script:` and `tests:`")]
 pub(super) struct Suite {
-    /// Relative to the test file.
-    pub(super) script: PathBuf,
-    /// The task id. Defaults to the name of the script.
+    /// A script or a task file, relative to the test file.
+    pub(super) script: Option<PathBuf>,
+    /// With `script`, the id that its task gets. Otherwise a task file, or the id of a running task.
     pub(super) task: Option<String>,
     /// The database and retention policy of the points, if the script declares none.
     #[serde(default, deserialize_with = "read_dbrp")]
@@ -81,7 +82,7 @@ pub(super) struct Test {
 }
 
 /// Values as users write them.
-pub(super) type Vars = BTreeMap<String, serde_yaml::Value>;
+pub(super) type Vars = serde_json::Map<String, serde_json::Value>;
 
 /// One list, or a map of named lists.
 #[derive(Debug)]
@@ -191,7 +192,19 @@ impl Suite {
             let text = "the file has no tests: add one, or delete the file".to_owned();
             return Err(FileError { line, text });
         }
+        if suite.script.is_none() && suite.task.is_none() {
+            let text = "missing key `script` or `task`".to_owned();
+            return Err(FileError { line: Some(1), text });
+        }
         find_lost_target(text).map_or(Ok(suite), Err)
+    }
+
+    /// Where the rule under test comes from.
+    pub(super) fn origin(&self) -> Origin<'_> {
+        match &self.script {
+            Some(path) => Origin::File(path),
+            None => Origin::of(self.task.as_deref().unwrap_or_default()),
+        }
     }
 }
 

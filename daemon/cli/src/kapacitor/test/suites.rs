@@ -3,18 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use alert::HandlerSpec;
-use client::folder::{HANDLERS, takes};
-use client::task::DbRp;
+use client::folder::{HANDLERS, takes, walk};
 
 use super::check::check;
 use super::report::Outcome;
 use super::script::Script;
+use super::subject::{Origin, Subject};
 use super::suite::{FileError, Suite, Test, Vars};
+use crate::command::{Call, Failure};
 use crate::file;
-use crate::kapacitor::{excerpt, search};
+use crate::kapacitor::check::definitions_in;
+use crate::kapacitor::{handler_file, search};
 
 /// Folders are searched for files with these endings.
 const ENDINGS: [&str; 2] = [".test.yaml", ".test.yml"];
@@ -24,6 +26,8 @@ const ENDINGS: [&str; 2] = [".test.yaml", ".test.yml"];
 pub(super) struct Suites {
     scripts: BTreeMap<(PathBuf, String), Result<Arc<Script>, String>>,
     read: BTreeSet<PathBuf>,
+    /// The tasks of the member that test files name.
+    running: BTreeMap<String, Subject>,
 }
 
 /// A parsed test file with its handlers.
@@ -35,8 +39,11 @@ struct Opened {
 
 /// Returns the files among `paths`, and the test files inside the folders.
 pub(super) fn find(paths: &[String]) -> Result<Vec<PathBuf>, String> {
-    let is_test = |path: &Path| ENDINGS.iter().any(|end| path.to_string_lossy().ends_with(end));
     search::find(paths, is_test, "*.test.yaml files")
+}
+
+pub(super) fn is_test(path: &Path) -> bool {
+    ENDINGS.iter().any(|end| path.to_string_lossy().ends_with(end))
 }
 
 /// The file itself, or the handlers in a folder.
@@ -44,14 +51,39 @@ fn handler_files(path: PathBuf) -> Result<Vec<PathBuf>, String> {
     if !path.is_dir() {
         return Ok(vec![path]);
     }
-    let mut files =
-        search::find(&[path.display().to_string()], |file| takes(HANDLERS, file), "handlers")?;
-    // `kapacitor apply` ignores subfolders, too.
-    files.retain(|file| file.parent() == Some(&path));
-    Ok(files)
+    let root = path.parent().filter(|parent| parent.is_dir()).unwrap_or(&path);
+    let files = walk(root, &path, &|file| takes(HANDLERS, file));
+    if files.is_empty() {
+        return Err(format!("{} contains no handlers", path.display()));
+    }
+    Ok(files.into_iter().collect::<Result<_, _>>()?)
 }
 
 impl Suites {
+    /// Fetches the running task that a test file names, if it names one. [`Self::run`] reports
+    /// what is wrong with the file itself.
+    pub(super) async fn fetch_task(&mut self, call: &Call, path: &Path) -> Result<(), Failure> {
+        let text = file::read(&path.to_string_lossy()).unwrap_or_default();
+        if let Ok(suite) = Suite::read(&text)
+            && let Origin::Running(id) = suite.origin()
+        {
+            self.running.insert(id.to_owned(), Subject::fetch(call, id).await?);
+        }
+        Ok(())
+    }
+
+    /// Returns a failure for each definition in a folder that `kapacitor check` would refuse.
+    pub(super) fn check_definitions(&mut self, folder: &Path) -> Vec<Outcome> {
+        let checked = definitions_in(folder);
+        self.read.extend(checked.iter().map(|(path, _)| path.clone()));
+        let failure = |(path, result): (PathBuf, Result<(), String>)| {
+            let file = search::shown(&path);
+            let result = Err(result.err()?);
+            Some(Outcome { file, line: None, name: String::new(), took: Duration::ZERO, result })
+        };
+        checked.into_iter().filter_map(failure).collect()
+    }
+
     /// Runs the tests of a file.
     pub(super) fn run(&mut self, path: &Path) -> Vec<Outcome> {
         let file = path.strip_prefix("./").unwrap_or(path).to_string_lossy().into_owned();
@@ -89,54 +121,56 @@ impl Suites {
         let suite = Suite::read(&text)?;
         let folder = path.parent().unwrap_or(Path::new(""));
         self.read.extend(suite.tests.iter().flat_map(Test::files).map(|file| folder.join(file)));
-        let mut handler = |path: PathBuf| {
-            self.read.insert(path.clone());
-            let spec = file::decode_definition(&path.to_string_lossy(), &HandlerSpec::KEYS);
-            let spec: HandlerSpec = spec?;
-            spec.validate().map_err(|why| format!("{}: {why}", path.display()))?;
-            Ok::<_, String>(spec)
-        };
+        let mut paths = Vec::new();
         let mut handlers = Vec::new();
         for file in &suite.handlers {
             let line = text.lines().position(|line| line.contains(&*file.to_string_lossy()));
             let mistake = |text: String| FileError { line: line.map(|at| at + 1), text };
-            for path in handler_files(folder.join(file)).map_err(mistake)? {
-                handlers.push(handler(path).map_err(mistake)?);
-            }
+            paths.extend(handler_files(folder.join(file)).map_err(mistake)?);
+            self.read.extend(paths.iter().cloned());
+            handlers = handler_file::read_all(&paths).map_err(mistake)?;
         }
         Ok(Opened { text, suite, handlers })
     }
 
     fn script(&mut self, suite: &Suite, test: &Test, folder: &Path) -> Result<Arc<Script>, String> {
-        let path = folder.join(&suite.script);
         let mut vars = suite.vars.clone();
         vars.extend(test.vars.clone());
-        let Suite { task, dbrp, .. } = suite;
-        let with = format!("{task:?} {dbrp:?} {vars:?}");
-        let read = &mut self.read;
-        let plan = || plan(&path, task.as_deref(), &vars, dbrp.as_slice(), read).map(Arc::new);
-        self.scripts.entry((path.clone(), with)).or_insert_with(plan).clone()
+        let Suite { script, task, dbrp, .. } = suite;
+        let key = (folder.to_owned(), format!("{script:?} {task:?} {dbrp:?} {vars:?}"));
+        if let Some(known) = self.scripts.get(&key) {
+            return known.clone();
+        }
+        let planned = self.plan(suite, vars, folder).map(Arc::new);
+        self.scripts.insert(key, planned.clone());
+        planned
+    }
+
+    fn plan(&mut self, suite: &Suite, vars: Vars, folder: &Path) -> Result<Script, String> {
+        let mut subject = match suite.origin() {
+            Origin::File(path) => {
+                self.read.insert(folder.join(path));
+                Subject::read(&folder.join(path))?
+            }
+            Origin::Running(id) => {
+                self.running.get(id).cloned().ok_or("the file has changed: run the tests again")?
+            }
+        };
+        self.read.extend(subject.template.clone());
+        if let (Some(_), Some(id)) = (&suite.script, &suite.task) {
+            subject.id.clone_from(id);
+        }
+        if let Some(dbrp) = &suite.dbrp {
+            subject.rule.dbrps = vec![dbrp.clone()];
+        }
+        subject.rule.vars.extend(vars);
+        subject.plan()
     }
 
     /// All files that the tests have read.
     pub(super) fn files(&self) -> &BTreeSet<PathBuf> {
         &self.read
     }
-}
-
-fn plan(
-    path: &Path,
-    task: Option<&str>,
-    vars: &Vars,
-    places: &[DbRp],
-    read: &mut BTreeSet<PathBuf>,
-) -> Result<Script, String> {
-    read.insert(path.to_owned());
-    let name = path.to_string_lossy();
-    let text = file::read(&name)?;
-    let stem = path.file_stem().map(|stem| stem.to_string_lossy()).unwrap_or_default();
-    let script = Script::plan(task.unwrap_or(&stem), &text, vars, places);
-    script.map_err(|error| excerpt::describe(&name, &text, &error))
 }
 
 /// The line number and the first line of text of each `name:` in a file.

@@ -1,5 +1,6 @@
 //! Runs the command as users do: on the examples, on the page in the docs, and on failing tests.
 
+mod folders;
 mod split;
 
 use std::fmt::Write as _;
@@ -414,8 +415,8 @@ fn usage_errors_and_missing_files_have_other_exit_codes() {
         (&["test"][..], 2, "Must provide a test file"),
         (&["test", "/none"], 3, "Error: /none: no such file or directory"),
         (&["test", &folder_name], 3, "contains no *.test.yaml files"),
-        (&["test", "a.tick", "b.test.yaml"], 2, "a.tick is a script: it cannot be combined"),
-        (&["test", "a.tick"], 2, "a.tick is a script: write tests for it"),
+        (&["test", "a.tick", "b.test.yaml"], 2, "a.tick is a rule: it cannot be combined"),
+        (&["test", "a.tick"], 2, "a.tick is a rule: write tests for it"),
         (&["test", "a.tick", "-from", "x"], 4, "Unsupported protocol scheme: x"),
         (&["test", "a.tick", "-from", "http://h", "-since", "soon"], 2, "invalid value \"soon\""),
         (
@@ -423,7 +424,7 @@ fn usage_errors_and_missing_files_have_other_exit_codes() {
             2,
             "-junit applies to test files",
         ),
-        (&["test", "b.test.yaml", "-vars", "v.json"], 2, "-vars applies to a script"),
+        (&["test", "b.test.yaml", "-vars", "v.json"], 2, "-vars applies to one rule"),
     ] {
         let outcome = run(folder.path(), words);
         assert_eq!(outcome.code, code, "{words:?}: {}", outcome.err);

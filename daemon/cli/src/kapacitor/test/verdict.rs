@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use model::line_protocol::{Interner, Precision, render};
 use model::{Duration, Hashes, Point, Str, Tags, Time, Value};
+use replay::SentAlert;
 use serde_json::Value as Json;
 
 use super::line::Line;
-use super::run::SentAlert;
 use super::suite::Alert;
 
 /// Maximum number of unexpected points shown.

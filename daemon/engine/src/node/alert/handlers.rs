@@ -115,18 +115,7 @@ pub(super) fn specs(
         let kind = handler.kind.name.to_owned();
         let options = handler.options;
         let id = format!("{kind}{number}");
-        specs.push(HandlerSpec {
-            id,
-            topic,
-            kind,
-            options,
-            notify: None,
-            matching: String::new(),
-            privileged: false,
-            modified_by: String::new(),
-            managed: None,
-            set: String::new(),
-        });
+        specs.push(HandlerSpec { id, topic, kind, options, ..HandlerSpec::default() });
     }
     Ok(specs)
 }

@@ -1,75 +1,69 @@
-//! Runs a script on the data of a test, and records its output.
+//! Runs a task with its handlers, and records its output. Nothing is sent or written.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use alert::{Event, HandlerSpec};
+use alert::Event;
 use engine::{
-    Answer, Destination, Effect, LogLevel, NodeRequest, Query, Resource, Sideloads, TaskStats,
-    Token, World, Write,
+    Answer, Destination, Effect, LogLevel, NodeRequest, Query, Resource, Series, TaskStats, Token,
+    World, Write,
 };
 use model::line_protocol::{Interner, Precision, parse};
 use model::{Duration, Point, Str, Time};
 use notify::Silence;
-use replay::{Host, Notification, Player, Receiver, Receivers};
 
-use super::answers::Answers;
-use super::script::Script;
+use crate::{Host, Notification, Player, Receiver, Receivers};
+
+/// Returns the result of a query's statement.
+pub type Answers = Box<dyn Fn(&str) -> Vec<Series> + Send>;
 
 /// Maximum number of points that a script may feed back to itself.
 const MAX_LOOPED: usize = 100_000;
 
 /// The output of a script.
 #[derive(Default)]
-pub(super) struct Observations {
-    pub(super) alerts: Vec<SentAlert>,
+pub struct Observations {
+    pub alerts: Vec<SentAlert>,
     /// Points from `influxDBOut` and `kapacitorLoopback`.
-    pub(super) written: Vec<Arc<Point>>,
-    pub(super) log: Vec<LogLine>,
+    pub written: Vec<Arc<Point>>,
+    pub log: Vec<LogLine>,
     /// One point of each input measurement that the script does not read.
-    pub(super) unread: Vec<Arc<Point>>,
+    pub unread: Vec<Arc<Point>>,
     /// True if any query returned data.
-    pub(super) has_answered: bool,
-    /// True if any event has reached a topic, whether or not a handler sent it.
-    pub(super) has_raised: bool,
+    pub has_answered: bool,
+    /// The events that have reached a topic, whether or not a handler sent them.
+    pub raised: Vec<(Time, Event)>,
 }
 
 /// An alert and the receivers that it was sent to.
-pub(super) struct SentAlert {
-    pub(super) at: Duration,
-    pub(super) event: Arc<Event>,
-    pub(super) to: Vec<Receiver>,
+pub struct SentAlert {
+    pub at: Duration,
+    pub event: Arc<Event>,
+    pub to: Vec<Receiver>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct LogLine {
-    pub(super) at: Duration,
+pub struct LogLine {
+    pub at: Duration,
     /// Empty if the line is not from a node.
-    pub(super) node: Str,
-    pub(super) level: LogLevel,
-    pub(super) text: String,
+    pub node: Str,
+    pub level: LogLevel,
+    pub text: String,
 }
 
 /// A running script and its simulated environment.
-pub(super) struct Simulation {
+pub struct Simulation {
     player: Player,
-    host: TestHost,
+    host: SimulatedHost,
     /// The number of points that the script has fed back to itself.
     looped: usize,
 }
 
 impl Simulation {
-    /// Starts a script. Without `answers`, its queries wait for [`Self::answer`].
-    pub(super) fn start(
-        script: &Script,
-        handlers: &[HandlerSpec],
-        sideloads: Arc<dyn Sideloads>,
-        start: Time,
-        answers: Option<Answers>,
-    ) -> Result<Self, String> {
-        let (player, receivers) = script.start(handlers, sideloads, start)?;
-        let host = TestHost {
-            start,
+    /// Without `answers`, the queries of the task wait for [`Self::answer`].
+    pub fn new(player: Player, receivers: Receivers, answers: Option<Answers>) -> Self {
+        let host = SimulatedHost {
+            start: player.now(),
             receivers,
             answers,
             open: VecDeque::new(),
@@ -78,15 +72,15 @@ impl Simulation {
             scaled: BTreeMap::new(),
             is_over: false,
         };
-        Ok(Self { player, host, looped: 0 })
+        Self { player, host, looped: 0 }
     }
 
-    pub(super) fn add_silence(&mut self, silence: Silence) {
+    pub fn add_silence(&mut self, silence: Silence) {
         self.host.receivers.add_silence(silence);
     }
 
     /// Advances the time to `to`, or until a query needs a result.
-    pub(super) fn pass(&mut self, to: Time) -> Result<(), String> {
+    pub fn pass(&mut self, to: Time) -> Result<(), String> {
         while self.host.open.is_empty() {
             let due = self.player.task().poll_timeout().filter(|due| *due <= to);
             self.player.advance(due.unwrap_or(to), &mut self.host);
@@ -99,7 +93,7 @@ impl Simulation {
     }
 
     /// Advances to the time at which a point arrives, then feeds it to the script.
-    pub(super) fn point(&mut self, arrival: Time, point: &Arc<Point>) -> Result<(), String> {
+    pub fn point(&mut self, arrival: Time, point: &Arc<Point>) -> Result<(), String> {
         self.pass(arrival)?;
         if !self.player.wants(point) {
             self.host.note_unread(point);
@@ -109,13 +103,17 @@ impl Simulation {
         self.loop_back()
     }
 
+    pub(crate) fn reads(&self, point: &Point) -> bool {
+        self.player.wants(point)
+    }
+
     /// See [`engine::Task::preview`].
-    pub(super) fn preview(&mut self, points: &[Arc<Point>]) {
+    pub fn preview(&mut self, points: &[Arc<Point>]) {
         self.player.preview(points);
     }
 
     /// Advances to a time, and acknowledges an alert.
-    pub(super) fn acknowledge(&mut self, at: Time, id: &str) -> Result<(), String> {
+    pub fn acknowledge(&mut self, at: Time, id: &str) -> Result<(), String> {
         self.pass(at)?;
         let due = self.host.receivers.advance(at);
         self.host.record_deliveries(due);
@@ -140,33 +138,32 @@ impl Simulation {
     }
 
     /// Takes the next query that needs a result.
-    pub(super) fn take_query(&mut self) -> Option<(Token, Query)> {
+    pub fn take_query(&mut self) -> Option<(Token, Query)> {
         self.host.open.pop_front()
     }
 
-    pub(super) fn answer(&mut self, token: Token, answer: Answer) -> Result<(), String> {
+    pub fn answer(&mut self, token: Token, answer: Answer) -> Result<(), String> {
         self.player.answer(token, answer, &mut self.host);
         self.loop_back()
     }
 
     /// The current JSON of an `httpOut` node. `None` if there is no such node.
-    pub(super) fn served(&self, name: &str) -> Option<String> {
+    pub fn served(&self, name: &str) -> Option<String> {
         self.player.task().http_out(name)
     }
 
     /// Takes the output since the last call.
-    pub(super) fn take_observations(&mut self) -> Observations {
+    pub fn take_observations(&mut self) -> Observations {
+        let at = self.player.now().since(self.host.start);
+        for mistake in self.host.receivers.take_mistakes() {
+            self.host.log(at, "", LogLevel::Error, mistake);
+        }
         std::mem::take(&mut self.host.observed)
     }
 
-    /// Lets the points go on that still wait for others, because none will come.
-    pub(super) fn release_held(&mut self) {
-        self.player.release_held(&mut self.host);
-    }
-
     /// Ends the run. Returns the remaining output and the statistics of the nodes.
-    pub(super) fn end(mut self) -> (Observations, TaskStats) {
-        self.release_held();
+    pub fn end(mut self) -> (Observations, TaskStats) {
+        self.player.release_held(&mut self.host);
         let now = self.player.now();
         let summaries = self.host.receivers.advance(now);
         self.host.record_deliveries(summaries);
@@ -174,15 +171,12 @@ impl Simulation {
         // Flush `influxDBOut`: the author of the script thinks of buffered points as written.
         self.host.is_over = true;
         self.player.finish(&mut self.host);
-        for mistake in self.host.receivers.take_mistakes() {
-            self.host.log(now.since(self.host.start), "", LogLevel::Error, mistake);
-        }
-        (self.host.observed, stats)
+        (self.take_observations(), stats)
     }
 }
 
 /// Stands in for the member, InfluxDB and all other services.
-struct TestHost {
+struct SimulatedHost {
     start: Time,
     receivers: Receivers,
     answers: Option<Answers>,
@@ -196,13 +190,13 @@ struct TestHost {
     is_over: bool,
 }
 
-impl World for TestHost {
+impl World for SimulatedHost {
     fn topic_state(&self, topic: &str, id: &str) -> Option<alert::EventState> {
         self.receivers.state(topic, id)
     }
 }
 
-impl Host for TestHost {
+impl Host for SimulatedHost {
     fn handle_effect(&mut self, now: Time, effect: Effect) -> Option<Answer> {
         let at = now.since(self.start);
         match effect {
@@ -210,8 +204,9 @@ impl Host for TestHost {
             Effect::Request { token, request } => return self.request(at, token, request),
             _ if self.is_over => {}
             Effect::Raise { topic, body } => {
-                self.observed.has_raised = true;
-                let told = self.receivers.raise(now, Event::new(topic, body));
+                let event = Event::new(topic, body);
+                self.observed.raised.push((now, event.clone()));
+                let told = self.receivers.raise(now, event);
                 self.record_deliveries(told);
             }
             Effect::Restore { topic, id, state } => self.receivers.restore(&topic, id, state),
@@ -232,7 +227,7 @@ impl Host for TestHost {
     }
 }
 
-impl TestHost {
+impl SimulatedHost {
     fn note_unread(&mut self, point: &Arc<Point>) {
         let is_same = |known: &Arc<Point>| {
             known.name == point.name
@@ -270,7 +265,7 @@ impl TestHost {
                     self.open.push_back((token, *query));
                     return None;
                 };
-                let series = answers.to(&query.statement);
+                let series = answers(&query.statement);
                 self.observed.has_answered |= !series.is_empty();
                 if series.is_empty() {
                     let text = format!("no result for {}", query.statement);

@@ -1,0 +1,65 @@
+//! Topic handlers for checks, tests and backtests, which send nothing and so need no secrets.
+
+use std::path::{Path, PathBuf};
+
+use alert::{HandlerSpec, REDACTED};
+use client::definition::InvalidDefinition;
+use client::{folder, secrets};
+use receiver::Action;
+
+use super::check::place;
+use super::{excerpt, search};
+use crate::file;
+
+/// Values that stand in for a secret, one for each form that an option may require.
+const STAND_INS: [&str; 4] =
+    ["https://secret.invalid/", "secret@secret.invalid", "secret.invalid:1", "/secret.log"];
+
+pub(super) fn parse(text: &str) -> Result<HandlerSpec, InvalidDefinition> {
+    let (mut spec, _) = folder::parse_handler(text)?;
+    spec.validate().map_err(|error| InvalidDefinition::whole(error.to_string()))?;
+    let filled = secrets::fill(&mut spec, |name| Ok(format!("${{{name}}}")));
+    filled.map_err(|error| InvalidDefinition::key("options", error))?;
+    Ok(with_stand_ins(spec))
+}
+
+/// Reads handler files. No error shows a line, because it may contain a secret.
+pub(super) fn read_all(paths: &[PathBuf]) -> Result<Vec<HandlerSpec>, String> {
+    let mut handlers: Vec<HandlerSpec> = Vec::new();
+    for path in paths {
+        let spec = read(path)?;
+        let is_same = |known: &HandlerSpec| known.id == spec.id && known.topic == spec.topic;
+        if let Some(first) = handlers.iter().position(is_same) {
+            let [name, first] = [path, &paths[first]].map(|path| search::shown(path));
+            return Err(format!("{name}: {first} defines the same ID: remove one of them"));
+        }
+        handlers.push(spec);
+    }
+    Ok(handlers)
+}
+
+fn read(path: &Path) -> Result<HandlerSpec, String> {
+    file::require_extension(path, &["yaml", "yml", "json"])?;
+    let name = search::shown(path);
+    let text = file::read(&name)?;
+    parse(&text).map_err(|error| excerpt::headline(&name, &place::locate(&text, error)))
+}
+
+/// Makes a handler valid if it lacks only the values of its secrets.
+pub(super) fn with_stand_ins(spec: HandlerSpec) -> HandlerSpec {
+    let is_valid = |spec: &HandlerSpec| Action::parse(&spec.kind, &spec.options).is_ok();
+    if is_valid(&spec) {
+        return spec;
+    }
+    let with = |stand_in: &str| {
+        let mut copy = spec.clone();
+        for text in copy.options.values_mut().flat_map(secrets::strings) {
+            if text == REDACTED || spec.secrets.contains(text) {
+                stand_in.clone_into(text);
+            }
+        }
+        copy
+    };
+    let valid = STAND_INS.into_iter().map(with).find(is_valid);
+    valid.unwrap_or(spec)
+}

@@ -1,0 +1,114 @@
+//! Counts the alerts and messages of a task on past data.
+//!
+//! For each point, in order of time: call [`Backtest::advance`] and answer its queries until it has
+//! none, then [`Backtest::point`]. Do the former for the end of the range, too, and then
+//! [`Backtest::finish`].
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use alert::Level;
+use engine::{Answer, LogLevel, Query, Token};
+use model::{Point, Str, Time};
+
+use crate::{Observations, Player, Receivers, SentAlert, Simulation};
+
+/// Maximum number of messages, and of distinct errors, that are kept in full.
+const MAX_SAMPLES: usize = 5;
+
+/// The time, id and level of an alert. They identify it when two rules are compared.
+pub type AlertKey = (Time, Str, Level);
+
+/// A task that runs on past data.
+pub struct Backtest {
+    simulation: Simulation,
+    tally: Tally,
+}
+
+/// What a task would have done.
+#[derive(Default)]
+pub struct Tally {
+    /// The number of points that the task has read.
+    pub points: u64,
+    pub queries: u64,
+    /// The number of alerts of each id, by level from OK to CRITICAL.
+    pub counts: BTreeMap<Str, [u64; 4]>,
+    /// The first [`Self::MAX_KEYS`] alerts.
+    pub keys: BTreeSet<AlertKey>,
+    /// The number of messages by [`crate::Receiver::label`], including recoveries and reminders.
+    pub messages: BTreeMap<String, u64>,
+    pub first_messages: Vec<SentAlert>,
+    /// The first errors, and how often each has occurred.
+    pub errors: BTreeMap<String, u64>,
+    /// The number of all errors.
+    pub failures: u64,
+}
+
+impl Backtest {
+    pub fn new(player: Player, receivers: Receivers) -> Self {
+        Self { simulation: Simulation::new(player, receivers, None), tally: Tally::default() }
+    }
+
+    /// Advances the time to `to`, or to the next query, which it returns.
+    pub fn advance(&mut self, to: Time) -> Result<Option<(Token, Query)>, String> {
+        self.simulation.pass(to)?;
+        self.tally.add(self.simulation.take_observations());
+        Ok(self.simulation.take_query())
+    }
+
+    pub fn answer(&mut self, token: Token, answer: Answer) -> Result<(), String> {
+        self.tally.queries += 1;
+        self.simulation.answer(token, answer)
+    }
+
+    pub fn point(&mut self, point: &Arc<Point>) -> Result<(), String> {
+        self.tally.points += u64::from(self.simulation.reads(point));
+        self.simulation.point(point.time, point)
+    }
+
+    pub fn finish(mut self) -> Tally {
+        self.tally.add(self.simulation.end().0);
+        self.tally
+    }
+}
+
+impl Tally {
+    /// Maximum number of alerts that are kept for a comparison.
+    pub const MAX_KEYS: usize = 1_000_000;
+
+    /// The number of all alerts, including recoveries.
+    pub fn alerts(&self) -> u64 {
+        self.counts.values().flatten().sum()
+    }
+
+    /// True if the task fails on all of its input, so that its silence means nothing.
+    pub fn is_broken(&self) -> bool {
+        self.alerts() == 0 && self.failures >= self.points.max(self.queries).max(1)
+    }
+
+    fn add(&mut self, mut observed: Observations) {
+        // An alert with a topic and with handlers in its script is raised twice.
+        observed.raised.dedup_by(|(_, one), (_, other)| Arc::ptr_eq(&one.body, &other.body));
+        for (at, event) in observed.raised.iter().filter(|(_, event)| !event.body.quiet) {
+            let body = &event.body;
+            self.counts.entry(body.id.clone()).or_default()[body.level as usize] += 1;
+            if self.keys.len() < Self::MAX_KEYS {
+                self.keys.insert((*at, body.id.clone(), body.level));
+            }
+        }
+        for sent in observed.alerts {
+            for receiver in &sent.to {
+                *self.messages.entry(receiver.label()).or_default() += 1;
+            }
+            if self.first_messages.len() < MAX_SAMPLES {
+                self.first_messages.push(sent);
+            }
+        }
+        for line in observed.log.into_iter().filter(|line| line.level == LogLevel::Error) {
+            self.failures += 1;
+            if self.errors.len() < MAX_SAMPLES || self.errors.contains_key(&line.text) {
+                *self.errors.entry(line.text).or_default() += 1;
+            }
+        }
+    }
+}
