@@ -6,6 +6,7 @@
 
 mod admission;
 mod stages;
+mod tracing;
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -27,6 +28,7 @@ use crate::plan::{Link, PlannedNode};
 use crate::size::{self, Allowance};
 use crate::split::SplitPoints;
 use crate::task::{Dropped, FailedMessages, Outage, TaskInput, World};
+use crate::trace::Trace;
 
 /// Errors that one node may log per call of the task. Further errors are only counted.
 const LOGGED_ERRORS_PER_CALL: u32 = 10;
@@ -80,6 +82,8 @@ pub(crate) struct Context {
     pub(crate) effects: VecDeque<Effect>,
     pub(crate) dropped: Option<Box<Dropped>>,
     pub(crate) split: SplitPoints,
+    /// `None` in a live task.
+    pub(crate) trace: Option<Box<Trace>>,
     /// `None` while the task has plenty of memory.
     pub(crate) activity: Option<Box<Activity>>,
     /// A rough size of all groups that were ever created.
@@ -406,6 +410,7 @@ impl Out<'_> {
             return;
         }
         self.info.emitted += 1;
+        self.trace(|trace, visit| trace.note_output(visit, message));
         if !self.info.observers.is_empty() {
             self.show_to_observers(message);
         }
@@ -469,6 +474,7 @@ impl Out<'_> {
     /// Like [`Out::error`], for a lambda. One from before the node is a var, which may come from outside the script.
     pub(crate) fn error_in_line(&mut self, line: u32, text: impl fmt::Display) {
         self.info.errors += 1;
+        self.trace(|trace, visit| trace.note_error(visit, &text));
         if self.info.quiet {
             return;
         }

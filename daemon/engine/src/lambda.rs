@@ -16,6 +16,7 @@ use crate::task::Settings;
 
 /// A compiled lambda with the task settings that its functions need.
 pub(crate) struct Expression {
+    source: Lambda,
     code: Compiled,
     zone: TimeZone,
     seed: u64,
@@ -24,7 +25,7 @@ pub(crate) struct Expression {
 impl Expression {
     pub(crate) fn compile(lambda: &Lambda, ty: Expected, task: &Settings) -> Result<Self, String> {
         let code = Compiled::new(lambda, ty).map_err(|e| e.to_string())?;
-        Ok(Self { code, zone: task.zone.clone(), seed: task.seed })
+        Ok(Self { source: lambda.clone(), code, zone: task.zone.clone(), seed: task.seed })
     }
 
     /// The field and tag names that it refers to, sorted.
@@ -58,9 +59,13 @@ impl Expression {
         }
         let env = Env { now: out.now(), zone: &self.zone, seed: self.seed, work: &Work::default() };
         let result = self.code.test(state, &scope(point), &env);
-        if let Err(error) = &result
-            && !out.is_other_part(point, self.references())
-        {
+        if result.is_err() && out.is_other_part(point, self.references()) {
+            return None;
+        }
+        out.trace(|trace, visit| {
+            trace.note_test(visit, &self.source, point, result.as_ref().ok().copied());
+        });
+        if let Err(error) = &result {
             self.report(error, point, context, out);
         }
         result.ok()

@@ -34,6 +34,7 @@ mod split;
 mod tag_filter;
 mod task;
 mod task_index;
+mod trace;
 mod udf;
 
 #[cfg(test)]
@@ -51,18 +52,21 @@ pub use node::alert::{AlertOutline, HeldAlert, Hold, JudgedField, JudgedValues};
 pub use node::deadman::DeadmanTexts;
 pub use node::query::{PastQueries, UserQuery};
 pub use order::DEFAULT_LATENESS;
-pub use plan::{Definition, Plan, PlanError, is_never_true};
+pub use plan::{
+    AlertOptions, AlertPath, Condition, Definition, PathNode, Plan, PlanError, is_never_true,
+};
 pub use seen::{READ_OVERLAP, Seen, SeriesKey};
 pub use series::{Series, SeriesList};
 pub use size::Measurement;
 pub use snapshot::{Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
 pub use tag_filter::TagFilter;
 pub use task::{
-    Agreement, ClockStep, DropReason, Dropped, DroppedSeries, EdgeStats, Failure, NoSideloads,
-    NodeActivity, NodeOutline, NodeStats, Outage, Settings, Shed, Sideload, Sideloads, Task,
-    TaskInput, TaskStats, World,
+    ActiveAlert, Agreement, ClockStep, DropReason, Dropped, DroppedSeries, EdgeStats, Failure,
+    GroupState, NoSideloads, NodeActivity, NodeOutline, NodeStats, Outage, Settings, Shed,
+    Sideload, Sideloads, Task, TaskInput, TaskStats, World,
 };
 pub use task_index::{Filter, Index, Matches, TaskKey};
+pub use trace::{NodeTrace, Test, tags_agree};
 pub use udf::{
     AgentSpec, Data, FromAgent, Function, Functions, OptionType, OptionValue, SetOption, ToAgent,
 };

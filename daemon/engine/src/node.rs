@@ -67,7 +67,7 @@ use crate::plan::{Lookback, Ordering};
 use crate::size::Measurement;
 use crate::snapshot::codec::{Decoded, Decoder};
 use crate::snapshot::{Resumption, SavedFields};
-use crate::task::{Failure, Settings};
+use crate::task::{Failure, Settings, StateVisitor};
 use crate::udf::FromAgent;
 
 /// All kinds of nodes, in the order of the manual.
@@ -448,6 +448,9 @@ pub(crate) trait RunningNode: Send {
     fn alerts_without_data(&self, _now: Time) -> Vec<(Str, Time)> {
         Vec::new()
     }
+
+    /// See [`crate::Task::visit_states`].
+    fn visit_states(&self, _now: Time, _visit: StateVisitor<'_>) {}
 
     /// For `httpOut` with this name: the JSON body of `GET …/tasks/ID/NAME`.
     fn served(&self, _name: &str) -> Option<String> {

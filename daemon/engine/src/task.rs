@@ -8,6 +8,7 @@
 mod clock_step;
 mod dot;
 mod dropped;
+mod explain;
 mod failure;
 mod forget;
 mod history;
@@ -29,6 +30,8 @@ use model::{Batch, Duration, Group, Point, Str, Time, Value};
 
 pub use self::clock_step::ClockStep;
 pub use self::dropped::{DropReason, Dropped, DroppedSeries};
+pub(crate) use self::explain::StateVisitor;
+pub use self::explain::{ActiveAlert, GroupState};
 pub(crate) use self::failure::FailedMessages;
 pub use self::failure::Failure;
 pub use self::levels::Agreement;

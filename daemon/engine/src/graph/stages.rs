@@ -231,13 +231,14 @@ impl Out<'_> {
         let now = self.now();
         let dropped = self.context.dropped.get_or_insert_default();
         dropped.count(why);
+        let series = DroppedSeries::new(why, name, tags, time, now);
+        dropped.remember(series.clone());
         if why == DropReason::Refused {
-            return dropped.note_refused(DroppedSeries::new(why, name, tags, time, now));
+            return dropped.note_refused(series);
         }
         if why == DropReason::Repeated || self.info.quiet {
             return;
         }
-        let series = DroppedSeries::new(why, name, tags, time, now);
         if dropped.name(series.clone()) && why != DropReason::Ahead {
             let text = format!("dropped data of {}", series.explain());
             self.log(LogLevel::Warn, Str::default(), LogEntry::Text(text));

@@ -26,18 +26,19 @@ mod text;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::MAX_ANNOTATIONS;
+use alert::{Level, MAX_ANNOTATIONS};
 use model::{Duration, Str};
 use tick::ast::ExprKind;
 use tick::{ArgType, Lambda, Shape, Signature};
 
 use self::forward::Additions;
 use self::handlers::InlineHandler;
+pub(crate) use self::judged::describe as describe_condition;
 pub use self::judged::{JudgedField, JudgedValues};
 pub use self::run::held::{HeldAlert, Hold};
 use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
 use crate::plan::fields::needed_by;
-use crate::plan::{Lookback, Ordering, fingerprint};
+use crate::plan::{AlertOptions, Condition, Lookback, Ordering, fingerprint};
 
 pub(super) static KIND: NodeKind = NodeKind {
     define: |_| Ok(Box::new(Alert::new())),
@@ -199,6 +200,23 @@ impl Alert {
 
     pub(crate) fn outline(&self, node: Str) -> AlertOutline {
         AlertOutline { node, topic: Some(self.topic.clone()).filter(|topic| !topic.is_empty()) }
+    }
+
+    pub(crate) fn options(&self) -> AlertOptions {
+        let by_level = |lambdas: &[Option<Lambda>; 3]| {
+            let all = Level::ALL[1..].iter().zip(lambdas).rev();
+            all.filter_map(|(level, lambda)| Some((*level, Condition::of(lambda.as_ref()?))))
+                .collect()
+        };
+        AlertOptions {
+            conditions: by_level(&self.conditions),
+            resets: by_level(&self.resets),
+            delay: self.delay,
+            keep: self.keep,
+            needs_all: self.all,
+            topic: Some(self.topic.clone()).filter(|topic| !topic.is_empty()),
+            deadman: self.watched.as_ref().map(|(_, interval)| *interval),
+        }
     }
 
     /// Equal for nodes that give the same data the same id. The default of a `deadman` names the watched node.

@@ -14,7 +14,7 @@ use super::{
     Edge, NodeDefinition, NodeKind, Placement, Property, RunningNode, StartContext, dimensions,
 };
 use crate::graph::Out;
-use crate::group::Grouper;
+use crate::group::{Grouper, Grouping};
 use crate::lambda::{Expected, Expression, FunctionState, conjunction};
 use crate::message::GroupedPoint;
 use crate::plan::Ordering;
@@ -53,6 +53,12 @@ pub(crate) struct FromDefinition {
     by_name: bool,
     truncate: Duration,
     round: Duration,
+}
+
+impl FromDefinition {
+    pub(crate) fn own_grouping(&self) -> Option<Grouping> {
+        dimensions::parse(&self.group_by, &[]).ok()
+    }
 }
 
 impl NodeDefinition for FromDefinition {

@@ -9,7 +9,7 @@ mod schedule;
 mod select;
 mod statement;
 
-use model::{Batch, Duration, Str, Time};
+use model::{Batch, Duration, Str, Tags, Time};
 use tick::{ArgType, Signature, Value};
 
 pub use self::past::{PastQueries, UserQuery};
@@ -23,7 +23,7 @@ use crate::message::GroupedPoint;
 use crate::size::{Allowance, Measurement};
 use crate::snapshot::codec::{Codec as _, Decoded, Decoder};
 use crate::snapshot::{Resumption, SavedFields, SnapshotOrigin};
-use crate::task::Settings;
+use crate::task::{GroupState, Settings, StateVisitor};
 
 const NO_INFLUXDB: &str = "InfluxDB not configured, cannot query InfluxDB for batch query";
 
@@ -112,7 +112,7 @@ impl NodeDefinition for QueryDefinition {
             start.settings.check_influxdb(&self.cluster, NO_INFLUXDB)?;
             next = Next::Start;
         }
-        Ok(Box::new(QueryNode { statement, schedule, next, batches: 0, points: 0 }))
+        Ok(Box::new(QueryNode { statement, schedule, next, last: None, batches: 0, points: 0 }))
     }
 
     fn lead(&self) -> Duration {
@@ -164,6 +164,8 @@ struct QueryNode {
     statement: Statement,
     schedule: Schedule,
     next: Next,
+    /// The time of the last query that was answered since the task started.
+    last: Option<Time>,
     batches: i64,
     points: i64,
 }
@@ -208,6 +210,7 @@ impl RunningNode for QueryNode {
 
     fn answer(&mut self, answer: Answer, out: &mut Out<'_>) {
         let Next::Answer { tick, sent } = self.next else { return };
+        self.last = Some(tick);
         out.record_time(out.now().since(sent).to_std());
         self.next = self.schedule.next(tick, out.now()).map_or(Next::Never, Next::At);
         let series = match answer {
@@ -256,6 +259,10 @@ impl RunningNode for QueryNode {
             Some(later) if later <= now => Next::At(later),
             _ => Next::At(tick),
         };
+    }
+
+    fn visit_states(&self, _: Time, visit: StateVisitor<'_>) {
+        visit(&Tags::empty(), GroupState::Query { last: self.last, next: self.next.tick() });
     }
 
     fn counters(&self) -> Vec<(&'static str, i64)> {

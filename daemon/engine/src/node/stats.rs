@@ -21,6 +21,7 @@ use crate::order::Lag;
 use crate::plan::Lookback;
 use crate::snapshot::codec::codec;
 use crate::snapshot::{Resumption, saves};
+use crate::task::{GroupState, StateVisitor};
 
 /// A point that is this much older than the newest of its group is part of an import. A buffer or a
 /// wrong time zone accounts for less.
@@ -206,6 +207,12 @@ impl RunningNode for StatsNode {
         let aligned = |time: Time| time.minus(Duration(interval.0 / 10)).truncate(interval);
         let next = self.next.map(|next| step.moved(next, interval));
         self.next = next.map(|next| if align { aligned(next).plus(interval) } else { next });
+    }
+
+    fn visit_states(&self, _: Time, visit: StateVisitor<'_>) {
+        for (group, count) in self.groups.iter() {
+            visit(group.tags(), GroupState::Counted { newest: count.newest, next: self.next });
+        }
     }
 
     fn cardinality(&self) -> usize {

@@ -29,6 +29,7 @@ use crate::order::Timing;
 use crate::plan::{Lookback, Ordering};
 use crate::snapshot::codec::codec;
 use crate::snapshot::{Resumption, SnapshotOrigin, saves};
+use crate::task::{GroupState, StateVisitor};
 
 /// Older points are an import, whose times say nothing about the clock.
 const MAX_LIVE_AGE: Duration = Duration::from_secs(300);
@@ -284,6 +285,16 @@ impl<H: Held> RunningNode for TimeWindow<H> {
         }
     }
 
+    fn visit_states(&self, now: Time, visit: StateVisitor<'_>) {
+        let full_at = (!self.is_full).then(|| self.origin.unwrap_or(now).plus(self.window.period));
+        let is_doubtful = self.has_run && !self.is_full;
+        for (group, buffer) in self.groups.iter() {
+            let points = buffer.points.count();
+            let state = GroupState::TimeWindow { points, next: buffer.next, full_at, is_doubtful };
+            visit(group.tags(), state);
+        }
+    }
+
     fn clock_stepped(&mut self, step: ClockStep) {
         self.lost.end = self.lost.end.min(step.now);
     }
@@ -353,6 +364,16 @@ codec!(Ring<H> { name, remaining, has_run, points });
 
 impl<H: Held> RunningNode for CountWindow<H> {
     saves!(groups, is_full, has_run);
+
+    fn visit_states(&self, _: Time, visit: StateVisitor<'_>) {
+        let period = self.window.period_count as usize;
+        for (group, ring) in self.groups.iter() {
+            let points = ring.points.count().min(period);
+            let is_doubtful = ring.has_run && points < period;
+            let remaining = ring.remaining;
+            visit(group.tags(), GroupState::CountWindow { points, period, remaining, is_doubtful });
+        }
+    }
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let Window { period_count, every_count, fill, .. } = self.window;

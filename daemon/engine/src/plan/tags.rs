@@ -184,7 +184,7 @@ struct Selection {
     tested: BTreeSet<Str>,
 }
 
-fn condition_of(node: &PlannedNode) -> Option<&tick::Lambda> {
+pub(super) fn condition_of(node: &PlannedNode) -> Option<&tick::Lambda> {
     let of_from = node.get::<FromDefinition>().and_then(|from| from.condition.as_ref());
     of_from.or(node.get::<Where>().map(|node| &node.0))
 }

@@ -1,5 +1,6 @@
 //! Counts the points that a task leaves out, and names their series.
 
+use std::collections::VecDeque;
 use std::fmt;
 
 use model::{Duration, Str, Tags, Time};
@@ -8,6 +9,9 @@ use super::Task;
 
 /// The number of series that a task names.
 const MAX_NAMED: usize = 5;
+
+/// The number of dropped points that a task remembers.
+const MAX_RECENT: usize = 32;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -49,14 +53,14 @@ impl DropReason {
 }
 
 /// A series, and the last of its points that a task has left out. Displays as `cpu,host=a`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct DroppedSeries {
     pub reason: DropReason,
     name: Str,
-    tags: Tags,
-    time: Time,
+    pub tags: Tags,
+    pub time: Time,
     /// The wall-clock time at which the point was left out.
-    at: Time,
+    pub at: Time,
 }
 
 impl DroppedSeries {
@@ -132,11 +136,26 @@ pub struct Dropped {
     /// The wall-clock time at which it last refused a group.
     pub refused_at: Option<Time>,
     streaks: Vec<Streak>,
+    /// Oldest first.
+    recent: VecDeque<DroppedSeries>,
 }
 
 impl Dropped {
     pub(crate) fn count(&mut self, reason: DropReason) {
         self.counts[reason as usize] += 1;
+    }
+
+    pub(crate) fn remember(&mut self, series: DroppedSeries) {
+        if self.recent.len() == MAX_RECENT {
+            self.recent.pop_front();
+        }
+        self.recent.push_back(series);
+    }
+
+    /// The last points that were left out for any reason, and the last one of each named series.
+    pub fn recent(&self, now: Time) -> impl Iterator<Item = &DroppedSeries> {
+        let named = self.streaks.iter().map(|streak| &streak.last);
+        named.chain(&self.recent).filter(move |series| series.is_recent(now))
     }
 
     pub(crate) fn note_refused(&mut self, series: DroppedSeries) {
@@ -181,8 +200,13 @@ impl Dropped {
 
 impl Task {
     pub fn dropped(&self) -> &Dropped {
-        static NOTHING: Dropped =
-            Dropped { counts: [0; 5], last: None, refused_at: None, streaks: Vec::new() };
+        static NOTHING: Dropped = Dropped {
+            counts: [0; 5],
+            last: None,
+            refused_at: None,
+            streaks: Vec::new(),
+            recent: VecDeque::new(),
+        };
         self.graph.context.dropped.as_deref().unwrap_or(&NOTHING)
     }
 

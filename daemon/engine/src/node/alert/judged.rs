@@ -109,7 +109,7 @@ impl ValueLog {
 }
 
 /// The text of a condition, without the traces of its vars: `lambda:` and `AND TRUE`.
-fn describe(condition: &Lambda) -> String {
+pub(crate) fn describe(condition: &Lambda) -> String {
     let mut expr = Expr::clone(&condition.expr);
     simplify(&mut expr);
     expr.parens = false;

@@ -40,6 +40,7 @@ use crate::order::Timing;
 use crate::size::{self, Measurement};
 use crate::snapshot::codec::{Codec as _, Decoded, Decoder, plain_codec};
 use crate::snapshot::{Resumption, SavedFields, SnapshotOrigin};
+use crate::task::StateVisitor;
 use crate::{Agreement, Failure, Inhibitors};
 
 /// The maximum `history`. Flapping detection walks it for every point.
@@ -394,6 +395,12 @@ impl RunningNode for AlertNode {
         let Self { states, evaluator, .. } = self;
         let held = |state| evaluator.inhibited_alert(state).or(evaluator.pending_alert(state, now));
         states.iter().filter_map(|(_, tracked)| tracked.slot.as_deref()).filter_map(held).collect()
+    }
+
+    fn visit_states(&self, now: Time, visit: StateVisitor<'_>) {
+        for (group, tracked) in self.states.iter() {
+            visit(group.tags(), self.evaluator.group_state(group, tracked.slot.as_deref(), now));
+        }
     }
 
     fn alerts_without_data(&self, now: Time) -> Vec<(Str, Time)> {

@@ -43,6 +43,11 @@ impl PastQueries {
         Some((at, self.statement.query(at)))
     }
 
+    /// The query for any time, whatever the range and the schedule.
+    pub fn query_at(&self, at: Time) -> Query {
+        self.statement.query(at)
+    }
+
     /// Converts the result of the query at `at`. Results must be passed in order. As in a running task, groups
     /// are not filled if their rows would take too much memory.
     pub fn batches(&mut self, at: Time, series: Vec<Series>) -> Vec<Batch> {

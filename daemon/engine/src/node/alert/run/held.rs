@@ -1,11 +1,13 @@
 //! Describes the alerts that only the node knows, because they are pending or inhibited.
 
 use alert::{CurrentAlert, EventOrigin, Level};
-use model::{Str, Time};
+use model::{Fields, Group, Str, Time};
 use serde::{Deserialize, Serialize};
 
 use super::Evaluator;
+use crate::message::PointView;
 use crate::node::alert::states::AlertState;
+use crate::task::{ActiveAlert, GroupState};
 
 /// An alert whose condition holds, and whose node has raised no event for that yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +44,34 @@ impl Evaluator {
         let (since, level) = pending.next()?;
         let hold = Hold::Pending(since.plus(self.alert.delay?));
         Some(HeldAlert { alert: self.as_if_on(state, &pending.id, level, since), hold })
+    }
+
+    pub(super) fn group_state(
+        &self,
+        group: &Group,
+        state: Option<&AlertState>,
+        now: Time,
+    ) -> GroupState {
+        let is_active =
+            |state: &&AlertState| state.history.level() != Level::Ok || state.pending.is_some();
+        let Some(state) = state.filter(is_active) else { return GroupState::Ok };
+        let AlertState { history, last, pending, kept, values, .. } = state;
+        let fields = &Fields::empty();
+        let point =
+            PointView { name: &last.name, group, tags: &last.tags, fields, time: last.time };
+        let id = values.id().or(pending.as_ref().map(|pending| &pending.id));
+        let id = id.cloned().unwrap_or_else(|| self.id(point));
+        let since = last.time.minus(history.duration(last.time));
+        GroupState::Active(Box::new(ActiveAlert {
+            alert: self.as_if_on(state, &id, history.level(), since),
+            name: last.name.clone(),
+            pending: pending.as_ref().and_then(|pending| pending.next()),
+            kept_until: kept.as_ref().and_then(|kept| self.keeping.as_ref()?.due(kept)),
+            is_published: history.published() == history.level(),
+            is_inhibited: self.is_inhibited(state),
+            is_of_whole_group: self.templates.group_determines_id(point, &last.name),
+            no_data_since: last.no_data_since(now),
+        }))
     }
 
     fn as_if_on(&self, state: &AlertState, id: &Str, level: Level, since: Time) -> CurrentAlert {

@@ -1,0 +1,124 @@
+//! The way from the sources of a plan to each of its alerts, for explaining it to people.
+
+use alert::Level;
+use model::{Duration, Str};
+use tick::{Lambda, TaskType};
+
+use super::tags::condition_of;
+use super::{Ordering, Plan, PlannedNode, lineage};
+use crate::group::Grouping;
+use crate::node::alert::{Alert, describe_condition};
+use crate::node::from::FromDefinition;
+use crate::node::{Edge, Placement};
+use crate::task_index::Filter;
+
+/// An alert node, and all nodes that it gets data from.
+pub struct AlertPath {
+    /// In order of id, without the root.
+    pub before: Vec<PathNode>,
+    pub alert: PathNode,
+    pub options: AlertOptions,
+}
+
+pub struct PathNode {
+    pub id: usize,
+    /// `eval2`
+    pub name: Str,
+    /// As the script calls it: `stateCount`.
+    pub kind: &'static str,
+    pub line: u32,
+    /// For `from`.
+    pub source: Option<Filter>,
+    /// For `from` and `where`.
+    pub filter: Option<Condition>,
+    /// Its result depends on earlier data.
+    pub remembers: bool,
+    pub sets_tags: bool,
+}
+
+pub struct AlertOptions {
+    /// The highest level comes first.
+    pub conditions: Vec<(Level, Condition)>,
+    pub resets: Vec<(Level, Condition)>,
+    /// `.for()`
+    pub delay: Option<Duration>,
+    /// `.keepFor()`
+    pub keep: Option<Duration>,
+    /// `.all()`
+    pub needs_all: bool,
+    pub topic: Option<Str>,
+    /// The interval, if it is the alert of a `deadman`.
+    pub deadman: Option<Duration>,
+}
+
+pub struct Condition {
+    pub lambda: Lambda,
+    /// With the values of its vars.
+    pub text: String,
+}
+
+impl Condition {
+    pub(crate) fn of(lambda: &Lambda) -> Self {
+        Self { lambda: lambda.clone(), text: describe_condition(lambda) }
+    }
+}
+
+impl Plan {
+    /// One path for each alert node.
+    pub fn alert_paths(&self) -> impl Iterator<Item = AlertPath> {
+        self.nodes.iter().filter_map(|node| {
+            let options = node.get::<Alert>()?.options();
+            let ids = lineage(&self.nodes, node.id);
+            let before = ids.range(1..node.id).map(|id| self.path_node(&self.nodes[*id]));
+            Some(AlertPath { before: before.collect(), alert: self.path_node(node), options })
+        })
+    }
+
+    fn path_node(&self, node: &PlannedNode) -> PathNode {
+        PathNode {
+            id: node.id,
+            name: node.name.clone(),
+            kind: node.kind.signature.name,
+            line: node.pos.line,
+            source: node.get::<FromDefinition>().map(|from| from.filter.clone()),
+            filter: condition_of(node).map(Condition::of),
+            remembers: self.remembers(node),
+            sets_tags: node.calls.sets_tags,
+        }
+    }
+
+    fn remembers(&self, node: &PlannedNode) -> bool {
+        let gets_batches = node.parents().iter().any(|id| self.nodes[*id].provides == Edge::Batch);
+        let has_state =
+            !matches!(node.definition.ordering(), Ordering::Ignores | Ordering::Regroups);
+        node.has_stateful_lambda
+            || node.rate_period.is_some()
+            || node.kind.placement == Placement::Watching
+            || (has_state && !gets_batches && node.get::<Alert>().is_none())
+    }
+
+    /// True if no value is computed from data with different values of this tag.
+    pub fn separates_by(&self, tag: &Str) -> bool {
+        let mut is_grouped = vec![self.task_type() == TaskType::Batch];
+        for node in &self.nodes[1..] {
+            let of_from = node.get().and_then(FromDefinition::own_grouping);
+            is_grouped.push(match of_from.or_else(|| node.definition.grouping()) {
+                Some(Grouping::Tags(names)) => names.contains(tag),
+                Some(Grouping::Star(except)) => !except.contains(tag),
+                None => node.inputs.iter().all(|id| is_grouped[*id]),
+            });
+        }
+        let mixes = |node: &&PlannedNode| self.remembers(node) || node.provides == Edge::Batch;
+        self.nodes.iter().filter(mixes).all(|node| is_grouped[node.id])
+    }
+
+    /// For each node: true if its data is computed from all series of a group.
+    pub(crate) fn combined(&self) -> Vec<bool> {
+        let mut combined: Vec<bool> = Vec::with_capacity(self.nodes.len());
+        for node in &*self.nodes {
+            let combines = node.definition.ordering() == Ordering::Combines;
+            combined.push(combines || node.inputs.iter().any(|id| combined[*id]));
+        }
+        combined
+    }
+}

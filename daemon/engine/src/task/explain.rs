@@ -1,0 +1,84 @@
+//! What `kapacitor explain` reads: the state of some groups in a running task, and the trace of a
+//! copy.
+
+use alert::{CurrentAlert, Level};
+use model::{Str, Tags, Time};
+use serde::{Deserialize, Serialize};
+
+use super::Task;
+use crate::trace::{NodeTrace, Trace};
+
+/// What a node knows about one group.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum GroupState {
+    TimeWindow {
+        points: usize,
+        /// A point of this time or later triggers its next batch.
+        next: Time,
+        /// Set until the node has emitted a whole period.
+        full_at: Option<Time>,
+        /// Its batches change no level, because it is not full.
+        is_doubtful: bool,
+    },
+    CountWindow {
+        points: usize,
+        period: usize,
+        /// The number of points until its next batch.
+        remaining: i64,
+        is_doubtful: bool,
+    },
+    /// `stats` or `deadman`: the time of the newest point, and of the next count.
+    Counted {
+        newest: Time,
+        next: Option<Time>,
+    },
+    /// The times of the last and the next query. They apply to all groups.
+    Query {
+        last: Option<Time>,
+        next: Option<Time>,
+    },
+    /// An alert node has had data, and the alert is neither on nor pending.
+    Ok,
+    Active(Box<ActiveAlert>),
+}
+
+/// An alert that is on or pending.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ActiveAlert {
+    /// Its level is OK if it is only pending. It has no message.
+    pub alert: CurrentAlert,
+    /// The measurement of its data.
+    pub name: Str,
+    /// The level that it waits for, and since when.
+    pub pending: Option<(Time, Level)>,
+    /// When `.keepFor()` lets its level fall.
+    pub kept_until: Option<Time>,
+    /// False while flapping or an inhibitor keeps its level from its topics.
+    pub is_published: bool,
+    pub is_inhibited: bool,
+    /// False if the series of its group have different alert ids.
+    pub is_of_whole_group: bool,
+    pub no_data_since: Option<Time>,
+}
+
+/// Takes the tags of a group, and its state.
+pub(crate) type StateVisitor<'a> = &'a mut dyn FnMut(&Tags, GroupState);
+
+impl Task {
+    /// Visits the groups of all nodes that have a [`GroupState`], with the id of the node.
+    pub fn visit_states(&self, now: Time, mut visit: impl FnMut(usize, &Tags, GroupState)) {
+        for slot in &self.graph.slots {
+            slot.node.visit_states(now, &mut |tags, state| visit(slot.info.id, tags, state));
+        }
+    }
+
+    /// Begins to record what the nodes do with the series that has these tags.
+    pub fn start_trace(&mut self, series: Tags) {
+        self.graph.context.trace = Some(Box::new(Trace::new(series, self.plan.combined())));
+    }
+
+    /// The records of all nodes, in order of id. It is empty without [`Task::start_trace`].
+    pub fn into_trace(self) -> Vec<NodeTrace> {
+        self.graph.context.trace.map(|trace| trace.nodes).unwrap_or_default()
+    }
+}
