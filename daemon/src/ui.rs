@@ -17,6 +17,7 @@ mod tasks_view;
 // Their parts
 mod actions;
 mod deliveries;
+mod explanation;
 mod filter;
 mod form;
 mod graph;

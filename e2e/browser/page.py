@@ -38,6 +38,7 @@ VIEWS = [
     'ui/silences',
     'ui/tasks',
     'ui/task?id=requests',
+    'ui/explain?id=requests',
     'ui/handlers',
     'ui/members',
 ]

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
 use crate::resource::Notes;
-use crate::{Client, Error};
+use crate::{Client, Error, Level};
 
 /// A task as the API returns it. Fields that were not requested are empty.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -53,6 +53,18 @@ pub struct Task {
     /// With `?usage=true`, if the task runs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub usage: Option<Usage>,
+    /// For a single task: the alerts that wait because of `.for()`, the next one first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub pending: Vec<PendingAlert>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PendingAlert {
+    pub id: String,
+    /// The level that it waits for.
+    pub level: Level,
+    /// When it fires at the earliest.
+    pub due: String,
 }
 
 /// What a running task takes on one member, and how well it keeps up.

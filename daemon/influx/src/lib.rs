@@ -8,5 +8,5 @@ mod quote;
 pub mod subscription;
 
 pub use client::{Client, Destination, Error, Login, Parts, Series, Settings, Version};
-pub use quote::ident;
+pub use quote::{ident, literal};
 pub use reqwest::Url;

@@ -6,7 +6,7 @@ pub fn ident(name: &str) -> String {
 }
 
 /// Quotes a string literal: `it's` becomes `'it\'s'`.
-pub(crate) fn literal(text: &str) -> String {
+pub fn literal(text: &str) -> String {
     quoted(text, '\'')
 }
 

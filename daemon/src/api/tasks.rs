@@ -120,6 +120,8 @@ async fn get_task(
         };
         (task["dot"], task["stats"]) = app.replays.inspect(replay, &id, inspect).await?;
         task["executing"] = true.into();
+    } else if let pending @ [_, ..] = &*app.tasks.pending_alerts(&id).await {
+        task["pending"] = json!(pending);
     }
     Ok(ok(&shown_to(&caller, task)))
 }

@@ -48,6 +48,18 @@ pub(crate) struct Target {
     pub(crate) feed: Arc<Feed>,
 }
 
+/// A reader of points that is not a task. It is disconnected when this is dropped.
+pub(crate) struct Tap {
+    ingest: Arc<Ingest>,
+    key: TaskKey,
+}
+
+impl Drop for Tap {
+    fn drop(&mut self) {
+        self.ingest.disconnect(self.key);
+    }
+}
+
 /// Parses writes and hands points to tasks.
 #[derive(Default)]
 pub(crate) struct Ingest {
@@ -113,6 +125,18 @@ impl Ingest {
         let mut routes = self.routes.write();
         routes.index.insert(key, dbrps, wanted);
         routes.targets.insert(key, target);
+    }
+
+    /// Like [`Self::connect`], for as long as the result lives.
+    pub(crate) fn tap(
+        self: &Arc<Self>,
+        key: TaskKey,
+        dbrps: &[(Str, Str)],
+        wanted: &[engine::Filter],
+        target: Target,
+    ) -> Tap {
+        self.connect(key, dbrps, wanted, target);
+        Tap { ingest: self.clone(), key }
     }
 
     /// Stops routing points to a task.
@@ -345,6 +369,14 @@ impl Ingest {
             }
             *received.entry(key).or_default() += number as u64;
         }
+    }
+
+    pub(crate) fn has_received(&self, (database, policy): &Dbrp, measurement: &Str) -> bool {
+        self.received.lock().0.contains_key(&(
+            database.clone(),
+            policy.clone(),
+            measurement.clone(),
+        ))
     }
 
     /// Points received by (database, retention policy, measurement).

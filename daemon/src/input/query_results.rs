@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use influx::{Client, Error, Series, ident};
+use influx::{Client, Error, Series, ident, literal};
 use model::{Fields, Hashes, Point, Str, Tags, Time, Value};
 use replica::Dbrp;
 use serde_json::Value as Json;
@@ -26,6 +26,16 @@ const CHUNK_LIMIT: Duration = Duration::from_secs(20);
 pub(crate) struct Measurements {
     pub(crate) dbrp: Dbrp,
     pub(crate) name: Option<Str>,
+}
+
+/// The points of a measurement that are read.
+#[derive(Clone, Copy)]
+pub(crate) struct Extent<'a> {
+    pub(crate) times: &'a Range<Time>,
+    /// Only the series that have these tags.
+    pub(crate) tags: &'a Tags,
+    /// Only the newest point of each series.
+    pub(crate) only_latest: bool,
 }
 
 /// The fields that hold integers, by measurement. JSON does not tell 1 from 1.0.
@@ -118,11 +128,15 @@ impl Measurements {
     pub(crate) async fn read(
         &self,
         client: &Client,
-        (times, integers): (&Range<Time>, &IntegerFields),
+        (extent, integers): (Extent<'_>, &IntegerFields),
         limit: usize,
         points: &mut Vec<Arc<Point>>,
     ) -> Result<(), String> {
-        let statement = self.select("*", times, "GROUP BY *");
+        let condition =
+            |(name, value): &(Str, Str)| format!("AND {}::tag = {} ", ident(name), literal(value));
+        let conditions: String = extent.tags.iter().map(condition).collect();
+        let order = if extent.only_latest { " ORDER BY time DESC LIMIT 1" } else { "" };
+        let statement = self.select("*", extent.times, &format!("{conditions}GROUP BY *{order}"));
         let Some(mut parts) = within(CHUNK_LIMIT, client.select_in_parts(&statement)).await? else {
             return Ok(());
         };

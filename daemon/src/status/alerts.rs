@@ -70,6 +70,10 @@ impl Selection {
         Ok(Self { selector, group })
     }
 
+    pub(crate) fn of_task(task: &str) -> Self {
+        Self { selector: Selector { task: task.to_owned(), ..Selector::default() }, group: None }
+    }
+
     pub(crate) fn is_group(&self) -> bool {
         self.group.is_some()
     }

@@ -121,7 +121,7 @@ impl Tasks {
     }
 
     /// Asks InfluxDB about the data that these tasks read, down to its fields and tags.
-    pub(super) async fn inventory_for(&self, tasks: &[TaskDefinition]) -> Option<Inventory> {
+    pub(crate) async fn inventory_for(&self, tasks: &[TaskDefinition]) -> Option<Inventory> {
         let influxdbs = &self.runner.context.influxdbs;
         let databases = tasks.iter().flat_map(|task| &task.dbrps).map(|it| &*it.db).collect();
         let mut inventory = influxdbs.inventory(&databases).await?;
@@ -294,15 +294,23 @@ fn missing_data<'a>(
     name: &str,
     known: impl IntoIterator<Item = &'a String> + Clone,
 ) -> Finding {
+    let remedy = suggest(name, known);
+    Finding { kind: FindingKind::MissingData, text: format!("InfluxDB has no {what}"), remedy }
+}
+
+/// `did you mean "cpu"?`, or else some of the known names.
+pub(crate) fn suggest<'a>(
+    name: &str,
+    known: impl IntoIterator<Item = &'a String> + Clone,
+) -> String {
     let known = || known.clone().into_iter().map(String::as_str);
     let some: Vec<&str> = known().take(SHOWN).collect();
-    let remedy = match nearest(name, known()) {
+    match nearest(name, known()) {
         Some(near) => format!("did you mean {near:?}?"),
         None if some.is_empty() => "it has none".to_owned(),
         None if known().count() > SHOWN => format!("it has {}, …", some.join(", ")),
         None => format!("it has {}", some.join(", ")),
-    };
-    Finding { kind: FindingKind::MissingData, text: format!("InfluxDB has no {what}"), remedy }
+    }
 }
 
 /// Finds a section of kapacitor.conf that a handler needs but does not have.

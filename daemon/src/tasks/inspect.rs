@@ -38,6 +38,28 @@ pub(crate) struct TaskInspection {
     pub(crate) members: Vec<Str>,
     /// True if other members run it, and none of them responded.
     pub(crate) is_unanswered: bool,
+    pub(crate) unmatched: Option<Unmatched>,
+}
+
+/// A task has had no points, although its measurements are written: the index has kept them back.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Unmatched {
+    measurements: Vec<Str>,
+    conditions: Vec<String>,
+}
+
+impl Unmatched {
+    /// The names are part of the script, which not everyone may see.
+    pub(crate) fn describe(&self, with_names: bool) -> String {
+        let (source, filter) = if with_names {
+            (self.measurements.join(", "), self.conditions.join(" or "))
+        } else {
+            ("its measurement".to_owned(), "its filter".to_owned())
+        };
+        format!(
+            "Points of {source} have arrived, but none has matched {filter} since the task started."
+        )
+    }
 }
 
 impl Tasks {
@@ -85,7 +107,21 @@ impl Tasks {
             self.runner.look_at(&[&id], look).await.into_values().next().unwrap_or_default();
         let error = self.task(&id).and_then(|(_, state)| self.run_error(&id, &state));
         let error = error.or_else(|| self.problems.lock().get(&id).cloned());
-        TaskInspection { error, usage, ..inspection }
+        let root = inspection.nodes.first().and_then(|root| root.activity.as_ref());
+        let unmatched = root.filter(|root| root.received == 0).and_then(|_| self.unmatched(&id));
+        TaskInspection { error, usage, unmatched, ..inspection }
+    }
+
+    fn unmatched(&self, id: &str) -> Option<Unmatched> {
+        let conditions = Vec::from_iter(self.runner.conditions(id));
+        let spec = &self.runner.handle(id).filter(|_| !conditions.is_empty())?.spec;
+        let has_arrived = |name: &Str| {
+            spec.settings.dbrps.iter().any(|dbrp| self.runner.ingest.has_received(dbrp, name))
+        };
+        let read = spec.plan.measurements().into_iter().map(|read| read.measurement);
+        let mut measurements: Vec<_> = read.filter(has_arrived).collect();
+        measurements.dedup();
+        (!measurements.is_empty()).then_some(Unmatched { measurements, conditions })
     }
 
     /// Plans a task without running it. The vars are the script's defaults and the task's own values.

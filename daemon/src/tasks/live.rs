@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
 use super::inspect::InspectionRequest;
+use super::series_state::SeriesRequest;
 use super::workers::RunningTask;
 use super::{TaskError, TaskResult, Tasks, view};
 use crate::cluster::ask::ask;
@@ -32,6 +33,7 @@ pub(crate) enum LiveQuestion {
     Inspect(InspectionRequest),
     /// The response is a [`super::live_alerts::LiveAlerts`].
     Alerts(Vec<String>, Selector),
+    Series(SeriesRequest),
 }
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -146,6 +148,7 @@ impl Tasks {
             LiveQuestion::Alerts(ids, selector) => {
                 json!(self.live_alerts_here(&ids, selector).await)
             }
+            LiveQuestion::Series(request) => json!(self.series_state_here(request).await),
             LiveQuestion::HttpOut(id, name) => json!(self.runner.http_out(&id, &name).await),
         }
     }

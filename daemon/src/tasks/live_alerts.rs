@@ -1,5 +1,6 @@
 //! What only a running task knows of its alerts: which are pending, inhibited or without data.
 
+use client::task::PendingAlert;
 use engine::{HeldAlert, Hold};
 use model::{Str, Time};
 use notify::Selector;
@@ -53,6 +54,19 @@ impl Tasks {
             }
         }
         all
+    }
+
+    pub(crate) async fn pending_alerts(&self, id: &str) -> Vec<PendingAlert> {
+        let live = self.live_alerts(&[id.to_owned()], &Selector::default()).await;
+        let describe = |HeldAlert { alert, hold }| {
+            let Hold::Pending(due) = hold else { return None };
+            Some(PendingAlert {
+                id: alert.id.to_string(),
+                level: alert.level,
+                due: due.to_string(),
+            })
+        };
+        live.held.into_iter().filter_map(describe).collect()
     }
 
     pub(super) async fn live_alerts_here(&self, ids: &[String], selector: Selector) -> LiveAlerts {

@@ -18,13 +18,13 @@ use std::sync::mpsc::channel;
 use std::time::UNIX_EPOCH;
 use std::{fs, io};
 
-use engine::{Query, TaskKey};
+use engine::Query;
 use model::Time;
 use tokio::runtime::Handle;
 
 use self::runs::{BackgroundRun, RunControl, RunResult, RunStatus, Runs};
 use crate::input::feed::Feed;
-use crate::input::ingest::{Ingest, Target};
+use crate::input::ingest::Target;
 use crate::store::{Store, StoreError, Table};
 use crate::tasks::definition::{TaskDefinition, TaskKind, check_id};
 use crate::tasks::{TaskError, TaskResult, Tasks};
@@ -113,10 +113,9 @@ impl Recordings {
         let wanted = runner.plan(&task)?.measurements();
         let (sender, points) = channel();
         let feed = Arc::<Feed>::default();
-        let tap = Tap { ingest: runner.ingest.clone(), key: runner.new_key() };
         // Connect now, so that points wait in the channel until the thread has started.
         let target = Target { inbox: Arc::new(stream::Channel(sender)), feed: feed.clone() };
-        tap.ingest.connect(tap.key, &dbrps, &wanted, target);
+        let tap = runner.ingest.tap(runner.new_key(), &dbrps, &wanted, target);
         self.begin(id, TaskKind::Stream, move |_, path, control| {
             let _tap = tap;
             stream::record(path, stop, stream::GRACE, &points, &feed, control)
@@ -187,18 +186,6 @@ impl Recordings {
             remove(&self.path(id, run.info));
         }
         Ok(())
-    }
-}
-
-/// Keeps points flowing to a recording until it is dropped.
-struct Tap {
-    ingest: Arc<Ingest>,
-    key: TaskKey,
-}
-
-impl Drop for Tap {
-    fn drop(&mut self) {
-        self.ingest.disconnect(self.key);
     }
 }
 

@@ -98,6 +98,20 @@ impl engine::Sideloads for Sideloads {
     }
 }
 
+/// Opens sources without reading those again that are in use, so that no running task notices.
+#[derive(Debug)]
+pub(crate) struct WithoutReload(pub(crate) Arc<Sideloads>);
+
+impl engine::Sideloads for WithoutReload {
+    fn open(&self, source: &str) -> Result<Arc<dyn Sideload>, String> {
+        let known = self.0.lock().get(source).and_then(Weak::upgrade);
+        match known {
+            Some(known) => Ok(known),
+            None => self.0.open(source),
+        }
+    }
+}
+
 impl Sideloads {
     pub(crate) fn new(services: Arc<Services>, runtime: Handle) -> Self {
         Self { services, runtime, open: Mutex::default() }

@@ -134,7 +134,7 @@ fn assess(node: &NodeOutline) -> (&'static str, String) {
         _ if *errors > 0 => ("critical", count(*errors as usize, "error")),
         _ if let Some(alerts) = alerts => ("", count(*alerts as usize, "event")),
         ("batch", ..) => ("", String::new()),
-        ("stream", 0, _) => ("warning", "no points yet".to_owned()),
+        ("stream", 0, _) => ("warning", "no matching points".to_owned()),
         ("query", _, 0) => ("warning", "no results yet".to_owned()),
         ("query" | "stats", _, emitted) => ("", format!("{} out", number(emitted))),
         (_, 1.., 0) if !node.children.is_empty() => ("warning", "passes nothing on".to_owned()),
@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn nodes_that_lose_points_are_marked() {
         for (kind, received, emitted, errors, expect) in [
-            ("stream", 0, 0, 0, ("warning", "no points yet")),
+            ("stream", 0, 0, 0, ("warning", "no matching points")),
             ("query", 0, 0, 0, ("warning", "no results yet")),
             ("where", 0, 0, 0, ("", "0 in")),
             ("where", 9, 0, 0, ("warning", "passes nothing on")),

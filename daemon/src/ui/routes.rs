@@ -38,6 +38,7 @@ pub(crate) fn routes() -> Vec<Route> {
         route("GET /ui/task", Read, task_view::show),
         // The same page. It makes the browser ask for a login.
         route("GET /ui/script", Api, task_view::show),
+        route("GET /ui/explain", Api, task_view::explain),
         route("GET /ui/members", Read, members_view::show),
         route("GET /ui/page.css", Read, file("text/css; charset=utf-8", include_str!("page.css"))),
         route(

@@ -11,6 +11,7 @@ use model::{Duration, Time};
 use regex::Regex;
 use serde_json::Value as Json;
 
+use super::explanation::{answer, explanation_card};
 use super::filter::AlertFilter;
 use super::graph::graph;
 use super::layout::{self, Tab, card};
@@ -48,6 +49,25 @@ static TOKENS: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
+    render(app, &caller, &params, None).await
+}
+
+/// `/ui/explain?id=…&tags=…`: the same page, with an explanation at the top.
+pub(super) async fn explain(
+    app: AppState,
+    caller: Extension<Caller>,
+    params: Params,
+) -> PageResult {
+    let answer = answer(&app, &params).await;
+    render(app, &caller, &params, Some(answer)).await
+}
+
+async fn render(
+    app: AppState,
+    caller: &Caller,
+    params: &Params,
+    answer: Option<Markup>,
+) -> PageResult {
     let id = params.get("id");
     let (task, _) = app.tasks.task(id).ok_or_else(|| ApiError::missing("no such task"))?;
     let inspection =
@@ -88,10 +108,15 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
             a .button href=(alerts.address()) { "Alerts of this task" }
         }
         @if let Some(error) = &error { p #error .notice .critical .sentence { (cut(error, PARAGRAPH)) } }
+        @if let Some(unmatched) = &inspection.unmatched {
+            p #unmatched .notice .warning { (cut(&unmatched.describe(shows_script), PARAGRAPH)) }
+        }
+        @if let Some(answer) = &answer { (explanation_card(params, answer)) }
         div #columns .columns .graph-first {
             div { @if !nodes.is_empty() { (card("Nodes", &graph(nodes))) } }
             div {
                 (pending_alerts(&pending, &alerts))
+                @if answer.is_none() { (explanation_card(params, &html! {})) }
                 @if let Some(event_time) = &inspection.event_time { (event_time_card(event_time)) }
                 @if let Some((time, text, node)) = latest {
                     section #last-error .card .padded {

@@ -1,6 +1,6 @@
 //! `kapacitor show` and `kapacitor show-template`, in the layout of the original.
 
-use client::task::{EventTime, Task, Template};
+use client::task::{EventTime, PendingAlert, Task, Template};
 use jiff::tz::TimeZone;
 
 use super::{dbrp, value};
@@ -12,7 +12,8 @@ use crate::table::{self, left};
 pub(crate) const TASK: Command = Command {
     name: "show",
     arguments: "<task ID>",
-    about: "Shows a task: its status, script, variables and statistics.",
+    about: "Shows a task: its status, script, variables and statistics.\n\
+            To learn why it does not fire, use `kapacitor explain`.",
     flags: &[Flag::value("replay", "ID", "show the copy of the task in a running replay"), FORMAT],
     run: |call| Box::pin(task(call)),
 };
@@ -24,6 +25,9 @@ pub(crate) const TEMPLATE: Command = Command {
     flags: &[FORMAT],
     run: |call| Box::pin(template(call)),
 };
+
+/// Pending alerts that are named.
+const MAX_PENDING: usize = 10;
 
 async fn task(call: Call) -> CommandResult {
     let [id] = call.exactly("Must specify one task ID")?;
@@ -53,6 +57,7 @@ pub(super) fn render_task(task: &Task) -> String {
         task.memory.map(|it| format!("Memory: {}\n", model::ByteSize(it))).unwrap_or_default();
     let event_time = task.event_time.iter().flat_map(EventTime::describe);
     let event_time: String = event_time.map(|(label, text)| format!("{label}: {text}\n")).collect();
+    let pending = render_pending(task);
     let problem = match &*task.problem {
         "" => String::new(),
         text => format!("Problem: {text}\n"),
@@ -69,10 +74,20 @@ pub(super) fn render_task(task: &Task) -> String {
     let vars = if task.vars.is_empty() { String::new() } else { format!("Vars:\n{vars}") };
     format!(
         "ID: {id}\nError: {error}\n{problem}Template: {template_id}\nType: {kind}\nStatus: {status}\n\
-         Executing: {executing}\n{members}{memory}{event_time}\
+         Executing: {executing}\n{members}{memory}{event_time}{pending}\
          Created: {created}\nModified: {modified}\n{author}LastEnabled: {enabled}\n\
          Databases Retention Policies: {dbrps}\n{index}TICKscript:\n{script}\n{vars}DOT:\n{dot}\n"
     )
+}
+
+fn render_pending(Task { id, pending, .. }: &Task) -> String {
+    let line = |PendingAlert { id, level, due }: &PendingAlert| {
+        format!("Pending: {id} becomes {level} at {}\n", rfc822(due, &TimeZone::UTC))
+    };
+    let more = pending.len().saturating_sub(MAX_PENDING);
+    let more = (more > 0)
+        .then(|| format!("Pending: {more} more; see `kapacitor list alerts -task {id}`\n"));
+    pending.iter().take(MAX_PENDING).map(line).chain(more).collect()
 }
 
 pub(super) fn render_template(template: &Template) -> String {

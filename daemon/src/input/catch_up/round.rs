@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use engine::{Index, TaskKey};
 use futures::future::join_all;
-use model::{Duration, Point, Time};
+use model::{Duration, Point, Tags, Time};
 use replica::{Dbrp, Slice};
 use tokio::task::block_in_place;
 use tokio::time::Instant;
 
 use super::{Reader, Request};
-use crate::input::query_results::{IntegerFields, Measurements, QUICK_LIMIT};
+use crate::input::query_results::{Extent, IntegerFields, Measurements, QUICK_LIMIT};
 use crate::system::clock;
 
 /// The length of the first slice, and the bounds of the others.
@@ -137,7 +137,8 @@ impl<'a> Round<'a> {
                     Entry::Vacant(new) => new.insert(measurements.integer_fields(client).await?),
                 };
                 if integers.has_measurements() {
-                    measurements.read(client, (times, integers), limit, &mut points).await?;
+                    let extent = Extent { times, tags: &Tags::empty(), only_latest: false };
+                    measurements.read(client, (extent, integers), limit, &mut points).await?;
                 }
             }
         }

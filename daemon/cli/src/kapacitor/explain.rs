@@ -1,0 +1,116 @@
+//! `kapacitor explain`: says why a task has or has not sent an alert for a series.
+
+use std::fmt::Write as _;
+
+use client::explain::{Explanation, Step, split_times};
+use jiff::tz::TimeZone;
+use model::Time;
+
+use crate::command::{Call, Command, CommandResult, FORMAT};
+use crate::flags::Flag;
+use crate::{dates, terminal};
+
+pub(crate) const COMMAND: Command = Command {
+    name: "explain",
+    arguments: "<task ID>",
+    about: "Says why a task did or did not send an alert.\n\
+            It follows a series through the rule and the handlers, and changes nothing:\n\
+            kapacitor explain cpu-high -tag host=db1",
+    flags: &[
+        Flag::value("tag", "NAME=VALUE", "a tag of the series; may be repeated"),
+        Flag::value(
+            "wait",
+            "DURATION",
+            "how long to wait for missing data (default: 20s; 0s for JSON)",
+        ),
+        FORMAT,
+    ],
+    run: |call| Box::pin(run(call)),
+};
+
+/// Twice the interval at which Telegraf writes by default.
+const DEFAULT_WAIT: &str = "20s";
+
+/// The result of a step with a longer subject is on a line of its own.
+const SUBJECT_CHARS: usize = 44;
+
+async fn run(call: Call) -> CommandResult {
+    let [id] = call.exactly("Must specify one task ID, and the series as -tag NAME=VALUE")?;
+    let wait = call.value("wait").or((!call.is_json()).then_some(DEFAULT_WAIT));
+    let wait = wait.filter(|wait| !["0", "0s"].contains(wait));
+    wait.map(dates::duration).transpose()?;
+    let tags = call.line.flags.iter().filter(|(name, _)| *name == "tag");
+    let mut query: Vec<_> = tags.map(|(name, value)| (*name, value.as_str())).collect();
+    query.push(("task", id));
+    let as_text = |explanation: &Explanation| {
+        localize(&render(explanation), dates::now(), &call.environment.zone)
+    };
+    let client = call.client()?;
+    let mut explanation: Explanation = client.get(&["explain"], &query).await?;
+    if let (Some(missing), Some(wait)) = (&explanation.waits_for, wait) {
+        if !call.is_json() {
+            terminal::stop_progress();
+            let known = as_text(&explanation);
+            terminal::print_error(&format!("{known}\nWaiting up to {wait} for {missing}…\n\n"));
+        }
+        query.push(("wait", wait));
+        explanation = client.get(&["explain"], &query).await?;
+    }
+    Ok(call.show(&explanation, || as_text(&explanation)))
+}
+
+fn render(Explanation { task, verdict, series, notes, .. }: &Explanation) -> String {
+    let mut text: String = notes.iter().map(|note| format!("Note: {note}\n")).collect();
+    for series in series {
+        let gap = if text.is_empty() { "" } else { "\n" };
+        let _ = writeln!(text, "{gap}{task} for {}", series.tags);
+        let lengths = series.steps.iter().map(|step| step.subject.chars().count());
+        let width = lengths.filter(|length| *length <= SUBJECT_CHARS).max().unwrap_or(0);
+        for Step { place, subject, result } in &series.steps {
+            let _ = write!(text, "  {place:8} {subject:width$}");
+            if subject.chars().count() > width {
+                let _ = write!(text, "\n  {0:8} {0:width$}", "");
+            }
+            let _ = writeln!(text, "  {result}");
+        }
+        let _ = writeln!(text, "{}", series.verdict.answer);
+    }
+    if series.is_empty() {
+        let _ = writeln!(text, "{}", verdict.answer);
+    }
+    text
+}
+
+/// Shows times in the user's zone, with a date unless they are today.
+fn localize(text: &str, now: Time, zone: &TimeZone) -> String {
+    let local = |time: Time| time.to_timestamp().to_zoned(zone.clone());
+    let mut localized = String::new();
+    for line in text.lines() {
+        for (piece, time) in split_times(line) {
+            localized.push_str(piece);
+            if let Some(time) = time.map(local) {
+                let format = if time.date() == local(now).date() { "%T" } else { "%F %T" };
+                let _ = write!(localized, "{}", time.strftime(format));
+            }
+        }
+        localized.push('\n');
+    }
+    localized
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_local_except_in_queries() {
+        let zone = TimeZone::fixed(jiff::tz::offset(2));
+        for (text, expected) in [
+            ("sent at 1970-01-01T09:00:00.5Z.", "sent at 11:00:00.\n"),
+            ("é 1970-01-01T23:00:00Z\nZ ", "é 1970-01-02 01:00:00\nZ \n"),
+            ("time >= '1970-01-01T09:00:00Z'", "time >= '1970-01-01T09:00:00Z'\n"),
+        ] {
+            assert_eq!(localize(text, Time(0), &zone), expected);
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! `/explain`: why a task has or has not sent an alert for a series.
+
+use model::Time;
+use serde::{Deserialize, Serialize};
+
+/// Times within its texts are in UTC: see [`split_times`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct Explanation {
+    pub task: String,
+    /// That of the last series, if there is one.
+    #[serde(flatten)]
+    pub verdict: Verdict,
+    /// The one that has come furthest is the last.
+    pub series: Vec<SeriesExplanation>,
+    pub notes: Vec<String>,
+    /// What a request with a longer `wait` would wait for, such as `the next point`.
+    pub waits_for: Option<String>,
+}
+
+/// The way of one series to one alert node, and from there to the handlers.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SeriesExplanation {
+    /// `cpu=cpu-total, host=db1`
+    pub tags: String,
+    pub steps: Vec<Step>,
+    #[serde(flatten)]
+    pub verdict: Verdict,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Step {
+    /// `point`, `line 17` or `handler`
+    pub place: String,
+    /// `crit "usage_idle" < 10`
+    pub subject: String,
+    /// `true for usage_idle=6.2`
+    pub result: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Verdict {
+    pub cause: Cause,
+    /// One line for people.
+    pub answer: String,
+}
+
+/// From the least to the most noteworthy. `docs/explain.md` describes each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Cause {
+    Disabled,
+    NotRunning,
+    NoAlertNode,
+    Filtered,
+    NoData,
+    WithinLimit,
+    NotJudged,
+    WindowNotFull,
+    Dropped,
+    Error,
+    Pending,
+    Flapping,
+    Kept,
+    NoHandler,
+    Waiting,
+    OutsideHours,
+    Inhibited,
+    Silenced,
+    Sent,
+    Acknowledged,
+    NotDelivered,
+    /// A cause that a later release has added.
+    #[serde(other)]
+    Unknown,
+}
+
+impl Cause {
+    pub fn because(self, answer: impl Into<String>) -> Verdict {
+        Verdict { cause: self, answer: answer.into().replace('\n', " ") }
+    }
+}
+
+impl Step {
+    pub fn new(
+        place: impl Into<String>,
+        subject: impl Into<String>,
+        result: impl Into<String>,
+    ) -> Self {
+        Self { place: place.into(), subject: subject.into(), result: result.into() }
+    }
+}
+
+/// Splits a text into pieces, each with the time that follows it, so that times can be shown in
+/// the reader's zone.
+pub fn split_times(text: &str) -> Vec<(&str, Option<Time>)> {
+    let mut pieces = Vec::new();
+    let mut start = 0;
+    for (space, _) in text.match_indices(' ') {
+        let word = text[space + 1..].split(' ').next().unwrap_or_default();
+        let word = word.trim_end_matches(['.', ',', ';', ':', ')']);
+        if let Some(time) = word.parse().ok().filter(|_| word.ends_with('Z')) {
+            pieces.push((&text[start..=space], Some(time)));
+            start = space + 1 + word.len();
+        }
+    }
+    pieces.push((&text[start..], None));
+    pieces
+}

@@ -1,0 +1,51 @@
+//! Picks the few series that an explanation shows.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use client::explain::Cause;
+
+use super::rule::Story;
+use super::words;
+
+const MAX_SHOWN: usize = 5;
+
+/// Returns the most noteworthy stories, and notes about the others.
+pub(super) fn choose(mut stories: Vec<Story<'_>>) -> (Vec<Story<'_>>, Vec<String>) {
+    let mut notes = Vec::new();
+    let is_filtered = |story: &Story<'_>| story.verdict.cause == Cause::Filtered;
+    let passing = stories.iter().filter(|story| !is_filtered(story));
+    let reached: BTreeSet<_> = passing.map(|story| story.path.alert.id).collect();
+    let is_beside =
+        |story: &mut Story<'_>| is_filtered(story) && reached.contains(&story.path.alert.id);
+    let beside: BTreeSet<_> =
+        stories.extract_if(.., is_beside).map(|story| &story.sample.tags).collect();
+    if let Some(first) = beside.first() {
+        notes.push(format!(
+            "A filter drops {} other series, such as {}.",
+            beside.len(),
+            words::tags(first)
+        ));
+    }
+
+    // Of the series that lead to the same alert, the latest one speaks for all.
+    stories.sort_by_key(|story| {
+        let time = story.sample.point().map(|point| point.time);
+        Reverse((story.active.is_some(), story.passes_filters, time, story.verdict.cause))
+    });
+    let mut alerts = BTreeSet::new();
+    stories.retain(|story| {
+        let id = story.active.map(|active| &active.alert.id);
+        alerts.insert((story.path.alert.id, story.group, id))
+    });
+
+    stories.sort_by_key(|story| (Reverse(story.verdict.cause), &story.sample.tags));
+    if stories.len() > MAX_SHOWN {
+        let all = stories.len();
+        notes.push(format!(
+            "These are {MAX_SHOWN} of {all} series: give more tags to see another one."
+        ));
+        stories.truncate(MAX_SHOWN);
+    }
+    (stories, notes)
+}

@@ -1,0 +1,205 @@
+//! `kapacitor explain` names each cause in its last line.
+
+use std::time::{Duration, SystemTime};
+
+use e2e::cluster::cluster_of;
+use e2e::{Behaviour, Influxd, Member, Receiver, until};
+use serde_json::json;
+
+use crate::gaps::gets_points;
+use crate::problems::follow;
+
+const SOON: Duration = Duration::from_secs(30);
+
+/// A task, the nodes after its `from`, the values of `v` with their age in seconds, the cause, and a
+/// part of the last line. `ALERT` is critical above 90. The measurement and the topic are named like
+/// the task, and the series has `host=db1` and `team=db`.
+type Case = (&'static str, &'static str, &'static [(u8, u64)], &'static str, &'static str);
+
+const HIGH: &[(u8, u64)] = &[(99, 1)];
+
+#[rustfmt::skip]
+const RULES: &[Case] = &[
+    ("silent", "|httpOut('o')", HIGH, "no-alert-node", "no alert()"),
+    ("filter", r#".where(lambda: "team" == 'dba') ALERT"#, HIGH, "filtered", "false for team=db"),
+    ("where", r#"|where(lambda: "v" < 5) ALERT"#, HIGH, "filtered", "false for v=99"),
+    ("field", r#"|alert().crit(lambda: "lod" > 1)"#, HIGH, "error", r#"did you mean "load"?"#),
+    ("early", "|window().period(1h).every(1h)|mean('lod') ALERT", HIGH, "no-data", r#"mean "load"?"#),
+    ("type", r#"|alert().crit(lambda: "team" > 1).quiet()"#, HIGH, "error", "is a tag"),
+    ("stale", "ALERT", &[(1, 1), (99, 600)], "dropped", "as stale"),
+    ("stuck", "ALERT.for(1m)", &[(99, 100), (99, 100)], "dropped", "as repeated"),
+    ("retry", "ALERT", &[(1, 1), (1, 1)], "within-limit", "false for v=1"),
+    ("hour", "|window().period(1h).every(1h)|mean('v').as('v') ALERT", HIGH, "window-not-full", "line 1"),
+    ("five", "|window().periodCount(5).everyCount(5) ALERT", HIGH, "window-not-full", "1 of 5 points"),
+    ("mean", "|window().period(1h)|mean('v').as('v') ALERT", &[(1, 2), (99, 1)], "within-limit", "v=50"),
+    ("rate", r#"|alert().crit(lambda: rate("v") > 9)"#, &[(1, 2), (3, 1)], "within-limit", "false for"),
+    ("first", "|derivative('v') ALERT", HIGH, "not-judged", "derivative in line 1 needs more"),
+    ("alive", "|deadman(-1.0, 1s)", HIGH, "within-limit", "the deadman's condition"),
+    ("dead", "|deadman(0.0, 1s).topic('dead')", HIGH, "no-handler", "topic dead has no handler"),
+    ("pending", "ALERT.for(10m)", HIGH, "pending", "to go. It becomes CRITICAL at"),
+    ("kept", "ALERT.keepFor(10m)", &[(99, 2), (1, 1)], "kept", "keepFor holds"),
+    ("flaps", "ALERT.flapping(0.0, 0.0)", HIGH, "flapping", "flapping"),
+];
+
+#[rustfmt::skip]
+const ROUTES: &[Case] = &[
+    ("sent", "ALERT.inhibit('host', 'host')", HIGH, "sent", "Handler h: sent at"),
+    ("symptom", "ALERT.category('host')", HIGH, "inhibited", "inhibited by sent/db1"),
+    ("other", "ALERT", HIGH, "no-handler", "no handler matches"),
+    ("passed", "ALERT", HIGH, "sent", "Handler h: sent at"),
+    ("silenced", "ALERT", HIGH, "silenced", "silenced until 2100"),
+    ("later", "ALERT", HIGH, "waiting", "escalates at"),
+    ("night", "ALERT", HIGH, "outside-hours", "outside the handler's hours"),
+    ("refused", "ALERT", HIGH, "not-delivered", "refused by the receiver"),
+];
+
+#[test]
+fn the_causes_within_a_rule_are_named() {
+    let Some((member, influxd)) = site() else { return };
+    plant(&member, &influxd, RULES);
+    explains(&member, "retry", "host=bd1", "no-data", r#"did you mean "db1"?"#);
+    explains(&member, "retry", "hots=db1", "no-data", r#"did you mean "host"?"#);
+    explains(&member, "retry", "host=x' OR ''='", "no-data", "has no series");
+    member.define("retyr", &script("retyr", "ALERT"));
+    explains(&member, "retyr", "host=db1", "no-data", r#"did you mean "retry"?"#);
+    for (change, cause, text) in [
+        (json!({"dbrps": [{"db": "telegraph", "rp": "autogen"}]}), "no-data", "mean \"telegraf\"?"),
+        (json!({"status": "disabled"}), "disabled", "kapacitor enable retry"),
+    ] {
+        member.send("PATCH", "/tasks/retry", &change).expect("changed");
+        explains(&member, "retry", "host=db1", cause, text);
+    }
+
+    assert!(member.cli(&["show", "pending"]).out.contains("Pending: pending/db1 becomes CRITICAL"));
+    for (path, text) in [
+        ("/ui/task?id=filter", "Points of filter have arrived, but none has matched"),
+        ("/ui/explain?id=filter&tags=host%3Ddb1", "drops the point"),
+    ] {
+        let page = member.get(path).expect("served").text();
+        assert!(page.contains(text), "{page}");
+    }
+}
+
+#[test]
+fn the_causes_after_a_rule_are_named_and_asking_sends_nothing() {
+    let Some((member, influxd)) = site() else { return };
+    let receiver = Receiver::start();
+    let refusing = Receiver::start();
+    refusing.behave(Behaviour::Answer(400, Duration::ZERO));
+    for (topic, mut handler) in [
+        ("sent", json!({})),
+        ("silenced", json!({})),
+        ("other", json!({"match": "\"team\" == 'web'"})),
+        ("passed", json!({"kind": "publish", "options": {"topics": ["sent"]}})),
+        ("later", json!({"notify": {"after": "1h"}})),
+        ("night", json!({"notify": {"except": ["Mon-Sun 00:00-24:00 UTC"]}})),
+        ("refused", json!({"options": {"url": refusing.url("/")}})),
+    ] {
+        let keys = handler.as_object_mut().expect("an object");
+        keys.insert("id".into(), "h".into());
+        keys.entry("kind").or_insert("post".into());
+        keys.entry("options").or_insert(json!({"url": receiver.url("/")}));
+        member.send("POST", &format!("/alerts/topics/{topic}/handlers"), &handler).expect(topic);
+    }
+    let silence = json!({"task": "silenced", "end": "2100-06-01T00:00:00Z"});
+    member.send("POST", "/silences", &silence).expect("silenced");
+    plant(&member, &influxd, ROUTES);
+    member.send("POST", "/acknowledgements", &json!({"task": "later"})).expect("acknowledged");
+    explains(&member, "later", "host=db1", "acknowledged", "Acknowledged by");
+
+    assert_eq!(receiver.count(), 2);
+    let task = member.json("/tasks/sent").expect("shown");
+    assert_eq!(task["stats"]["node-stats"]["alert2"]["collected"], 1);
+}
+
+#[test]
+fn a_batch_task_is_explained_by_its_last_query() {
+    let Some((member, influxd)) = site() else { return };
+    influxd.write("telegraf", "disk,host=db1 used=50\ndisk,host=db2 used=99");
+    for (task, select, measurement, tag, cause, text) in [
+        ("low", "mean(used)", "disk", "host=db1", "within-limit", "false for v=50"),
+        ("high", "mean(used)", "disk", "host=db2", "no-handler", "Firing: CRITICAL"),
+        ("series", "mean(used)", "disk", "host=bd1", "no-data", r#"did you mean "db1"?"#),
+        ("field", "mean(usd)", "disk", "host=db1", "no-data", r#"did you mean "used"?"#),
+        ("name", "mean(used)", "disc", "host=db1", "no-data", r#"did you mean "disk"?"#),
+        ("fails", "mean(used, 1)", "disk", "host=db1", "error", "The query fails"),
+    ] {
+        let query = format!("SELECT {select} AS v FROM telegraf.autogen.{measurement}");
+        let script = format!("batch|query('{query}').period(1h).every(1s).groupBy('host')");
+        member.define_of("batch", task, &(script + &alert(task)));
+        explains(&member, task, tag, cause, text);
+    }
+}
+
+#[test]
+fn without_influxdb_each_member_waits_for_the_next_point() {
+    let on_one = |member: &mut Member| {
+        member.set("[cluster]", "share-definitions", "true").set("[cluster]", "task-members", "1");
+    };
+    let Some(members) = cluster_of(2, on_one) else { return };
+    members[0].define("cpu", &script("cpu", "ALERT"));
+    for member in &members {
+        until(SOON, "the value is named", || {
+            let said = std::thread::scope(|scope| {
+                let asking = scope.spawn(|| member.cli(&["explain", "cpu", "-tag", "host=db1"]));
+                until(SOON, "the command has ended", || {
+                    for member in &members {
+                        member.write("cpu,host=db1 v=7")?;
+                    }
+                    asking.is_finished().then_some(()).ok_or("it waits".to_owned())
+                });
+                asking.join().expect("no panic")
+            });
+            let is_named = said.out.ends_with("is false for v=7.\n");
+            let has_waited = said.err.contains("Waiting up to 20s for the next point");
+            if is_named && has_waited { Ok(()) } else { Err(format!("{said:?}")) }
+        });
+    }
+}
+
+fn site() -> Option<(Member, Influxd)> {
+    let influxd = Influxd::start()?;
+    influxd.query("CREATE DATABASE telegraf");
+    let mut member = Member::prepare()?;
+    follow(&mut member, &influxd);
+    member.set("[task]", "catch-up", "\"0s\"").run();
+    gets_points(&member, &influxd);
+    Some((member, influxd))
+}
+
+fn plant(member: &Member, influxd: &Influxd, cases: &[Case]) {
+    for (task, nodes, values, cause, text) in cases {
+        member.define(task, &script(task, nodes));
+        let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
+        for (number, (value, age)) in values.iter().enumerate() {
+            // InfluxDB may pass on two writes in any order.
+            until(SOON, "the task has the earlier points", || {
+                let stats = &member.json(&format!("/tasks/{task}"))?["stats"];
+                let has_all = stats["node-stats"]["stream0"]["collected"] == number;
+                has_all.then_some(()).ok_or(stats.to_string())
+            });
+            let line = format!("{task},host=db1,team=db v={value},load=1 {}000000000", now - age);
+            influxd.write("telegraf", &line);
+        }
+        explains(member, task, "host=db1", cause, text);
+    }
+}
+
+fn script(task: &str, nodes: &str) -> String {
+    format!("stream|from('{task}').groupBy('host'){}", nodes.replace("ALERT", &alert(task)))
+}
+
+fn alert(task: &str) -> String {
+    format!(r#"|alert().id('{task}/{{{{ .Tags.host }}}}').crit(lambda: "v" > 90).topic('{task}')"#)
+}
+
+/// Waits until the JSON has this cause, and the last line this text.
+fn explains(member: &Member, task: &str, tag: &str, cause: &str, text: &str) {
+    until(SOON, &format!("{task} for {tag} is {cause}: {text}"), || {
+        let json = member.cli(&["explain", task, "-tag", tag, "-o", "json"]);
+        let json: serde_json::Value = serde_json::from_str(&json.out).map_err(|_| json.err)?;
+        let said = member.cli(&["explain", task, "-tag", tag]).out;
+        let is_named = said.lines().last().is_some_and(|line| line.contains(text));
+        if json["cause"] == cause && is_named { Ok(()) } else { Err(format!("{json}\n{said}")) }
+    });
+}
