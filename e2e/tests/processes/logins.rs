@@ -15,7 +15,7 @@ const SOON: Duration = Duration::from_secs(15);
 const SCRIPT: &str =
     "stream|from()|alert().message('KEY-IN-SCRIPT').crit(lambda: TRUE).topic('cpu')|httpOut('o')";
 const MUTING: &str = r#"{"topic": "*", "end": "2200-01-01T00:00:00Z"}"#;
-const SILENCE: &str = r#"{"topic": "cpu", "end": "2200-01-01T00:00:00Z", "author": "boss"}"#;
+const SILENCE: &str = r#"{"task": "cpu", "end": "2200-01-01T00:00:00Z", "author": "boss"}"#;
 
 fn member() -> Option<Member> {
     let mut member = Member::prepare()?;
