@@ -34,7 +34,7 @@ pub enum Clearance {
     Send,
     /// Ask again after the next comparison.
     Wait,
-    /// Another member has answered, or is faster, so the attempt fails.
+    /// Another member has answered, so the attempt fails.
     Abort,
 }
 
@@ -94,8 +94,6 @@ pub struct Contact {
     /// The number of recent ticks that were late, and the time of the last of them.
     late_ticks: u32,
     last_late_tick: Instant,
-    /// When the member last found that it was short of CPU.
-    slow_since: Instant,
     /// Until then, this member asks the others to compare, too.
     writing_until: Instant,
     requested_until: Instant,
@@ -177,9 +175,6 @@ impl Contact {
         if self.last_tick.replace(now).is_some_and(|last| last + 2 * COMPARE_INTERVAL < now) {
             self.late_ticks += 1;
             self.last_late_tick = now;
-            if self.late_ticks == SLOW_TICKS {
-                self.slow_since = now;
-            }
         } else if self.last_late_tick + CALM < now {
             self.late_ticks = 0;
         }
@@ -355,16 +350,10 @@ impl Contact {
         self.clear(due, due)
     }
 
-    /// True if this member has become slow since a delivery `began`, and another one is not. That
-    /// one would hear of the delivery too late, and repeat it.
-    pub fn has_yielded_since(&self, began: Instant) -> bool {
-        began < self.slow_since && self.slow_peers().values().any(|pace| *pace == Pace::Normal)
-    }
-
     /// Clears a delivery that began at `began` if the others did not answer after `ready`.
     fn clear(&self, began: Instant, ready: Instant) -> Clearance {
         let is_refused = self.is_cut_off() && self.refused > Some(began);
-        if self.reconnected > Some(began) || is_refused || self.has_yielded_since(began) {
+        if self.reconnected > Some(began) || is_refused {
             Clearance::Abort
         } else if self.is_cut_off() && self.cleared_until() <= ready {
             Clearance::Wait

@@ -9,7 +9,7 @@ use rpc::{LogPosition, Standing, StateRequest};
 
 use crate::Instant;
 use crate::state::State;
-use crate::timing::{COMPARE_INTERVAL, GRACE, MAX_WAIT, MIN_ROUND_PAUSE};
+use crate::timing::{COMPARE_INTERVAL, GRACE, MAX_WAIT, MIN_ROUND_PAUSE, NO_ANSWER};
 use crate::write_log::Logged;
 
 /// Send `request` to the member that [`member::Member::next_source`] names, and pass the outcome to
@@ -19,11 +19,13 @@ pub struct Ask {
     pub request: StateRequest,
     /// The members that were already asked in this round.
     pub asked: Vec<MemberId>,
+    /// The search has spent its budget then. An ask that is still open may end as [`Response::Unknown`].
+    pub deadline: Instant,
 }
 
 /// The outcome of an [`Ask`].
 pub enum Response {
-    /// This member does not know yet which others are up.
+    /// This member does not know yet which others are up, or the ask has reached its deadline.
     Unknown,
     /// All members that are up have been asked.
     Nobody,
@@ -68,6 +70,15 @@ impl Search {
             waiting_since: None,
             failing_since: None,
         }
+    }
+
+    /// For a task that has a state to go on with. Its budget also covers the first round.
+    pub(crate) fn repairing(begin: Instant, needs: LogPosition) -> Self {
+        Self { waiting_since: Some(begin), ..Self::new(begin, needs) }
+    }
+
+    pub(crate) fn deadline(&self) -> Instant {
+        self.waiting_since.map_or(Instant::NEVER, |since| since + MAX_WAIT)
     }
 
     /// A copy must also include the backlog that arrives before the first ask.
@@ -141,10 +152,31 @@ impl Search {
 
     fn next_round(&mut self, now: Instant, patience: Duration) -> bool {
         self.pause = (2 * self.pause).clamp(MIN_ROUND_PAUSE, COMPARE_INTERVAL);
-        self.next = Some(now + self.pause);
+        let waited = now.since(*self.waiting_since.get_or_insert(now));
+        // Members that answer and still have no state are busy, and each question costs them CPU.
+        let rest = self.failing_since.is_none().then(|| waited.saturating_sub(GRACE) / 2);
+        let pause = rest.unwrap_or_default().clamp(self.pause, NO_ANSWER);
+        self.next = Some(self.deadline().min(now + pause));
         self.has_hope = false;
         self.asked.clear();
-        now < *self.waiting_since.get_or_insert(now) + MAX_WAIT
-            && self.failing_since.is_none_or(|since| now < since + patience)
+        waited < MAX_WAIT && self.failing_since.is_none_or(|since| now < since + patience)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_repair_asks_busy_members_less_and_less_often_and_ends_on_time() {
+        let mut search = Search::repairing(Instant::START, LogPosition::default());
+        let mut now = Instant::START + GRACE;
+        let mut rounds = 0;
+        while search.next_round(now, MAX_WAIT) {
+            now = search.next.expect("it goes on");
+            rounds += 1;
+        }
+        assert_eq!(now, Instant::START + MAX_WAIT);
+        assert!(rounds < 30, "{rounds}");
     }
 }

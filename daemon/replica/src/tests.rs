@@ -226,7 +226,7 @@ impl Cluster {
         }
     }
 
-    fn ask(&mut self, n: usize, Ask { request, asked }: &Ask) -> Response {
+    fn ask(&mut self, n: usize, Ask { request, asked, .. }: &Ask) -> Response {
         let is_next = |other: &usize| self.is_up(*other) && !asked.contains(&id(*other));
         let Some(other) = self.others(n).find(is_next) else { return Response::Nobody };
         if !self.reaches(n, other) {

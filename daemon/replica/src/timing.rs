@@ -26,6 +26,7 @@ pub(crate) const HELD_UP: Duration = Duration::from_millis(500);
 // Copying
 
 /// The pause between two rounds of a search doubles from this to [`COMPARE_INTERVAL`].
+/// While members keep the search waiting, it grows further, to [`NO_ANSWER`].
 pub(crate) const MIN_ROUND_PAUSE: Duration = Duration::from_millis(10);
 /// While a task keeps falling behind, the pause between its copies doubles from [`GRACE`] to this.
 pub(crate) const MAX_COPY_PAUSE: Duration = Duration::from_secs(16);

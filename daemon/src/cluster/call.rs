@@ -1,4 +1,4 @@
-//! Calls to peers: HTTP/2 over one long-lived TLS connection per address.
+//! Calls to peers: HTTP/2 over long-lived TLS connections.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,6 +30,9 @@ pub(crate) struct Caller {
 /// The HTTP clients for calls.
 pub(super) struct Clients {
     general: reqwest::Client,
+    /// For the reports and syncs of the member machine. A connection runs on the runtime that has
+    /// opened it, and these have their own.
+    reporting: reqwest::Client,
     /// Comparisons tell if a member is cut off. So they have a connection that no large call holds up, and that is
     /// replaced as soon as packets get lost, instead of waiting for TCP to resend them.
     comparing: reqwest::Client,
@@ -37,12 +40,19 @@ pub(super) struct Clients {
 
 impl Clients {
     pub(super) fn new(tls: rustls::ClientConfig) -> reqwest::Result<Self> {
-        let general = http2(tls.clone(), PING_INTERVAL)?;
-        Ok(Self { general, comparing: http2(tls, Call::Compare.deadline())? })
+        Ok(Self {
+            general: http2(tls.clone(), PING_INTERVAL)?,
+            reporting: http2(tls.clone(), PING_INTERVAL)?,
+            comparing: http2(tls, Call::Compare.deadline())?,
+        })
     }
 
     pub(super) fn of(&self, call: Call) -> reqwest::Client {
-        if call == Call::Compare { &self.comparing } else { &self.general }.clone()
+        match call {
+            Call::Frame | Call::Sync | Call::Pull | Call::Push => self.reporting.clone(),
+            Call::Compare => self.comparing.clone(),
+            _ => self.general.clone(),
+        }
     }
 }
 

@@ -19,7 +19,10 @@ use crate::system::memory::Share;
 pub(crate) const QUEUE_BYTES: usize = 8 << 20;
 
 /// A queue that has been full for this long drops points, so that its task returns to the present.
-pub(crate) const MAX_FULL: Duration = Duration::from_mins(1);
+pub(crate) const MAX_FULL: Duration = Duration::from_secs(40);
+
+/// It does not while it shrinks at a rate that will empty it within this time.
+const MAX_DRAINING: Duration = Duration::from_mins(1);
 
 /// How long a writer waits for full queues.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -63,9 +66,20 @@ struct Queue {
     /// The size of the last write. One write always fits.
     last: usize,
     full_since: Option<Duration>,
+    /// The most bytes that it has held since then, and when it did.
+    peak: usize,
+    peaked_at: Duration,
     is_dropping: bool,
     dropped: u64,
     released_bytes: u64,
+}
+
+impl Queue {
+    fn will_drain(&self, now: Duration) -> bool {
+        let drained = self.peak.saturating_sub(self.bytes) as u128;
+        let taken = now.saturating_sub(self.peaked_at);
+        self.bytes as u128 * taken.as_millis() < drained * MAX_DRAINING.as_millis()
+    }
 }
 
 impl Default for Feed {
@@ -96,7 +110,13 @@ impl Feed {
     pub(crate) fn admit(&self, bytes: usize, points: usize, now: Duration) -> Admission {
         let mut queue = self.queue.lock();
         let full_for = now.saturating_sub(queue.full_since.unwrap_or(now));
-        let patience = if queue.bytes > self.budget.left() { WRITE_TIMEOUT } else { MAX_FULL };
+        let patience = if queue.bytes > self.budget.left() {
+            WRITE_TIMEOUT
+        } else if queue.will_drain(now) {
+            Duration::MAX
+        } else {
+            MAX_FULL
+        };
         if !queue.is_dropping && full_for >= patience {
             queue.is_dropping = true;
             let text = "the queue of a task is full: dropping its points until it has drained";
@@ -113,6 +133,10 @@ impl Feed {
             return Admission::Queued;
         }
         queue.full_since.get_or_insert(now);
+        if queue.bytes > queue.peak {
+            queue.peak = queue.bytes;
+            queue.peaked_at = now;
+        }
         if full_for < WRITE_TIMEOUT { Admission::Full } else { Admission::Queued }
     }
 
@@ -149,6 +173,7 @@ impl Feed {
             queue.is_dropping = false;
         }
         if queue.bytes <= queue.last.max(self.capacity()) && queue.full_since.take().is_some() {
+            queue.peak = 0;
             self.drained.notify_waiters();
         }
     }
@@ -191,6 +216,21 @@ mod tests {
         feed.release(QUEUE_BYTES / 2);
         assert_eq!((feed.admit(2, 1, MAX_FULL), feed.dropped()), (Queued, 10));
         assert_eq!(feed.released(), QUEUE_BYTES as u64, "dropped points do not count");
+    }
+
+    #[test]
+    fn a_queue_that_drains_fast_enough_may_finish() {
+        static BUDGET: Budget = Budget::new(usize::MAX);
+        for (drained, periods, expect) in
+            [(3, 1, Dropped), (5, 1, Queued), (5, 2, Dropped), (8, 2, Queued)]
+        {
+            let feed = Feed::within(&BUDGET);
+            for _ in 0..10 {
+                feed.admit(QUEUE_BYTES, 1, Duration::ZERO);
+            }
+            feed.release(drained * QUEUE_BYTES);
+            assert_eq!(feed.admit(1, 1, periods * MAX_FULL), expect, "{drained}, {periods}");
+        }
     }
 
     #[test]

@@ -86,7 +86,7 @@ impl SharedLog {
                 Clearance::Wait => compared.changed().await.expect("`self` holds the sender"),
                 Clearance::Abort => {
                     return Err(
-                        "this member was cut off from the others or is short of CPU, and waits for them",
+                        "this member was cut off from the others, and syncs with them first",
                     );
                 }
             }

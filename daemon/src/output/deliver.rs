@@ -65,7 +65,6 @@ impl Deliverer {
         let running = RunningAttempt {
             member: self.member.clone(),
             services: self.services.clone(),
-            due: clock::instant(),
             is_disabled: self.disabled.contains(&handler.spec().kind),
             attempt,
             handler,
@@ -80,8 +79,6 @@ struct RunningAttempt {
     services: Arc<Services>,
     /// True if the handler's kind is in `-disable-handlers`.
     is_disabled: bool,
-    /// When the member decided to make the attempt.
-    due: member::Instant,
     attempt: Attempt,
     handler: Arc<Handler>,
 }
@@ -89,9 +86,10 @@ struct RunningAttempt {
 impl RunningAttempt {
     async fn run(self, saved: impl Future<Output = ()>) {
         let token = self.attempt.token;
+        let due = clock::instant();
         if self.attempt.number > 1
             && let Err(why) =
-                self.services.write_log.clearance(|log| log.contact.clear_retry(self.due)).await
+                self.services.write_log.clearance(|log| log.contact.clear_retry(due)).await
         {
             return self.member.tell(Input::Attempted { token, outcome: retryable(why) });
         }
@@ -119,9 +117,6 @@ impl RunningAttempt {
         services.sections().element(kind, options)?;
         let send = pin!(async {
             saved.await;
-            if services.write_log.read().contact.has_yielded_since(self.due) {
-                return retryable("this member is short of CPU, and waits for the others");
-            }
             let privileged = handler.spec().privileged;
             let send = pin!(services.attempt(kind, options, &attempt.event, privileged));
             panics::catch_async(send).await.unwrap_or_else(|panic| retryable(panic.to_string()))

@@ -1,14 +1,14 @@
 //! Dispatches each output of the member to the part of the daemon that carries it out. Results come back as
 //! inputs. Nothing here blocks.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use gossip::Key;
 use member::{Input, LogLine, Output, Severity};
 use model::{ClusterId, Str};
 use notify::{Attempt, Handler};
 use rpc::{ClusterState, SpecKey};
-use tokio::runtime::Handle;
+use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::mpsc::UnboundedSender;
 
 use crate::cluster::member_handle::{Disk, Executor, MemberHandle};
@@ -147,6 +147,18 @@ impl OutputExecutor {
             handle.tell(Input::GossipSyncReply(reply.ok()));
         });
     }
+}
+
+/// The runtime for deliveries, and for the calls that report them.
+///
+/// While a member is short of CPU, each step on the main runtime waits for seconds behind incoming
+/// writes. The next member would then repeat an alert before it hears that this one has sent it.
+pub(super) fn outbound_runtime() -> Handle {
+    static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
+        let runtime = Builder::new_multi_thread().enable_all().thread_name("outbound").build();
+        runtime.expect("a runtime can be created at start-up")
+    });
+    RUNTIME.handle().clone()
 }
 
 fn log(line: &LogLine) {

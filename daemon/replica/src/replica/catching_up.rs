@@ -5,7 +5,7 @@ use member::Now;
 
 use super::{Event, Output, Phase, Replica};
 use crate::catch_up::{CatchUp, Progress, Slice};
-use crate::timing::{GAP_BUDGET, GRACE, HEAD_START, HISTORY_BUDGET, RETENTION};
+use crate::timing::{GAP_BUDGET, GRACE, HEAD_START, HISTORY_BUDGET, MAX_WAIT};
 use crate::{Instant, WriteLog};
 
 pub(super) struct CatchingUp {
@@ -48,9 +48,9 @@ impl Replica {
         let times = self.lacking(log).map(|write| write.since).chain(gap_began);
         let since = times.fold(self.clock.into(), Instant::min).with_wall(now).wall;
         // A task that was too slow for its queue would be no faster with the same points from InfluxDB.
-        let has_no_time = self.inbox.reached_overflow().is_some()
-            && Instant::from(self.clock) + RETENTION < Instant::from(now) + GAP_BUDGET;
-        if has_no_time || !self.state.miss(&self.spec, since, self.clock.wall, SnapshotOrigin::Peer)
+        let is_too_slow = self.inbox.reached_overflow().is_some()
+            && Instant::from(self.clock) + MAX_WAIT < Instant::from(now);
+        if is_too_slow || !self.state.miss(&self.spec, since, self.clock.wall, SnapshotOrigin::Peer)
         {
             self.skip_overflow(now);
         }

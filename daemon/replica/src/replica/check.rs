@@ -152,7 +152,7 @@ impl Replica {
             self.outputs.push_back(Output::FellBehind(cause));
         }
         Phase::Behind {
-            search: Search::new(begin, log.last_shared(self.dbrps())).into(),
+            search: Search::repairing(begin, log.last_shared(self.dbrps())).into(),
             gap_began: log.gap_began(self.dbrps()).filter(|_| self.has_gap(log)),
         }
     }
@@ -192,6 +192,7 @@ impl Replica {
             search.expect_more_members();
         }
         let needs = (self.lag.copy_after <= now).then_some(search.needs);
+        let deadline = search.deadline();
         let own = self.standing(now, log);
         let is_whole =
             (self.is_behind() || self.phase.has_inherited()) && own.missed == 0 && !own.has_stalled;
@@ -202,7 +203,7 @@ impl Replica {
             read: None,
             since: is_whole.then_some(own.since),
         };
-        self.outputs.push_back(Output::Ask(Ask { request, asked }));
+        self.outputs.push_back(Output::Ask(Ask { request, asked, deadline }));
     }
 
     pub(super) fn standing(&self, now: Instant, log: &WriteLog) -> Standing {

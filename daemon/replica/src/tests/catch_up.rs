@@ -482,8 +482,8 @@ fn an_edit_does_not_forget_that_points_were_dropped() {
 }
 
 #[test]
-fn a_task_that_is_nearly_a_minute_behind_its_full_queue_goes_straight_to_the_present() {
-    for (behind, gaps) in [(35, &[][..]), (55, &["its queue was full"])] {
+fn a_task_that_is_far_behind_its_full_queue_goes_straight_to_the_present() {
+    for (behind, gaps) in [(25, &[][..]), (35, &["its queue was full"])] {
         let mut lab = Lab::new(RULES[3]);
         lab.start(None);
         lab.run_until(60);

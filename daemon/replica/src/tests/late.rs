@@ -165,18 +165,3 @@ fn a_task_whose_queue_overflows_handles_its_backlog_unless_that_is_old() {
         assert_eq!((cluster.sums(), cluster.gaps.len()), (vec![sum], 1), "{seconds} s");
     }
 }
-
-#[test]
-fn a_member_that_becomes_slow_leaves_the_deliveries_that_it_has_begun_to_a_faster_one() {
-    for (members, clearance) in [(1, Clearance::Send), (3, Clearance::Abort)] {
-        let mut cluster = Cluster::start(members);
-        let began = cluster.now;
-        let log = &mut cluster.hosts[0].log;
-        for late in 1..=3 {
-            log.tick(began + late * SECOND);
-        }
-        let now = began + 3 * SECOND;
-        assert_eq!(log.contact.clear_connection(began, now), clearance);
-        assert_eq!(log.contact.clear_connection(now, now), Clearance::Send);
-    }
-}

@@ -92,7 +92,7 @@ impl World {
         offer.map_or_else(|reply| reply, encode)
     }
 
-    pub(super) fn ask(&mut self, n: usize, start: u64, Ask { mut request, asked }: Ask) {
+    pub(super) fn ask(&mut self, n: usize, start: u64, Ask { mut request, asked, .. }: Ask) {
         let node = &self.nodes[n];
         let Some(member) = &node.member else { return };
         let id = request.task.clone();

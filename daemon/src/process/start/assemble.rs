@@ -48,7 +48,7 @@ use crate::output::deliver::mqtt::Publisher;
 use crate::output::deliver::oauth::TokenCache;
 use crate::output::deliver::services::Services;
 use crate::output::history_recorder::Recorder;
-use crate::process::member_outputs::{Notice, OutputExecutor};
+use crate::process::member_outputs::{Notice, OutputExecutor, outbound_runtime};
 use crate::store::Store;
 use crate::store::crashes::CrashFile;
 use crate::store::health::DiskHealth;
@@ -156,12 +156,12 @@ impl Base {
     ) -> OutputExecutor {
         OutputExecutor {
             member: self.member.clone(),
-            runtime: Runtime::current(),
+            runtime: outbound_runtime(),
             disk: Disk::start(self.store.clone(), self.member.clone(), self.disk_health.clone()),
             packets: datagram::Sender::new(Runtime::current(), gossip),
             dialer: self.dialer.clone(),
             deliverer: Deliverer {
-                runtime: Runtime::current(),
+                runtime: outbound_runtime(),
                 member: self.member.clone(),
                 services: self.services.clone(),
                 disabled: self.config.disabled_handlers.clone(),

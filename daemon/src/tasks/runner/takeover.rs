@@ -32,16 +32,25 @@ const POSSIBLE_DEADLINE: Duration = Duration::from_secs(1);
 const OFFERS_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_OFFER_BYTES: usize = 16 << 20;
 const PARALLEL_COPIES: usize = 8;
+/// A caller is told to ask again if its state cannot begin to be encoded within this time.
+const ENCODER_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) struct Takeovers {
     permits: Semaphore,
+    /// One for each core. More states at once could all miss their deadlines, and be asked for again.
+    encoders: Arc<Semaphore>,
     /// The number of states that were copied from other members.
     pub(crate) copies: AtomicU64,
 }
 
 impl Default for Takeovers {
     fn default() -> Self {
-        Self { permits: Semaphore::new(PARALLEL_COPIES), copies: AtomicU64::new(0) }
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        Self {
+            permits: Semaphore::new(PARALLEL_COPIES),
+            encoders: Arc::new(Semaphore::new(cores)),
+            copies: AtomicU64::new(0),
+        }
     }
 }
 
@@ -95,7 +104,10 @@ impl Runner {
             let supply = match need {
                 // Boxed, because all tasks have a supplier while the member starts.
                 Need::Ask(ask) => {
-                    Supply::Response(Box::pin(self.ask(&handle.spec, ask, is_starting)).await)
+                    let left = ask.deadline.since(clock::instant());
+                    let response =
+                        timeout(left, Box::pin(self.ask(&handle.spec, ask, is_starting)));
+                    Supply::Response(response.await.unwrap_or(Response::Unknown))
                 }
                 Need::Load => {
                     let is_boot = matches!(phase, Supplying::Booting { .. });
@@ -155,7 +167,7 @@ impl Runner {
     async fn ask(
         &self,
         spec: &TaskSpec,
-        Ask { request, asked }: Ask,
+        Ask { request, asked, .. }: Ask,
         is_starting: bool,
     ) -> Response {
         let _permit = self.takeovers.permits.acquire().await;
@@ -270,7 +282,10 @@ impl Runner {
             }
         }
         let waiting = timeout(OFFERS_TIMEOUT, self.waiting_events(id)).await.unwrap_or_default();
+        let encoder = timeout(ENCODER_TIMEOUT, self.takeovers.encoders.clone().acquire_owned());
+        let Ok(encoder) = encoder.await else { return StateReply::Running };
         let encode = move || {
+            let _encoder = encoder;
             offer.encode(agents, waiting.iter().map(|it| wire::encode(it).into()).collect())
         };
         let encoded = tokio::task::spawn_blocking(|| panics::catch(encode)).await;
