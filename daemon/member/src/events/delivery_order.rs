@@ -190,11 +190,16 @@ impl DeliveryOrder {
             return Duration::ZERO;
         }
         let order = self.order(event);
-        let mut paces = order.iter().map(|member| self.slow_peers.get(member));
-        let first_answers = paces.next().flatten().is_some();
-        let is_patient = first_answers
-            || paces.any(|pace| pace == Some(&Pace::Normal))
-            || (is_yielded && order.len() > 1 && order[0] == self.me);
+        let first_answers = order.first().is_some_and(|first| self.slow_peers.contains_key(first));
+        // A member whose task is behind has time to spare, but does not raise the event.
+        let is_ready = |member: &&MemberId| {
+            self.task(**member, &event.body.data.task).is_none_or(|task| task.progress.is_ready())
+        };
+        let is_faster = |member: &MemberId| {
+            self.slow_peers.get(member) == Some(&Pace::Normal)
+                || (is_yielded && order[0] == self.me)
+        };
+        let is_patient = first_answers || order.iter().skip(1).filter(is_ready).any(is_faster);
         if is_patient { *since + SLOW_PATIENCE } else { Duration::ZERO }
     }
 
@@ -325,6 +330,21 @@ mod tests {
         assert_eq!(order_of("main:t:alert2", &all, &[(1, run(1, true))]), [1]);
         let replaced = order_of("main:t:alert2", &all, &[(0, run(2, true)), (1, run(1, true))]);
         assert_eq!(replaced, [1, 0], "for events raised before the task was replaced");
+    }
+
+    #[test]
+    fn a_slow_member_leaves_no_event_to_one_whose_task_is_not_ready() {
+        let members = order("t", (0..2).map(member_id));
+        let event = Arc::new(Event { version: 1, ..event("t", "a", 1) });
+        let waiting = Waiting { event, since: Duration::ZERO };
+        for (is_ready, due) in [(true, 60), (false, 0)] {
+            let mut order = DeliveryOrder::new(members[0], true, Now::default());
+            order.members.insert(members[1], true);
+            order.put_task(members[0], &"t".into(), run(1, true));
+            order.put_task(members[1], &"t".into(), run(1, is_ready));
+            order.set_slow([(members[1], Pace::Normal)].into());
+            assert_eq!(order.patient_until(&waiting).as_secs(), due);
+        }
     }
 
     #[test]
