@@ -52,7 +52,8 @@ const CORE: &[&str] =
     &["model", "tick", "template", "gossip", "dedup", "alert", "engine", "rpc", "member"];
 
 /// Files that may read responses directly, because they stream them or limit each call.
-const READERS: [&str; 3] = [
+const READERS: [&str; 4] = [
+    "daemon/src/api/query.rs",
     "daemon/connect/src/response.rs",
     "daemon/client/src/download.rs",
     "daemon/src/cluster/call.rs",
@@ -169,7 +170,14 @@ fn responses_are_read_within_limits() {
         if name.contains("/tests/") || name.starts_with("e2e") || READERS.contains(&&*name) {
             continue;
         }
-        for read in [".chunk()", ".bytes().await", ".text().await", ".json().await", ".json::<"] {
+        for read in [
+            ".chunk()",
+            ".bytes().await",
+            ".text().await",
+            ".json().await",
+            ".json::<",
+            "Body::from(response",
+        ] {
             assert!(
                 !text.contains(read),
                 "{name} has {read}: read responses with connect::response, which limits their memory"
