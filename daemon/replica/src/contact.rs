@@ -206,6 +206,12 @@ impl Contact {
         self.late_ticks >= SLOW_TICKS
     }
 
+    /// True if any recent tick was late. Others leave no alerts to such a member: under equal load,
+    /// members would take turns at seeming faster, and their waits would collide.
+    pub(crate) fn was_late(&self) -> bool {
+        self.late_ticks > 0
+    }
+
     /// The value of [`member::Input::Slow`]. Tell the member when it changes.
     pub fn slow_peers(&self) -> BTreeMap<MemberId, Pace> {
         let is_comparing = self.last_tick < Some(self.writing_until);

@@ -165,3 +165,13 @@ fn a_task_whose_queue_overflows_handles_its_backlog_unless_that_is_old() {
         assert_eq!((cluster.sums(), cluster.gaps.len()), (vec![sum], 1), "{seconds} s");
     }
 }
+
+#[test]
+fn one_late_tick_keeps_a_member_from_seeming_faster_than_a_slow_one() {
+    let mut cluster = Cluster::start(3);
+    let now = cluster.now;
+    let log = &mut cluster.hosts[0].log;
+    assert!(!log.page(now, None, 0).is_slow);
+    log.tick(now + SECOND);
+    assert!(log.page(now + SECOND, None, 0).is_slow);
+}
