@@ -213,11 +213,13 @@ impl<'a> ListedAlert<'a> {
     }
 }
 
-/// True if a selector matches every alert that any task may raise. So does the name of the only
-/// topic, which is all that a site with the library has.
+/// True if a selector matches every alert that can be sent. So does the name of the only topic
+/// that has handlers, as at a site with the library.
 pub(crate) fn selects_all(member: &Member, selector: &Selector) -> bool {
     let topics = member.topics();
-    let names = topics.names().map(|name| &**name);
+    let has_handlers =
+        |name: &&str| AnonymousTopic::is(name) || member.handlers_of(name).next().is_some();
+    let names = topics.names().map(|name| &**name).filter(has_handlers);
     selector.matches_all_in(names.filter(|name| *name != super::problems::alerts::TOPIC))
 }
 
