@@ -180,7 +180,7 @@ impl WriteLog {
         LogPage {
             uptime: now.since(Instant::START),
             running_for: now.since(resumed),
-            is_slow: self.contact.was_late(),
+            is_slow: self.contact.is_slow(),
             ..page
         }
     }
