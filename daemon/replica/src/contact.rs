@@ -94,8 +94,6 @@ pub struct Contact {
     /// The number of recent ticks that were late, and the time of the last of them.
     late_ticks: u32,
     last_late_tick: Instant,
-    /// The longest that a comparison has been open at one of those ticks.
-    longest_comparison: Duration,
     /// Until then, this member asks the others to compare, too.
     writing_until: Instant,
     requested_until: Instant,
@@ -177,11 +175,8 @@ impl Contact {
         if self.last_tick.replace(now).is_some_and(|last| last + 2 * COMPARE_INTERVAL < now) {
             self.late_ticks += 1;
             self.last_late_tick = now;
-            let began = self.peers.values().filter_map(|peer| peer.open).fold(now, Instant::min);
-            self.longest_comparison = self.longest_comparison.max(now.since(began));
         } else if self.last_late_tick + CALM < now {
             self.late_ticks = 0;
-            self.longest_comparison = Duration::ZERO;
         }
         let is_writing = now < self.writing_until;
         let is_wanted = is_writing || now < self.requested_until;
@@ -216,12 +211,10 @@ impl Contact {
         let is_comparing = self.last_tick < Some(self.writing_until);
         let is_slow = is_comparing && self.is_slow();
         let is_awaited = |peer: &PeerContact| is_slow && peer.is_up && peer.failed.is_none();
-        // While it hears offers in time, it can send in its turn however far its tasks lag.
-        let hears_late = self.longest_comparison >= NO_ANSWER;
         self.peers
             .iter()
             .filter(|(_, peer)| is_awaited(peer))
-            .map(|(id, peer)| (*id, if hears_late { peer.pace } else { Pace::Slow }))
+            .map(|(id, peer)| (*id, peer.pace))
             .collect()
     }
 

@@ -165,15 +165,3 @@ fn a_task_whose_queue_overflows_handles_its_backlog_unless_that_is_old() {
         assert_eq!((cluster.sums(), cluster.gaps.len()), (vec![sum], 1), "{seconds} s");
     }
 }
-
-#[test]
-fn a_slow_member_takes_others_for_faster_only_once_it_hears_them_late() {
-    for (seconds, pace) in [(3, member::Pace::Slow), (4, member::Pace::Normal)] {
-        let mut cluster = Cluster::start(3);
-        let log = &mut cluster.hosts[0].log;
-        for second in 1..=seconds {
-            log.tick(cluster.now + second * SECOND);
-        }
-        assert_eq!(log.contact.slow_peers()[&id(1)], pace, "{seconds} s");
-    }
-}
