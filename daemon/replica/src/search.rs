@@ -121,6 +121,7 @@ impl Search {
             }
             // A call that began during an outage fails only after it.
             Response::Failed(member) if answering.contains(&member) => {
+                self.pause = Duration::ZERO;
                 self.has_hope = true;
                 self.failing_since = None;
                 member
@@ -151,10 +152,11 @@ impl Search {
     }
 
     fn next_round(&mut self, now: Instant, patience: Duration) -> bool {
+        let are_busy = !self.pause.is_zero() && self.failing_since.is_none();
         self.pause = (2 * self.pause).clamp(MIN_ROUND_PAUSE, COMPARE_INTERVAL);
         let waited = now.since(*self.waiting_since.get_or_insert(now));
         // Members that answer and still have no state are busy, and each question costs them CPU.
-        let rest = self.failing_since.is_none().then(|| waited.saturating_sub(GRACE) / 2);
+        let rest = are_busy.then(|| waited.saturating_sub(GRACE) / 2);
         let pause = rest.unwrap_or_default().clamp(self.pause, NO_ANSWER);
         self.next = Some(self.deadline().min(now + pause));
         self.has_hope = false;

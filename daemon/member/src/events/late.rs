@@ -13,6 +13,7 @@ use dedup::{Progress, QueueId};
 use model::Str;
 
 use super::Events;
+use super::delivery_order::SLOW_PATIENCE;
 use super::states::ok_without_texts;
 use super::tasks::SPREAD_TIME;
 
@@ -39,7 +40,15 @@ impl Events {
         let queue = QueueId::of(event, handler);
         // A member that has sent this event, too, may have sent the next one already.
         let is_duplicate = self.dedup.done(queue) == event.body.position;
-        let margin = if is_duplicate { SPREAD_TIME } else { Duration::ZERO };
+        // A slow member keeps its turn if it has only one peer, and hears late what that has sent.
+        let hears_late = self.order.slow_peers.len() == 1;
+        let margin = if hears_late {
+            SLOW_PATIENCE
+        } else if is_duplicate {
+            SPREAD_TIME
+        } else {
+            Duration::ZERO
+        };
         let delivery = RecentDelivery {
             event: Arc::clone(event),
             handler: handler.clone(),
