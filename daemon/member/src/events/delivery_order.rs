@@ -14,7 +14,7 @@ use crate::input::{Now, Pace};
 
 /// A member that is short of CPU hears late of what the others have sent. So it leaves an event to
 /// the first member, or to one that is not slow, for this much longer.
-pub(super) const SLOW_PATIENCE: Duration = Duration::from_mins(1);
+const SLOW_PATIENCE: Duration = Duration::from_mins(1);
 
 /// The members that are up and the tasks they run, as far as this member knows.
 #[derive(Debug)]

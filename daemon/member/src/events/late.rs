@@ -13,12 +13,14 @@ use dedup::{Progress, QueueId};
 use model::Str;
 
 use super::Events;
-use super::delivery_order::SLOW_PATIENCE;
 use super::states::ok_without_texts;
 use super::tasks::SPREAD_TIME;
 
 /// Maximum number of deliveries that are remembered.
 const MAX_DELIVERIES: usize = 10_000;
+
+/// A member that hears its peer later than this gives up its comparisons, and counts as cut off.
+const MAX_LAG: Duration = Duration::from_secs(30);
 
 /// This member's last delivery from a queue.
 #[derive(Debug)]
@@ -43,7 +45,7 @@ impl Events {
         // A slow member keeps its turn if it has only one peer, and hears late what that has sent.
         let hears_late = self.order.slow_peers.len() == 1;
         let margin = if hears_late {
-            SLOW_PATIENCE
+            MAX_LAG
         } else if is_duplicate {
             SPREAD_TIME
         } else {
