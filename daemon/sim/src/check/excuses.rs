@@ -212,6 +212,16 @@ fn affects(world: &World, fault: &Fault, case: &Case) -> bool {
         let last = world.observed.last_expected(&EventName { at, ..case.name.clone() });
         began = last.filter(|last| last.level != alert::Level::Ok).map_or(began, EventName::time);
     }
+    if case.deviation == Twice && case.name.level == alert::Level::Ok {
+        // Members that have raised a false alert can end it at different points.
+        let names = world.observed.of_id(&case.name).map(|(name, _)| name);
+        let earlier = names.filter(|name| name.at < case.name.at && name.level != alert::Level::Ok);
+        if let Some(alert) = earlier.max_by_key(|name| name.at)
+            && world.observed.last_expected(alert) != Some(alert)
+        {
+            began = began.min(alert.time());
+        }
+    }
     fault.from <= case.at + IN_FLIGHT && began.saturating_sub(fault.to) <= AFTERMATH
 }
 
