@@ -14,6 +14,7 @@ mod late;
 mod raise;
 mod reports;
 mod shared_ids;
+mod slow;
 pub(crate) mod states;
 mod tasks;
 mod unconfirmed;
@@ -31,7 +32,7 @@ use rpc::RowKey;
 
 use crate::config::Config;
 use crate::counters::EventCounters;
-use crate::input::Now;
+use crate::input::{Now, Slowness};
 use crate::output::Output;
 use crate::persist::Record;
 use corrections::Corrections;
@@ -236,11 +237,14 @@ impl Events {
         self.alone_from = alone.then_some(from);
     }
 
-    /// See [`crate::Input::Slow`].
-    pub(crate) fn set_slow(&mut self, answering: BTreeMap<MemberId, crate::Pace>) {
-        self.order.set_slow(answering);
-        if self.order.yields() {
+    pub(crate) fn set_slowness(&mut self, slowness: Slowness) {
+        let slow = &mut self.order.slow;
+        slow.set(self.now.elapsed, slowness);
+        if slow.gives_up_turn() {
             self.dedup.stop_all();
+        }
+        if slow.has_been_slow() {
+            self.cluster_changed();
         }
     }
 

@@ -84,8 +84,8 @@ pub enum Input {
     TaskConfirmed(Str, Confirmation),
     /// No other member answers (true), or one does again (false).
     CutOff(bool),
-    /// This member is short of CPU, and these others still answer it. Empty when that has ended.
-    Slow(BTreeMap<MemberId, Pace>),
+    /// This member or another one has become short of CPU, or has recovered.
+    Slow(Slowness),
     /// A task could not start here.
     TaskFailed(Str),
     /// This member is about to stop, so others should take over the tasks that run nowhere else.
@@ -117,12 +117,13 @@ pub enum Input {
     Tick,
 }
 
-/// Says if another member is short of CPU.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Pace {
-    #[default]
-    Normal,
-    Slow,
+/// Which members are short of CPU.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Slowness {
+    /// The peers that answer this member while it is slow. Empty if it is not slow.
+    pub heard_late: BTreeSet<MemberId>,
+    /// The peers that have said that they are slow.
+    pub slow_peers: BTreeSet<MemberId>,
 }
 
 /// What is known about the events that a task raises while its member is cut off from the others.

@@ -32,7 +32,7 @@ pub use counters::{Counters, EventCounters};
 pub use error::CommandError;
 pub use input::{
     AlertTopics, CallError, CallId, Command, Confirmation, Ending, InboundId, Input, Now,
-    OutOfReach, Pace, SeenFile, SpecFile, TaskEdit, TaskStarted, Ticket, Unanswered,
+    OutOfReach, SeenFile, Slowness, SpecFile, TaskEdit, TaskStarted, Ticket, Unanswered,
 };
 pub use instant::Instant;
 pub use limits::Limits;

@@ -118,7 +118,7 @@ impl Member {
             Input::TaskProgressed(id, progress) => self.events.set_progress(&id, progress),
             Input::TaskConfirmed(id, confirmation) => self.task_confirmed(id, confirmation),
             Input::CutOff(is_cut_off) => self.set_cut_off(is_cut_off),
-            Input::Slow(answering) => self.set_slow(answering),
+            Input::Slow(slowness) => self.set_slowness(slowness),
             Input::TaskFailed(id) => self.events.task_failed(id),
             Input::HandOverTasks => self.events.set_leaving(true),
             Input::TaskStopped { id, deleted } => self.task_stopped(&id, deleted),

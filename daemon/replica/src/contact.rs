@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use member::{Pace, StallDetector};
+use member::{Slowness, StallDetector};
 use model::MemberId;
 use rpc::{Call, CompareRequest, LogPage, LogPosition};
 
@@ -41,7 +41,7 @@ pub enum Clearance {
 #[derive(Debug, Default)]
 struct PeerContact {
     is_up: bool,
-    pace: Pace,
+    is_slow: bool,
     /// How far this member has read the peer's log.
     read: Option<LogPosition>,
     /// The start of the comparison that is in progress.
@@ -207,15 +207,18 @@ impl Contact {
     }
 
     /// The value of [`member::Input::Slow`]. Tell the member when it changes.
-    pub fn slow_peers(&self) -> BTreeMap<MemberId, Pace> {
+    pub fn slowness(&self) -> Slowness {
         let is_comparing = self.last_tick < Some(self.writing_until);
-        let is_slow = is_comparing && self.is_slow();
-        let is_awaited = |peer: &PeerContact| is_slow && peer.is_up && peer.failed.is_none();
-        self.peers
-            .iter()
-            .filter(|(_, peer)| is_awaited(peer))
-            .map(|(id, peer)| (*id, peer.pace))
-            .collect()
+        let mut slowness = Slowness::default();
+        for (id, peer) in self.peers.iter().filter(|_| is_comparing) {
+            if self.is_slow() && peer.is_up && peer.failed.is_none() {
+                slowness.heard_late.insert(*id);
+            }
+            if peer.is_slow {
+                slowness.slow_peers.insert(*id);
+            }
+        }
+        slowness
     }
 
     /// When a peer made a page. That follows from its last one, however long this one has taken.
@@ -257,8 +260,7 @@ impl Contact {
         let is_only_peer = self.peers.len() == 1;
         let Some(peer) = self.peers.get_mut(&id) else { return };
         peer.made = Some((made, page.uptime));
-        // The only peer of a slow member is cut off again and again, which holds it up, too.
-        peer.pace = if page.is_slow || is_only_peer { Pace::Slow } else { Pace::Normal };
+        peer.is_slow = page.is_slow;
         // Slow members need their CPU for other things.
         peer.rests_until = now + now.since(began).min(GRACE);
         peer.failed = None;

@@ -18,7 +18,7 @@ pub(crate) struct Runner {
     /// The other members, as of the last tick.
     pub(crate) others: Vec<Callee>,
     pub(crate) was_cut_off: bool,
-    pub(crate) slow_peers: BTreeMap<MemberId, member::Pace>,
+    pub(crate) slowness: member::Slowness,
     pub(crate) was_in_doubt: bool,
     /// A [`Job::Check`] is scheduled.
     pub(crate) is_check_due: bool,
@@ -39,7 +39,7 @@ impl Runner {
             log: WriteLog::new(log),
             others: Vec::new(),
             was_cut_off: false,
-            slow_peers: BTreeMap::new(),
+            slowness: member::Slowness::default(),
             was_in_doubt: false,
             is_check_due: false,
             is_connected: false,

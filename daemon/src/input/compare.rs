@@ -1,10 +1,9 @@
 //! Compares this member's writes with those of the others. [`replica::WriteLog`] decides when, and what follows.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use member::{Callee, Input, Member};
+use member::{Callee, Input, Member, Slowness};
 use model::MemberId;
 use replica::{COMPARE_INTERVAL, Dbrp, Peer};
 use rpc::{Answer, CompareRequest, Refusal, Reply, Request};
@@ -37,7 +36,7 @@ impl Comparison {
         let mut looks = JoinSet::new();
         let mut others = Vec::new();
         let mut was_cut_off = false;
-        let mut slow_peers = BTreeMap::new();
+        let mut slowness = Slowness::default();
         let mut was_in_doubt = false;
         loop {
             tokio::select! {
@@ -58,9 +57,9 @@ impl Comparison {
             }
             self.log.compared();
             self.influxdbs.set_member_slow(self.log.read().contact.is_slow());
-            let found = self.log.read().contact.slow_peers();
-            if found != slow_peers {
-                slow_peers.clone_from(&found);
+            let found = self.log.read().contact.slowness();
+            if found != slowness {
+                slowness.clone_from(&found);
                 self.member.tell(Input::Slow(found));
             }
             let (is_cut_off, is_in_doubt) = {

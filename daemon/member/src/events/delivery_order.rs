@@ -9,12 +9,9 @@ use model::{MemberId, Str, Time};
 use notify::{Release, ReleaseReason, Silences};
 use rpc::TaskProgress;
 
+use super::slow::SlowMembers;
 use super::unconfirmed::Unconfirmed;
-use crate::input::{Now, Pace};
-
-/// A member that is short of CPU hears late of what the others have sent. So it leaves an event to
-/// the first member, or to one that is not slow, for this much longer.
-const SLOW_PATIENCE: Duration = Duration::from_mins(1);
+use crate::input::Now;
 
 /// The members that are up and the tasks they run, as far as this member knows.
 #[derive(Debug)]
@@ -24,11 +21,7 @@ pub(crate) struct DeliveryOrder {
     pub(super) members: BTreeMap<MemberId, bool>,
     /// The members that run each task, sorted by id. A map for each task would take ten times the memory.
     pub(crate) tasks: BTreeMap<Str, Vec<(MemberId, TaskInstance)>>,
-    /// See [`crate::Input::Slow`].
-    pub(crate) slow_peers: BTreeMap<MemberId, Pace>,
-    /// The events until this time were left to a faster member. They stay with it, because its turn
-    /// may come just as this member recovers.
-    yielded_until: Duration,
+    pub(crate) slow: SlowMembers,
     /// By task.
     awaited_reports: BTreeMap<Str, Vec<AwaitedReports>>,
     /// `[alert] deduplicate-inline`.
@@ -67,8 +60,7 @@ impl DeliveryOrder {
             me,
             members: [(me, true)].into(),
             tasks: BTreeMap::new(),
-            slow_peers: BTreeMap::new(),
-            yielded_until: Duration::ZERO,
+            slow: SlowMembers::new(me),
             awaited_reports: BTreeMap::new(),
             deduplicate_inline,
             not_before: Duration::ZERO,
@@ -76,18 +68,6 @@ impl DeliveryOrder {
             unconfirmed: Unconfirmed::default(),
             now,
         }
-    }
-
-    /// True if this member is short of CPU, and another one is not.
-    pub(super) fn yields(&self) -> bool {
-        self.slow_peers.values().any(|pace| *pace == Pace::Normal)
-    }
-
-    pub(super) fn set_slow(&mut self, answering: BTreeMap<MemberId, Pace>) {
-        if answering.is_empty() && self.yields() {
-            self.yielded_until = self.now.elapsed;
-        }
-        self.slow_peers = answering;
     }
 
     pub(super) fn put_task(&mut self, member: MemberId, task: &Str, instance: TaskInstance) {
@@ -185,22 +165,14 @@ impl DeliveryOrder {
     }
 
     fn patient_until(&self, Waiting { event, since }: &Waiting) -> Duration {
-        let is_yielded = *since < self.yielded_until;
-        if self.slow_peers.is_empty() && !is_yielded {
+        if !self.slow.is_slow(self.me, *since) {
             return Duration::ZERO;
         }
-        let order = self.order(event);
-        let first_answers = order.first().is_some_and(|first| self.slow_peers.contains_key(first));
         // A member whose task is behind has time to spare, but does not raise the event.
-        let is_ready = |member: &&MemberId| {
-            self.task(**member, &event.body.data.task).is_none_or(|task| task.progress.is_ready())
+        let is_ready = |member| {
+            self.task(member, &event.body.data.task).is_none_or(|task| task.progress.is_ready())
         };
-        let is_faster = |member: &MemberId| {
-            self.slow_peers.get(member) == Some(&Pace::Normal)
-                || (is_yielded && order[0] == self.me)
-        };
-        let is_patient = first_answers || order.iter().skip(1).filter(is_ready).any(is_faster);
-        if is_patient { *since + SLOW_PATIENCE } else { Duration::ZERO }
+        self.slow.patient_until(*since, &self.order(event), is_ready)
     }
 
     /// False if each member that raises the event also sends it.
@@ -333,36 +305,6 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_member_leaves_no_event_to_one_whose_task_is_not_ready() {
-        let members = order("t", (0..2).map(member_id));
-        let event = Arc::new(Event { version: 1, ..event("t", "a", 1) });
-        let waiting = Waiting { event, since: Duration::ZERO };
-        for (is_ready, due) in [(true, 60), (false, 0)] {
-            let mut order = DeliveryOrder::new(members[0], true, Now::default());
-            order.members.insert(members[1], true);
-            order.put_task(members[0], &"t".into(), run(1, true));
-            order.put_task(members[1], &"t".into(), run(1, is_ready));
-            order.set_slow([(members[1], Pace::Normal)].into());
-            assert_eq!(order.patient_until(&waiting).as_secs(), due);
-        }
-    }
-
-    #[test]
-    fn a_member_that_recovers_takes_back_only_new_events() {
-        let members = order("t", (0..2).map(member_id));
-        let mut order = DeliveryOrder::new(members[0], true, Now::default());
-        order.members.insert(members[1], true);
-        order.set_slow([(members[1], Pace::Normal)].into());
-        order.now.elapsed = Duration::from_secs(10);
-        order.set_slow(BTreeMap::new());
-        for (raised, due) in [(9, 69), (11, 0)] {
-            let waiting =
-                Waiting { event: Arc::new(event("t", "a", 1)), since: Duration::from_secs(raised) };
-            assert_eq!(order.patient_until(&waiting).as_secs(), due);
-        }
-    }
-
-    #[test]
     fn only_a_member_that_was_ahead_of_a_stopped_task_goes_on_without_its_reports() {
         let until = Duration::from_secs(1);
         let event = Event { version: 1, ..event("cpu", "a", 1) };
@@ -394,24 +336,5 @@ mod tests {
         Arc::make_mut(&mut event.body).source = alert::Source::of_node(Some("r1"), "t", "alert2");
         assert_eq!(order.order(&event), [member_id(0)]);
         assert_eq!(order.audience(&event), [member_id(0)]);
-    }
-
-    #[test]
-    fn a_slow_member_leaves_an_event_to_the_first_or_a_faster_one_but_not_for_ever() {
-        let members = order("t", (0..3).map(member_id));
-        let waiting = [Waiting { event: Arc::new(event("t", "a", 1)), since: Duration::ZERO }];
-        for (me, answering, pace, seconds) in [
-            (1, &[0, 2][..], Pace::Slow, 60),
-            (1, &[2], Pace::Slow, 0),
-            (1, &[], Pace::Normal, 0),
-            (0, &[1, 2], Pace::Slow, 0),
-            (0, &[1, 2], Pace::Normal, 60),
-        ] {
-            let mut order = DeliveryOrder::new(members[me], true, Now::default());
-            order.members = members.iter().map(|id| (*id, true)).collect();
-            order.slow_peers = answering.iter().map(|n| (members[*n], pace)).collect();
-            let next = order.next(waiting.iter()).expect("an event waits");
-            assert_eq!(next.not_before.as_secs(), seconds, "{me}: {answering:?}");
-        }
     }
 }

@@ -43,8 +43,7 @@ impl Events {
         // A member that has sent this event, too, may have sent the next one already.
         let is_duplicate = self.dedup.done(queue) == event.body.position;
         // A slow member keeps its turn if it has only one peer, and hears late what that has sent.
-        let hears_late = self.order.slow_peers.len() == 1;
-        let margin = if hears_late {
+        let margin = if self.order.slow.has_one_peer() {
             MAX_LAG
         } else if is_duplicate {
             SPREAD_TIME

@@ -135,7 +135,7 @@ impl Member {
             self.direct_probe(peer);
         }
         // Between members that are short of CPU, a handshake can time out.
-        is_foreign || (is_unreachable && !self.events.order.slow_peers.contains_key(&peer))
+        is_foreign || (is_unreachable && !self.events.order.slow.hears_late(peer))
     }
 
     pub(super) fn probe_ended(&mut self, id: CallId, result: Result<(), Unanswered>) {

@@ -12,7 +12,7 @@ use super::Member;
 use super::calls::Purpose;
 use super::frames::Outbox;
 use super::sync::{Changes, SyncStatus};
-use crate::Pace;
+use crate::Slowness;
 
 /// A peer counts as up for this long after responding to a call, even if gossip does not hear it. UDP may be blocked.
 const RESPONSE_TTL: Duration = Duration::from_secs(12);
@@ -68,7 +68,7 @@ impl Member {
     pub(super) fn is_up(&self, id: MemberId) -> bool {
         let responded = self.peers.get(&id).and_then(|peer| peer.responded);
         self.is_active(id)
-            || self.events.order.slow_peers.contains_key(&id)
+            || self.events.order.slow.hears_late(id)
             || responded.is_some_and(|at| self.now.elapsed < at + RESPONSE_TTL)
     }
 
@@ -129,10 +129,9 @@ impl Member {
         }
     }
 
-    pub(super) fn set_slow(&mut self, answering: BTreeMap<MemberId, Pace>) {
-        self.events.set_slow(answering);
+    pub(super) fn set_slowness(&mut self, slowness: Slowness) {
+        self.events.set_slowness(slowness);
         self.update_delivery_order();
-        self.events.cluster_changed();
         self.view_changed = true;
     }
 

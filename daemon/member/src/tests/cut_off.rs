@@ -9,7 +9,7 @@ use notify::Outcome;
 use rpc::{Frame, Header, Request};
 
 use super::world::{World, event, member_id};
-use crate::{Confirmation, InboundId, Input};
+use crate::{Confirmation, InboundId, Input, Slowness};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -49,13 +49,26 @@ fn apart() -> World {
     world
 }
 
-/// Passes a message from member 1 to member 0, although they are apart.
-fn tell(world: &mut World, message: Message) {
-    let from = world.member(1);
-    let to = Some(member_id(0));
+/// Passes a message to member `n` from the other one, even if they are apart.
+fn tell(world: &mut World, n: usize, message: Message) {
+    let from = world.member(1 - n);
+    let to = Some(member_id(n));
     let header = Header { from: from.id(), boot: from.boot(), cluster: from.cluster(), to };
     let request = Request::Frame(Frame { messages: vec![message], ..Frame::default() });
-    world.input(0, Input::Request { id: InboundId(u64::MAX), header, request });
+    world.input(n, Input::Request { id: InboundId(u64::MAX), header, request });
+}
+
+/// The report that the events up to this time have been sent.
+fn done_until(at: i64) -> Message {
+    let newest = event("cpu", "a", at);
+    let queue = QueueId::of(&newest, "h");
+    let position = newest.body.position;
+    Message::Progress(Progress { queue, position, worker: None, is_passed_on: false })
+}
+
+fn slow_down(world: &mut World, n: usize) {
+    let heard_late = [member_id(1 - n)].into();
+    world.input(n, Input::Slow(Slowness { heard_late, ..Slowness::default() }));
 }
 
 fn heal(world: &mut World) {
@@ -184,11 +197,7 @@ fn the_newest_event_is_sent_again_if_the_member_first_raises_one_more_with_the_o
     raise(&mut world, 0, 2, Level::Critical);
     raise(&mut world, 0, 3, Level::Critical);
     // It learns how far the other member has got, but not yet its level.
-    let newest = event("cpu", "a", 4);
-    let queue = QueueId::of(&newest, "h");
-    let position = newest.body.position;
-    let progress = Progress { queue, position, worker: None, is_passed_on: false };
-    tell(&mut world, Message::Progress(progress));
+    tell(&mut world, 0, done_until(4));
     world.run(SECOND);
     assert_eq!(take_sent(&mut world), [(0, 2)]);
     heal(&mut world);
@@ -244,7 +253,7 @@ fn a_slow_member_keeps_its_offers_when_a_connection_fails() {
         let mut world = World::cluster(2);
         world.put_handler(0, "cpu", "h", "post");
         world.run(5 * SECOND);
-        world.input(n, Input::Slow([(member_id(1 - n), crate::Pace::Slow)].into()));
+        slow_down(&mut world, n);
         world.cut.insert((n, 1 - n));
         raise(&mut world, n, 1, Level::Critical);
         world.run(SECOND / 3);
@@ -252,5 +261,24 @@ fn a_slow_member_keeps_its_offers_when_a_connection_fails() {
         raise(&mut world, n, 2, Level::Ok);
         world.run(5 * SECOND);
         assert_eq!(take_times(&mut world), [1, 2], "member {n}");
+    }
+}
+
+#[test]
+fn a_slow_member_repeats_an_event_that_its_only_peer_may_have_sent_before_an_older_one() {
+    let first = usize::from(dedup::order("cpu", [0, 1].map(member_id))[0] == member_id(1));
+    for (is_slow, expect) in [(false, &[2][..]), (true, &[2, 3])] {
+        let mut world = World::cluster(2);
+        world.put_handler(0, "cpu", "h", "post");
+        world.run(5 * SECOND);
+        if is_slow {
+            slow_down(&mut world, first);
+        }
+        raise(&mut world, first, 2, Level::Critical);
+        world.run(5 * SECOND);
+        tell(&mut world, first, done_until(3));
+        raise(&mut world, first, 3, Level::Ok);
+        world.run(30 * SECOND);
+        assert_eq!(take_times(&mut world), expect, "slow: {is_slow}");
     }
 }

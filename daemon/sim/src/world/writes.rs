@@ -76,10 +76,10 @@ impl World {
     fn compared(&mut self, n: usize) {
         let now = Instant::from(self.moment(n));
         let runner = &mut self.nodes[n].runner;
-        let slow_peers = runner.log.contact.slow_peers();
-        if slow_peers != runner.slow_peers {
-            runner.slow_peers.clone_from(&slow_peers);
-            self.input(n, Input::Slow(slow_peers));
+        let slowness = runner.log.contact.slowness();
+        if slowness != runner.slowness {
+            runner.slowness.clone_from(&slowness);
+            self.input(n, Input::Slow(slowness));
         }
         let runner = &mut self.nodes[n].runner;
         let is_cut_off = runner.log.contact.is_cut_off();
