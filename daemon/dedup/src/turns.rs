@@ -192,14 +192,14 @@ impl Dedup {
         let me = self.config.me;
         let Progress { queue: id, position, worker, is_passed_on } = progress;
         self.now = now;
-        if is_passed_on {
-            return self.merge(now, id, position, cluster);
-        }
         let is_news = self.done.position(id) < position;
+        if is_passed_on && !is_news {
+            return;
+        }
         self.advance(id, position);
         let Some(queue) = self.queues.get_mut(&id) else { return };
         if is_news {
-            let progress = Progress { worker: None, is_passed_on: true, ..progress };
+            let progress = Progress { is_passed_on: true, ..progress };
             // The members that were offered an event may be unable to hear the worker.
             let pass_on = |to: &MemberId| Output::Send(*to, Message::Progress(progress));
             self.outputs.extend(queue.offered.keys().map(pass_on));

@@ -19,7 +19,7 @@ enum Step {
     OfferedBySender(i64, usize),
     /// Another member reports a position, and the worker.
     Reported(i64, Option<usize>),
-    PassedOn(i64),
+    PassedOn(i64, Option<usize>),
     Synced(i64),
     Restore(i64),
     Delivered,
@@ -121,7 +121,7 @@ impl Subject {
                 self.add(&event("a", at), Some(Offerer { member: member(by), is_sending }));
             }
             Reported(at, worker) => self.hear(at, worker, false),
-            PassedOn(at) => self.hear(at, None, true),
+            PassedOn(at, worker) => self.hear(at, worker, true),
             Synced(at) => dedup.merge(now, queue(), position(at), up),
             Restore(at) => dedup.restore_done(queue(), position(at)),
             Delivered => dedup.ended(now, queue(), true, up),
@@ -270,12 +270,24 @@ fn a_position_is_passed_on_once_to_the_members_that_were_offered_the_event() {
         (Raise(1), ""),
         (Raise(2), ""),
         (Wait(5_000), "offer 1 to m0, offer 2 to m0, offer 1 to m2, offer 2 to m2"),
-        (Reported(1, Some(0)), "save 1, pass on 1 to m0, pass on 1 to m2"),
+        (Reported(1, Some(0)), "save 1, pass on 1 to m0 (m0 sends), pass on 1 to m2 (m0 sends)"),
         (Reported(1, Some(0)), ""),
         (Wait(9_999), ""),
-        (PassedOn(1), ""),
+        (PassedOn(1, Some(2)), ""),
         (Wait(1), "start 2"),
-        (PassedOn(2), "save 2, pass on 2 to m0, pass on 2 to m2, stop"),
+        (PassedOn(2, None), "save 2, pass on 2 to m0, pass on 2 to m2, stop"),
+    ]);
+}
+
+#[test]
+fn the_first_member_leaves_the_rest_to_the_worker_whose_report_is_passed_on() {
+    Subject::new(0, 3).check(&[
+        (OfferedBySender(1, 1), ""),
+        (Raise(2), ""),
+        (Raise(3), ""),
+        (PassedOn(1, Some(2)), "save 1"),
+        (Wait(250), "offer 2 to m2, offer 3 to m2"),
+        (PassedOn(2, None), "save 2, pass on 2 to m2, start 3, offer 3 to m1 as its sender, offer 3 to m2 as its sender"),
     ]);
 }
 
