@@ -264,6 +264,14 @@ impl Dedup {
         self.decide(id, cluster);
     }
 
+    /// Call this when events may be due earlier than [`Cluster::next`] has said. Waits go on.
+    pub fn reschedule(&mut self, now: Duration, cluster: &impl Cluster) {
+        self.now = now;
+        for id in self.queues_where(|_| true) {
+            self.decide(id, cluster);
+        }
+    }
+
     /// Reconsiders all queues, and offers their events again.
     pub fn cluster_changed(&mut self, now: Duration, cluster: &impl Cluster) {
         self.order_changed(now, |_| true, |_| true, cluster);

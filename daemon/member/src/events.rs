@@ -238,14 +238,11 @@ impl Events {
     }
 
     pub(crate) fn set_slowness(&mut self, slowness: Slowness) {
-        let slow = &mut self.order.slow;
-        slow.set(self.now.elapsed, slowness);
-        if slow.gives_up_turn() {
+        self.order.slow.set(self.now.elapsed, slowness);
+        if self.order.slow.gives_up_turn() {
             self.dedup.stop_all();
         }
-        if slow.has_been_slow() {
-            self.cluster_changed();
-        }
+        self.dedup.reschedule(self.now.elapsed, &self.order);
     }
 
     pub(crate) fn send_not_before(&mut self, at: Duration) {

@@ -59,11 +59,6 @@ impl SlowMembers {
         self.until.get(&member).is_some_and(|until| raised < *until)
     }
 
-    /// False if no waiting event is affected.
-    pub(super) fn has_been_slow(&self) -> bool {
-        self.until.contains_key(&self.me)
-    }
-
     /// True if this member is slow, and a faster one can take over its retries.
     pub(super) fn gives_up_turn(&self) -> bool {
         let is_faster = |peer| self.until.get(peer) != Some(&Duration::MAX);

@@ -282,3 +282,22 @@ fn a_slow_member_repeats_an_event_that_its_only_peer_may_have_sent_before_an_old
         assert_eq!(take_times(&mut world), expect, "slow: {is_slow}");
     }
 }
+
+#[test]
+fn a_wait_goes_on_while_the_first_member_keeps_slowing_down_and_recovering() {
+    let order = dedup::order("cpu", [0, 1, 2].map(member_id));
+    let [first, second] = [0, 1].map(|place| (0..3).position(|n| member_id(n) == order[place]));
+    let (first, second) = first.zip(second).expect("both are members");
+    let mut world = World::cluster(3);
+    world.put_handler(0, "cpu", "h", "post");
+    world.run(5 * SECOND);
+    let heard_late = order[1..].iter().copied().collect();
+    world.input(first, Input::Slow(Slowness { heard_late, ..Slowness::default() }));
+    world.raise(&[0, 1, 2], "cpu", "a", 1);
+    for is_slow in [true, false, true] {
+        let slow_peers = is_slow.then_some(order[0]).into_iter().collect();
+        world.input(second, Input::Slow(Slowness { slow_peers, ..Slowness::default() }));
+        world.run(4 * SECOND);
+    }
+    assert_eq!(take_sent(&mut world), [(second, 1)]);
+}
