@@ -239,6 +239,11 @@ impl Plan {
         self.all::<Alert>().any(Alert::uses_inhibition)
     }
 
+    /// True if it has alerts that others can inhibit by their category.
+    pub fn has_category(&self) -> bool {
+        self.all::<Alert>().any(|alert| !alert.category.is_empty())
+    }
+
     /// True if an alert has the default id, which has only the measurement and the group.
     pub fn has_default_id(&self) -> bool {
         self.all::<Alert>().any(|alert| alert.id.is_none())
@@ -431,6 +436,11 @@ impl Plan {
             node.start(settings, self).map_err(|error| PlanError::at(node.pos, error))?;
         }
         Ok(())
+    }
+
+    /// The line of the first node that cannot start with these settings.
+    pub fn failing_line(&self, settings: &Settings) -> Option<u32> {
+        self.ordered().find(|node| node.start(settings, self).is_err()).map(|node| node.pos.line)
     }
 
     /// Checks the templates of its alerts.

@@ -66,7 +66,7 @@ impl TagFilter {
     }
 
     /// The accepted values by tag. The index can use any one of the tags.
-    pub(crate) fn tags(self) -> impl Iterator<Item = (Str, BTreeSet<Str>)> {
+    pub fn tags(self) -> impl Iterator<Item = (Str, BTreeSet<Str>)> {
         self.0.into_iter()
     }
 }

@@ -26,7 +26,7 @@ use std::sync::Arc;
 use std::time::Duration as Elapsed;
 
 use jiff::tz::TimeZone;
-use model::{Batch, Duration, Group, Point, Str, Time, Value};
+use model::{Batch, Duration, Fields, Group, Point, Str, Time, Value};
 
 pub use self::clock_step::ClockStep;
 pub use self::dropped::{DropReason, Dropped, DroppedSeries};
@@ -96,6 +96,8 @@ pub struct Settings {
     pub align_windows: bool,
     /// `[task] lateness`. With zero, nodes take points in the order of their arrival.
     pub lateness: Duration,
+    /// `[task] catch-up`: how far back queries are made up after an outage of InfluxDB.
+    pub catch_up: Duration,
     /// The task has run before, here or elsewhere. Its alerts then keep their levels for as long as it lacks the
     /// history to judge them.
     pub has_run: bool,
@@ -129,6 +131,7 @@ impl Settings {
             server: Arc::default(),
             align_windows: false,
             lateness: DEFAULT_LATENESS,
+            catch_up: Duration(0),
             has_run: false,
             sections: Arc::default(),
             influxdbs: Box::default(),
@@ -194,6 +197,9 @@ pub trait World {
     fn outage(&self, _input: &TaskInput, _since: Time) -> Option<Outage> {
         None
     }
+
+    /// Is shown each point that the alert node with this id judges. A preview plots them.
+    fn note_judged(&self, _node: usize, _group: &Group, _time: Time, _fields: &Fields) {}
 
     /// A monotonic clock for statistics and time slices. No result depends on it.
     fn clock(&self) -> Elapsed {

@@ -32,6 +32,9 @@ const SELECT_LIMIT: Duration = Duration::from_mins(5);
 /// Timeout for all chunks of a chunked response together.
 const PARTS_LIMIT: Duration = Duration::from_hours(24);
 
+/// A chunk of this size is a small response, so the queries of tasks do not wait for it.
+const SMALL_CHUNK_ROWS: &str = "1000";
+
 /// Connection settings for one InfluxDB.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
@@ -124,7 +127,8 @@ impl Error {
     /// For a partial write, the number of points that InfluxDB dropped.
     pub fn dropped(&self) -> Option<u64> {
         let Self::Refused { text, .. } = self else { return None };
-        text.strip_prefix("partial write:")?.rsplit_once("dropped=")?.1.trim().parse().ok()
+        let (_, reason) = text.split_once("partial write:")?;
+        reason.rsplit_once(" dropped=")?.1.split_whitespace().next()?.parse().ok()
     }
 }
 
@@ -248,13 +252,16 @@ impl Client {
 
     /// Like [`Self::select`], but reads a response of any size in chunks.
     pub async fn select_in_parts(&self, statement: &str) -> Result<Parts, Error> {
-        Ok(self.start_select(statement, true).await?.into())
+        let query = [("q", statement), ("epoch", "ns"), ("chunked", "true")];
+        Ok(self.start_query(&query, PARTS_LIMIT).await?.into())
     }
 
     /// Sends a read-only statement, and returns the response unread. It has a line for each chunk.
     pub async fn start_select(&self, statement: &str, chunked: bool) -> Result<Response, Error> {
         let mut query = vec![("q", statement), ("epoch", "ns")];
-        query.extend(chunked.then_some(("chunked", "true")));
+        if chunked {
+            query.extend([("chunked", "true"), ("chunk_size", SMALL_CHUNK_ROWS)]);
+        }
         self.start_query(&query, if chunked { PARTS_LIMIT } else { SELECT_LIMIT }).await
     }
 
@@ -324,22 +331,31 @@ impl Client {
 
 /// A query response that is read chunk by chunk.
 #[derive(Debug)]
-pub struct Parts(Lines);
+pub struct Parts {
+    lines: Lines,
+    /// The memory that one chunk may take.
+    max_bytes: usize,
+}
 
 impl From<Response> for Parts {
     fn from(response: Response) -> Self {
-        Self(response.into())
+        Self { lines: response.into(), max_bytes: LARGEST }
     }
 }
 
 impl Parts {
+    /// Lowers the memory that one chunk may take.
+    pub fn within(self, max_bytes: usize) -> Self {
+        Self { max_bytes: max_bytes.min(LARGEST), ..self }
+    }
+
     /// Returns the next chunk of at most 10 000 rows, with its memory reservation, or `None` at the end. A series may
     /// span several chunks.
     pub async fn next<S>(&mut self) -> Result<Option<(S, MemoryReservation)>, Error>
     where
         S: DeserializeOwned + Default + Send + 'static,
     {
-        let Some(part) = self.0.next(LARGEST).await? else { return Ok(None) };
+        let Some(part) = self.lines.next(self.max_bytes).await? else { return Ok(None) };
         let (series, reservation) = part.parse(first_result).await;
         Ok(Some((series?, reservation)))
     }
@@ -405,6 +421,9 @@ mod tests {
                 Some(1),
             ),
             ("partial write: points beyond retention policy dropped=20", Some(20)),
+            // InfluxDB 1.12 and 2.
+            ("partial write: conflict dropped=2 for database: d for retention policy: r", Some(2)),
+            ("failure writing points to database: partial write: conflict dropped=3", Some(3)),
             ("database not found: \"dropped=3\"", None),
         ] {
             let error = Error::Refused { status: 400, text: text.to_owned() };

@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::Level;
-use engine::{Answer, LogLevel, Query, Token};
+use engine::{Answer, LogLevel, Measurement, Query, Token};
 use model::{Point, Str, Time};
 
-use crate::{Observations, Player, Receivers, SentAlert, Simulation};
+use crate::{Observations, Player, Receivers, SentAlert, Simulation, Timeline};
 
 /// Maximum number of messages, and of distinct errors, that are kept in full.
 const MAX_SAMPLES: usize = 5;
@@ -31,9 +31,11 @@ pub struct Tally {
     /// The number of points that the task has read.
     pub points: u64,
     pub queries: u64,
+    /// True if any query has returned data.
+    pub has_rows: bool,
     /// The number of alerts of each id, by level from OK to CRITICAL.
     pub counts: BTreeMap<Str, [u64; 4]>,
-    /// The first [`Self::MAX_KEYS`] alerts.
+    /// The first [`Self::MAX_KEYS`] alerts. It is empty if there is a timeline.
     pub keys: BTreeSet<AlertKey>,
     /// The number of messages by [`crate::Receiver::label`], including recoveries and reminders.
     pub messages: BTreeMap<String, u64>,
@@ -42,6 +44,8 @@ pub struct Tally {
     pub errors: BTreeMap<String, u64>,
     /// The number of all errors.
     pub failures: u64,
+    /// See [`Backtest::with_timeline`].
+    pub timeline: Option<Timeline>,
 }
 
 impl Backtest {
@@ -49,15 +53,39 @@ impl Backtest {
         Self { simulation: Simulation::new(player, receivers, None), tally: Tally::default() }
     }
 
+    /// Records the course of the run instead of [`Tally::keys`], which takes much more memory.
+    pub fn with_timeline(self, timeline: Timeline) -> Self {
+        self.simulation.timeline().replace(Some(timeline));
+        self
+    }
+
+    pub fn timeline_bytes(&self) -> usize {
+        self.simulation.timeline().borrow().as_ref().map_or(0, |timeline| timeline.bytes)
+    }
+
+    /// Charges the state of the task to its [`engine::Budget`]. This visits every group.
+    pub fn measure(&self) {
+        let mut measurement = Measurement::default();
+        while !measurement.is_complete() {
+            self.simulation.task().measure(&mut measurement);
+        }
+    }
+
+    /// The time of the task's next timer.
+    pub fn poll_timeout(&self) -> Option<Time> {
+        self.simulation.task().poll_timeout()
+    }
+
     /// Advances the time to `to`, or to the next query, which it returns.
     pub fn advance(&mut self, to: Time) -> Result<Option<(Token, Query)>, String> {
         self.simulation.pass(to)?;
-        self.tally.add(self.simulation.take_observations());
+        self.count();
         Ok(self.simulation.take_query())
     }
 
     pub fn answer(&mut self, token: Token, answer: Answer) -> Result<(), String> {
         self.tally.queries += 1;
+        self.tally.has_rows |= matches!(&answer, Answer::Series(series) if !series.is_empty());
         self.simulation.answer(token, answer)
     }
 
@@ -67,8 +95,14 @@ impl Backtest {
     }
 
     pub fn finish(mut self) -> Tally {
-        self.tally.add(self.simulation.end().0);
-        self.tally
+        self.simulation.stop();
+        self.count();
+        Tally { timeline: self.simulation.timeline().take().map(Timeline::finish), ..self.tally }
+    }
+
+    fn count(&mut self) {
+        let observed = self.simulation.take_observations();
+        self.tally.add(observed, self.simulation.timeline().borrow_mut().as_mut());
     }
 }
 
@@ -86,19 +120,29 @@ impl Tally {
         self.alerts() == 0 && self.failures >= self.points.max(self.queries).max(1)
     }
 
-    fn add(&mut self, mut observed: Observations) {
+    fn add(&mut self, mut observed: Observations, mut timeline: Option<&mut Timeline>) {
         // An alert with a topic and with handlers in its script is raised twice.
         observed.raised.dedup_by(|(_, one), (_, other)| Arc::ptr_eq(&one.body, &other.body));
-        for (at, event) in observed.raised.iter().filter(|(_, event)| !event.body.quiet) {
+        for (at, event) in &observed.raised {
             let body = &event.body;
+            if let Some(timeline) = &mut timeline {
+                timeline.add_event(*at, body);
+            }
+            if body.quiet {
+                continue;
+            }
             self.counts.entry(body.id.clone()).or_default()[body.level as usize] += 1;
-            if self.keys.len() < Self::MAX_KEYS {
+            if timeline.is_none() && self.keys.len() < Self::MAX_KEYS {
                 self.keys.insert((*at, body.id.clone(), body.level));
             }
         }
         for sent in observed.alerts {
             for receiver in &sent.to {
                 *self.messages.entry(receiver.label()).or_default() += 1;
+                if let Some(timeline) = &mut timeline {
+                    let at = timeline.range.0.plus(sent.at);
+                    timeline.add_message(receiver.label(), at, &sent.event.body);
+                }
             }
             if self.first_messages.len() < MAX_SAMPLES {
                 self.first_messages.push(sent);

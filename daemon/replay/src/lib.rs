@@ -8,15 +8,17 @@
 //!
 //! Start with [`Player`]. Without a member to handle the task's events, [`Receivers`] works out
 //! which receivers would be notified. A [`Simulation`] combines the two for rule tests, and a
-//! [`Backtest`] counts what a simulation does with past data.
+//! [`Backtest`] counts what a simulation does with past data. A [`Timeline`] adds when it does so.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod backtest;
 mod player;
 mod receivers;
 mod simulation;
+mod timeline;
 
 pub use backtest::{AlertKey, Backtest, Tally};
 pub use player::{Host, Player};
 pub use receivers::{Notification, Receiver, Receivers};
 pub use simulation::{Answers, LogLine, Observations, SentAlert, Simulation};
+pub use timeline::{Curve, Message, Plot, SLOTS, Timeline, Track};

@@ -1,18 +1,19 @@
 //! Runs a task with its handlers, and records its output. Nothing is sent or written.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use alert::Event;
 use engine::{
-    Answer, Destination, Effect, LogLevel, NodeRequest, Query, Resource, Series, TaskStats, Token,
-    World, Write,
+    Answer, Destination, Effect, LogLevel, NodeRequest, Query, Resource, Series, Task, TaskStats,
+    Token, World, Write,
 };
 use model::line_protocol::{Interner, Precision, parse};
-use model::{Duration, Point, Str, Time};
+use model::{Duration, Fields, Group, Point, Str, Time};
 use notify::Silence;
 
-use crate::{Host, Notification, Player, Receiver, Receivers};
+use crate::{Host, Notification, Player, Receiver, Receivers, Timeline};
 
 /// Returns the result of a query's statement.
 pub type Answers = Box<dyn Fn(&str) -> Vec<Series> + Send>;
@@ -71,6 +72,7 @@ impl Simulation {
             observed: Observations::default(),
             scaled: BTreeMap::new(),
             is_over: false,
+            timeline: RefCell::new(None),
         };
         Self { player, host, looped: 0 }
     }
@@ -101,6 +103,15 @@ impl Simulation {
         }
         self.player.point_at(arrival, point, &mut self.host);
         self.loop_back()
+    }
+
+    pub(crate) fn task(&self) -> &Task {
+        self.player.task()
+    }
+
+    /// If there is one, it gets the values that alert nodes judge.
+    pub(crate) fn timeline(&self) -> &RefCell<Option<Timeline>> {
+        &self.host.timeline
     }
 
     pub(crate) fn reads(&self, point: &Point) -> bool {
@@ -163,6 +174,11 @@ impl Simulation {
 
     /// Ends the run. Returns the remaining output and the statistics of the nodes.
     pub fn end(mut self) -> (Observations, TaskStats) {
+        let stats = self.stop();
+        (self.take_observations(), stats)
+    }
+
+    pub(crate) fn stop(&mut self) -> TaskStats {
         self.player.release_held(&mut self.host);
         let now = self.player.now();
         let summaries = self.host.receivers.advance(now);
@@ -171,7 +187,7 @@ impl Simulation {
         // Flush `influxDBOut`: the author of the script thinks of buffered points as written.
         self.host.is_over = true;
         self.player.finish(&mut self.host);
-        (self.take_observations(), stats)
+        stats
     }
 }
 
@@ -188,11 +204,18 @@ struct SimulatedHost {
     scaled: BTreeMap<Resource, i64>,
     /// True while the task shuts down. Only writes to InfluxDB are recorded then.
     is_over: bool,
+    timeline: RefCell<Option<Timeline>>,
 }
 
 impl World for SimulatedHost {
     fn topic_state(&self, topic: &str, id: &str) -> Option<alert::EventState> {
         self.receivers.state(topic, id)
+    }
+
+    fn note_judged(&self, node: usize, group: &Group, time: Time, fields: &Fields) {
+        if let Some(timeline) = &mut *self.timeline.borrow_mut() {
+            timeline.add_values(node, group, time, fields);
+        }
     }
 }
 

@@ -24,10 +24,14 @@ const TABLE: &[(&str, &[&str])] = &[
     ("connect", &[]),
     ("client", &["model", "tick", "alert", "notify", "connect"]),
     ("influx", &["connect"]),
+    ("backtest", &["model", "engine", "replay", "influx"]),
     // Rule tests run in it.
     (
         "cli",
-        &["model", "tick", "alert", "receiver", "notify", "engine", "replay", "client", "influx"],
+        &[
+            "model", "tick", "alert", "receiver", "notify", "engine", "replay", "client", "influx",
+            "backtest",
+        ],
     ),
     (
         "sim",
@@ -41,6 +45,7 @@ const TABLE: &[(&str, &[&str])] = &[
         &[
             "model", "tick", "template", "gossip", "dedup", "alert", "receiver", "notify",
             "engine", "replay", "rpc", "member", "replica", "connect", "client", "influx",
+            "backtest",
         ],
     ),
     (

@@ -33,8 +33,8 @@ use tick::{ArgType, Lambda, Shape, Signature};
 
 use self::forward::Additions;
 use self::handlers::InlineHandler;
-pub(crate) use self::judged::describe as describe_condition;
 pub use self::judged::{JudgedField, JudgedValues};
+pub(crate) use self::judged::{describe as describe_condition, thresholds};
 pub use self::run::held::{HeldAlert, Hold};
 use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
 use crate::plan::fields::needed_by;
@@ -153,7 +153,7 @@ pub(crate) struct Alert {
     annotations: BTreeMap<Str, Str>,
     /// The named topic; may be empty.
     pub(crate) topic: Str,
-    category: Str,
+    pub(crate) category: Str,
     inhibits: Arc<[alert::Inhibit]>,
     history: i64,
     flapping: bool,
@@ -244,7 +244,7 @@ impl Alert {
     /// The numbers that its conditions compare a field with.
     pub(crate) fn thresholds(&self, field: &str) -> Vec<f64> {
         let lambdas = self.conditions.iter().chain(&self.resets).flatten();
-        lambdas.flat_map(|lambda| judged::thresholds(&lambda.expr, field)).collect()
+        lambdas.flat_map(|lambda| thresholds(&lambda.expr, field)).collect()
     }
 
     /// Equal for nodes whose conditions have the same stateful functions.

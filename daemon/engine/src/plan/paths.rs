@@ -2,12 +2,13 @@
 
 use alert::Level;
 use model::{Duration, Str};
+use tick::ast::ExprKind;
 use tick::{Lambda, TaskType};
 
 use super::tags::condition_of;
 use super::{Ordering, Plan, PlannedNode, lineage};
 use crate::group::Grouping;
-use crate::node::alert::{Alert, describe_condition};
+use crate::node::alert::{Alert, describe_condition, thresholds};
 use crate::node::from::FromDefinition;
 use crate::node::{Edge, Placement};
 use crate::task_index::Filter;
@@ -60,6 +61,19 @@ pub struct Condition {
 impl Condition {
     pub(crate) fn of(lambda: &Lambda) -> Self {
         Self { lambda: lambda.clone(), text: describe_condition(lambda) }
+    }
+
+    /// The fields and tags that it refers to, with repetitions.
+    pub fn references(&self) -> impl Iterator<Item = &Str> {
+        self.lambda.expr.walk().filter_map(|part| match &part.kind {
+            ExprKind::Reference(name) => Some(name),
+            _ => None,
+        })
+    }
+
+    /// The numbers that it compares a field with.
+    pub fn thresholds(&self, field: &str) -> Vec<f64> {
+        thresholds(&self.lambda.expr, field)
     }
 }
 

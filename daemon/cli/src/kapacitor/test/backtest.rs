@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use alert::HandlerSpec;
+use backtest::caveats;
 use client::folder::{self, HANDLERS};
 use client::{Address, Login};
 use influx::{Client, Settings};
@@ -50,7 +51,7 @@ pub(super) async fn run(call: &Call, name: &str) -> CommandResult {
     if tally.is_broken() {
         return Err(Failure::TestsFailed(out));
     }
-    Ok(Output { out, ..Output::notes(lack_of_data(script, tally).into_iter().collect()) })
+    Ok(Output { out, ..Output::notes(caveats(&script.plan, script.dbrps(), tally)) })
 }
 
 /// The time range for a value of `-since`.
@@ -62,15 +63,6 @@ pub(in crate::kapacitor) fn range(since: &str) -> Result<(Time, Time), Failure> 
     })?;
     let now = dates::now().truncate(Duration::from_secs(1));
     Ok((now.minus(length), now))
-}
-
-/// A warning for a stream task that has had no input.
-pub(super) fn lack_of_data(script: &Script, tally: &Tally) -> Option<String> {
-    let read = script.measurements().into_iter();
-    let read: Vec<String> = read.map(|(db, rp, name)| format!("{db}.{rp}.{name}")).collect();
-    (tally.points == 0 && !read.is_empty()).then(|| {
-        format!("InfluxDB has no points of {} for this rule in this time range.", read.join(", "))
-    })
 }
 
 /// Returns the rule, and then the one to compare it with, if there is one. Each has a title.

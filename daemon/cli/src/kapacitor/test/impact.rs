@@ -1,14 +1,15 @@
-//! `kapacitor apply -dry-run -since 7d`: a table in Markdown of what each changed task would have
+//! `kapacitor apply -dry-run -since 7d`: a table in Markdown of what each affected task would have
 //! sent, before and after.
 
 use std::fmt::Write as _;
 
 use alert::HandlerSpec;
+use backtest::caveats;
 use client::Client;
 use client::apply::{Comparison, Rule};
 use model::Time;
 
-use super::backtest::{lack_of_data, message_counts};
+use super::backtest::message_counts;
 use super::past::InfluxDb;
 use super::subject::Subject;
 use crate::command::Failure;
@@ -20,7 +21,7 @@ pub(in crate::kapacitor) async fn table(
     range: (Time, Time),
 ) -> Result<String, Failure> {
     if comparison.tasks.is_empty() {
-        return Ok("No enabled task changes, so none was run on past data.\n".to_owned());
+        return Ok("No enabled task is affected, so none was run on past data.\n".to_owned());
     }
     let handlers = [member.all_handlers().await?, comparison.handlers];
     let handlers = handlers.map(|specs| specs.into_iter().map(with_stand_ins).collect());
@@ -56,7 +57,7 @@ async fn compare(
     let note = match (&scripts[1], new.errors.keys().next()) {
         (None, _) => "It no longer runs.".to_owned(),
         (_, Some(error)) => format!("{} errors, such as: {error}", new.failures),
-        (Some(script), None) => lack_of_data(script, &new).unwrap_or_default(),
+        (Some(script), None) => caveats(&script.plan, script.dbrps(), &new).join(" "),
     };
     Ok([format!("{} → {}", old.alerts(), new.alerts()), message_counts(&old, &new), note])
 }

@@ -19,7 +19,7 @@ use crate::kapacitor::compile::{self, unplaced};
 
 /// A task that can be started many times.
 pub(in crate::kapacitor) struct Script {
-    plan: Plan,
+    pub(super) plan: Plan,
     settings: Settings,
 }
 

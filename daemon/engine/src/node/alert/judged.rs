@@ -143,7 +143,7 @@ fn number_in(point: PointView<'_>, field: &str) -> Option<f64> {
 }
 
 /// The numbers in comparisons such as `"field" > 90`, also within `AND` and `OR`.
-pub(super) fn thresholds(condition: &Expr, field: &str) -> Vec<f64> {
+pub(crate) fn thresholds(condition: &Expr, field: &str) -> Vec<f64> {
     use BinaryOp::{And, Greater, GreaterEqual, Less, LessEqual, Or};
     let is_field = |it: &Expr| matches!(&it.kind, ExprKind::Reference(name) if **name == *field);
     let mut open = vec![condition];
@@ -169,6 +169,9 @@ fn constant(expr: &Expr) -> Option<f64> {
         ExprKind::Int { value, .. } => Some(*value as f64),
         ExprKind::Float(value) => Some(*value).filter(|value| value.is_finite()),
         ExprKind::Unary { op: UnaryOp::Minus, operand } => constant(operand).map(|value| -value),
+        ExprKind::Binary { op: BinaryOp::Times, left, right, .. } => {
+            Some(constant(left)? * constant(right)?).filter(|value| value.is_finite())
+        }
         _ => None,
     }
 }
@@ -182,6 +185,7 @@ mod tests {
         for (condition, expect) in [
             (r#""v" > 90"#, vec![90.0]),
             (r#"-1.5 >= "v" OR ("v" > 7 AND "other" > 8)"#, vec![-1.5, 7.0]),
+            (r#""v" < 2 * 60"#, vec![120.0]),
             (r#""v" * 2 > 90"#, vec![]),
             (r#""v" > "other""#, vec![]),
             (r#""v" != 0"#, vec![]),

@@ -89,6 +89,7 @@ impl Conditions {
         state: &mut ConditionState,
         out: &mut Out<'_>,
     ) -> Option<Judgement> {
+        out.note_judged(point);
         if self.has_counters {
             let states = state.enter.iter_mut().chain(&mut state.reset);
             for (condition, state) in self.enter.iter().chain(&self.reset).zip(states) {

@@ -1,0 +1,53 @@
+//! The measurements that stream tasks read, and the series that they want of each.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use engine::{Plan, TagFilter};
+use influx::{ident, literal};
+use model::Str;
+
+/// A database with its retention policy, and a name. The empty name stands for all measurements.
+pub(crate) type Measurement = ((Str, Str), Str);
+
+/// A point is wanted if it passes any filter of its measurement. Displays as `telegraf.autogen.cpu`.
+#[derive(Default)]
+pub struct Reads(pub(crate) BTreeMap<Measurement, BTreeSet<TagFilter>>);
+
+impl Reads {
+    /// Takes the plan of each task, with its databases and retention policies.
+    pub fn of<'a>(tasks: impl IntoIterator<Item = (&'a Plan, &'a [(Str, Str)])>) -> Self {
+        let mut reads = Self::default();
+        for (plan, dbrps) in tasks {
+            for wanted in plan.wanted() {
+                for dbrp in dbrps.iter().filter(|(db, rp)| wanted.matches_pair(db, rp)) {
+                    let measurement = (dbrp.clone(), wanted.measurement.clone());
+                    reads.0.entry(measurement).or_default().insert(wanted.tags.clone());
+                }
+            }
+        }
+        reads
+    }
+}
+
+impl fmt::Display for Reads {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names = self.0.keys().map(|((db, rp), name)| format!("{db}.{rp}.{name}"));
+        f.write_str(&names.collect::<Vec<_>>().join(", "))
+    }
+}
+
+/// A condition in InfluxQL that all wanted points meet, or `None` if every series is needed. A
+/// filter may also name fields, which are left to the task.
+pub(crate) fn condition(filters: &BTreeSet<TagFilter>, tags: &BTreeSet<String>) -> Option<String> {
+    let join = |terms: Vec<String>, operator: &str| {
+        (!terms.is_empty()).then(|| format!("({})", terms.join(operator)))
+    };
+    let of_tag = |(tag, values): (Str, BTreeSet<Str>)| {
+        let equals = |value: &Str| format!("{} = {}", ident(&tag), literal(value));
+        join(values.iter().map(equals).collect(), " OR ").filter(|_| tags.contains(&*tag))
+    };
+    let of_filter =
+        |filter: &TagFilter| join(filter.clone().tags().filter_map(of_tag).collect(), " AND ");
+    join(filters.iter().map(of_filter).collect::<Option<_>>()?, " OR ")
+}

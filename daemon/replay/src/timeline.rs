@@ -1,0 +1,190 @@
+//! The course of a backtest, for a preview: its values, alerts and messages.
+//!
+//! The time range is divided into [`SLOTS`], so a week takes no more memory than a day.
+
+use std::collections::BTreeMap;
+
+use alert::{Body, Level};
+use engine::Plan;
+use model::{Duration, Fields, Group, Str, Tags, Time};
+use rustc_hash::FxHashMap;
+
+/// Five minutes each for a day.
+pub const SLOTS: usize = 288;
+
+/// Fields of a task that are plotted.
+const MAX_PLOTS: usize = 3;
+
+/// Groups with a curve of their own in each plot.
+const MAX_CURVES: usize = 1_000;
+
+/// Messages that are kept for each handler, and their length in characters.
+const MAX_MESSAGES: usize = 10;
+const MAX_MESSAGE_LENGTH: usize = 300;
+
+/// An estimate of what a track and the topics hold for an alert, without its texts.
+const ALERT_BYTES: usize = 2 << 10;
+
+pub struct Timeline {
+    pub range: (Time, Time),
+    /// Only those that have values.
+    pub plots: Vec<Plot>,
+    /// By the id of the alert.
+    pub tracks: BTreeMap<Str, Track>,
+    /// The first messages, by [`crate::Receiver::label`].
+    pub messages: BTreeMap<String, Vec<Message>>,
+    /// An estimate of its memory.
+    pub(crate) bytes: usize,
+    /// The fields that the conditions refer to and that have had no number yet.
+    candidates: Vec<Plot>,
+}
+
+/// The values of a field that an alert node has judged.
+pub struct Plot {
+    node: usize,
+    pub field: Str,
+    pub thresholds: Vec<(Level, f64)>,
+    /// The values of all groups together.
+    pub all: Curve,
+    pub curves: Vec<(Tags, Curve)>,
+    /// Indexes into `curves`.
+    by_group: FxHashMap<Group, usize>,
+}
+
+/// The lowest and the highest value in each slot. In an empty slot, the lowest is the greater one.
+pub struct Curve(Vec<(f32, f32)>);
+
+/// The levels of one alert.
+pub struct Track {
+    pub tags: Tags,
+    /// The highest level in each slot.
+    pub levels: Vec<Level>,
+    /// How often it has left OK.
+    pub fired: u64,
+    pub time_on: Duration,
+    /// The current level, which is recorded up to this time.
+    current: (Level, Time),
+}
+
+pub struct Message {
+    pub at: Time,
+    pub level: Level,
+    pub text: String,
+}
+
+impl Timeline {
+    pub fn new(plan: &Plan, range: (Time, Time)) -> Self {
+        let mut candidates: Vec<Plot> = Vec::new();
+        for path in plan.alert_paths() {
+            let node = path.alert.id;
+            let conditions = &path.options.conditions;
+            for field in conditions.iter().flat_map(|(_, condition)| condition.references()) {
+                if candidates.iter().any(|plot| plot.node == node && plot.field == *field) {
+                    continue;
+                }
+                let thresholds = conditions.iter().flat_map(|(level, condition)| {
+                    condition.thresholds(field).into_iter().map(|number| (*level, number))
+                });
+                candidates.push(Plot {
+                    node,
+                    field: field.clone(),
+                    thresholds: thresholds.collect(),
+                    all: Curve(Vec::new()),
+                    curves: Vec::new(),
+                    by_group: FxHashMap::default(),
+                });
+            }
+        }
+        let (tracks, messages) = (BTreeMap::new(), BTreeMap::new());
+        Self { range, plots: Vec::new(), tracks, messages, bytes: 0, candidates }
+    }
+
+    pub(crate) fn add_values(&mut self, node: usize, group: &Group, time: Time, fields: &Fields) {
+        let value_for = |plot: &Plot| {
+            let value = fields.get(&plot.field).filter(|_| plot.node == node)?.as_float()?;
+            Some(value as f32).filter(|value| value.is_finite())
+        };
+        let numeric = self.candidates.extract_if(.., |plot| value_for(plot).is_some());
+        self.plots.extend(numeric.take(MAX_PLOTS - self.plots.len()));
+        let slot = slot_of(self.range, time);
+        for plot in &mut self.plots {
+            let Some(value) = value_for(plot) else { continue };
+            plot.all.add(slot, value);
+            if plot.curves.len() < MAX_CURVES && !plot.by_group.contains_key(group) {
+                plot.by_group.insert(group.clone(), plot.curves.len());
+                plot.curves.push((group.tags().clone(), Curve(Vec::new())));
+                self.bytes += SLOTS * size_of::<(f32, f32)>();
+            }
+            if let Some(index) = plot.by_group.get(group) {
+                plot.curves[*index].1.add(slot, value);
+            }
+        }
+    }
+
+    pub(crate) fn add_event(&mut self, at: Time, body: &Body) {
+        let track = self.tracks.entry(body.id.clone()).or_insert_with(|| {
+            self.bytes += ALERT_BYTES + body.id.len() + body.message.len();
+            Track::new(body.data.tags.clone())
+        });
+        track.change(self.range, at, body.level);
+    }
+
+    pub(crate) fn add_message(&mut self, receiver: String, at: Time, body: &Body) {
+        let messages = self.messages.entry(receiver).or_default();
+        if messages.len() < MAX_MESSAGES {
+            let text = body.message.chars().take(MAX_MESSAGE_LENGTH).collect();
+            messages.push(Message { at, level: body.level, text });
+        }
+    }
+
+    /// Extends the alerts that are still on to the end of the range.
+    pub(crate) fn finish(mut self) -> Self {
+        for track in self.tracks.values_mut() {
+            track.change(self.range, self.range.1, Level::Ok);
+        }
+        self.plots.sort_by_key(|plot| plot.node);
+        self
+    }
+}
+
+impl Curve {
+    /// Each slot that has values, with the lowest and the highest of them.
+    pub fn slots(&self) -> impl Iterator<Item = (usize, f64, f64)> {
+        let filled = self.0.iter().enumerate().filter(|(_, (low, high))| low <= high);
+        filled.map(|(slot, (low, high))| (slot, f64::from(*low), f64::from(*high)))
+    }
+
+    fn add(&mut self, slot: usize, value: f32) {
+        self.0.resize(SLOTS, (f32::MAX, f32::MIN));
+        let (low, high) = self.0[slot];
+        self.0[slot] = (low.min(value), high.max(value));
+    }
+}
+
+impl Track {
+    fn new(tags: Tags) -> Self {
+        let levels = vec![Level::Ok; SLOTS];
+        Self { tags, levels, fired: 0, time_on: Duration(0), current: (Level::Ok, Time(0)) }
+    }
+
+    fn change(&mut self, range: (Time, Time), at: Time, level: Level) {
+        let (before, since) = self.current;
+        // Points that were held back are judged after the end of the range.
+        let at = at.max(since);
+        if before == Level::Ok {
+            self.fired += u64::from(level != Level::Ok);
+        } else {
+            self.time_on.0 += at.since(since).0;
+            for highest in &mut self.levels[slot_of(range, since)..=slot_of(range, at)] {
+                *highest = before.max(*highest);
+            }
+        }
+        self.current = (level, at);
+    }
+}
+
+/// A time outside the range belongs to the nearest slot.
+fn slot_of((from, to): (Time, Time), time: Time) -> usize {
+    let width = (to.since(from).0 / SLOTS as i64).max(1);
+    (time.since(from).0 / width).clamp(0, SLOTS as i64 - 1) as usize
+}
