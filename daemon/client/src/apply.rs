@@ -39,7 +39,8 @@ pub struct Applied {
 /// What it takes to run the changed tasks on past data, as they are and as they will be.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Comparison {
-    /// Each task that will run differently, before and after. `None` if it is absent or disabled.
+    /// Each task that will run differently or have other handlers, before and after.
+    /// `None` if it is absent or disabled.
     pub tasks: BTreeMap<String, [Option<Rule>; 2]>,
     /// All topic handlers as they will be, with their secrets hidden.
     pub handlers: Vec<HandlerSpec>,

@@ -18,6 +18,7 @@ use tokio::task::block_in_place;
 use self::handlers::HandlerPlan;
 use super::load::files::{self, Parse};
 use crate::access::auth::host::HostRight;
+use crate::system::audit;
 use crate::tasks::apply::report::{Files, Report};
 use crate::tasks::apply::scope::Scope;
 use crate::tasks::{TaskError, TaskResult, Tasks};
@@ -52,11 +53,17 @@ pub(crate) async fn apply(
     }
     applied.notes.extend(block_in_place(|| unmatched::notes(tasks, &task_plan, &handler_plan)));
     applied.comparison = request.compare.then(|| Comparison {
-        tasks: task_plan.changed_rules(),
+        tasks: block_in_place(|| task_plan.affected_rules(&handler_plan.affected_topics())),
         handlers: handler_plan.public_handlers(),
     });
     if dry_run {
         drop(task_plan);
+        // The differences show the current definitions.
+        let shown: Vec<&str> = applied.changes.iter().map(|change| &*change.name).collect();
+        audit::record(
+            "dry-run",
+            if shown.is_empty() { "no change".to_owned() } else { shown.join(", ") },
+        );
     } else {
         // Every task finds its handlers: they come before it, and go after it.
         handler_plan.put(&tasks.runner).await.map_err(interrupted)?;

@@ -142,6 +142,28 @@ fn thresholds_are_compared_through_the_member() {
         let has_all = expected.iter().all(|text| said.out.contains(text));
         assert!(said.code == Some(0) && has_all, "{words:?}\n{}{}", said.out, said.err);
     }
+    // Only a handler changes, in a topic that the alerts reach through another one.
+    write("handlers/on.yaml", "{id: forward, topic: t, kind: publish, options: {topics: [u]}}");
+    write("tasks/batch.tick", &format!("{query}{alert}.category('host')"));
+    assert_eq!(member.cli(&["apply", &rules]).code, Some(0));
+    write("handlers/pager.yaml", "{id: pager, topic: u, kind: slack}");
+    let said = member.cli(&["apply", "-dry-run", "-since", "1h", &rules]).out;
+    for expected in ["| cpu | 4 → 4 |", "u/pager 0 → 4 |  |", "u/pager 0 → 2 | It ran alone"]
+    {
+        assert!(said.contains(expected) && !said.contains("| mem |"), "{expected}\n{said}");
+    }
+    // InfluxDB leaves out series by their tags, but a condition on a field is left to the task.
+    influxd.write("telegraf", &format!("cpu,host=a state=\"up\" {}000000000", now - 60));
+    for (filter, expected) in [
+        (r#""host" == 'b' OR "host" == 'it\'s'"#, ": 4 points"),
+        (r#""host" == 'a' AND isPresent("state") AND "state" == 'up'"#, ": 5 points"),
+        (r#""host" != 'a'"#, ": 9 points"),
+    ] {
+        let rule =
+            write("filter.tick", &format!("stream|from('cpu').where(lambda: {filter})|log()"));
+        let said = member.cli(&["test", &rule, "-since", "1h"]);
+        assert!(said.out.contains(expected), "{filter}\n{}{}", said.out, said.err);
+    }
     for statement in ["DROP+DATABASE+telegraf", "SHOW+USERS", "SHOW+TAG+KEYS+%3BDROP+DATABASE+a"] {
         let error = member.json(&format!("/influxdb/query?q={statement}")).expect_err(statement);
         assert!(error.contains("invalid query"), "{error}");

@@ -2,13 +2,14 @@
 //!
 //! Any option may be a secret, and the output ends up in the logs of CI systems. So no value of an option is shown.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::{HandlerSpec, REDACTED};
 use client::folder::{describe_error, hide_options};
 use member::{Command, Member};
 use notify::Handler;
+use receiver::Action;
 use rpc::{SpecKey, SpecState};
 use serde_json::Value as Json;
 
@@ -79,6 +80,20 @@ impl HandlerPlan {
         Ok(plan)
     }
 
+    /// The topics whose handlers change, and those that pass their events on to one of them.
+    pub(super) fn affected_topics(&self) -> BTreeSet<&str> {
+        let mut open: Vec<&str> = self.puts.iter().map(|spec| &*spec.topic).collect();
+        open.extend(self.deletions.iter().map(|(topic, _)| &**topic));
+        let mut affected = BTreeSet::new();
+        while let Some(topic) = open.pop() {
+            if affected.insert(topic) {
+                let feeding = self.unchanged.iter().filter(|spec| passes_on_to(spec, topic));
+                open.extend(feeding.map(|spec| &*spec.topic));
+            }
+        }
+        affected
+    }
+
     /// All handlers as they will be, with their secrets hidden.
     pub(super) fn public_handlers(&self) -> Vec<HandlerSpec> {
         let public = |spec: &Arc<HandlerSpec>| HandlerSpec {
@@ -103,6 +118,15 @@ impl HandlerPlan {
             runner.member.command(delete).await.map_err(failed)?;
         }
         Ok(())
+    }
+}
+
+fn passes_on_to(spec: &HandlerSpec, topic: &str) -> bool {
+    let action = || Action::parse(&spec.kind, &spec.options);
+    match &*spec.kind {
+        "publish" => action().is_ok_and(|action| action.options.texts("topics").contains(&topic)),
+        "aggregate" => action().is_ok_and(|action| action.options.text("topic") == topic),
+        _ => false,
     }
 }
 

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client::apply::Rule;
+use engine::Plan;
 use rpc::SpecKey;
 
 use super::render;
@@ -107,8 +108,11 @@ impl TaskPlan<'_> {
         self.edits.iter().filter_map(task).collect()
     }
 
-    /// The tasks that will run differently, before and after.
-    pub(crate) fn changed_rules(&self) -> BTreeMap<String, [Option<Rule>; 2]> {
+    /// The tasks that will run differently, or send to one of these `topics`, before and after.
+    pub(crate) fn affected_rules(
+        &self,
+        topics: &BTreeSet<&str>,
+    ) -> BTreeMap<String, [Option<Rule>; 2]> {
         let rule = |task: &TaskDefinition| {
             (task.status == TaskStatus::Enabled).then(|| Rule {
                 script: task.script.clone(),
@@ -125,7 +129,19 @@ impl TaskPlan<'_> {
             let before = self.tasks.task(id).and_then(|(task, _)| rule(&task));
             (before != after).then(|| (id.clone(), [before, after]))
         };
-        self.edits.iter().filter_map(versions).collect()
+        let sends_there = |task: &TaskDefinition| {
+            // A `Rule` lacks the prefix that a namespace puts before its topics.
+            let is_candidate = !topics.is_empty()
+                && task.status == TaskStatus::Enabled
+                && task.prefix().is_empty();
+            let has_topic = |plan: Plan| plan.topics().any(|topic| topics.contains(&**topic));
+            is_candidate && self.tasks.runner.plan(task).is_ok_and(has_topic)
+        };
+        let senders = self.tasks.tasks().into_iter().filter(|(task, _)| sends_there(task));
+        let mut rules: BTreeMap<_, _> =
+            senders.map(|(task, _)| (task.id.clone(), [rule(&task), rule(&task)])).collect();
+        rules.extend(self.edits.iter().filter_map(versions));
+        rules
     }
 
     /// The tasks that are neither changed nor deleted.
@@ -144,8 +160,7 @@ impl TaskPlan<'_> {
         if self.edits.is_empty() {
             return Ok(());
         }
-        self.tasks.share(self.edits.iter().map(Edit::encode).collect()).await?;
-        self.tasks.apply_and_start(self.edits).await
+        self.tasks.commit_and_start(self.edits).await
     }
 
     fn plan_template(
