@@ -32,7 +32,7 @@ impl Details {
 
     /// Details from plain text, which is escaped for HTML.
     pub fn of_plain(text: &str) -> Self {
-        Self::Text(escaped(text).into())
+        Self::Text(escaped(&escape_html(text)).into())
     }
 
     pub(crate) fn text(&self, body: &Body) -> Str {
@@ -85,6 +85,11 @@ fn default_json(body: &Body, server: &ServerInfo) -> String {
     member(&mut out, ",\"Message\":", &body.message);
     out.push_str("}\n");
     out
+}
+
+/// Escapes a text for use between the tags of HTML.
+pub fn escape_html(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
 /// Escapes [`default_json`] as `html/template` does between tags. `< > &` and control characters

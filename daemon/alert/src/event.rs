@@ -258,6 +258,17 @@ impl Body {
         self.details.text(self)
     }
 
+    /// True if no one's template has made the message, so nothing in it is meant as markup: it is
+    /// the default, which errors of templates may follow, a forced end, or no alert of a task.
+    pub fn has_plain_message(&self) -> bool {
+        let rest = self.message.strip_prefix(&*self.id).unwrap_or_default();
+        let errors =
+            rest.strip_prefix(" is ").and_then(|rest| rest.strip_prefix(self.level.name()));
+        errors.is_some_and(|errors| errors.is_empty() || errors.starts_with(" (template: "))
+            || rest.starts_with(HAS_ENDED)
+            || matches!(&self.source, Source::Other(name) if !name.is_empty())
+    }
+
     /// The part of the event that a topic shows and stores. The details are truncated because
     /// rendering can make them many times larger than their data.
     pub fn state(&self) -> EventState {

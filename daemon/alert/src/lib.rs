@@ -32,7 +32,7 @@ mod tests;
 
 pub use annotations::{Annotations, MAX_ANNOTATIONS};
 pub use data::{AlertData, template_tags, template_value};
-pub use details::{Details, ServerInfo};
+pub use details::{Details, ServerInfo, escape_html};
 pub use event::{
     Body, Data, Event, EventOrigin, Forced, HAS_ENDED, Inhibit, MAX_EVENT_BYTES, MAX_HOPS,
     MEMORY_FACTOR, head, text_of,

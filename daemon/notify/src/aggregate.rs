@@ -94,7 +94,11 @@ impl Aggregate {
             if window.count > 0 {
                 window.details.push('\n');
             }
-            window.details.push_str(&body.message);
+            if body.has_plain_message() {
+                window.details.push_str(&alert::escape_html(&body.message));
+            } else {
+                window.details.push_str(&body.message);
+            }
             window.rows.extend(rows.iter().cloned());
         } else {
             self.omitted += 1;

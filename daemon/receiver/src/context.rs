@@ -43,6 +43,17 @@ impl<'a> Context<'a> {
         Cow::Borrowed(&*body.message)
     }
 
+    /// The message for a receiver that reads markup. Only a template of the user can have any: with
+    /// `notify` that of the handler, and otherwise that of the script.
+    pub(crate) fn marked_up_message(&self, escape: fn(&str) -> String) -> String {
+        let body = self.body();
+        let is_plain = match &self.event.group {
+            Some(group) => !group.has_own_message,
+            None => body.has_plain_message(),
+        };
+        if is_plain { escape(&body.message) } else { body.message.to_string() }
+    }
+
     pub(crate) fn text(&self, name: &str) -> &'a str {
         match self.options.text(name) {
             "" => self.section.text(name),

@@ -1,6 +1,6 @@
 //! What a message of a handler with `notify` shows to people. Each receiver writes it in its own markup.
 
-use alert::{AlertGroup, Body, GroupedAlert, Level};
+use alert::{AlertGroup, Body, GroupedAlert, Level, escape_html};
 use model::{Duration, Tags, Time};
 
 use crate::{Context, fit};
@@ -54,10 +54,7 @@ impl Markup {
     };
 
     pub(crate) const MARKDOWN: Self = Self {
-        escape: |text| {
-            let escape = |c| "\\`*_~[]()<>|@".contains(c).then_some('\\').into_iter().chain([c]);
-            text.chars().flat_map(escape).collect()
-        },
+        escape: escape_markdown,
         bold: |text| format!("**{text}**"),
         link: |text, url| format!("[{text}]({url})"),
         bullet: "- ",
@@ -127,8 +124,14 @@ impl Layout {
     }
 }
 
-pub(crate) fn escape_html(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+/// Puts a backslash before each of the `special` characters.
+pub(crate) fn backslash(text: &str, special: &str) -> String {
+    let escape = |c| special.contains(c).then_some('\\').into_iter().chain([c]);
+    text.chars().flat_map(escape).collect()
+}
+
+pub(crate) fn escape_markdown(text: &str) -> String {
+    backslash(text, "\\`*_~[]()<>|@")
 }
 
 fn title(body: &Body, group: &AlertGroup) -> String {

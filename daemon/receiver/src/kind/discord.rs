@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::layout::escape_markdown;
 use crate::parameter::{template, text};
 use crate::sample::{Sets, empty, sample};
 use crate::{
@@ -61,12 +62,12 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let mut embed = json!({
         "color": color,
         "title": fit(&c.rendered("embed-title")?, 256),
-        "description": fit(&c.body().message, 4096),
+        "description": fit(&c.marked_up_message(escape_markdown), 4096),
         "timestamp": time,
     });
     if let Some(layout) = Layout::of(c) {
         if c.text("embed-title").is_empty() {
-            embed["title"] = fit(&layout.title, 256).into();
+            embed["title"] = fit(&escape_markdown(&layout.title), 256).into();
         }
         embed["description"] = layout.body(&Markup::MARKDOWN, 4096).into();
     }

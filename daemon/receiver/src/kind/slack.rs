@@ -1,8 +1,8 @@
 //! `slack`: a message in a Slack channel, sent by incoming webhook.
 
+use alert::escape_html;
 use serde_json::{Value, json};
 
-use crate::layout::escape_html;
 use crate::parameter::{option, template, text};
 use crate::sample::{Sets, empty, sample};
 use crate::{
@@ -64,12 +64,12 @@ const MRKDWN: Markup = Markup {
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     // api.slack.com/changelog/2018-04-truncating-really-long-messages
-    let message = fit(&c.body().message, 40_000);
+    let message = fit(&c.marked_up_message(escape_html), 40_000).into_owned();
     let color = c.by_level(["good", "good", "warning", "danger"]);
     let mut attachment =
         json!({"fallback": &message, "color": color, "text": &message, "mrkdwn_in": ["text"]});
     if let Some(layout) = Layout::of(c) {
-        attachment["fallback"] = escape_html(&message).into();
+        attachment["fallback"] = escape_html(&fit(&c.body().message, 40_000)).into();
         attachment["title"] = escape_html(&layout.title).into();
         attachment["text"] = layout.body(&MRKDWN, 7_000).into();
     }

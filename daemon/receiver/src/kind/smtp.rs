@@ -1,10 +1,11 @@
 //! `smtp` (`.email()` in scripts): an email with the message as its subject and the details as its
 //! HTML body.
 
+use alert::escape_html;
 use template::{Mode, Template};
 use tick::{ArgType, Signature};
 
-use crate::layout::{Link, escape_html};
+use crate::layout::Link;
 use crate::parameter::{option, templates, texts};
 use crate::sample::{Sets, sample};
 use crate::{

@@ -3,6 +3,7 @@
 
 use serde_json::{Value, json};
 
+use crate::layout::escape_markdown;
 use crate::parameter::text;
 use crate::sample::{Sets, empty, sample};
 use crate::{
@@ -41,12 +42,12 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let (title, text) = match Layout::of(c) {
         // Teams joins lines that no empty one separates.
         Some(layout) => (
-            layout.title.clone(),
+            escape_markdown(&layout.title),
             layout.body(&Markup { line_break: "\n\n", ..Markup::MARKDOWN }, TEXT),
         ),
         None => (
-            format!("{}: [{}]", c.body().level, fit(&c.body().id, 500)),
-            fit(&c.body().message, TEXT).into_owned(),
+            format!("{}: [{}]", c.body().level, escape_markdown(&fit(&c.body().id, 500))),
+            fit(&c.marked_up_message(escape_markdown), TEXT).into_owned(),
         ),
     };
     // The hosts of Workflows differ by cloud, and keep changing.
@@ -68,7 +69,7 @@ fn check(body: &str) -> Option<Rejection> {
 
 fn message_card(c: &Context<'_>, title: &str, text: &str) -> Value {
     let color = c.by_level(["34CC25", "34CC25", "FFA533", "CC4A31"]);
-    let summary = format!("{title} - {}", c.body().message);
+    let summary = format!("{title} - {}", c.marked_up_message(escape_markdown));
     json!({
         "@type": "MessageCard",
         "@context": "http://schema.org/extensions",

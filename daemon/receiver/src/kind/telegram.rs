@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use crate::layout::backslash;
 use crate::parameter::{flag, int, template, text};
 use crate::sample::{Sets, empty, sample};
 use crate::{
@@ -67,13 +68,28 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
             body["parse_mode"] = "HTML".into();
         }
         ("", None) => return Ok(plain.into()),
-        ("Markdown" | "MarkdownV2" | "HTML", _) => body["parse_mode"] = mode.into(),
-        _ => return Err(format!("parseMode {mode} is not valid, please use 'Markdown' or 'HTML'")),
+        _ => {
+            let escape = escape_for(mode)?;
+            let text = c.marked_up_message(escape);
+            let text = if text.trim().is_empty() { escape(&message) } else { text };
+            body["text"] = fit(&text, 4096).into();
+            body["parse_mode"] = mode.into();
+        }
     }
     // A name such as `web_1` is invalid Markdown. Fall back to plain text rather than lose the
     // alert.
     let instead = Some(("can't parse entities", Box::new(plain)));
     Ok(Http { refusal, instead, ..Http::json("Telegram", &url, &body) }.into())
+}
+
+/// core.telegram.org/bots/api#formatting-options
+fn escape_for(mode: &str) -> Result<fn(&str) -> String, String> {
+    match mode {
+        "Markdown" => Ok(|text| backslash(text, "_*`[")),
+        "MarkdownV2" => Ok(|text| backslash(text, "\\_*[]()~`>#+-=|{}.!")),
+        "HTML" => Ok(alert::escape_html),
+        _ => Err(format!("parseMode {mode} is not valid, please use 'Markdown' or 'HTML'")),
+    }
 }
 
 fn refusal(service: &str, status: u16, body: &str) -> String {

@@ -1,0 +1,96 @@
+//! Text from points is never markup in a default message or title.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use alert::{AlertGroup, Body, Details, Event, GroupedAlert, HAS_ENDED, Source, sample};
+use serde_json::{Value, json};
+
+use super::sent_event;
+use crate::KINDS;
+
+/// A mention for Slack, a tag for HTML and a link for Markdown.
+const TAG: &str = "<!here>[a](b)";
+
+const IN_HTML: &str = "&lt;!here&gt;[a](b)";
+const IN_MARKDOWN: &str = r"\<!here\>\[a\]\(b\)";
+
+/// Each receiver that reads markup: its kind, its options, and how it must get [`TAG`].
+const WITH_MARKUP: [(&str, &str, &str); 9] = [
+    ("discord", "{}", IN_MARKDOWN),
+    ("hipchat", "{}", IN_HTML),
+    ("slack", "{}", IN_HTML),
+    ("smtp", "{}", IN_HTML),
+    ("teams", "{}", IN_MARKDOWN),
+    ("teams", r#"{"channel-url": "http://r/workflows/1"}"#, IN_MARKDOWN),
+    ("telegram", r#"{"parse-mode": "HTML"}"#, IN_HTML),
+    ("telegram", r#"{"parse-mode": "Markdown"}"#, r"<!here>\[a](b)"),
+    ("telegram", r#"{"parse-mode": "MarkdownV2"}"#, r"<\!here\>\[a\]\(b\)"),
+];
+
+/// The kinds that pass the message on as data or as plain text.
+const WITHOUT_MARKUP: &str = "aggregate alerta alertmanager bigpanda exec kafka log mqtt opsgenie \
+    opsgenie2 pagerduty pagerduty2 post publish pushover sensu servicenow snmptrap talk tcp \
+    victorops zenoss";
+
+fn event(message: &str) -> Event {
+    let details = Details::of_plain(message);
+    let mut body = Body { id: TAG.into(), message: message.into(), details, ..sample::body() };
+    body.data.tags = [("host".into(), TAG.into())].into_iter().collect();
+    Event::new("t".into(), Arc::new(body))
+}
+
+/// The same for a handler with `notify`.
+fn notification(message: &str, is_grouped: bool) -> Event {
+    let event = Arc::new(event(message));
+    let key = is_grouped.then(|| event.body.data.tags.clone());
+    let whole = Event::clone(&event);
+    let alert = GroupedAlert { event, was_missed: false, has_left: false, acknowledged_by: None };
+    let group = AlertGroup { key, alerts: vec![alert], ..AlertGroup::default() };
+    Event { group: Some(Arc::new(group)), ..whole }
+}
+
+/// The body of the first request, without the escapes of JSON, or the body of the mail.
+fn markup(kind: &str, options: &str, event: Event) -> String {
+    let url = "http://r/";
+    let section =
+        json!({"enabled": true, "default": true, "url": url, "channel-url": url, "to": ["a@b"]});
+    let request = sent_event(kind, serde_json::from_str(options).expect("JSON"), &section, event);
+    match request.lines().find_map(|line| serde_json::from_str::<Value>(line).ok()) {
+        Some(body) => body.to_string().replace(r"\\", r"\"),
+        None => request.lines().skip(3).collect(),
+    }
+}
+
+#[test]
+fn every_receiver_with_markup_gets_a_tag_escaped() {
+    let listed = WITH_MARKUP.iter().map(|(kind, ..)| *kind).chain(WITHOUT_MARKUP.split(' '));
+    let all: BTreeSet<_> = KINDS.iter().map(|kind| kind.name).collect();
+    assert_eq!(all, listed.collect(), "add each kind to one of the two lists");
+
+    let mut problem = event(&format!("the points of {TAG} are stale"));
+    Arc::make_mut(&mut problem.body).source = Source::Other("problems".into());
+    for event in [
+        event(&format!("{TAG} is CRITICAL")),
+        event(&format!("{TAG} is CRITICAL (template: message:1: wrong type)")),
+        event(&format!("{TAG}{HAS_ENDED}its task was deleted")),
+        problem,
+        notification(&format!("{TAG} is hot"), false),
+        notification(&format!("{TAG} is hot"), true),
+    ] {
+        for (kind, options, escaped) in WITH_MARKUP {
+            let sent = markup(kind, options, event.clone());
+            assert!(sent.contains(escaped) && !sent.contains(TAG), "{kind} {options}: {sent}");
+        }
+    }
+}
+
+#[test]
+fn the_message_of_a_script_keeps_its_markup() {
+    let own = "<!channel> *see* [this](http://wiki)";
+    // The body of a mail is the details.
+    for (kind, options, _) in WITH_MARKUP.into_iter().filter(|(kind, ..)| *kind != "smtp") {
+        let sent = markup(kind, options, event(&format!("{TAG} is CRITICAL {own}")));
+        assert!(sent.contains(own), "{kind} {options}: {sent}");
+    }
+}
