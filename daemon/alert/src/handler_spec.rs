@@ -132,7 +132,7 @@ impl HandlerSpec {
         options
     }
 
-    /// Hides the secrets in an error message, also where it quotes them with escapes.
+    /// Hides the secrets in an error message, also where they have escapes or another case.
     pub fn redact(&self, text: &str) -> String {
         let mut secrets = self.secrets();
         // One secret may contain another.
@@ -140,10 +140,21 @@ impl HandlerSpec {
         // Marked first: a secret that occurs in the replacement would multiply the text in each pass.
         let marked = secrets.into_iter().fold(text.to_owned(), |text, secret| {
             let quoted = format!("{secret:?}");
-            text.replace(&quoted, secret).replace(secret, "\0")
+            [&quoted, secret].into_iter().fold(text, |text, form| mark(&text, form))
         });
         marked.replace('\0', REDACTED)
     }
+}
+
+/// Replaces each occurrence of a secret, in any case, with a null character.
+fn mark(text: &str, secret: &str) -> String {
+    let mut marked = String::new();
+    let mut end = 0;
+    for (start, _) in text.to_ascii_lowercase().match_indices(&secret.to_ascii_lowercase()) {
+        marked.extend([&text[end..start], "\0"]);
+        end = start + secret.len();
+    }
+    marked + &text[end..]
 }
 
 fn hide(value: &mut Value, secrets: &[&str]) {

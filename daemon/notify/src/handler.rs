@@ -47,12 +47,17 @@ pub enum HandlerError {
     /// It would publish to the topic that it listens to.
     #[error("handler {handler:?} would publish events of topic {topic:?} to the same topic")]
     Cycle { handler: String, topic: String },
+    #[error("publish and aggregate cannot use secrets: topics and their events are listed openly")]
+    OpenSecret,
 }
 
 impl Handler {
     /// Validates kind and options and compiles the match. [`HandlerSpec::validate`] checks the ids.
     pub fn compile(spec: Arc<HandlerSpec>) -> Result<Self, HandlerError> {
         let action = Action::parse(&spec.kind, &spec.options)?;
+        if action.is_internal() && spec.has_secrets() {
+            return Err(HandlerError::OpenSecret);
+        }
         if action.targets().contains(&spec.topic.as_str()) {
             let handler = spec.id.clone();
             let topic = spec.topic.clone();

@@ -12,7 +12,8 @@ use super::AppState;
 use super::response::{ApiError, ApiResult, ok};
 use crate::access::auth::permissions::Caller;
 use crate::app::App;
-use crate::system::clock;
+use crate::output::deliver::secrets::redact;
+use crate::system::{audit, clock};
 
 /// The status is 200 even if the test fails, as for service tests.
 pub(super) async fn post(
@@ -42,6 +43,7 @@ pub(crate) async fn send(
         )));
     }
     let text = format!("This is a test of the handler {name}, sent by {}.", caller.author());
+    audit::record("test", rpc::SpecKey::handler(&name.topic, &name.handler));
     if let Some(why) = attempt(app, &handler, Level::Critical, text).await {
         return Ok(Some(why));
     }
@@ -73,7 +75,7 @@ async fn attempt(app: &App, handler: &Handler, level: Level, text: String) -> Op
     match app.services.attempt(action.kind, &action.options, &Arc::new(event), privileged).await {
         Outcome::Delivered => None,
         Outcome::Failed { text, .. } | Outcome::Busy { text, .. } => {
-            Some(handler.spec().redact(&text))
+            Some(redact(handler.spec(), &text))
         }
     }
 }

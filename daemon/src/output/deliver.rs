@@ -100,7 +100,7 @@ impl RunningAttempt {
             Err(text) => permanent(text),
         };
         if let Outcome::Failed { text, .. } | Outcome::Busy { text, .. } = &mut outcome {
-            *text = self.handler.spec().redact(text);
+            *text = secrets::redact(self.handler.spec(), text);
         }
         self.report(&outcome);
         fault::point("attempted");

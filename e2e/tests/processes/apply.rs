@@ -300,6 +300,7 @@ fn a_secret_reaches_its_receiver_and_is_shown_nowhere() {
     for (handler, value, code, expected) in [
         (&*post, "", 3, "handlers/pager.yaml: option url: the secret KEY is missing"),
         ("kind: log, options: {path: 'a${KEY}'}", "sesame", 3, "The details are hidden"),
+        ("kind: publish, options: {topics: ['${KEY}']}", "sesame", 3, "cannot use secrets"),
         ("kind: slack, options: {workspace: '${KEY}'}", "sesame", 0, "Created 4"),
         (&post, "sesame1", 0, "+option url: [REDACTED] from a secret\n"),
         (&post, "sesame1", 0, UNCHANGED),

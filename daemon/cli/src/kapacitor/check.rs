@@ -161,7 +161,9 @@ impl Checker {
         let handler = Handler::compile(spec.clone()).map_err(|error| {
             let key = match error {
                 HandlerError::Kind(KindError::Unknown(_)) => "kind",
-                HandlerError::Kind(_) | HandlerError::Cycle { .. } => "options",
+                HandlerError::Kind(_) | HandlerError::Cycle { .. } | HandlerError::OpenSecret => {
+                    "options"
+                }
                 HandlerError::Match(_) => "match",
                 HandlerError::Policy(_) => "notify",
             };

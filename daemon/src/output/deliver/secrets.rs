@@ -3,10 +3,10 @@
 //! Servers quote requests in many ways: in part, escaped, or in another case. Replacing exact copies
 //! would miss those, so a text that shares a piece with a secret is withheld as a whole.
 
-use alert::REDACTED;
+use alert::{HandlerSpec, REDACTED};
 use receiver::{HandlerKind, Options, origin};
-use reqwest::Request;
 use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
+use reqwest::{Request, Url};
 use serde_json::Value;
 
 /// Shorter secrets would match ordinary text.
@@ -89,6 +89,17 @@ impl Secrets {
     }
 }
 
+/// Hides the secrets of a handler in the error of a delivery. Such an error names the host in the
+/// form that was looked up, so the host of an address with a secret is hidden, too.
+pub(crate) fn redact(spec: &HandlerSpec, error: &str) -> String {
+    let host = |address: &str| Some(Url::parse(address).ok()?.host_str()?.to_owned());
+    let hosts = spec.secrets.iter().filter_map(|secret| {
+        host(secret).or_else(|| host(&format!("http://{secret}")).filter(|host| host.contains('.')))
+    });
+    let secrets = hosts.chain(spec.secrets.iter().cloned()).collect();
+    HandlerSpec { secrets, ..HandlerSpec::default() }.redact(error)
+}
+
 /// The parts of a secret that must not be shown.
 fn pieces(secret: &str) -> impl Iterator<Item = &str> {
     let words = secret.split(|c: char| !c.is_ascii_alphanumeric());
@@ -106,6 +117,20 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_secret_is_hidden_in_the_form_that_an_error_gives_it() {
+        for (secret, quoted) in [
+            ("SeSame", "sesame"),
+            ("Se\"same", r#""Se\"same""#),
+            ("https://SeSame.example.com/hook", "sesame.example.com"),
+            ("https://Bücher.example/", "xn--bcher-kva.example"),
+            ("SeSame.example.com:7777", "sesame.example.com"),
+        ] {
+            let spec = HandlerSpec { secrets: vec![secret.into()], ..HandlerSpec::default() };
+            assert_eq!(redact(&spec, &format!("É to {quoted}: down")), "É to [REDACTED]: down");
+        }
+    }
 
     #[test]
     fn a_response_that_quotes_a_secret_in_any_form_is_withheld() {
