@@ -174,9 +174,9 @@ pub struct DefinitionChange {
     pub script: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<String>,
-    /// Replaces all variables.
-    #[serde(skip_serializing_if = "Vars::is_empty")]
-    pub vars: Vars,
+    /// Replaces all variables. Each is a plain value or a [`Var`].
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub vars: BTreeMap<String, Json>,
 }
 
 impl Client {

@@ -1,8 +1,11 @@
 //! `kapacitor define`, `define-template` and `define-topic-handler`: create a definition, or update it if it exists.
 
+use std::collections::BTreeMap;
+
 use client::HandlerSpec;
-use client::task::{DbRp, DefinitionChange, Task, Template, Vars};
+use client::task::{DbRp, DefinitionChange, Task, Template};
 use serde::Deserialize;
+use serde_json::Value as Json;
 
 use super::{compile, dbrp, excerpt};
 use crate::command::{Call, Command, CommandResult, Failure, Output};
@@ -18,7 +21,7 @@ pub(crate) const TASK: Command = Command {
         TYPE,
         Flag::value("dbrp", "DB.RP", "database and retention policy to read; may be repeated"),
         Flag::value("template", "ID", "template to create the task from"),
-        Flag::value("vars", "FILE", "JSON file with variables"),
+        Flag::value("vars", "FILE", "YAML or JSON file with variables, such as `hold: 30m`"),
         Flag::value("file", "FILE", "YAML or JSON file with template-id, dbrps and vars"),
         Flag::switch("no-reload", "do not restart the task if it is running"),
     ],
@@ -45,6 +48,9 @@ pub(crate) const HANDLER: Command = Command {
 const TICK: Flag = Flag::value("tick", "FILE", "the TICKscript");
 const TYPE: Flag = Flag::value("type", "TYPE", "stream or batch (default: taken from the script)");
 
+/// Plain or with types. The member knows the script, and so gives plain ones their types.
+type Vars = BTreeMap<String, Json>;
+
 /// The content of `-file`.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
@@ -60,17 +66,6 @@ struct TaskFile {
 enum FileDbRp {
     Parts(DbRp),
     Text(String),
-}
-
-/// The content of `-vars`: only variables, or a task file.
-#[derive(Deserialize)]
-#[serde(
-    untagged,
-    expecting = r#"expected variables such as {"crit": {"type": "float", "value": 95.0}}"#
-)]
-enum VarsFile {
-    Vars(Vars),
-    Task { vars: Vars },
 }
 
 async fn task(call: Call) -> CommandResult {
@@ -171,9 +166,14 @@ fn task_change(call: &Call, id: &str) -> Result<DefinitionChange, Failure> {
     Ok(change)
 }
 
+/// The file has only variables, or is a task file.
 fn read_vars(name: &str) -> Result<Vars, String> {
-    let (VarsFile::Vars(vars) | VarsFile::Task { vars }) = file::parse(name, &file::read(name)?)?;
-    Ok(vars)
+    let all: Vars = file::parse(name, &file::read(name)?)?;
+    let is_typed_var = |vars: &Json| vars["type"].is_string() && !vars["value"].is_null();
+    match all.get("vars").filter(|vars| !is_typed_var(vars)).and_then(Json::as_object) {
+        Some(vars) => Ok(vars.clone().into_iter().collect()),
+        None => Ok(all),
+    }
 }
 
 pub(super) fn dbrp_flags(call: &Call) -> Result<Vec<DbRp>, Failure> {

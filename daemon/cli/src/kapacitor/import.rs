@@ -275,6 +275,7 @@ impl Import {
         let id = Some(id);
         let script = Some(script);
         let status = Some("disabled".to_owned());
+        let vars = vars.into_iter().map(|(name, var)| (name, serde_json::json!(var))).collect();
         DefinitionChange { id, script, status, vars, dbrps, ..DefinitionChange::default() }
     }
 

@@ -400,13 +400,12 @@ fn delete_alerts_prints_those_that_have_ended() {
 /// Otherwise the task would silently use the defaults of its template.
 #[test]
 fn variables_without_a_type_are_not_ignored() {
-    let files = [("v.json", r#"{"k":5}"#)];
-    let outcome =
-        run_with(&FakeMember::start(member), "define new -template tm -vars @v.json", &files);
-    assert_eq!(outcome.code, 3);
-    let expect =
-        "v.json: expected variables such as {\"crit\": {\"type\": \"float\", \"value\": 95.0}}\n";
-    assert!(outcome.err.ends_with(expect), "{}", outcome.err);
+    let files = [("v.json", r#"{"k":5}"#), ("t.yaml", "template-id: tm\nvars: {k: 5}")];
+    for flag in ["-vars @v.json", "-vars @t.yaml", "-file @t.yaml"] {
+        let fake = FakeMember::start(member);
+        let outcome = run_with(&fake, &format!("define new -template tm {flag}"), &files);
+        assert!(fake.transcript().contains(r#""vars":{"k":5}"#), "{flag}: {}", outcome.err);
+    }
 }
 
 #[test]
