@@ -15,16 +15,31 @@ pub(crate) fn duration(text: &str) -> Result<Duration, Failure> {
 
 /// Parses a time from now such as `2h`, a time in RFC 3339, or a date and a time of day in `zone`.
 pub(crate) fn later(text: &str, zone: &TimeZone) -> Result<Time, Failure> {
-    let local = || {
-        let time = text.parse::<jiff::civil::DateTime>().ok()?.to_zoned(zone.clone()).ok()?;
-        i64::try_from(time.timestamp().as_nanosecond()).ok().map(Time)
-    };
-    let time =
-        duration(text).map(|it| now().plus(it)).ok().or_else(|| text.parse().ok()).or_else(local);
+    let time = duration(text).map(|delay| now().plus(delay)).ok().or_else(|| absolute(text, zone));
     let invalid = || {
         format!("invalid time {text:?}: expected 2h, '2026-01-31 22:00' or 2026-01-31T22:00:00Z")
     };
     time.ok_or_else(|| Failure::Usage(invalid()))
+}
+
+/// Like [`later`], but `2h` is before `now`, and a time of day alone is the last such time.
+pub(crate) fn earlier(text: &str, now: Time, zone: &TimeZone) -> Result<Time, Failure> {
+    let today = now.to_timestamp().to_zoned(zone.clone()).date();
+    let days = [Some(today), today.yesterday().ok()].into_iter().flatten();
+    let mut on_days = days.filter_map(|day| absolute(&format!("{day} {text:0>5}"), zone));
+    let time = duration(text).map(|age| now.minus(age)).ok().or_else(|| absolute(text, zone));
+    time.or_else(|| on_days.find(|time| *time <= now)).ok_or_else(|| {
+        Failure::Usage(format!(
+            "invalid time {text:?}: expected 2h, 22:00, '2026-01-31 22:00' or 2026-01-31T22:00:00Z"
+        ))
+    })
+}
+
+fn absolute(text: &str, zone: &TimeZone) -> Option<Time> {
+    text.parse().ok().or_else(|| {
+        let time = text.parse::<jiff::civil::DateTime>().ok()?.to_zoned(zone.clone()).ok()?;
+        i64::try_from(time.timestamp().as_nanosecond()).ok().map(Time)
+    })
 }
 
 pub(crate) fn now() -> Time {
@@ -45,6 +60,23 @@ pub(crate) fn reformat(text: &str, format: &str, zone: &TimeZone) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_earlier_time_is_an_age_a_time_of_day_or_a_date() {
+        let now = "2026-01-31T08:00:00Z".parse().expect("a time");
+        for (text, expected) in [
+            ("3h", Some("2026-01-31T05:00:00Z")),
+            ("3:10", Some("2026-01-31T01:10:00Z")),
+            ("23:00:05", Some("2026-01-30T21:00:05Z")),
+            ("2026-01-02 03:00", Some("2026-01-02T01:00:00Z")),
+            ("2026-01-02T03:00:00Z", Some("2026-01-02T03:00:00Z")),
+            ("3", None),
+            ("yesterday", None),
+        ] {
+            let time = earlier(text, now, &TimeZone::fixed(jiff::tz::offset(2))).ok();
+            assert_eq!(time.map(|time| time.to_string()).as_deref(), expected, "{text}");
+        }
+    }
 
     #[test]
     fn times_have_gos_layout() {

@@ -4,9 +4,12 @@
 //! 2. A [`copy`] of the task computes the values from that data. Its effects are discarded.
 //! 3. [`rule`] puts them beside the state of the running task, which alone decides the level.
 //! 4. [`ranking`] picks the series to show, and [`handlers`] follows their alerts further.
+//!
+//! For an earlier time, [`past`] puts a replay in the place of the running task.
 
 mod copy;
 mod handlers;
+mod past;
 mod points;
 mod queries;
 mod ranking;
@@ -20,7 +23,7 @@ use std::time::Duration;
 use client::explain::{Cause, Explanation, SeriesExplanation, Verdict};
 use engine::{ActiveAlert, AlertPath, GroupState, Plan, SeriesKey, Settings};
 use futures::future::join_all;
-use model::{Tags, nearest};
+use model::{Tags, Time, nearest};
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
@@ -28,12 +31,15 @@ use self::copy::TaskCopy;
 use self::rule::Story;
 use self::sample::Samples;
 use super::AppState;
+use super::history::parse_time;
 use super::request::Params;
 use super::response::{ApiError, ApiResult, ok};
 use crate::app::App;
 use crate::status::alerts::AlertSnapshot;
+use crate::system::{audit, clock};
 use crate::tasks::definition::{TaskDefinition, TaskKind, TaskStatus};
 use crate::tasks::findings::{Finding, FindingKind};
+use crate::tasks::inspect::InspectionRequest;
 use crate::tasks::series_state::{SeriesRequest, SeriesState};
 
 /// The least time that each of the two rounds of reading has: the latest data, and the past.
@@ -49,18 +55,21 @@ struct Inquiry<'a> {
     selected: Tags,
     /// How long to wait for the next point.
     wait: Duration,
+    /// Set if the request is about an earlier time.
+    at: Option<Time>,
 }
 
-/// `GET /explain?task=cpu-high&tag=host=db1&wait=20s`
+/// `GET /explain?task=cpu-high&tag=host=db1&wait=20s`, or with `at=3h`
 pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
     let names = params.pairs().map(|(name, _)| name).filter(|name| !["u", "p"].contains(name));
-    if let Some(error) = model::unknown_key(names, &["task", "tag", "wait"]) {
+    if let Some(error) = model::unknown_key(names, &["task", "tag", "wait", "at"]) {
         return Err(ApiError::bad(error));
     }
     let tags = params.pairs().filter(|(name, _)| *name == "tag").map(|(_, tag)| tag);
     let selected = parse_tags(tags)?;
     let wait = parse_wait(params.get("wait"))?;
-    Ok(ok(&explain(&app, params.get("task"), selected, wait).await?))
+    let at = parse_at(params.get("at"))?;
+    Ok(ok(&explain(&app, params.get("task"), selected, wait, at).await?))
 }
 
 pub(crate) fn parse_tags<'a>(terms: impl Iterator<Item = &'a str>) -> ApiResult<Tags> {
@@ -88,15 +97,30 @@ pub(crate) fn parse_wait(text: &str) -> ApiResult<Duration> {
     wait.filter(|wait| *wait <= MAX_WAIT).ok_or_else(invalid)
 }
 
+fn parse_at(text: &str) -> ApiResult<Option<Time>> {
+    let now = clock::now();
+    match parse_time(text, now) {
+        _ if text.is_empty() => Ok(None),
+        Some(at) if at <= now => Ok(Some(at)),
+        Some(at) => Err(ApiError::bad(format!("{at} is in the future: give an earlier time"))),
+        None => Err(ApiError::bad(format!(
+            "invalid time {text:?}: expected an age such as 3h, or 2026-01-31T03:00:00Z"
+        ))),
+    }
+}
+
 /// The result has points, conditions and handlers, so the caller needs the permission `api`.
 pub(crate) async fn explain(
     app: &App,
     id: &str,
     selected: Tags,
     wait: Duration,
+    at: Option<Time>,
 ) -> ApiResult<Explanation> {
     let (task, _) = app.tasks.task(id).ok_or_else(|| unknown_task(app, id))?;
-    if task.status == TaskStatus::Disabled {
+    // An explanation quotes the script.
+    audit::record_read([rpc::SpecKey::task(id)]);
+    if task.status == TaskStatus::Disabled && at.is_none() {
         let answer = format!("The task is disabled: run `kapacitor enable {id}`.");
         return Ok(only(id, Cause::Disabled.because(answer)));
     }
@@ -105,7 +129,7 @@ pub(crate) async fn explain(
         Err(error) => return Ok(not_running(id, &error.to_string())),
     };
     let settings = app.tasks.runner.settings(&task);
-    Box::pin(Inquiry { app, task, plan, settings, selected, wait }.run()).await
+    Box::pin(Inquiry { app, task, plan, settings, selected, wait, at }.run()).await
 }
 
 fn unknown_task(app: &App, id: &str) -> ApiError {
@@ -142,24 +166,37 @@ impl Inquiry<'_> {
             let answer = "The task cannot fire: its script has no alert() and no deadman().";
             return Ok(only(id, Cause::NoAlertNode.because(answer)));
         }
+        match self.at {
+            Some(at) => past::explain(&self, &paths, at).await,
+            None => self.present(&paths).await,
+        }
+    }
+
+    async fn present(&self, paths: &[AlertPath]) -> ApiResult<Explanation> {
+        let id = &self.task.id;
         let (samples, findings) = tokio::join!(self.samples(), self.findings());
         let mut samples = samples?;
         let state = self.app.tasks.series_state(self.state_request(&samples)).await?;
-        let with_copy = |state| Ok((state, block_in_place(|| TaskCopy::new(&self))?));
+        let with_copy = |state| Ok((state, block_in_place(|| TaskCopy::new(self))?));
         let (mut state, copy) = match state.and_then(with_copy) {
             Ok(both) => both,
             Err(why) => return Ok(not_running(id, &why)),
         };
         let alerts = AlertSnapshot::take(self.app).await?;
-        self.add_alerts_of_topics(&mut state, &alerts, &paths);
+        self.add_alerts_of_topics(&mut state, &alerts, paths);
         samples.add_groups(&state, &self.selected);
+        if samples.all.is_empty() && samples.awaited.is_some() {
+            samples.absence = self.closed_filter(paths).await.or(samples.absence);
+        }
 
         let (stories, mut notes) = block_in_place(|| {
             let mut stories = Vec::new();
             for sample in &samples.all {
                 let trace = copy.trace_latest(sample, &samples);
                 let reached = paths.iter().filter(|path| sample.reaches(path));
-                stories.extend(reached.map(|path| rule::tell(sample, path, &trace, &state)));
+                stories.extend(
+                    reached.map(|path| rule::tell(sample, path, &trace, &state, clock::now())),
+                );
             }
             ranking::choose(stories)
         });
@@ -190,9 +227,7 @@ impl Inquiry<'_> {
                 waits_for = None;
                 mistake
             }
-            (None, None) => samples.absence.clone().unwrap_or_else(|| {
-                words::no_data("these series lead to no alert node of the task")
-            }),
+            (None, None) => samples.absence.clone().unwrap_or_else(words::no_alert_node),
         };
         notes.extend(samples.notes.iter().cloned());
         notes.extend(findings.iter().map(|finding| words::sentence(&finding.to_string())));
@@ -209,7 +244,14 @@ impl Inquiry<'_> {
 
     /// The time limit for a round of reading.
     fn patience(&self) -> Duration {
-        self.wait.max(MIN_PATIENCE)
+        self.wait.max(if self.at.is_some() { past::PATIENCE } else { MIN_PATIENCE })
+    }
+
+    /// Without any data, the counts of the running task may show that a filter lets nothing pass.
+    async fn closed_filter(&self, paths: &[AlertPath]) -> Option<Verdict> {
+        let request = InspectionRequest { task: self.task.id.clone(), ..<_>::default() };
+        let inspection = timeout(MIN_PATIENCE, self.app.tasks.inspect(request)).await.ok()?;
+        rule::closed_filter(paths, &inspection)
     }
 
     async fn samples(&self) -> ApiResult<Samples> {
@@ -289,12 +331,12 @@ impl Inquiry<'_> {
         let needs_past = remembers && samples.is_stored && path.options.deadman.is_none();
         let past = async {
             let point = sample.point().filter(|_| needs_past)?;
-            points::before(self, point, copy.lookback()).await
+            points::before(self, point, copy.lookback(), point.time).await.ok()
         };
         let (past, deliveries) = tokio::join!(past, handlers::deliveries(self, story.active));
         if let Some(trace) = past.and_then(|past| block_in_place(|| copy.trace_past(sample, &past)))
         {
-            story = rule::tell(sample, path, &trace, state);
+            story = rule::tell(sample, path, &trace, state, clock::now());
         }
         let missing = deliveries.is_none().then_some("the history of alerts");
         handlers::follow(self, &mut story, (copy, alerts), deliveries.unwrap_or_default()).await?;

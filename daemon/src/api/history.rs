@@ -114,7 +114,7 @@ fn parse(params: &Params, now: Time) -> ApiResult<HistoryQuery> {
 }
 
 /// Parses a time, or a duration before `now`.
-fn parse_time(text: &str, now: Time) -> Option<Time> {
+pub(super) fn parse_time(text: &str, now: Time) -> Option<Time> {
     let ago = model::Duration::parse_influx(text).or_else(|| model::Duration::parse_go(text));
     ago.filter(|ago| ago.0 >= 0).map(|ago| now.minus(ago)).or_else(|| text.parse().ok())
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::{DroppedSeries, GroupState, SeriesKey};
+use engine::{DroppedSeries, GroupState, SeriesKey, Task};
 use model::{Duration, Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
@@ -56,6 +56,12 @@ impl SeriesState {
             .flat_map(|(node, groups)| groups.iter().map(|(tags, state)| (*node, tags, state)))
     }
 
+    /// A replayed `query` node does not know when it ran.
+    pub(crate) fn note_query(&mut self, node: usize, at: Time) {
+        let state = GroupState::Query { last: Some(at), next: None };
+        self.groups.insert(node, vec![(Tags::empty(), state)]);
+    }
+
     pub(crate) fn add(&mut self, node: usize, tags: Tags, state: GroupState) {
         self.groups.entry(node).or_default().push((tags, state));
     }
@@ -93,7 +99,10 @@ impl Tasks {
             return Err(error);
         }
         let drains_queue = request.drains_queue;
-        let look = move |running: &RunningTask| read(running, &request);
+        let look = move |running: &RunningTask| SeriesState {
+            is_catching_up: running.replica.is_quiet(),
+            ..read_state(running.task(), &request, clock::now())
+        };
         let state = if drains_queue {
             self.runner.look(&id, look).await
         } else {
@@ -104,9 +113,7 @@ impl Tasks {
     }
 }
 
-fn read(running: &RunningTask, request: &SeriesRequest) -> SeriesState {
-    let task = running.task();
-    let now = clock::now();
+pub(crate) fn read_state(task: &Task, request: &SeriesRequest, now: Time) -> SeriesState {
     let received = request.keys.iter().filter_map(|key| Some((*key, task.seen.last(*key)?)));
     let mut found = SeriesState {
         received: received.collect(),
@@ -114,7 +121,6 @@ fn read(running: &RunningTask, request: &SeriesRequest) -> SeriesState {
         failure: task.failure().map(|failure| (failure.node, failure.error)),
         delay: task.delay(),
         is_fed_directly: task.seen.is_fed_directly,
-        is_catching_up: running.replica.is_quiet(),
         ..SeriesState::default()
     };
     let mut values = BTreeMap::<&Str, BTreeSet<&Str>>::new();

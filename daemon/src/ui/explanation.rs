@@ -61,7 +61,8 @@ pub(super) async fn answer(app: &App, params: &Params) -> Markup {
 async fn ask(app: &App, params: &Params) -> ApiResult<Explanation> {
     let terms = params.get("tags").split(',').map(str::trim).filter(|term| !term.is_empty());
     let selected = parse_tags(terms)?;
-    explain(app, params.get("id"), selected, parse_wait(params.get("wait"))?).await
+    let wait = parse_wait(params.get("wait"))?;
+    explain(app, params.get("id"), selected, wait, None).await
 }
 
 fn notice(Verdict { cause, answer }: &Verdict) -> Markup {

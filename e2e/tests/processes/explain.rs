@@ -107,6 +107,16 @@ fn the_causes_after_a_rule_are_named_and_asking_sends_nothing() {
     member.send("POST", "/acknowledgements", &json!({"task": "later"})).expect("acknowledged");
     explains(&member, "later", "host=db1", "acknowledged", "Acknowledged by");
 
+    for (task, cause, text) in [
+        ("sent", "sent", "Handler sent/h: sent at"),
+        ("symptom", "inhibited", "inhibited"),
+        ("other", "no-handler", "no handler matched"),
+        ("silenced", "silenced", "silenced"),
+        ("refused", "not-delivered", "refused by the receiver"),
+    ] {
+        explains(&member, task, "host=db1 -at 1ms", cause, text);
+    }
+
     assert_eq!(receiver.count(), 2);
     let task = member.json("/tasks/sent").expect("shown");
     assert_eq!(task["stats"]["node-stats"]["alert2"]["collected"], 1);
@@ -129,6 +139,54 @@ fn a_batch_task_is_explained_by_its_last_query() {
         member.define_of("batch", task, &(script + &alert(task)));
         explains(&member, task, tag, cause, text);
     }
+}
+
+#[test]
+fn an_earlier_time_is_replayed_from_influxdb() {
+    const NEW_YEAR_2020: u64 = 1_577_836_800;
+    let Some((member, influxd)) = site() else { return };
+    let line = |minute: u64| {
+        let value = if (20..40).contains(&minute) { 99 } else { minute };
+        format!("old,host=db1 v={value} {}000000000\n", NEW_YEAR_2020 + 60 * minute)
+    };
+    influxd.write("telegraf", &(1..50).map(line).collect::<String>());
+    let rule = format!("{}.for(10m).keepFor(5m)", alert("old"));
+    let query = "query('SELECT last(v) AS v FROM telegraf.autogen.old').period(1m).every(1m)";
+    member.define("stream", &script("old", &rule));
+    member.define_of("batch", "batch", &format!("batch|{query}.groupBy('host'){rule}"));
+    member.define("dead", &script("old", "|deadman(0.0, 5m)"));
+    for (tasks, host, time, cause, text) in [
+        ("stream batch", "db1", "00:00", "no-data", "No data"),
+        ("stream batch", "bd1", "00:10", "no-data", r#"did you mean "db1"?"#),
+        ("stream batch", "db1", "00:10", "within-limit", "false for v=10"),
+        ("stream", "db1", "00:25", "pending", "4m30s to go"),
+        // Its queries run 30 s after each point.
+        ("batch", "db1", "00:25", "pending", "5m0s to go"),
+        ("stream batch", "db1", "00:35", "not-judged", "gives CRITICAL, but the history"),
+        ("stream batch", "db1", "00:42", "kept", "keepFor holds"),
+        ("dead", "db1", "00:42", "within-limit", "the deadman's condition"),
+        ("dead", "db1", "05:00", "not-judged", "gives CRITICAL"),
+    ] {
+        let series = format!("host={host} -at 2020-01-01T{time}:30Z");
+        for task in tasks.split(' ') {
+            explains(&member, task, &series, cause, text);
+        }
+    }
+    assert!(member.cli(&["explain", "dead", "-at", "2200-01-01"]).err.contains("in the future"));
+}
+
+#[test]
+fn without_influxdb_a_filter_that_drops_everything_is_named_at_once() {
+    let Some(member) = Member::start() else { return };
+    for (task, filter) in
+        [("indexed", r#".where(lambda: "team" == 'dba')"#), ("node", r#"|where(lambda: "v" < 5)"#)]
+    {
+        member.define(task, &script(task, &format!("{filter} ALERT")));
+        member.write(&format!("{task},host=db1,team=db v=99")).expect("written");
+        explains(&member, task, "host=db1", "filtered", "no point has passed the filter in line 1");
+        assert_eq!(member.cli(&["explain", task]).err, "");
+    }
+    assert!(member.cli(&["explain", "node", "-at", "1h"]).err.contains("no [[influxdb]]"));
 }
 
 #[test]
@@ -193,12 +251,16 @@ fn alert(task: &str) -> String {
     format!(r#"|alert().id('{task}/{{{{ .Tags.host }}}}').crit(lambda: "v" > 90).topic('{task}')"#)
 }
 
-/// Waits until the JSON has this cause, and the last line this text.
+/// Waits until the JSON has this cause, and the last line this text. `-at` may follow the tag.
 fn explains(member: &Member, task: &str, tag: &str, cause: &str, text: &str) {
+    let words: Vec<_> = match tag.split_once(" -at ") {
+        Some((tag, at)) => vec!["explain", task, "-tag", tag, "-at", at],
+        None => vec!["explain", task, "-tag", tag],
+    };
     until(SOON, &format!("{task} for {tag} is {cause}: {text}"), || {
-        let json = member.cli(&["explain", task, "-tag", tag, "-o", "json"]);
+        let json = member.cli(&[&words[..], &["-o", "json"]].concat());
         let json: serde_json::Value = serde_json::from_str(&json.out).map_err(|_| json.err)?;
-        let said = member.cli(&["explain", task, "-tag", tag]).out;
+        let said = member.cli(&words).out;
         let is_named = said.lines().last().is_some_and(|line| line.contains(text));
         if json["cause"] == cause && is_named { Ok(()) } else { Err(format!("{json}\n{said}")) }
     });

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use client::explain::{Explanation, Step, split_times};
+use client::explain::{Cause, Explanation, Step, split_times};
 use jiff::tz::TimeZone;
 use model::Time;
 
@@ -18,6 +18,7 @@ pub(crate) const COMMAND: Command = Command {
             kapacitor explain cpu-high -tag host=db1",
     flags: &[
         Flag::value("tag", "NAME=VALUE", "a tag of the series; may be repeated"),
+        Flag::value("at", "TIME", "replay an earlier time: 3h (ago), 03:10 or '2026-01-31 03:10'"),
         Flag::value(
             "wait",
             "DURATION",
@@ -42,11 +43,20 @@ async fn run(call: Call) -> CommandResult {
     let tags = call.line.flags.iter().filter(|(name, _)| *name == "tag");
     let mut query: Vec<_> = tags.map(|(name, value)| (*name, value.as_str())).collect();
     query.push(("task", id));
+    let at = call.value("at").map(|at| dates::earlier(at, dates::now(), &call.environment.zone));
+    let at = at.transpose()?.map(|at| at.to_string());
+    if let Some(at) = &at {
+        query.push(("at", at));
+        query.extend(wait.map(|wait| ("wait", wait)));
+    }
     let as_text = |explanation: &Explanation| {
         localize(&render(explanation), dates::now(), &call.environment.zone)
     };
     let client = call.client()?;
     let mut explanation: Explanation = client.get(&["explain"], &query).await?;
+    // The next point would only add its values to this answer.
+    let is_answered = explanation.verdict.cause == Cause::Filtered;
+    let wait = wait.filter(|_| !is_answered || call.value("wait").is_some());
     if let (Some(missing), Some(wait)) = (&explanation.waits_for, wait) {
         if !call.is_json() {
             terminal::stop_progress();

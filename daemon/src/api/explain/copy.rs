@@ -9,12 +9,14 @@ use std::time::Instant;
 
 use alert::HandlerSpec;
 use engine::{Budget, Inhibitors, NodeTrace, PathNode, Plan, Settings, Task, World, tags_agree};
-use model::{Duration, Point, Tags, Time};
+use model::{Duration, Point, Time};
 use parking_lot::Mutex;
 
 use super::Inquiry;
-use super::sample::{Data, Sample, Samples};
+use super::sample::{Data, Rows, Sample, Samples, shared_tags};
+use super::words::TOO_SLOW;
 use crate::system::clock;
+use crate::tasks::series_state::{SeriesRequest, SeriesState, read_state};
 use crate::tasks::sideload::WithoutReload;
 
 /// The memory for the state of a copy.
@@ -63,6 +65,8 @@ impl TaskCopy {
             // Its points are in order.
             lateness: Duration(0),
             has_run: false,
+            // In a replay, `query` nodes make no requests.
+            replay: inquiry.at.map(|_| "explain".into()),
             inhibitors: Inhibitors::default(),
             sideloads: Arc::new(WithoutReload(inquiry.app.tasks.runner.context.sideloads.clone())),
             budget: Budget::new(BUDGET_BYTES),
@@ -90,8 +94,7 @@ impl TaskCopy {
             Data::Unknown(_) => {}
             Data::Points(points) => _ = task.handle_points(now, points, &Nowhere),
             Data::Rows(_) => {
-                let shared = sample.tags.iter().filter(|(name, _)| self.plan.separates_by(name));
-                let shared: Tags = shared.cloned().collect();
+                let shared = shared_tags(&self.plan, &sample.tags);
                 for rows in &samples.rows {
                     if tags_agree(rows.batch.group.tags(), &shared)
                         && Instant::now() < self.deadline
@@ -106,24 +109,63 @@ impl TaskCopy {
 
     /// Plays each point at its own time. Returns `None` if that takes too long.
     pub(super) fn trace_past(&self, sample: &Sample, points: &[Arc<Point>]) -> Option<Trace> {
-        let mut task = self.start(sample)?;
-        let mut now = points.first()?.time;
-        let mut points = points.iter().peekable();
-        while let Some(point) = points.peek() {
-            if Instant::now() > self.deadline {
-                return None;
-            }
-            if let Some(due) = task.poll_timeout().filter(|due| *due <= point.time) {
-                now = now.max(due);
-                task.handle_timeout(now, &Nowhere);
-            } else {
-                now = point.time;
-                task.handle_points(now, slice::from_ref(point), &Nowhere);
-                points.next();
-            }
-            while task.poll_effect().is_some() {}
+        let end = points.last()?.time;
+        let task = self.play(sample, points, &[], end)?;
+        Some(Trace { nodes: finish(task, end), has_past: true })
+    }
+
+    /// Like [`Self::trace_past`], but lets the time pass until `end`, and returns the state, too.
+    pub(super) fn replay(
+        &self,
+        sample: &Sample,
+        points: &[Arc<Point>],
+        rows: &[Rows],
+        end: Time,
+    ) -> Result<(Trace, SeriesState), &'static str> {
+        let task = self.play(sample, points, rows, end).ok_or(TOO_SLOW)?;
+        if task.is_waiting() || !self.plan.agents().is_empty() {
+            return Err("the task calls another program, and an explanation sends nothing");
         }
-        Some(Trace { nodes: finish(task, now), has_past: true })
+        let request = SeriesRequest { series: vec![sample.tags.clone()], ..<_>::default() };
+        let mut state = read_state(&task, &request, end);
+        for rows in rows {
+            state.note_query(rows.node, rows.at);
+        }
+        Ok((Trace { nodes: task.into_trace(), has_past: true }, state))
+    }
+
+    fn play(
+        &self,
+        sample: &Sample,
+        points: &[Arc<Point>],
+        rows: &[Rows],
+        end: Time,
+    ) -> Option<Task> {
+        let mut task = self.start(sample)?;
+        let mut now =
+            points.first().map(|point| point.time).or(rows.first().map(|rows| rows.at))?;
+        for point in points {
+            now = self.advance(&mut task, now, point.time)?;
+            task.handle_points(now, slice::from_ref(point), &Nowhere);
+        }
+        let shared = shared_tags(&self.plan, &sample.tags);
+        for rows in rows.iter().filter(|rows| tags_agree(rows.batch.group.tags(), &shared)) {
+            now = self.advance(&mut task, now, rows.at)?;
+            task.handle_batch(now, rows.query, &rows.batch, &Nowhere);
+        }
+        self.advance(&mut task, now, end)?;
+        Some(task)
+    }
+
+    /// Fires the timers up to `end`, and returns that time, or `None` after the deadline.
+    fn advance(&self, task: &mut Task, mut now: Time, end: Time) -> Option<Time> {
+        while Instant::now() < self.deadline {
+            while task.poll_effect().is_some() {}
+            let Some(due) = task.poll_timeout().filter(|due| *due <= end) else { return Some(end) };
+            now = now.max(due);
+            task.handle_timeout(now, &Nowhere);
+        }
+        None
     }
 
     fn start(&self, sample: &Sample) -> Option<Task> {

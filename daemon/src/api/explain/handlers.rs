@@ -1,13 +1,14 @@
 //! Follows an alert from its topics to the handlers: what each has done with it, or would do.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 
 use alert::{AnonymousTopic, Body, Event, HandlerName, Level, Source};
 use client::explain::{Cause, Step};
 use engine::{ActiveAlert, tags_agree};
 use member::Member;
-use model::{Duration, Str};
+use model::{Duration, Str, Time};
 use notify::{
     DeliveryRecord, DeliveryState, Handler, HistoryQuery, Selector, Silences, WaitReason,
 };
@@ -23,7 +24,7 @@ use crate::status::alerts::{AlertSnapshot, Selection};
 use crate::system::clock;
 
 /// The history has the time at which an alert was raised, which may be before that of its data.
-const CLOCK_MARGIN: Duration = Duration::from_secs(600);
+pub(super) const CLOCK_MARGIN: Duration = Duration::from_secs(600);
 
 /// The number of an alert's last events that are read.
 const LAST_EVENTS: usize = 10;
@@ -43,18 +44,24 @@ pub(super) async fn deliveries(
     inquiry: &Inquiry<'_>,
     active: Option<&ActiveAlert>,
 ) -> Option<Deliveries> {
-    let mut deliveries = Deliveries::new();
     let alert = active.map(|active| &active.alert).filter(|alert| alert.level > Level::Ok);
-    let Some(alert) = alert else { return Some(deliveries) };
+    let Some(alert) = alert else { return Some(Deliveries::new()) };
     let now = clock::now();
-    let selector = Selector {
-        task: inquiry.task.id.clone(),
-        alert: alert.id.to_string(),
-        ..Selector::default()
-    };
     let since = alert.since.min(now).minus(CLOCK_MARGIN);
-    let query =
-        HistoryQuery { since, until: now, selector, changes_only: false, limit: LAST_EVENTS };
+    recorded(inquiry, &alert.id, alert.level, since..now).await
+}
+
+/// The deliveries of an alert that has this level at the end of a time range.
+pub(super) async fn recorded(
+    inquiry: &Inquiry<'_>,
+    id: &Str,
+    level: Level,
+    Range { start: since, end: until }: Range<Time>,
+) -> Option<Deliveries> {
+    let mut deliveries = Deliveries::new();
+    let selector =
+        Selector { task: inquiry.task.id.clone(), alert: id.to_string(), ..Selector::default() };
+    let query = HistoryQuery { since, until, selector, changes_only: false, limit: LAST_EVENTS };
     let read = async {
         let last = history::read(inquiry.app, query.clone()).await.ok()?;
         if !last.more {
@@ -68,14 +75,14 @@ pub(super) async fn deliveries(
         Some(all)
     };
     let records = timeout(inquiry.patience(), read).await.ok()??;
-    let own = records.into_iter().rev().filter(|record| record.id == alert.id);
+    let own = records.into_iter().rev().filter(|record| record.id == *id);
     let is_telling = |delivery: &DeliveryRecord| {
         !matches!(
             delivery.state,
             DeliveryState::Unchanged | DeliveryState::Filtered | DeliveryState::Waiting
         )
     };
-    for record in own.take_while(|record| record.level == alert.level) {
+    for record in own.take_while(|record| record.level == level) {
         for delivery in record.deliveries.into_iter().rev() {
             let name =
                 HandlerName { topic: delivery.topic.clone(), handler: delivery.handler.clone() };
@@ -268,7 +275,7 @@ fn outcome(route: &Route, record: Option<&DeliveryRecord>, is_on: bool) -> (Opti
 }
 
 /// The result of sending, if that was tried.
-fn attempt(
+pub(super) fn attempt(
     DeliveryRecord { state, at, member, reason, .. }: &DeliveryRecord,
 ) -> Option<(Cause, String)> {
     let at = time(*at);

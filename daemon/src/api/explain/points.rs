@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use engine::TaskKey;
 use influx::{Client, ident};
-use model::{Duration, Point, Tags};
+use model::{Duration, Point, Tags, Time};
 use parking_lot::Mutex;
 use replica::Points;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::Inquiry;
-use super::sample::{MAX_SERIES, NEXT_POINT, Samples};
+use super::sample::{MAX_SERIES, NEXT_POINT, Samples, shared_tags};
 use super::words::{self, TagValues};
 use crate::input::feed::Feed;
 use crate::input::ingest::{Inbox, Tap, Target};
@@ -72,21 +72,39 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> Samples {
     samples
 }
 
-/// The points from which the task has computed its values for this one, in order of time. Returns
-/// `None` if they are too many, or InfluxDB does not return them in time.
+/// The last points that InfluxDB has from before the time of the inquiry.
+pub(super) async fn earlier(inquiry: &Inquiry<'_>) -> Result<Samples, String> {
+    if sources(inquiry).is_empty() {
+        return Err("this member has no [[influxdb]] to read past data from".to_owned());
+    }
+    let mut samples = Samples::default();
+    match stored(inquiry).await? {
+        Stored::Points(points) => samples.add_points(points),
+        Stored::Nothing(why) => samples.absence = Some(words::no_data(&why)),
+    }
+    Ok(samples)
+}
+
+/// The points from which the task has computed its values for this one, and those that follow up
+/// to `end`, in order of time.
 pub(super) async fn before(
     inquiry: &Inquiry<'_>,
     point: &Point,
     lookback: Duration,
-) -> Option<Vec<Arc<Point>>> {
-    let shared = point.tags.iter().filter(|(name, _)| inquiry.plan.separates_by(name));
-    let tags: Tags = shared.cloned().collect();
-    let times = point.time.minus(lookback)..point.time.plus(Duration(1));
+    end: Time,
+) -> Result<Vec<Arc<Point>>, String> {
+    let tags = shared_tags(&inquiry.plan, &point.tags);
+    let times = point.time.minus(lookback)..end.plus(Duration(1));
     let read =
         read(inquiry, Extent { times: &times, tags: &tags, only_latest: false }, MAX_PAST_POINTS);
-    let mut points = timeout(inquiry.patience(), read).await.ok()?.ok()?;
+    let mut points = timeout(inquiry.patience(), read).await.map_err(|_| words::TOO_SLOW)??;
+    if points.len() > MAX_PAST_POINTS {
+        return Err(format!(
+            "the value depends on over {MAX_PAST_POINTS} points; use `kapacitor test -since`"
+        ));
+    }
     points.sort_by_key(|point| point.time);
-    (points.len() <= MAX_PAST_POINTS).then_some(points)
+    Ok(points)
 }
 
 enum Stored {
@@ -98,9 +116,10 @@ enum Stored {
 
 async fn stored(inquiry: &Inquiry<'_>) -> Result<Stored, String> {
     let failed = |error: String| format!("failed to query InfluxDB: {error}");
-    let now = clock::now();
+    let now = inquiry.at.unwrap_or_else(clock::now);
+    let end = now.plus(if inquiry.at.is_some() { Duration(1) } else { MAX_AHEAD });
     for age in [RECENT, LONG_AGO] {
-        let times = now.minus(age)..now.plus(MAX_AHEAD);
+        let times = now.minus(age)..end;
         let extent = Extent { times: &times, tags: &inquiry.selected, only_latest: true };
         let points = read(inquiry, extent, MAX_SERIES).await.map_err(failed)?;
         if !points.is_empty() {

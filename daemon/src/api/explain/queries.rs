@@ -1,20 +1,30 @@
-//! The data of a batch task: repeats the last query of each `query` node.
+//! The data of a batch task: repeats the last queries of each `query` node.
 
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::LazyLock;
 
 use client::explain::Cause;
-use engine::{GroupState, UserQuery};
+use engine::{GroupState, PastQueries, UserQuery};
+use model::{Duration, Time};
 use regex::Regex;
+use tokio::task::block_in_place;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Inquiry;
-use super::sample::{Data, Rows, Sample, Samples};
+use super::sample::{Data, Rows, Sample, Samples, shared_tags};
 use super::words::{self, TagValues};
 use crate::api::response::ApiResult;
 use crate::influxdb::query::query;
 use crate::system::clock;
 use crate::tasks::findings::suggest;
 use crate::tasks::series_state::has_tags;
+
+/// Limits for repeating the queries before an earlier time: per node, and in all.
+const MAX_RUNS: usize = 400;
+const MAX_ROWS: usize = 100_000;
+
+/// The longest interval of a query whose last run is found.
+const MAX_INTERVAL: Duration = Duration::from_secs(35 * 24 * 3_600);
 
 /// The first field and the measurement of a simple query.
 static NAMES: LazyLock<Regex> = LazyLock::new(|| {
@@ -48,7 +58,7 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ApiResult<Samples> {
                 let batches = past.batches(at, series).into_iter();
                 let batches = batches.filter(|batch| !batch.points.is_empty());
                 let before = samples.rows.len();
-                samples.rows.extend(batches.map(|batch| Rows { query: number, node, batch }));
+                samples.rows.extend(batches.map(|batch| Rows { query: number, node, at, batch }));
                 if samples.rows.len() == before {
                     empty = Some(statement);
                 }
@@ -88,6 +98,69 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ApiResult<Samples> {
         samples.absence = Some(words::no_data(&unselected(inquiry, &samples.rows)));
     }
     Ok(samples)
+}
+
+/// Repeats the queries of `lookback` before `end`, and at least the last one of each node.
+pub(super) async fn earlier(
+    inquiry: &Inquiry<'_>,
+    lookback: Duration,
+    end: Time,
+) -> Result<Samples, String> {
+    let Inquiry { app, plan, settings, selected, .. } = inquiry;
+    let mut recent = plan.past_queries(settings, end.minus(lookback), end)?;
+    let mut rare = plan.past_queries(settings, end.minus(MAX_INTERVAL), end)?;
+    let outline = plan.outline();
+    let nodes = (0..outline.len()).filter(|node| outline[*node].kind == "query");
+    let mut rows = Vec::new();
+    let mut count = 0;
+    let shared = shared_tags(plan, selected);
+    for (number, node) in nodes.enumerate() {
+        let mut runs = block_in_place(|| last_runs(&mut recent[number], MAX_RUNS));
+        if runs.is_empty() {
+            runs = last_runs(&mut rare[number], 1);
+        }
+        let past = &mut recent[number];
+        for at in runs {
+            let result = query(&app.tasks.runner.context.influxdbs, past.query_at(at)).await;
+            let (series, _memory) = result.map_err(|error| format!("the query fails: {error}"))?;
+            // The first result stays whole, so that a similar series can be suggested.
+            let is_first = rows.is_empty();
+            for batch in past.batches(at, series) {
+                if is_first || engine::tags_agree(batch.group.tags(), &shared) {
+                    count += batch.points.len().max(1);
+                    rows.push(Rows { query: number, node, at, batch });
+                }
+            }
+            if count > MAX_ROWS {
+                return Err(format!("the queries return over {MAX_ROWS} rows; give more tags"));
+            }
+        }
+    }
+    rows.sort_by_key(|rows| rows.at);
+    let mut last = BTreeMap::new();
+    for rows in rows.iter().filter(|rows| has_tags(rows.batch.group.tags(), selected)) {
+        last.insert((rows.batch.group.tags().clone(), rows.node), Data::Rows(rows.clone()));
+    }
+    let why = match &rows[..] {
+        [] => "the query returns nothing for that time".to_owned(),
+        rows => unselected(inquiry, rows),
+    };
+    let absence = last.is_empty().then(|| words::no_data(&why));
+    let mut samples = Samples { rows, absence, ..Samples::default() };
+    samples.add(last.into_iter().map(|((tags, _), data)| Sample { tags, data }));
+    Ok(samples)
+}
+
+/// The times of the last `limit` queries.
+fn last_runs(queries: &mut PastQueries, limit: usize) -> VecDeque<Time> {
+    let mut runs = VecDeque::new();
+    while let Some((at, _)) = queries.next_query() {
+        if runs.len() == limit {
+            runs.pop_front();
+        }
+        runs.push_back(at);
+    }
+    runs
 }
 
 /// Says why none of the series in a result is selected.

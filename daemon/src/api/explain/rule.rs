@@ -5,7 +5,7 @@ mod verdict;
 use std::collections::BTreeSet;
 
 use alert::Level;
-use client::explain::{Step, Verdict};
+use client::explain::{Cause, Step, Verdict};
 use engine::{
     ActiveAlert, AlertPath, Condition, DroppedSeries, GroupState, NodeTrace, PathNode, Test,
     tags_agree,
@@ -16,7 +16,7 @@ use tick::ast::ExprKind;
 use super::copy::Trace;
 use super::sample::{Data, Sample};
 use super::words::{self, age, count, time};
-use crate::system::clock;
+use crate::tasks::inspect::TaskInspection;
 use crate::tasks::series_state::{SeriesState, has_tags};
 
 /// What has become of one series at one alert node.
@@ -68,13 +68,14 @@ pub(super) fn tell<'a>(
     path: &'a AlertPath,
     trace: &Trace,
     state: &'a SeriesState,
+    now: Time,
 ) -> Story<'a> {
     let mut walk = Walk {
         sample,
         path,
         state,
         trace,
-        now: clock::now(),
+        now,
         is_computed: true,
         fields: Fields::empty(),
         steps: Vec::new(),
@@ -99,6 +100,29 @@ pub(super) fn tell<'a>(
         steps: walk.steps,
         verdict,
     }
+}
+
+/// Names a filter that has dropped all points so far, if no alert has got any.
+pub(super) fn closed_filter(paths: &[AlertPath], inspection: &TaskInspection) -> Option<Verdict> {
+    let activity = |node: &PathNode| inspection.nodes.get(node.id)?.activity.as_ref();
+    if paths.iter().filter_map(|path| activity(&path.alert)).any(|counts| counts.received > 0) {
+        return None;
+    }
+    // A `from` also counts the points that are meant for the others.
+    let is_only_source = inspection.nodes.first()?.children.len() == 1;
+    paths.iter().flat_map(|path| &path.before).find_map(|node| {
+        let filter = node.filter.as_ref()?;
+        let counts = activity(node)?;
+        let has_input = inspection.unmatched.is_some()
+            || (counts.received > 0 && (node.source.is_none() || is_only_source));
+        (has_input && counts.emitted == 0 && counts.errors == 0).then(|| {
+            Cause::Filtered.because(format!(
+                "Not firing: no point has passed the filter in line {} since the task started: {}.",
+                line_of(filter, node),
+                text_of(filter)
+            ))
+        })
+    })
 }
 
 impl<'a, 'b> Walk<'a, 'b> {
@@ -287,6 +311,7 @@ impl<'a, 'b> Walk<'a, 'b> {
             active.alert.level >= level || active.pending.is_some_and(|(_, next)| next >= level)
         };
         match self.facts.active {
+            Some(active) if self.outage(active).is_some() => "not judged while InfluxDB is down",
             Some(active) if reaches(active) => "has been met",
             _ if self.facts.is_judged => "has not been met",
             _ => "not judged yet",

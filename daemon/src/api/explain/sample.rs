@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use client::explain::Verdict;
-use engine::{AlertPath, Filter, GroupState, tags_agree};
-use model::{Batch, Point, Tags};
+use engine::{AlertPath, Filter, GroupState, Plan, tags_agree};
+use model::{Batch, Point, Tags, Time};
 
 use super::words;
 use crate::tasks::series_state::{SeriesState, has_tags, known_tags};
@@ -32,6 +32,8 @@ pub(super) struct Rows {
     /// The number of the query in its task, and the id of its node.
     pub(super) query: usize,
     pub(super) node: usize,
+    /// When the query ran.
+    pub(super) at: Time,
     pub(super) batch: Batch,
 }
 
@@ -50,6 +52,11 @@ pub(super) struct Samples {
 }
 
 pub(super) const NEXT_POINT: &str = "the next point";
+
+/// The tags that a series shares with all those from which its values are computed.
+pub(super) fn shared_tags(plan: &Plan, series: &Tags) -> Tags {
+    series.iter().filter(|(name, _)| plan.separates_by(name)).cloned().collect()
+}
 
 impl Sample {
     pub(super) fn point(&self) -> Option<&Point> {

@@ -14,6 +14,8 @@ const MAX_FIELDS: usize = 4;
 /// Maximum size of a string value, in bytes.
 const MAX_VALUE: usize = 200;
 
+pub(super) const TOO_SLOW: &str = "it takes too long; give more tags, or -wait 90s";
+
 const NO_DATA: &str = "No data: ";
 
 /// The values of each tag among some series.
@@ -26,6 +28,10 @@ pub(super) fn sentence(text: &str) -> String {
 
 pub(super) fn no_data(why: &str) -> Verdict {
     Cause::NoData.because(sentence(&format!("{NO_DATA}{why}")))
+}
+
+pub(super) fn no_alert_node() -> Verdict {
+    no_data("these series lead to no alert node of the task")
 }
 
 /// The reason why there is no data, as a note beside what the running task knows.
