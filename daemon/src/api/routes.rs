@@ -15,7 +15,7 @@ use super::{
     users, vars, write,
 };
 use crate::access::auth::permissions::Needs::{
-    self, Admin, Any, Api, ConfigApi, Nothing, Read, Silence, WritePoints,
+    self, Admin, Any, Api, ConfigApi, Nothing, Read, Silence, Subscription, WritePoints,
 };
 use crate::app::App;
 use crate::status::check::Checks;
@@ -44,7 +44,7 @@ pub(super) fn all() -> Vec<Route> {
         route("POST /write", WritePoints, write::write),
         route("POST /api/v2/write", WritePoints, write::write),
         route("POST /api/v3/write_lp", WritePoints, write::write),
-        route("POST /subscription/write", WritePoints, write::write),
+        route("POST /subscription/write", Subscription, write::write),
         route("POST /cluster/write", WritePoints, write::write),
         route("POST /cluster/api/v2/write", WritePoints, write::write),
         route("POST /cluster/api/v3/write_lp", WritePoints, write::write),
@@ -66,6 +66,7 @@ fn v1() -> impl Iterator<Item = Route> {
     let restore = storage::restore.layer(Extension(storage::RestoreLock::default()));
     let own = [
         route("GET /ping", Any, server::ping),
+        route("GET /openapi.yaml", Any, server::openapi),
         route("GET /live", Nothing, server::ping),
         route("GET /ready", Nothing, server::ready),
         route("POST /write", WritePoints, write::write),
@@ -156,7 +157,7 @@ mod tests {
         all.extend(crate::ui::routes());
         all.sort_by_key(|route| (route.needs as u8, route.path.clone()));
         let line = |it: &Route| {
-            format!("{:<12}{:<7}{}\n", format!("{:?}", it.needs), it.method.as_str(), it.path)
+            format!("{:<11} {:<7}{}\n", format!("{:?}", it.needs), it.method.as_str(), it.path)
         };
         expect_test::expect_file!["routes.txt"]
             .assert_eq(&all.iter().map(line).collect::<String>());

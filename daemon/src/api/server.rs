@@ -5,18 +5,25 @@ use std::sync::Arc;
 use axum::Extension;
 use axum::body::Bytes;
 use axum::http::StatusCode;
+use axum::response::Response;
 use member::Readiness;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::AppState;
-use super::response::{ApiError, ApiResult, no_content, with_status};
+use super::response::{ApiError, ApiResult, no_content, text, with_status};
 use crate::access::auth::permissions::{Caller, Needs};
 use crate::status::problems::Problems;
+use crate::system::audit;
 
 /// `/ping`, and `/live`, which is the same but needs no login.
 pub(super) async fn ping() -> StatusCode {
     StatusCode::NO_CONTENT
+}
+
+/// `GET /openapi.yaml`
+pub(super) async fn openapi() -> Response {
+    text("text/yaml", include_str!("openapi.yaml"))
 }
 
 #[derive(Deserialize)]
@@ -29,6 +36,7 @@ pub(super) async fn loglevel(app: AppState, body: Bytes) -> ApiResult {
     let LogLevel { level } =
         serde_json::from_slice(&body).map_err(|e| ApiError::bad(format!("invalid json: {e}")))?;
     app.log.set_level(level.parse().map_err(|_| ApiError::bad("invalid log level"))?);
+    audit::record("change", format_args!("log level to {}", app.log.level()));
     Ok(no_content())
 }
 
@@ -42,6 +50,7 @@ pub(super) async fn subscriptions(app: AppState) -> ApiResult {
 /// `POST /sideload/reload`: reloads the sources of `sideload` nodes now.
 pub(super) async fn sideload(app: AppState) -> ApiResult {
     let sideloads = &app.tasks.runner.context.sideloads;
+    audit::record("reload", "sideload files");
     tokio::task::block_in_place(|| sideloads.reload()).map_err(ApiError::failed)?;
     Ok(no_content())
 }

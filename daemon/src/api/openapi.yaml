@@ -1,0 +1,2572 @@
+# e2e/tests/processes/openapi.rs compares this file with the routes, and runs its examples.
+openapi: 3.0.3
+info:
+  title: Kapacitor
+  version: v1
+  description: |
+    The HTTP API of a member. It extends that of Kapacitor 1.8, and you can use any member of a
+    cluster. Later releases may add fields to responses.
+
+    `x-permission` says what an operation needs: a permission, an `admin`, `any` permission, the
+    token of a `subscription`, or `nothing`.
+    By default, a request without a login has `read`, `silence` and `write_points`.
+servers: [{url: 'http://localhost:9092'}]
+security: [{token: []}, {password: []}, {}]
+
+tags:
+  - {name: alerts, description: 'What is firing, what was sent, and why.'}
+  - {name: silences, description: Silences and acknowledgements. All members share them.}
+  - {name: tasks, description: Rules and their templates. All members share them.}
+  - name: topics
+    description: Topics, the states of their events, and their handlers. All members share them.
+  - name: points
+    description: Writes in line protocol. If some lines are invalid, the status is 400, and the others are accepted.
+  - {name: cluster, description: Members and their problems.}
+  - {name: member, description: The member that responds.}
+  - name: config
+    description: The sections of kapacitor.conf for receivers and InfluxDB. Changes apply at once, and survive a restart.
+  - {name: users, description: 'The users of one member. Without `[auth] enabled`, the status is 404.'}
+  - name: recordings
+    description: Recordings and replays run in the background, on one member. A replay sends real alerts.
+  - name: managed
+    description: The definitions that a controller, such as the Kubernetes operator, keeps up to date.
+
+paths:
+  /kapacitor/v1/alerts:
+    get:
+      operationId: listAlerts
+      tags: [alerts]
+      summary: List the alerts that are on or pending
+      x-permission: read
+      parameters:
+        - {$ref: '#/components/parameters/topicPattern'}
+        - {$ref: '#/components/parameters/taskPattern'}
+        - {$ref: '#/components/parameters/alertPattern'}
+        - {$ref: '#/components/parameters/tagPattern'}
+        - {$ref: '#/components/parameters/level'}
+        - name: state
+          in: query
+          description: All but recovered by default.
+          schema: {$ref: '#/components/schemas/AlertState'}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/AlertList'}}}
+        default: {$ref: '#/components/responses/Error'}
+    delete:
+      operationId: endAlerts
+      tags: [alerts]
+      summary: End alerts with a recovery
+      description: It needs at least one parameter.
+      x-permission: api
+      parameters:
+        - {$ref: '#/components/parameters/topicPattern'}
+        - {$ref: '#/components/parameters/taskPattern'}
+        - {$ref: '#/components/parameters/alertPattern'}
+        - {$ref: '#/components/parameters/tagPattern'}
+        - {$ref: '#/components/parameters/level'}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/EndedAlerts'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/history:
+    get:
+      operationId: getHistory
+      tags: [alerts]
+      summary: List past alerts and their deliveries
+      x-permission: read
+      parameters:
+        - {$ref: '#/components/parameters/topicPattern'}
+        - {$ref: '#/components/parameters/taskPattern'}
+        - {$ref: '#/components/parameters/alertPattern'}
+        - {$ref: '#/components/parameters/tagPattern'}
+        - {$ref: '#/components/parameters/level'}
+        - name: since
+          in: query
+          description: A time in RFC 3339, or an age. 24h by default.
+          schema: {type: string}
+          example: 2h
+        - name: until
+          in: query
+          description: A time in RFC 3339, or an age.
+          schema: {type: string}
+          example: 0s
+        - name: limit
+          in: query
+          description: Keeps the newest. 1000 by default, and at most 5000.
+          schema: {type: integer, format: int64}
+          example: 100
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/History'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/explain:
+    get:
+      operationId: explain
+      tags: [alerts]
+      summary: Say why a task did or did not send an alert
+      x-permission: api
+      parameters:
+        - {name: task, in: query, required: true, schema: {type: string}, example: cpu-high}
+        - name: tag
+          in: query
+          description: Each is NAME=VALUE.
+          schema: {type: array, items: {type: string}}
+          example: [host=db1]
+        - name: wait
+          in: query
+          description: How long to wait for data, at most 90s.
+          schema: {type: string}
+          example: 0s
+        - name: at
+          in: query
+          description: A time in RFC 3339, or an age. It is replayed from InfluxDB.
+          schema: {type: string}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Explanation'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/silences:
+    get:
+      operationId: listSilences
+      tags: [silences]
+      summary: List silences, with those that ended in the last day
+      x-permission: read
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/SilenceList'}}}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: createSilence
+      tags: [silences]
+      summary: Keep matching alerts from being sent
+      x-permission: silence
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/NewSilence'}
+            example: {tags: {host: db*}, end: '2100-01-01T00:00:00Z', comment: maintenance}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Silence'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/silences/{silence}:
+    parameters: [{$ref: '#/components/parameters/silence'}]
+    delete:
+      operationId: endSilence
+      tags: [silences]
+      summary: End a silence now
+      x-permission: silence
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/acknowledgements:
+    get:
+      operationId: listAcknowledgements
+      tags: [silences]
+      summary: List who has taken which alert
+      x-permission: read
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/AcknowledgementList'}}}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: acknowledge
+      tags: [silences]
+      summary: Stop reminders and escalation for matching alerts
+      x-permission: silence
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/NewAcknowledgement'}
+            example: {task: cpu-high, comment: looking into it}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/AcknowledgementList'}}}
+        default: {$ref: '#/components/responses/Error'}
+    delete:
+      operationId: withdrawAcknowledgements
+      tags: [silences]
+      summary: Withdraw the acknowledgements of matching alerts
+      x-permission: silence
+      parameters:
+        - {$ref: '#/components/parameters/topicPattern'}
+        - {$ref: '#/components/parameters/taskPattern'}
+        - {$ref: '#/components/parameters/alertPattern'}
+        - {$ref: '#/components/parameters/tagPattern'}
+        - {$ref: '#/components/parameters/level'}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/WithdrawnAcknowledgements'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/apply:
+    post:
+      operationId: applyFolder
+      tags: [tasks]
+      summary: Make tasks, templates and handlers match a folder
+      description: If any file is invalid, nothing changes.
+      x-permission: api
+      parameters: [{$ref: '#/components/parameters/dryRun'}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Folder'}
+            example:
+              files:
+                tasks/hourly.tick: |
+                  dbrp "telegraf"."autogen"
+                  batch|query('SELECT mean(usage_idle) FROM telegraf.autogen.cpu').period(1h).every(1h)|log()
+              set: rules
+              compare: true
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Applied'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/tasks:
+    get:
+      operationId: listTasks
+      tags: [tasks]
+      summary: List tasks
+      x-permission: read
+      parameters:
+        - {$ref: '#/components/parameters/pattern'}
+        - {$ref: '#/components/parameters/fields'}
+        - {$ref: '#/components/parameters/offset'}
+        - {$ref: '#/components/parameters/limit'}
+        - {$ref: '#/components/parameters/scriptFormat'}
+        - {$ref: '#/components/parameters/dotView'}
+        - {$ref: '#/components/parameters/memory'}
+        - {$ref: '#/components/parameters/usage'}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/TaskList'}}}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: createTask
+      tags: [tasks]
+      summary: Create a task
+      description: It is disabled by default.
+      x-permission: api
+      parameters: [{$ref: '#/components/parameters/dryRun'}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/TaskChange'}
+            example:
+              id: cpu-high
+              template-id: threshold
+              dbrps: [{db: telegraf, rp: autogen}]
+              vars: {idle: 5}
+              status: enabled
+      responses:
+        '200':
+          description: OK
+          headers: {X-Kapacitor-Note: {$ref: '#/components/headers/Note'}}
+          content: {application/json: {schema: {$ref: '#/components/schemas/Task'}}}
+        '204': {description: A dry run has found no error}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/tasks/{task}:
+    parameters: [{$ref: '#/components/parameters/task'}]
+    get:
+      operationId: getTask
+      tags: [tasks]
+      summary: Show a task
+      x-permission: read
+      parameters:
+        - {$ref: '#/components/parameters/scriptFormat'}
+        - {$ref: '#/components/parameters/dotView'}
+        - {$ref: '#/components/parameters/memory'}
+        - {$ref: '#/components/parameters/usage'}
+        - name: replay-id
+          in: query
+          description: Show the task in this running replay.
+          schema: {type: string}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Task'}}}}
+        default: {$ref: '#/components/responses/Error'}
+    patch:
+      operationId: updateTask
+      tags: [tasks]
+      summary: Change, enable or disable a task
+      description: A new script takes effect when the task is disabled and enabled again.
+      x-permission: api
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/TaskChange'}, example: {status: disabled}}
+      responses:
+        '200':
+          description: OK
+          headers: {X-Kapacitor-Note: {$ref: '#/components/headers/Note'}}
+          content: {application/json: {schema: {$ref: '#/components/schemas/Task'}}}
+        default: {$ref: '#/components/responses/Error'}
+    delete:
+      operationId: deleteTask
+      tags: [tasks]
+      summary: Delete a task, and end its alerts
+      x-permission: api
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/tasks/{task}/reload:
+    parameters: [{$ref: '#/components/parameters/task'}]
+    post:
+      operationId: reloadTask
+      tags: [tasks]
+      summary: Enable a task, and start it without its state
+      x-permission: api
+      responses:
+        '200':
+          description: OK
+          headers: {X-Kapacitor-Note: {$ref: '#/components/headers/Note'}}
+          content: {application/json: {schema: {$ref: '#/components/schemas/Task'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/tasks/{task}/{output}:
+    parameters: [{$ref: '#/components/parameters/task'}, {$ref: '#/components/parameters/output'}]
+    get:
+      operationId: getTaskOutput
+      tags: [tasks]
+      summary: Read the data of an httpOut node
+      description: It also needs the permission api.
+      x-permission: read
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/TaskOutput'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/templates:
+    get:
+      operationId: listTemplates
+      tags: [tasks]
+      summary: List templates
+      x-permission: api
+      parameters:
+        - {$ref: '#/components/parameters/pattern'}
+        - {$ref: '#/components/parameters/fields'}
+        - {$ref: '#/components/parameters/offset'}
+        - {$ref: '#/components/parameters/limit'}
+        - {$ref: '#/components/parameters/scriptFormat'}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/TemplateList'}}}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: createTemplate
+      tags: [tasks]
+      summary: Create a template
+      x-permission: api
+      parameters: [{$ref: '#/components/parameters/dryRun'}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/TemplateChange'}
+            example:
+              id: threshold
+              script: |
+                var idle = 10.0
+                stream|from('cpu').groupBy('host')|httpOut('latest')
+                    |alert().crit(lambda: "usage_idle" < idle).topic('alerts')
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Template'}}}
+        '204': {description: A dry run has found no error}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/templates/{template}:
+    parameters: [{$ref: '#/components/parameters/template'}]
+    get:
+      operationId: getTemplate
+      tags: [tasks]
+      summary: Show a template
+      x-permission: api
+      parameters: [{$ref: '#/components/parameters/scriptFormat'}]
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Template'}}}
+        default: {$ref: '#/components/responses/Error'}
+    patch:
+      operationId: updateTemplate
+      tags: [tasks]
+      summary: Change a template and its tasks
+      x-permission: api
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/TemplateChange'}
+            example:
+              script: |
+                var idle = 20.0
+                stream|from('cpu').groupBy('host')|httpOut('latest')
+                    |alert().crit(lambda: "usage_idle" < idle).topic('alerts')
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Template'}}}
+        default: {$ref: '#/components/responses/Error'}
+    delete:
+      operationId: deleteTemplate
+      tags: [tasks]
+      summary: Delete a template
+      x-permission: api
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/alerts/topics:
+    get:
+      operationId: listTopics
+      tags: [topics]
+      summary: List topics
+      x-permission: read
+      parameters: [{$ref: '#/components/parameters/pattern'}, {$ref: '#/components/parameters/minLevel'}]
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/TopicList'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/alerts/topics/{topic}:
+    parameters: [{$ref: '#/components/parameters/topic'}]
+    get:
+      operationId: getTopic
+      tags: [topics]
+      summary: Show a topic
+      x-permission: read
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Topic'}}}}
+        default: {$ref: '#/components/responses/Error'}
+    delete:
+      operationId: deleteTopic
+      tags: [topics]
+      summary: Delete the states of its events
+      x-permission: api
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/alerts/topics/{topic}/events:
+    parameters: [{$ref: '#/components/parameters/topic'}]
+    get:
+      operationId: listEvents
+      tags: [topics]
+      summary: List the states of its events
+      x-permission: read
+      parameters: [{$ref: '#/components/parameters/minLevel'}]
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/EventList'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/alerts/topics/{topic}/events/{event}:
+    parameters: [{$ref: '#/components/parameters/topic'}, {$ref: '#/components/parameters/event'}]
+    get:
+      operationId: getEvent
+      tags: [topics]
+      summary: Show the state of an event
+      x-permission: read
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Event'}}}}
+        default: {$ref: '#/components/responses/Error'}
+    put:
+      operationId: importEvent
+      tags: [topics]
+      summary: Import a state from another Kapacitor
+      description: A newer state stays. No alert is sent.
+      x-permission: api
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/EventState'}
+            example: {level: WARNING, time: '2020-01-01T00:00:00Z'}
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+    delete:
+      operationId: endEvent
+      tags: [topics]
+      summary: End an alert with a recovery
+      x-permission: api
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/alerts/topics/{topic}/handlers:
+    parameters: [{$ref: '#/components/parameters/topic'}]
+    get:
+      operationId: listHandlers
+      tags: [topics]
+      summary: List the handlers of a topic
+      x-permission: read
+      parameters: [{$ref: '#/components/parameters/pattern'}]
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/HandlerList'}}}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: createHandler
+      tags: [topics]
+      summary: Create a handler
+      x-permission: api
+      parameters: [{$ref: '#/components/parameters/dryRun'}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/NewHandler'}
+            example: {id: hook, kind: post, options: {url: 'http://localhost:9/alerts'}}
+      responses:
+        '200':
+          description: OK
+          headers: {X-Kapacitor-Note: {$ref: '#/components/headers/Note'}}
+          content: {application/json: {schema: {$ref: '#/components/schemas/Handler'}}}
+        '204': {description: A dry run has found no error}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/alerts/topics/{topic}/handlers/{handler}:
+    parameters: [{$ref: '#/components/parameters/topic'}, {$ref: '#/components/parameters/handler'}]
+    get:
+      operationId: getHandler
+      tags: [topics]
+      summary: Show a handler
+      x-permission: api
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Handler'}}}
+        default: {$ref: '#/components/responses/Error'}
+    put:
+      operationId: replaceHandler
+      tags: [topics]
+      summary: Replace a handler
+      x-permission: api
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/NewHandler'}
+            example:
+              id: hook
+              kind: post
+              options: {url: 'http://localhost:9/alerts'}
+              notify: {group-by: [host], repeat: 4h}
+      responses:
+        '200':
+          description: OK
+          headers: {X-Kapacitor-Note: {$ref: '#/components/headers/Note'}}
+          content: {application/json: {schema: {$ref: '#/components/schemas/Handler'}}}
+        default: {$ref: '#/components/responses/Error'}
+    patch:
+      operationId: patchHandler
+      tags: [topics]
+      summary: Change a handler that has no secrets
+      x-permission: api
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: array, items: {$ref: '#/components/schemas/PatchOperation'}}
+            example: [{op: replace, path: /match, value: level() == CRITICAL}]
+      responses:
+        '200':
+          description: OK
+          headers: {X-Kapacitor-Note: {$ref: '#/components/headers/Note'}}
+          content: {application/json: {schema: {$ref: '#/components/schemas/Handler'}}}
+        default: {$ref: '#/components/responses/Error'}
+    delete:
+      operationId: deleteHandler
+      tags: [topics]
+      summary: Delete a handler
+      x-permission: api
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/alerts/topics/{topic}/handler-tests/{handler}:
+    parameters: [{$ref: '#/components/parameters/topic'}, {$ref: '#/components/parameters/handler'}]
+    post:
+      operationId: testHandler
+      tags: [topics]
+      summary: Send a test alert and its recovery
+      x-permission: api
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/TestResult'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /cluster/write:
+    post:
+      operationId: writeToCluster
+      tags: [points]
+      summary: Write to all members
+      x-permission: write_points
+      parameters:
+        - {$ref: '#/components/parameters/db'}
+        - {$ref: '#/components/parameters/rp'}
+        - {$ref: '#/components/parameters/precision'}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+            example: cpu,host=db1 usage_idle=2.5
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/write:
+    post:
+      operationId: write
+      tags: [points]
+      summary: Write to this member
+      x-permission: write_points
+      parameters:
+        - {$ref: '#/components/parameters/db'}
+        - {$ref: '#/components/parameters/rp'}
+        - {$ref: '#/components/parameters/precision'}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+            example: cpu,host=db1 usage_idle=2.5
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/TextError'}
+
+  /write:
+    post:
+      operationId: writeV1
+      tags: [points]
+      summary: Write to this member, as to InfluxDB 1
+      x-permission: write_points
+      parameters:
+        - {$ref: '#/components/parameters/db'}
+        - {$ref: '#/components/parameters/rp'}
+        - {$ref: '#/components/parameters/precision'}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+            example: cpu,host=db1 usage_idle=2.5
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/TextError'}
+
+  /subscription/write:
+    post:
+      operationId: writeAsSubscription
+      tags: [points]
+      summary: Take a write from a subscription of InfluxDB
+      description: It needs the token of a subscription, or an admin.
+      x-permission: subscription
+      parameters:
+        - {$ref: '#/components/parameters/db'}
+        - {$ref: '#/components/parameters/rp'}
+        - {$ref: '#/components/parameters/precision'}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+            example: cpu,host=db1 usage_idle=2.5
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /api/v2/write:
+    post:
+      operationId: writeV2
+      tags: [points]
+      summary: Write to all members, as to InfluxDB 2
+      x-permission: write_points
+      parameters:
+        - name: bucket
+          in: query
+          required: true
+          description: DATABASE or DATABASE/POLICY.
+          schema: {type: string}
+          example: telegraf
+        - {$ref: '#/components/parameters/precisionV2'}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+            example: cpu,host=db1 usage_idle=2.5
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /cluster/api/v2/write:
+    post:
+      operationId: writeToClusterV2
+      tags: [points]
+      summary: The same as /api/v2/write
+      x-permission: write_points
+      parameters:
+        - name: bucket
+          in: query
+          required: true
+          description: DATABASE or DATABASE/POLICY.
+          schema: {type: string}
+          example: telegraf
+        - {$ref: '#/components/parameters/precisionV2'}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+            example: cpu,host=db1 usage_idle=2.5
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /api/v3/write_lp:
+    post:
+      operationId: writeV3
+      tags: [points]
+      summary: Write to all members, as to InfluxDB 3
+      x-permission: write_points
+      parameters:
+        - name: db
+          in: query
+          required: true
+          description: DATABASE or DATABASE/POLICY.
+          schema: {type: string}
+          example: telegraf
+        - {$ref: '#/components/parameters/precisionV2'}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+            example: cpu,host=db1 usage_idle=2.5
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /cluster/api/v3/write_lp:
+    post:
+      operationId: writeToClusterV3
+      tags: [points]
+      summary: The same as /api/v3/write_lp
+      x-permission: write_points
+      parameters:
+        - name: db
+          in: query
+          required: true
+          description: DATABASE or DATABASE/POLICY.
+          schema: {type: string}
+          example: telegraf
+        - {$ref: '#/components/parameters/precisionV2'}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+            example: cpu,host=db1 usage_idle=2.5
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /cluster/query:
+    post:
+      operationId: createDatabase
+      tags: [points]
+      summary: Accept and ignore the CREATE DATABASE of a client
+      x-permission: write_points
+      parameters:
+        - {name: q, in: query, required: true, schema: {type: string}, example: CREATE DATABASE telegraf}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/QueryResults'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/influxdb/query:
+    get:
+      operationId: queryInfluxdb
+      tags: [points]
+      summary: Read from the member's InfluxDB
+      x-permission: api
+      parameters:
+        - name: q
+          in: query
+          required: true
+          description: SELECT, SHOW MEASUREMENTS, SHOW TAG KEYS or SHOW FIELD KEYS.
+          schema: {type: string}
+          example: SELECT * FROM telegraf.autogen.cpu WHERE time > now() - 1h
+        - {name: cluster, in: query, description: 'The name of an [[influxdb]].', schema: {type: string}}
+        - {name: chunked, in: query, description: Return one JSON object per line., schema: {type: boolean}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/QueryResults'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/subscriptions:
+    post:
+      operationId: syncSubscriptions
+      tags: [points]
+      summary: Create and drop subscriptions now
+      x-permission: api
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/problems:
+    get:
+      operationId: listProblems
+      tags: [cluster]
+      summary: List all that stops alerts from being raised or delivered
+      x-permission: read
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/ProblemList'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/cluster:
+    get:
+      operationId: getCluster
+      tags: [cluster]
+      summary: Show members, topics and tasks
+      x-permission: read
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Cluster'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/cluster/check:
+    get:
+      operationId: checkCluster
+      tags: [cluster]
+      summary: Connect to each port of the other members
+      x-permission: read
+      parameters:
+        - name: member
+          in: query
+          description: The ID of the member that checks. This one by default.
+          schema: {type: string}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/MemberCheck'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/cluster/invitation:
+    post:
+      operationId: invite
+      tags: [cluster]
+      summary: Let a cluster add this member
+      x-permission: admin
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Invitation'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/cluster/members:
+    post:
+      operationId: addMember
+      tags: [cluster]
+      summary: Add a member with its invitation
+      x-permission: admin
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: '#/components/schemas/Invitation'}}}
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/cluster/members/{member}:
+    parameters: [{$ref: '#/components/parameters/member'}]
+    delete:
+      operationId: removeMember
+      tags: [cluster]
+      summary: Remove a member by its ID
+      x-permission: admin
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/ping:
+    get:
+      operationId: ping
+      tags: [member]
+      summary: Test the connection and the login
+      x-permission: any
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/live:
+    get:
+      operationId: live
+      tags: [member]
+      summary: Test that the process is serving
+      x-permission: nothing
+      security: []
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/ready:
+    get:
+      operationId: ready
+      tags: [member]
+      summary: Test that the member is ready
+      x-permission: nothing
+      security: []
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Readiness'}}}
+        '503':
+          description: Not ready
+          content: {application/json: {schema: {$ref: '#/components/schemas/Readiness'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/openapi.yaml:
+    get:
+      operationId: getDescription
+      tags: [member]
+      summary: Read this description
+      x-permission: any
+      responses:
+        '200': {description: OK, content: {text/yaml: {schema: {type: string}}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /metrics:
+    get:
+      operationId: getMetrics
+      tags: [member]
+      summary: Read metrics for Prometheus
+      x-permission: read
+      responses:
+        '200': {description: OK, content: {text/plain: {schema: {type: string}}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/debug/vars:
+    get:
+      operationId: getStatistics
+      tags: [member]
+      summary: Read statistics in the format of Kapacitor 1.8
+      x-permission: read
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {type: object, additionalProperties: true}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/logs:
+    get:
+      operationId: followLog
+      tags: [member]
+      summary: Follow the log
+      description: 'The response does not end. Any field of a line can be a parameter. With `Accept: application/json`, each line is JSON.'
+      x-permission: api
+      parameters:
+        - {name: task, in: query, schema: {type: string}}
+        - {name: service, in: query, schema: {type: string}}
+        - name: lvl
+          in: query
+          description: A level. With + at its end, also the higher ones.
+          schema: {type: string}
+      responses:
+        '200': {description: OK, content: {application/logfmt: {schema: {type: string}}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/loglevel:
+    post:
+      operationId: setLogLevel
+      tags: [member]
+      summary: Set the log level until the next start
+      x-permission: api
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/LogLevel'}, example: {level: DEBUG}}
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/sideload/reload:
+    post:
+      operationId: reloadSideloads
+      tags: [member]
+      summary: Read the sources of sideload nodes again
+      x-permission: api
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/storage/backup:
+    get:
+      operationId: backUp
+      tags: [member]
+      summary: Download a backup, which contains secrets
+      x-permission: admin
+      responses:
+        '200':
+          description: OK
+          content: {application/octet-stream: {schema: {type: string, format: binary}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/storage/restore:
+    post:
+      operationId: restore
+      tags: [member]
+      summary: Add the definitions of a backup that the cluster lacks
+      x-permission: admin
+      requestBody:
+        required: true
+        content: {application/octet-stream: {schema: {type: string, format: binary}}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Restored'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/storage/stores:
+    get:
+      operationId: listStores
+      tags: [member]
+      summary: List the stores
+      x-permission: api
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/StoreList'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/storage/stores/{store}:
+    parameters: [{$ref: '#/components/parameters/store'}]
+    post:
+      operationId: rebuildStore
+      tags: [member]
+      summary: Rebuild a store
+      description: 'Only recordings has anything to rebuild: it is scanned for new files.'
+      x-permission: api
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/StoreAction'}, example: {action: rebuild}}
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/config:
+    get:
+      operationId: getConfig
+      tags: [config]
+      summary: Show all sections
+      x-permission: config_api
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Config'}}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/config/{section}:
+    parameters: [{$ref: '#/components/parameters/section'}]
+    get:
+      operationId: getSection
+      tags: [config]
+      summary: Show a section
+      x-permission: config_api
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/ConfigSection'}}}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: updateSection
+      tags: [config]
+      summary: Add or remove elements
+      x-permission: config_api
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/SectionChange'}
+            example: {add: {workspace: ops, default: false}}
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/config/{section}/{element}:
+    parameters: [{$ref: '#/components/parameters/section'}, {$ref: '#/components/parameters/element'}]
+    get:
+      operationId: getElement
+      tags: [config]
+      summary: Show an element
+      x-permission: config_api
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/ConfigElement'}}}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: updateElement
+      tags: [config]
+      summary: Override options
+      x-permission: config_api
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/ElementChange'}
+            example: {set: {channel: '#alerts'}}
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/service-tests:
+    get:
+      operationId: listServiceTests
+      tags: [config]
+      summary: List the services that can be tested
+      x-permission: api
+      parameters: [{$ref: '#/components/parameters/pattern'}]
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/ServiceTestList'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/service-tests/{service}:
+    parameters: [{$ref: '#/components/parameters/service'}]
+    get:
+      operationId: getServiceTest
+      tags: [config]
+      summary: Show the options of a test
+      x-permission: api
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/ServiceTest'}}}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: testService
+      tags: [config]
+      summary: Test a service with the settings of its section
+      x-permission: api
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {type: object, additionalProperties: true}, example: {cluster: ''}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/TestResult'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/users:
+    get:
+      operationId: listUsers
+      tags: [users]
+      summary: List users
+      x-permission: api
+      parameters:
+        - {$ref: '#/components/parameters/pattern'}
+        - {$ref: '#/components/parameters/fields'}
+        - {$ref: '#/components/parameters/offset'}
+        - {$ref: '#/components/parameters/limit'}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/UserList'}}}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: createUser
+      tags: [users]
+      summary: Create a user
+      x-permission: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/NewUser'}
+            example: {name: ann, password: correct horse, permissions: [api]}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/User'}}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/users/{user}:
+    parameters: [{$ref: '#/components/parameters/user'}]
+    get:
+      operationId: getUser
+      tags: [users]
+      summary: Show a user
+      x-permission: api
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/User'}}}}
+        default: {$ref: '#/components/responses/Error'}
+    patch:
+      operationId: updateUser
+      tags: [users]
+      summary: Change a user
+      x-permission: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/UserChange'}
+            example: {permissions: [read, silence]}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/User'}}}}
+        default: {$ref: '#/components/responses/Error'}
+    delete:
+      operationId: deleteUser
+      tags: [users]
+      summary: Delete a user
+      x-permission: admin
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/recordings:
+    get:
+      operationId: listRecordings
+      tags: [recordings]
+      summary: List recordings
+      x-permission: api
+      parameters:
+        - {$ref: '#/components/parameters/pattern'}
+        - {$ref: '#/components/parameters/fields'}
+        - {$ref: '#/components/parameters/offset'}
+        - {$ref: '#/components/parameters/limit'}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/RecordingList'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/recordings/stream:
+    post:
+      operationId: recordStream
+      tags: [recordings]
+      summary: Record the points of a stream task
+      x-permission: api
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/NewStreamRecording'}
+            example: {task: cpu-high, stop: '2100-01-01T00:00:00Z'}
+      responses:
+        '201':
+          description: Started
+          content: {application/json: {schema: {$ref: '#/components/schemas/Recording'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/recordings/batch:
+    post:
+      operationId: recordBatch
+      tags: [recordings]
+      summary: Record the queries of a batch task
+      x-permission: api
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/NewBatchRecording'}
+            example: {task: hourly, start: '2020-01-01T00:00:00Z', stop: '2020-01-01T02:00:00Z'}
+      responses:
+        '201':
+          description: Started
+          content: {application/json: {schema: {$ref: '#/components/schemas/Recording'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/recordings/query:
+    post:
+      operationId: recordQuery
+      tags: [recordings]
+      summary: Record the result of a query
+      x-permission: api
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/NewQueryRecording'}
+            example:
+              id: last-hour
+              type: stream
+              query: SELECT * FROM telegraf.autogen.cpu WHERE time > now() - 1h
+      responses:
+        '201':
+          description: Started
+          content: {application/json: {schema: {$ref: '#/components/schemas/Recording'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/recordings/{recording}:
+    parameters: [{$ref: '#/components/parameters/recording'}]
+    get:
+      operationId: getRecording
+      tags: [recordings]
+      summary: Show a recording
+      x-permission: api
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Recording'}}}
+        '202':
+          description: Still running
+          content: {application/json: {schema: {$ref: '#/components/schemas/Recording'}}}
+        default: {$ref: '#/components/responses/Error'}
+    delete:
+      operationId: deleteRecording
+      tags: [recordings]
+      summary: Stop and delete a recording
+      x-permission: api
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/replays:
+    get:
+      operationId: listReplays
+      tags: [recordings]
+      summary: List replays
+      x-permission: api
+      parameters:
+        - {$ref: '#/components/parameters/pattern'}
+        - {$ref: '#/components/parameters/fields'}
+        - {$ref: '#/components/parameters/offset'}
+        - {$ref: '#/components/parameters/limit'}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/ReplayList'}}}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: replayRecording
+      tags: [recordings]
+      summary: Run a task on a recording
+      x-permission: api
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/NewReplay'}
+            example: {id: trial, task: cpu-high, recording: last-hour}
+      responses:
+        '201':
+          description: Started
+          content: {application/json: {schema: {$ref: '#/components/schemas/Replay'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/replays/batch:
+    post:
+      operationId: replayBatch
+      tags: [recordings]
+      summary: Run a batch task on a time range
+      x-permission: api
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/NewBatchReplay'}
+            example: {task: hourly, start: '2020-01-01T00:00:00Z', stop: '2020-01-01T02:00:00Z'}
+      responses:
+        '201':
+          description: Started
+          content: {application/json: {schema: {$ref: '#/components/schemas/Replay'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/replays/query:
+    post:
+      operationId: replayQuery
+      tags: [recordings]
+      summary: Run a task on the result of a query
+      x-permission: api
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/NewQueryReplay'}
+            example: {task: cpu-high, query: SELECT * FROM telegraf.autogen.cpu WHERE time > now() - 1h}
+      responses:
+        '201':
+          description: Started
+          content: {application/json: {schema: {$ref: '#/components/schemas/Replay'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/replays/{replay}:
+    parameters: [{$ref: '#/components/parameters/replay'}]
+    get:
+      operationId: getReplay
+      tags: [recordings]
+      summary: Show a replay
+      x-permission: api
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Replay'}}}}
+        '202':
+          description: Still running
+          content: {application/json: {schema: {$ref: '#/components/schemas/Replay'}}}
+        default: {$ref: '#/components/responses/Error'}
+    delete:
+      operationId: deleteReplay
+      tags: [recordings]
+      summary: Stop and delete a replay
+      x-permission: api
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/managed:
+    get:
+      operationId: listManaged
+      tags: [managed]
+      summary: List managed definitions and their states
+      x-permission: api
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/ManagedList'}}}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: changeManaged
+      tags: [managed]
+      summary: Make all valid changes, and return the others
+      x-permission: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/ManagedChanges'}
+            example:
+              changes:
+                - task:
+                    id: blue.log
+                    revision: '1'
+                    script: stream|from('mem')|log()
+                    dbrps: [{db: telegraf, rp: autogen}]
+                    enabled: true
+                - {template: {id: blue.invalid, revision: '1', script: stream|}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/RejectionList'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+components:
+  securitySchemes:
+    token: {type: http, scheme: bearer, description: 'The content of admin.token, or a JWT.'}
+    password: {type: http, scheme: basic}
+  headers:
+    Note:
+      description: Why a valid definition may not work. There is one header for each note.
+      schema: {type: string}
+  responses:
+    Error:
+      description: The request is invalid (400), needs a login (401) or a permission (403), names nothing that exists (404), or has failed.
+      content: {application/json: {schema: {$ref: '#/components/schemas/Error'}}}
+    TextError:
+      description: The error as plain text, whatever the content type says.
+      content: {text/plain: {schema: {type: string}}}
+  parameters:
+    pattern:
+      name: pattern
+      in: query
+      description: A glob for the IDs.
+      schema: {type: string}
+      example: '*'
+    fields:
+      name: fields
+      in: query
+      description: The fields to return. All by default.
+      schema: {type: array, items: {type: string}}
+    offset: {name: offset, in: query, schema: {type: integer, format: int64}, example: 0}
+    limit:
+      name: limit
+      in: query
+      description: 100 by default, and -1 for all.
+      schema: {type: integer, format: int64}
+      example: 100
+    topicPattern:
+      name: topic
+      in: query
+      description: A pattern with * and ?.
+      schema: {type: string}
+      example: alerts
+    taskPattern:
+      name: task
+      in: query
+      description: A pattern with * and ?.
+      schema: {type: string}
+      example: cpu-*
+    alertPattern:
+      name: alert
+      in: query
+      description: A pattern for the ID of the alert.
+      schema: {type: string}
+      example: '*'
+    tagPattern:
+      name: tag
+      in: query
+      description: Each is NAME=PATTERN.
+      schema: {type: array, items: {type: string}}
+      example: [host=db*]
+    level: {name: level, in: query, schema: {$ref: '#/components/schemas/Level'}, example: CRITICAL}
+    dryRun: {name: dry-run, in: query, description: 'Validate, and change nothing.', schema: {type: boolean}}
+    minLevel: {name: min-level, in: query, schema: {$ref: '#/components/schemas/Level'}, example: OK}
+    scriptFormat:
+      name: script-format
+      in: query
+      schema: {type: string, enum: [formatted, raw]}
+      example: raw
+    dotView: {name: dot-view, in: query, schema: {type: string, enum: [attributes, labels]}, example: labels}
+    memory:
+      name: memory
+      in: query
+      description: Measure the state of running tasks.
+      schema: {type: boolean}
+      example: true
+    usage:
+      name: usage
+      in: query
+      description: Add the usage of running tasks.
+      schema: {type: boolean}
+      example: true
+    db:
+      name: db
+      in: query
+      required: true
+      description: The database.
+      schema: {type: string}
+      example: telegraf
+    rp: {name: rp, in: query, description: The retention policy., schema: {type: string}, example: autogen}
+    precision:
+      name: precision
+      in: query
+      description: The unit of timestamps.
+      schema: {type: string, enum: [n, u, ms, s, m, h]}
+      example: s
+    precisionV2:
+      name: precision
+      in: query
+      description: The unit of timestamps.
+      schema: {type: string, enum: [ns, us, ms, s, auto]}
+      example: s
+    silence: {name: silence, in: path, required: true, schema: {type: string}}
+    task: {name: task, in: path, required: true, schema: {type: string}, example: cpu-high}
+    output: {name: output, in: path, required: true, schema: {type: string}, example: latest}
+    template: {name: template, in: path, required: true, schema: {type: string}, example: threshold}
+    topic: {name: topic, in: path, required: true, schema: {type: string}, example: alerts}
+    event: {name: event, in: path, required: true, schema: {type: string}, example: 'cpu:host=db1'}
+    handler: {name: handler, in: path, required: true, schema: {type: string}, example: hook}
+    member: {name: member, in: path, required: true, schema: {type: string}}
+    store: {name: store, in: path, required: true, schema: {type: string}, example: recordings}
+    section: {name: section, in: path, required: true, schema: {type: string}, example: slack}
+    element:
+      name: element
+      in: path
+      required: true
+      description: Empty for a section without elements, such as smtp.
+      schema: {type: string}
+      example: ops
+    service: {name: service, in: path, required: true, schema: {type: string}, example: influxdb}
+    user: {name: user, in: path, required: true, schema: {type: string}, example: ann}
+    recording: {name: recording, in: path, required: true, schema: {type: string}, example: last-hour}
+    replay: {name: replay, in: path, required: true, schema: {type: string}, example: trial}
+  schemas:
+    Level: {type: string, enum: [OK, INFO, WARNING, CRITICAL]}
+
+    TaskType: {type: string, enum: [stream, batch]}
+
+    TaskStatus: {type: string, enum: [enabled, disabled]}
+
+    AlertState: {type: string, enum: [firing, acknowledged, silenced, pending, inhibited, recovered]}
+
+    RunStatus: {type: string, enum: [running, finished, failed]}
+
+    Clock: {type: string, enum: [fast, real]}
+
+    MemberStatus: {type: string, enum: [alive, leaving, left, failed]}
+
+    UserType: {type: string, enum: [normal, admin]}
+
+    Permission: {type: string, enum: [read, silence, api, config_api, write_points, all, none, exec]}
+
+    Error:
+      type: object
+      required: [error, message]
+      properties:
+        error: {type: string, description: 'What is wrong, and what to do.'}
+        message: {type: string, description: The same text.}
+
+    Link:
+      type: object
+      required: [rel, href]
+      properties:
+        rel: {type: string}
+        href: {type: string, description: A path on the member.}
+
+    DbRp:
+      type: object
+      description: A database and a retention policy.
+      required: [db]
+      properties:
+        db: {type: string}
+        rp: {type: string}
+
+    Var:
+      type: object
+      required: [type, value]
+      properties:
+        type: {type: string, enum: [bool, int, float, string, regex, duration, lambda, list, star]}
+        value: {description: A duration is in nanoseconds. Null without a default.}
+        description: {type: string}
+
+    TaskChange:
+      type: object
+      description: A new task needs a script or a template. A change leaves the missing fields as they are.
+      properties:
+        id: {type: string, description: Generated for a new task if it is missing.}
+        template-id: {type: string}
+        type: {$ref: '#/components/schemas/TaskType'}
+        dbrps:
+          type: array
+          items: {$ref: '#/components/schemas/DbRp'}
+          description: Unless the script declares them.
+        script: {type: string}
+        status: {$ref: '#/components/schemas/TaskStatus'}
+        vars:
+          type: object
+          additionalProperties: true
+          description: Plain values such as "30m", or objects with type and value.
+
+    Task:
+      type: object
+      description: In a list, the parameter `fields` chooses the fields.
+      required: [link, id]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        id: {type: string}
+        template-id: {type: string}
+        type: {$ref: '#/components/schemas/TaskType'}
+        dbrps: {type: array, items: {$ref: '#/components/schemas/DbRp'}}
+        script: {type: string, description: 'Hidden without the permission api, like the vars.'}
+        vars: {type: object, additionalProperties: {$ref: '#/components/schemas/Var'}}
+        dot: {type: string, description: 'The graph of its nodes, for Graphviz.'}
+        status: {$ref: '#/components/schemas/TaskStatus'}
+        executing: {type: boolean}
+        error: {type: string, description: 'Why it does not run, or empty.'}
+        problem: {type: string, description: 'Why it may not work, although it runs.'}
+        stats:
+          type: object
+          additionalProperties: true
+          nullable: true
+          description: Counters, in task-stats and node-stats.
+        created: {type: string, format: date-time}
+        modified: {type: string, format: date-time}
+        modified-by: {type: string}
+        last-enabled: {type: string, format: date-time, description: The year 1 if it was never enabled.}
+        index:
+          type: array
+          items: {type: string}
+          description: The conditions on tags by which it gets its points.
+        members:
+          type: array
+          items: {type: string}
+          description: In a cluster, the addresses of the members that run it.
+        memory: {type: integer, format: int64, description: 'The size of its state in bytes, on request.'}
+        usage: {$ref: '#/components/schemas/Usage'}
+        event-time: {$ref: '#/components/schemas/EventTime'}
+        pending: {type: array, items: {$ref: '#/components/schemas/PendingAlert'}}
+
+    Usage:
+      type: object
+      description: What a running task takes on one member.
+      required: [cpu-cores, memory-bytes, delay-seconds]
+      properties:
+        cpu-cores: {type: number}
+        memory-bytes: {type: integer, format: int64}
+        delay-seconds: {type: number, description: The age of the oldest write in its queue.}
+
+    EventTime:
+      type: object
+      description: Present if a task delays its results or has dropped points.
+      required: [delay, dropped, last-dropped]
+      properties:
+        delay: {type: string, nullable: true}
+        dropped: {type: object, additionalProperties: {type: integer, format: int64}, description: By reason.}
+        last-dropped: {type: string, nullable: true}
+
+    PendingAlert:
+      type: object
+      description: An alert that waits because of `.for()`.
+      required: [id, level, due]
+      properties:
+        id: {type: string}
+        level: {$ref: '#/components/schemas/Level'}
+        due: {type: string, format: date-time}
+
+    TaskList:
+      type: object
+      required: [tasks]
+      properties:
+        tasks: {type: array, items: {$ref: '#/components/schemas/Task'}}
+
+    Series:
+      type: object
+      properties:
+        name: {type: string}
+        tags: {type: object, additionalProperties: {type: string}}
+        columns: {type: array, items: {type: string}}
+        values: {type: array, items: {type: array, items: {}}}
+
+    TaskOutput:
+      type: object
+      required: [series]
+      properties:
+        series: {type: array, items: {$ref: '#/components/schemas/Series'}, nullable: true}
+
+    TemplateChange:
+      type: object
+      properties:
+        id: {type: string}
+        type: {$ref: '#/components/schemas/TaskType'}
+        script: {type: string}
+
+    Template:
+      type: object
+      required: [link, id]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        id: {type: string}
+        type: {$ref: '#/components/schemas/TaskType'}
+        script: {type: string}
+        vars:
+          type: object
+          additionalProperties: {$ref: '#/components/schemas/Var'}
+          description: With their defaults.
+        dot: {type: string}
+        error: {type: string}
+        created: {type: string, format: date-time}
+        modified: {type: string, format: date-time}
+
+    TemplateList:
+      type: object
+      required: [templates]
+      properties:
+        templates: {type: array, items: {$ref: '#/components/schemas/Template'}}
+
+    Folder:
+      type: object
+      required: [files]
+      properties:
+        files:
+          type: object
+          additionalProperties: {type: string}
+          description: The content of each file, by its path.
+        set: {type: string, description: The name that marks these definitions.}
+        prune: {type: boolean, description: Delete the definitions of the set that have no file.}
+        adopt: {type: boolean, description: Take over definitions from outside the set.}
+        secrets:
+          type: object
+          additionalProperties: {type: string}
+          description: The value for each ${NAME} in the options of handlers.
+        compare: {type: boolean, description: Also return the comparison.}
+
+    Applied:
+      type: object
+      required: [changes, notes]
+      properties:
+        changes: {type: array, items: {$ref: '#/components/schemas/Change'}}
+        notes: {type: array, items: {type: string}}
+        comparison: {$ref: '#/components/schemas/Comparison'}
+
+    Change:
+      type: object
+      description: A definition as text for a diff.
+      required: [name, before, after]
+      properties:
+        name: {type: string}
+        before: {type: string, nullable: true, description: Null if it is created.}
+        after: {type: string, nullable: true, description: Null if it is deleted.}
+
+    Comparison:
+      type: object
+      description: What a backtest of the change needs.
+      required: [tasks, handlers]
+      properties:
+        tasks:
+          type: object
+          additionalProperties:
+            type: array
+            items: {type: object, additionalProperties: true, nullable: true}
+          description: The script, vars and dbrps of each task, before and after.
+        handlers:
+          type: array
+          items: {type: object, additionalProperties: true}
+          description: All handlers afterwards, without secrets.
+
+    Alert:
+      type: object
+      required: [id, state, level, since, topic, task, tags, message, due, silenced-until, acknowledged-by, no-data-since]
+      properties:
+        id: {type: string}
+        state: {$ref: '#/components/schemas/AlertState'}
+        level: {$ref: '#/components/schemas/Level'}
+        since: {type: string, format: date-time}
+        topic: {type: string}
+        task: {type: string}
+        tags: {type: object, additionalProperties: {type: string}}
+        message: {type: string}
+        due:
+          type: string
+          format: date-time
+          nullable: true
+          description: When a pending alert fires at the earliest.
+        silenced-until: {type: string, format: date-time, nullable: true}
+        acknowledged-by: {type: string, nullable: true}
+        no-data-since: {type: string, format: date-time, nullable: true}
+
+    AlertList:
+      type: object
+      required: [alerts, incomplete]
+      properties:
+        alerts: {type: array, items: {$ref: '#/components/schemas/Alert'}}
+        incomplete: {type: boolean, description: 'There are too many, or a member did not respond.'}
+
+    EndedAlerts: {type: object, required: [ended], properties: {ended: {type: array, items: {type: string}}}}
+
+    Explanation:
+      type: object
+      description: '`docs/explain.md` lists all causes.'
+      required: [task, cause, answer, series, notes, waits-for]
+      properties:
+        task: {type: string}
+        cause: {type: string, description: 'Such as filtered, within-limit, pending, silenced or sent.'}
+        answer: {type: string, description: One line for people.}
+        series: {type: array, items: {$ref: '#/components/schemas/SeriesExplanation'}}
+        notes: {type: array, items: {type: string}}
+        waits-for: {type: string, nullable: true, description: What a longer wait would wait for.}
+
+    SeriesExplanation:
+      type: object
+      required: [tags, steps, cause, answer]
+      properties:
+        tags: {type: string}
+        steps: {type: array, items: {$ref: '#/components/schemas/Step'}}
+        cause: {type: string, description: 'Such as filtered, within-limit, pending, silenced or sent.'}
+        answer: {type: string, description: One line for people.}
+
+    Step:
+      type: object
+      required: [place, subject, result]
+      properties:
+        place: {type: string}
+        subject: {type: string}
+        result: {type: string}
+
+    History:
+      type: object
+      required: [history, more, unanswered]
+      properties:
+        history: {type: array, items: {$ref: '#/components/schemas/AlertRecord'}, description: Oldest first.}
+        more: {type: boolean, description: The limit has left out older ones.}
+        unanswered: {type: array, items: {type: string}, description: The members that did not respond.}
+
+    AlertRecord:
+      type: object
+      required: [raised, time, level, id, task, message, tags, fields, deliveries]
+      properties:
+        raised: {type: string, format: date-time}
+        time: {type: string, format: date-time, description: The time of its data.}
+        ends:
+          type: integer
+          format: int64
+          description: For a forced recovery, the time of the event that it ends, in nanoseconds.
+        level: {$ref: '#/components/schemas/Level'}
+        id: {type: string}
+        task: {type: string}
+        message: {type: string}
+        tags: {type: object, additionalProperties: {type: string}}
+        fields: {type: object, additionalProperties: true}
+        deliveries: {type: array, items: {$ref: '#/components/schemas/Delivery'}}
+
+    Delivery:
+      type: object
+      required: [topic, state, at]
+      properties:
+        topic: {type: string}
+        handler: {type: string}
+        state:
+          type: string
+          enum: [unhandled, published, waiting, failing, done, filtered, unchanged, silenced, inhibited, given-up, refused, sent, unknown]
+        at: {type: string, format: date-time}
+        member: {type: string}
+        attempts: {type: integer, format: int64}
+        reason: {type: string}
+
+    NewSilence:
+      type: object
+      description: It needs at least one of topic, task, alert, tags and level. Texts are patterns with * and ?.
+      required: [end]
+      properties:
+        topic: {type: string}
+        task: {type: string}
+        alert: {type: string}
+        tags: {type: object, additionalProperties: {type: string}}
+        level: {$ref: '#/components/schemas/Level'}
+        begin: {type: string, format: date-time, description: Now by default.}
+        end: {type: string, format: date-time}
+        during:
+          type: array
+          items: {type: string}
+          description: Weekly periods, such as Mon-Fri 09:00-18:00 Europe/Berlin.
+        author: {type: string, description: Counts only without a login.}
+        comment: {type: string}
+
+    Silence:
+      type: object
+      required: [id, begin, end, author, comment]
+      properties:
+        id: {type: string}
+        topic: {type: string}
+        task: {type: string}
+        alert: {type: string}
+        tags: {type: object, additionalProperties: {type: string}}
+        level: {$ref: '#/components/schemas/Level'}
+        begin: {type: string, format: date-time}
+        end: {type: string, format: date-time}
+        during: {type: array, items: {type: string}}
+        author: {type: string}
+        comment: {type: string}
+        alerts:
+          type: integer
+          format: int64
+          description: For a new one, the number of alerts that match now.
+
+    SilenceList:
+      type: object
+      required: [silences]
+      properties:
+        silences: {type: array, items: {$ref: '#/components/schemas/Silence'}}
+
+    NewAcknowledgement:
+      type: object
+      description: It needs at least one of topic, task, alert, tags and level. Texts are patterns with * and ?.
+      properties:
+        topic: {type: string}
+        task: {type: string}
+        alert: {type: string}
+        tags: {type: object, additionalProperties: {type: string}}
+        level: {$ref: '#/components/schemas/Level'}
+        author: {type: string, description: Counts only without a login.}
+        comment: {type: string}
+
+    Acknowledgement:
+      type: object
+      description: It holds until the alert ends or gets worse.
+      required: [alert, level, event_time, at, author, comment]
+      properties:
+        alert: {type: string}
+        level: {$ref: '#/components/schemas/Level'}
+        event_time: {type: string, format: date-time}
+        at: {type: string, format: date-time}
+        author: {type: string}
+        comment: {type: string}
+
+    AcknowledgementList:
+      type: object
+      required: [acknowledgements]
+      properties:
+        acknowledgements: {type: array, items: {$ref: '#/components/schemas/Acknowledgement'}}
+
+    WithdrawnAcknowledgements:
+      type: object
+      required: [withdrawn]
+      properties:
+        withdrawn: {type: array, items: {type: string}, description: The IDs of their alerts.}
+
+    Topic:
+      type: object
+      required: [link, id, level, collected, events-link, handlers-link]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        id: {type: string}
+        level: {$ref: '#/components/schemas/Level'}
+        collected: {type: integer, format: int64, description: The number of events so far.}
+        events-link: {$ref: '#/components/schemas/Link'}
+        handlers-link: {$ref: '#/components/schemas/Link'}
+
+    TopicList:
+      type: object
+      required: [link, topics]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        topics: {type: array, items: {$ref: '#/components/schemas/Topic'}}
+
+    EventState:
+      type: object
+      required: [level, time]
+      properties:
+        level: {$ref: '#/components/schemas/Level'}
+        time: {type: string, format: date-time}
+        message: {type: string}
+        details: {type: string}
+        duration: {type: string, description: Such as 5m0s.}
+
+    Event:
+      type: object
+      required: [link, id, state]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        id: {type: string}
+        state: {$ref: '#/components/schemas/EventState'}
+
+    EventList:
+      type: object
+      required: [link, topic, events]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        topic: {type: string}
+        events: {type: array, items: {$ref: '#/components/schemas/Event'}}
+
+    Notify:
+      type: object
+      description: Makes a handler group, repeat and escalate. Durations are like 30s or 4h.
+      properties:
+        group-by: {type: array, items: {type: string}, description: Names of tags.}
+        wait: {type: string, description: How long a new alert waits for others of its group.}
+        interval: {type: string, description: The least time between two messages of a group.}
+        repeat: {type: string, description: When to remind.}
+        after: {type: string, description: How long an alert must stay unacknowledged.}
+        during:
+          type: array
+          items: {type: string}
+          description: Weekly periods, such as Mon-Fri 09:00-18:00 Europe/Berlin.
+        except: {type: array, items: {type: string}}
+        fallback: {type: boolean, description: Take only what no other handler tells anyone.}
+        message: {type: string, description: A template.}
+
+    NewHandler:
+      type: object
+      required: [id, kind]
+      properties:
+        id: {type: string}
+        kind: {type: string, description: 'Such as slack, smtp, pagerduty2, post or publish.'}
+        options:
+          type: object
+          additionalProperties: true
+          description: '`docs/handlers.md` lists those of each kind.'
+        match: {type: string, description: A lambda that selects events.}
+        notify: {$ref: '#/components/schemas/Notify'}
+
+    Handler:
+      type: object
+      required: [link, id, kind, options, match, modified-by]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        id: {type: string}
+        kind: {type: string}
+        options:
+          type: object
+          additionalProperties: true
+          description: Without secrets. Empty without the permission api.
+        match: {type: string}
+        notify: {$ref: '#/components/schemas/Notify'}
+        modified-by: {type: string}
+
+    HandlerList:
+      type: object
+      required: [link, topic, handlers]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        topic: {type: string}
+        handlers: {type: array, items: {$ref: '#/components/schemas/Handler'}}
+
+    PatchOperation:
+      type: object
+      description: See RFC 6902.
+      required: [op, path]
+      properties:
+        op: {type: string, enum: [add, remove, replace, move, copy, test]}
+        path: {type: string}
+        from: {type: string}
+        value: {}
+
+    TestResult:
+      type: object
+      required: [success, message]
+      properties:
+        success: {type: boolean}
+        message: {type: string, description: Why it failed.}
+
+    Cluster:
+      type: object
+      description: The cluster as one member sees it.
+      required: [state, cluster-id, member-id, version, ready, load-errors, members, conflicts, replication, topics, topics-total, tasks, tasks-total]
+      properties:
+        state: {type: string, enum: [uninitialized, initialized]}
+        cluster-id: {type: string}
+        member-id: {type: string}
+        version: {type: string}
+        ready: {type: boolean}
+        load-errors: {type: array, items: {$ref: '#/components/schemas/LoadError'}}
+        members: {type: array, items: {$ref: '#/components/schemas/Member'}}
+        conflicts: {type: array, items: {$ref: '#/components/schemas/Conflict'}}
+        replication:
+          type: object
+          additionalProperties: {type: integer, format: int64}
+          description: Counts of the shared data and of syncs.
+        topics: {type: array, items: {$ref: '#/components/schemas/TopicOwners'}, description: At most 1000.}
+        topics-total: {type: integer, format: int64}
+        tasks: {type: array, items: {$ref: '#/components/schemas/TaskPlacement'}, description: At most 1000.}
+        tasks-total: {type: integer, format: int64}
+
+    Member:
+      type: object
+      required: [id, gossip-address, rpc-address, api-address, roles, zone, node, status, since, version, ready, boot, last-sync, digest-equal]
+      properties:
+        id: {type: string}
+        gossip-address: {type: string}
+        rpc-address: {type: string}
+        api-address: {type: string}
+        roles: {type: array, items: {type: string}}
+        zone: {type: string}
+        node: {type: string}
+        status: {$ref: '#/components/schemas/MemberStatus'}
+        since: {type: string, format: date-time}
+        version: {type: string, nullable: true}
+        ready: {type: boolean, nullable: true}
+        boot: {type: integer, format: int64, nullable: true}
+        last-sync: {type: string, format: date-time, nullable: true}
+        digest-equal: {type: boolean, nullable: true, description: Both had the same data at the last sync.}
+
+    LoadError:
+      type: object
+      description: A file of the load directory that was rejected.
+      required: [file, error]
+      properties:
+        file: {type: string}
+        error: {type: string}
+
+    Conflict:
+      type: object
+      description: An edit that a concurrent one has overridden.
+      required: [kind, topic, id, winner, loser, lost]
+      properties:
+        kind: {type: string}
+        topic: {type: string}
+        id: {type: string, nullable: true}
+        winner: {type: string}
+        loser: {type: string}
+        lost: {type: string, nullable: true}
+
+    TopicOwners:
+      type: object
+      required: [topic, owners, pending]
+      properties:
+        topic: {type: string}
+        owners: {type: array, items: {type: string}, description: 'The IDs of members, in delivery order.'}
+        pending: {type: integer, format: int64}
+
+    TaskPlacement:
+      type: object
+      required: [id, runs]
+      properties:
+        id: {type: string}
+        runs: {type: array, items: {$ref: '#/components/schemas/TaskInstance'}}
+
+    TaskInstance:
+      type: object
+      required: [member, warm]
+      properties:
+        member: {type: string}
+        warm: {type: boolean, description: Its windows have filled.}
+
+    MemberCheck:
+      type: object
+      required: [member-id, time, keys, key-names, ports, share-definitions]
+      properties:
+        member-id: {type: string}
+        time: {type: string, format: date-time}
+        keys: {type: integer, format: int64}
+        key-names: {type: array, items: {type: string}}
+        ports: {type: array, items: {$ref: '#/components/schemas/PortCheck'}}
+        share-definitions: {type: boolean}
+
+    PortCheck:
+      type: object
+      required: [member, status, service, address, problem, error]
+      properties:
+        member: {type: string}
+        status: {$ref: '#/components/schemas/MemberStatus'}
+        service: {type: string, enum: [gossip, rpc, api]}
+        address: {type: string}
+        problem: {type: string, nullable: true, description: 'One of name, port and udp.'}
+        error: {type: string, nullable: true}
+
+    Invitation:
+      type: object
+      required: [rpc-address]
+      properties:
+        rpc-address: {type: string}
+        code: {type: string, description: Not needed if all members have the same key file.}
+
+    Readiness:
+      type: object
+      required: [ready, state]
+      properties:
+        ready: {type: boolean}
+        state: {type: string}
+        warnings: {type: array, items: {type: string}, description: Only with the permission read.}
+
+    Problem:
+      type: object
+      required: [kind, subject, since, count, text, remedy, members]
+      properties:
+        kind: {type: string}
+        subject: {type: string}
+        since: {type: string, format: date-time}
+        count: {type: integer, format: int64}
+        text: {type: string}
+        remedy: {type: string}
+        members: {type: array, items: {type: string}}
+
+    ProblemList:
+      type: object
+      required: [problems]
+      properties:
+        problems: {type: array, items: {$ref: '#/components/schemas/Problem'}}
+
+    LogLevel:
+      type: object
+      required: [level]
+      properties:
+        level: {type: string, description: 'DEBUG, INFO, WARN or ERROR.'}
+
+    Config:
+      type: object
+      required: [link, sections]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        sections: {type: object, additionalProperties: {$ref: '#/components/schemas/ConfigSection'}}
+
+    ConfigSection:
+      type: object
+      required: [link, elements]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        elements: {type: array, items: {$ref: '#/components/schemas/ConfigElement'}}
+
+    ConfigElement:
+      type: object
+      required: [link, options, redacted]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        options: {type: object, additionalProperties: true}
+        redacted:
+          type: array
+          items: {type: string}
+          nullable: true
+          description: The secret options. Each is shown as true if it is set.
+
+    SectionChange:
+      type: object
+      properties:
+        add: {type: object, additionalProperties: true, description: The options of a new element.}
+        remove: {type: array, items: {type: string}, description: The elements whose overrides are removed.}
+
+    ElementChange:
+      type: object
+      properties:
+        set: {type: object, additionalProperties: true, description: Overrides the file and the environment.}
+        delete: {type: array, items: {type: string}, description: The options whose overrides are removed.}
+
+    ServiceTest:
+      type: object
+      required: [link, name, options]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        name: {type: string}
+        options: {type: object, additionalProperties: true, description: With their defaults.}
+
+    ServiceTestList:
+      type: object
+      required: [link, services]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        services: {type: array, items: {$ref: '#/components/schemas/ServiceTest'}, nullable: true}
+
+    Restored:
+      type: object
+      required: [added, kept]
+      properties:
+        added: {type: array, items: {type: string}}
+        kept: {type: array, items: {type: string}, description: Those that existed already.}
+
+    Store:
+      type: object
+      required: [link, name]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        name: {type: string}
+
+    StoreList:
+      type: object
+      required: [link, storage]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        storage: {type: array, items: {$ref: '#/components/schemas/Store'}}
+
+    StoreAction: {type: object, required: [action], properties: {action: {type: string, enum: [rebuild]}}}
+
+    NewUser:
+      type: object
+      required: [name, password]
+      properties:
+        name: {type: string}
+        password: {type: string}
+        type: {$ref: '#/components/schemas/UserType'}
+        permissions: {type: array, items: {$ref: '#/components/schemas/Permission'}}
+
+    UserChange:
+      type: object
+      properties:
+        password: {type: string}
+        type: {$ref: '#/components/schemas/UserType'}
+        permissions: {type: array, items: {$ref: '#/components/schemas/Permission'}}
+
+    User:
+      type: object
+      required: [link, name]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        name: {type: string}
+        type: {$ref: '#/components/schemas/UserType'}
+        permissions: {type: array, items: {$ref: '#/components/schemas/Permission'}}
+
+    UserList:
+      type: object
+      required: [users]
+      properties:
+        users: {type: array, items: {$ref: '#/components/schemas/User'}}
+
+    Recording:
+      type: object
+      required: [link, id]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        id: {type: string}
+        type: {$ref: '#/components/schemas/TaskType'}
+        size: {type: integer, format: int64, description: In bytes.}
+        date: {type: string, format: date-time}
+        error: {type: string}
+        status: {$ref: '#/components/schemas/RunStatus'}
+        progress: {type: number, description: From 0 to 1.}
+
+    RecordingList:
+      type: object
+      required: [recordings]
+      properties:
+        recordings: {type: array, items: {$ref: '#/components/schemas/Recording'}}
+
+    NewStreamRecording:
+      type: object
+      required: [task, stop]
+      properties:
+        id: {type: string}
+        task: {type: string}
+        stop: {type: string, format: date-time}
+
+    NewBatchRecording:
+      type: object
+      required: [task, start]
+      properties:
+        id: {type: string}
+        task: {type: string}
+        start: {type: string, format: date-time}
+        stop: {type: string, format: date-time}
+
+    NewQueryRecording:
+      type: object
+      required: [type, query]
+      properties:
+        id: {type: string}
+        type: {$ref: '#/components/schemas/TaskType'}
+        query: {type: string, description: A SELECT.}
+        cluster: {type: string, description: 'The name of an [[influxdb]].'}
+
+    Replay:
+      type: object
+      required: [link, id]
+      properties:
+        link: {$ref: '#/components/schemas/Link'}
+        id: {type: string}
+        task: {type: string}
+        recording: {type: string}
+        recording-time: {type: boolean, description: Keep the times of the data.}
+        clock: {$ref: '#/components/schemas/Clock'}
+        date: {type: string, format: date-time}
+        error: {type: string}
+        status: {$ref: '#/components/schemas/RunStatus'}
+        progress: {type: number, description: From 0 to 1.}
+        stats: {type: object, additionalProperties: true}
+
+    ReplayList:
+      type: object
+      required: [replays]
+      properties:
+        replays: {type: array, items: {$ref: '#/components/schemas/Replay'}}
+
+    NewReplay:
+      type: object
+      required: [task, recording]
+      properties:
+        id: {type: string}
+        task: {type: string}
+        recording: {type: string}
+        recording-time: {type: boolean, description: Keep the times of the data.}
+        clock: {$ref: '#/components/schemas/Clock'}
+
+    NewBatchReplay:
+      type: object
+      required: [task, start]
+      properties:
+        id: {type: string}
+        task: {type: string}
+        start: {type: string, format: date-time}
+        stop: {type: string, format: date-time}
+        recording-time: {type: boolean, description: Keep the times of the data.}
+        clock: {$ref: '#/components/schemas/Clock'}
+
+    NewQueryReplay:
+      type: object
+      required: [task, query]
+      properties:
+        id: {type: string}
+        task: {type: string}
+        query: {type: string, description: A SELECT.}
+        cluster: {type: string, description: 'The name of an [[influxdb]].'}
+        recording-time: {type: boolean, description: Keep the times of the data.}
+        clock: {$ref: '#/components/schemas/Clock'}
+
+    QueryResults:
+      type: object
+      description: As InfluxDB 1 returns them.
+      required: [results]
+      properties:
+        results: {type: array, items: {type: object, additionalProperties: true}}
+
+    DefinitionKey:
+      type: object
+      required: [kind, id]
+      properties:
+        kind: {type: string, enum: [template, task, handler]}
+        id: {type: string}
+        topic: {type: string}
+
+    ManagedState:
+      type: object
+      required: [key, revision, ready, elsewhere, fault, error, firing, databases, influxdb]
+      properties:
+        key: {$ref: '#/components/schemas/DefinitionKey'}
+        revision: {type: string, description: Empty after a change through another route.}
+        ready: {type: boolean}
+        elsewhere: {type: boolean}
+        fault: {type: string, nullable: true}
+        error: {type: string}
+        firing: {type: integer, format: int64}
+        databases: {type: array, items: {type: string}}
+        influxdb: {type: string, nullable: true}
+
+    ManagedList:
+      type: object
+      required: [managed]
+      properties:
+        managed: {type: array, items: {$ref: '#/components/schemas/ManagedState'}}
+
+    ManagedTemplate:
+      type: object
+      required: [id, revision, script]
+      properties:
+        id: {type: string}
+        revision: {type: string}
+        script: {type: string}
+
+    ManagedTask:
+      type: object
+      required: [id, revision, script]
+      properties:
+        id: {type: string}
+        revision: {type: string}
+        prefix: {type: string, description: Put before its topics and categories.}
+        influxdb: {type: string, nullable: true}
+        template-id: {type: string}
+        script: {type: string}
+        vars: {type: object, additionalProperties: true}
+        dbrps: {type: array, items: {$ref: '#/components/schemas/DbRp'}}
+        enabled: {type: boolean}
+
+    ManagedChange:
+      type: object
+      description: It has exactly one of these.
+      properties:
+        template: {$ref: '#/components/schemas/ManagedTemplate'}
+        task: {$ref: '#/components/schemas/ManagedTask'}
+        handler:
+          type: object
+          additionalProperties: true
+          description: A handler with its topic, and managed.revision.
+        delete: {$ref: '#/components/schemas/DefinitionKey'}
+
+    ManagedChanges:
+      type: object
+      required: [changes]
+      properties:
+        changes: {type: array, items: {$ref: '#/components/schemas/ManagedChange'}}
+
+    Rejection:
+      type: object
+      required: [key, kind, error]
+      properties:
+        key: {$ref: '#/components/schemas/DefinitionKey'}
+        kind: {type: string, enum: [invalid, forbidden, conflict]}
+        error: {type: string}
+
+    RejectionList:
+      type: object
+      required: [rejections]
+      properties:
+        rejections: {type: array, items: {$ref: '#/components/schemas/Rejection'}}
