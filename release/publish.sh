@@ -55,15 +55,4 @@ finish "$out"
 cosign sign-blob "${signer[@]}" --bundle "$out/SHA256SUMS.sigstore.json" "$out/SHA256SUMS"
 echo "Published $version. The files for download are in $out; helm and cosign are in $tools."
 
-cat >&3 <<END
-# Check the signatures.
-for name in kapacitord kapacitor-operator charts/kapacitor-operator charts/kapacitor; do
-    cosign verify $verifier $registry/\$name:$version
-done
-# Install the operator.
-helm install kapacitor-operator oci://$registry/charts/kapacitor-operator:$version -n kapacitor-system --create-namespace
-# Start three members. To connect them to InfluxDB: --set 'influxdb.urls={http://influxdb:8086}'
-helm install demo oci://$registry/charts/kapacitor:$version
-kubectl wait --for=condition=Ready kapacitorcluster/demo --timeout=5m
-kubectl exec demo-0 -- kapacitorctl member list
-END
+release/install_commands.sh "$registry" "$version" "$verifier" >&3

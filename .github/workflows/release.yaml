@@ -12,7 +12,13 @@ jobs:
     needs: test
     runs-on: ubuntu-24.04
     timeout-minutes: 180
+    env:
+      BUILD_IMAGE: ${{ vars.BUILD_IMAGE }}
     steps:
+      - name: The image that builds the programs is pinned
+        run: |
+          [[ $BUILD_IMAGE =~ @sha256:[0-9a-f]{64}$ ]] ||
+            { echo "Set the repository's variable BUILD_IMAGE to rust:bookworm@sha256:DIGEST, as docs/release.md describes."; exit 1; }
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
@@ -23,9 +29,10 @@ jobs:
           name: release
           path: target/release-*/*
           if-no-files-found: error
-  # Takes only the files of the release from the build, and runs none of them.
+  # Takes only the files of the release from the build, and runs none of them. It uses no image.
   publish:
     needs: build
+    environment: release # docs/release.md says how to protect it
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
@@ -47,9 +54,10 @@ jobs:
       - name: Push and sign
         env:
           TOKEN: ${{ github.token }}
+          FROM_SOURCE: 1
         run: |
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
-          .github/debian.sh make --silent publish REGISTRY="ghcr.io/${GITHUB_REPOSITORY,,}" >"$RUNNER_TEMP/commands"
+          make --silent publish REGISTRY="ghcr.io/${GITHUB_REPOSITORY,,}" >"$RUNNER_TEMP/commands"
       - name: Create the release page
         env:
           GH_TOKEN: ${{ github.token }}

@@ -47,6 +47,39 @@ fn a_job_that_may_write_or_sign_builds_nothing() {
 }
 
 #[test]
+fn a_job_that_may_write_or_sign_has_an_environment_and_no_image() {
+    for job in jobs().iter().filter(|job| !job["permissions"].is_null()) {
+        assert_eq!(job["environment"], "release", "only this environment needs an approval");
+        let runs_image =
+            |script: &str| script.contains("debian.sh") || script.contains("docker run");
+        let has_image = !job["container"].is_null() || steps(job, "run").any(runs_image);
+        assert!(!has_image, "run it on the runner itself: an image would get the right to sign");
+    }
+}
+
+#[test]
+fn the_printed_commands_install_nothing_unless_all_signatures_are_valid() {
+    let script = r#"
+        cosign() { [ "$3" != "registry/$FORGED:1.0.0" ]; }
+        helm() { echo installed; }
+        kubectl() { :; }
+        eval "$(release/install_commands.sh registry 1.0.0 --options)""#;
+    for (forged, installed) in [
+        ("nothing", 2),
+        ("kapacitord", 0),
+        ("kapacitor-operator", 0),
+        ("charts/kapacitor-operator", 0),
+        ("charts/kapacitor", 0),
+    ] {
+        let mut bash = std::process::Command::new("bash");
+        bash.args(["-c", script]).env("FORGED", forged).current_dir(root());
+        let output = bash.output().expect("bash runs");
+        let count = String::from_utf8_lossy(&output.stdout).lines().count();
+        assert_eq!((count, output.status.success()), (installed, installed > 0), "{forged}");
+    }
+}
+
+#[test]
 fn a_workflow_checks_the_dependencies() {
     assert!(jobs().iter().flat_map(|job| steps(job, "run")).any(|it| it.ends_with("make deny")));
 }
