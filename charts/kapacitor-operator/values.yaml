@@ -22,7 +22,7 @@ replicas: 2
 # Logins for the registry of the operator's image, such as [{name: login}].
 imagePullSecrets: []
 
-# Watch these namespaces only, with a Role in each of them. Empty: all, with a ClusterRole.
+# Watch these namespaces only, with a Role in each of them. Empty: all, with a ClusterRole that amounts to cluster-admin.
 watchNamespaces: []
 
 # Namespaces whose clusters may select the tasks and handlers of other namespaces, and so receive their Secrets.

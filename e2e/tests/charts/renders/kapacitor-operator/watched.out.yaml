@@ -324,7 +324,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: kapacitor-operator-0.1.0
 rules:
-  # The operator's rules. It cannot run commands in pods, change CRDs, or list Secrets.
+  # The operator's rules. They let it run any pod and read any Secret wherever they apply, so in a
+  # ClusterRole they amount to cluster-admin. watchNamespaces confines them.
   # The clusters, and their finalizer.
   - apiGroups: [kapacitor.dev]
     resources: [kapacitorclusters]
@@ -367,7 +368,7 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
-  # By name only: the keys of a cluster, and the Secrets that clusters and handlers refer to.
+  # For the keys of a cluster, and the Secrets that clusters and handlers refer to.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create]
