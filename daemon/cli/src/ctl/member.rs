@@ -1,7 +1,7 @@
 //! `kapacitorctl member (list|add|invite|remove)`
 
 use client::MemberId;
-use client::cluster::{Cluster, Invitation, Member};
+use client::cluster::{Cluster, Invitation, Member, Status};
 
 use crate::command::{Call, Command, CommandResult, FORMAT, Output};
 use crate::flags::Flag;
@@ -113,12 +113,23 @@ async fn invite(call: Call) -> CommandResult {
 async fn remove(call: Call) -> CommandResult {
     let [name] = call.exactly("Must provide the ID or an address of the member to remove")?;
     let client = call.client()?;
+    let cluster = client.cluster().await?;
     let id = match name.parse() {
         Ok(id) => id,
-        Err(_) => find_by_address(&client.cluster().await?, name)?,
+        Err(_) => find_by_address(&cluster, name)?,
     };
     client.remove_member(id).await?;
-    Ok(format!("Removed member {id}.\n").into())
+    let is_down = |member: &Member| matches!(member.status, Status::Failed | Status::Left);
+    if !cluster.members.iter().any(|member| member.id == id && is_down(member)) {
+        return Ok(format!("Removed member {id}.\n").into());
+    }
+    let text = format!(
+        "Removed member {id}.\n\
+         It is down, so its subscriptions stay in InfluxDB 1, which keeps trying to send it points.\n\
+         Drop each one that SHOW SUBSCRIPTIONS lists:\n  \
+         DROP SUBSCRIPTION \"kapacitor-{id}\" ON \"DB\".\"RP\"\n"
+    );
+    Ok(text.into())
 }
 
 /// An address can be ambiguous: a new member may have reused that of a failed one.

@@ -139,7 +139,10 @@ fn changes_say_what_was_done_and_carry_the_token() {
     let url = fake.url();
     let vars = [("KAPACITOR_URL", url.as_str()), ("KAPACITOR_ADMIN_TOKEN", "sesame")];
     let added = "Added kapacitor-2:9091 to the cluster of URL.\n";
-    let removed = "Removed member 13eeefdd-41b5-453f-928e-cb9c55fd2a5d.\n";
+    let removed = "Removed member 13eeefdd-41b5-453f-928e-cb9c55fd2a5d.\n\
+        It is down, so its subscriptions stay in InfluxDB 1, which keeps trying to send it points.\n\
+        Drop each one that SHOW SUBSCRIPTIONS lists:\n  \
+        DROP SUBSCRIPTION \"kapacitor-13eeefdd-41b5-453f-928e-cb9c55fd2a5d\" ON \"DB\".\"RP\"\n";
     let delete = "DELETE /kapacitor/v1/cluster/members/13eeefdd-41b5-453f-928e-cb9c55fd2a5d ";
     for (words, output, request) in [
         (
@@ -154,6 +157,11 @@ fn changes_say_what_was_done_and_carry_the_token() {
         ),
         (&["member", "remove", SECOND, "-skipVerify"], removed, delete),
         (&["member", "remove", "kapacitor-2:9091"], removed, delete),
+        (
+            &["member", "remove", FIRST],
+            "Removed member f74f3547-efaf-4e6e-8b05-fb12b19f8287.\n",
+            "DELETE /kapacitor/v1/cluster/members/f74f3547-efaf-4e6e-8b05-fb12b19f8287 ",
+        ),
     ] {
         let outcome = fake_member::run(&KAPACITORCTL, words, &vars);
         let out = outcome.out.replace(&url, "URL");
