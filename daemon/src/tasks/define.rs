@@ -138,6 +138,16 @@ impl Tasks {
         if !template.is_empty() || !request.script.is_empty() {
             new.script = self.script_of(template, &request.script)?;
         }
+        // Chronograf sends the script back as it was shown, even if only the databases change.
+        let is_known = |known: &str| is_same_script(&request.script, known);
+        if !(request.script.is_empty() || is_known(&new.script) || is_known(&old.script)) {
+            // It has no colon, because Chronograf shows only the text after the last one.
+            return Err(TaskError::Invalid(format!(
+                "task {} gets its script from the template {template}, so change that template or \
+                 the task's vars, or save this script as a new task",
+                old.id
+            )));
+        }
         // Old vars are kept even if the new script does not declare them: the old one may return.
         if !request.vars.is_empty() {
             // A template can gain a required var only after its tasks have values for it.
@@ -209,4 +219,9 @@ impl Tasks {
         };
         script.map_err(TaskError::Invalid)
     }
+}
+
+/// True if two scripts differ at most in their formatting.
+fn is_same_script(given: &str, known: &str) -> bool {
+    given == known || tick::format(given).is_ok_and(|given| tick::format(known).ok() == Some(given))
 }

@@ -37,6 +37,28 @@ async fn a_template_declares_its_vars_and_makes_tasks() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_script_of_a_task_from_a_template_can_be_sent_back_but_not_changed() {
+    let daemon = Daemon::start().await;
+    let script = "stream|from()|httpOut('out')";
+    daemon.send("POST", "/templates", &json!({"id": "tpl", "script": script})).await;
+    let dbrps = json!([{"db": "telegraf", "rp": "autogen"}]);
+    let task = json!({"id": "t", "template-id": "tpl", "status": "enabled", "dbrps": dbrps});
+    let shown = daemon.send("POST", "/tasks", &task).await.json();
+    // Chronograf disables a task with the request that saves it.
+    let save = |script| json!({"script": script, "status": "disabled", "dbrps": dbrps});
+    let refused = daemon.ask("PATCH", "/tasks/t", &save("stream|from()|log()").to_string()).await;
+    assert_eq!(refused.status, 400);
+    assert!(refused.error().contains("the template tpl") && !refused.error().contains(':'));
+    assert_eq!(daemon.get("/tasks/t").await["executing"], true);
+    for same in [script, shown["script"].as_str().expect("a script")] {
+        assert_eq!(
+            daemon.send("PATCH", "/tasks/t", &save(same)).await.json()["status"],
+            "disabled"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_changed_template_changes_its_tasks_or_nothing() {
     let daemon = Daemon::start().await;
     daemon.send("POST", "/templates", &json!({"id": "tpl", "script": TEMPLATE})).await;
