@@ -4,6 +4,7 @@
 //! All of it is local to the member. Headers and status codes belong to `api/login.rs`.
 
 pub(crate) mod admin;
+pub(crate) mod failures;
 pub(crate) mod host;
 pub(crate) mod jwt;
 pub(crate) mod origin;
@@ -15,9 +16,11 @@ pub(crate) mod users;
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Instant;
 
 use parking_lot::Mutex;
 
+use self::failures::{FailureSeries, LoginFailures};
 use self::passwords::{Busy, Passwords};
 use self::permissions::Needs;
 use self::proxies::Proxies;
@@ -25,7 +28,7 @@ use self::subscribers::Subscribers;
 use self::users::Users;
 use super::listener::rejections::Tally;
 use crate::config::Config;
-use crate::config::user::{Kind, Password, Permissions, User};
+use crate::config::user::{EVERYONE, Kind, Password, Permissions, User};
 use crate::store::{Store, StoreError};
 use crate::system::logging::Secret;
 use crate::system::watched::{POLL_INTERVAL, Watched};
@@ -44,6 +47,7 @@ pub(crate) struct Auth {
     pub(crate) passwords: Passwords,
     /// Refused logins by reason.
     pub(crate) refusals: Tally<&'static str>,
+    failures: Mutex<LoginFailures>,
     file: Mutex<Watched>,
     file_error: Mutex<Option<String>>,
 }
@@ -66,6 +70,7 @@ impl Auth {
             shared_secret: config.http.shared_secret.clone(),
             passwords: Passwords::new(auth.bcrypt_cost, auth.cache_expiration),
             refusals: Tally::default(),
+            failures: Mutex::default(),
             file: Mutex::new(Watched::new(auth.users_file.as_ref())),
             file_error: Mutex::default(),
         })
@@ -75,13 +80,14 @@ impl Auth {
         self.users.as_ref()?.find(name)
     }
 
-    /// The user that a trusted proxy has logged in. One that is not known here gets no further permissions.
+    /// The user that a trusted proxy has logged in, with the permissions of [`EVERYONE`] added.
     pub(crate) fn signed_on(&self, name: &str) -> Arc<User> {
-        self.user(name).unwrap_or_else(|| {
-            let name = name.to_owned();
-            let permissions = Permissions::default();
-            Arc::new(User { name, kind: Kind::Normal, permissions, password: Password::None })
-        })
+        let own = self.user(name);
+        let kind = own.as_ref().map_or(Kind::Normal, |user| user.kind);
+        let entries = [own, self.user(EVERYONE)];
+        let granted = entries.iter().flatten().flat_map(|user| user.permissions.iter());
+        let permissions = granted.collect::<Vec<_>>().into();
+        Arc::new(User { name: name.to_owned(), kind, permissions, password: Password::None })
     }
 
     /// Returns the user if the password is correct. An unknown name takes as long as a wrong password.
@@ -93,8 +99,16 @@ impl Auth {
     ) -> Result<Option<Arc<User>>, Busy> {
         let Some(users) = &self.users else { return Ok(None) };
         let user = users.find(name);
-        let is_correct = self.passwords.check(user.as_deref(), password, from).await?;
-        Ok(user.filter(|_| is_correct))
+        let checked = self.passwords.check(name, user.as_deref(), password, from).await;
+        if checked != Ok(true) {
+            self.failures.lock().add(Instant::now(), from);
+        }
+        checked.map(|is_correct| user.filter(|_| is_correct))
+    }
+
+    /// Returns the logins with a password that keep failing, if any.
+    pub(crate) fn failing_logins(&self) -> Option<FailureSeries> {
+        self.failures.lock().reported(Instant::now())
     }
 
     /// Applies the users of a reloaded configuration.

@@ -87,6 +87,9 @@ impl Password {
     }
 }
 
+/// In the users file, this name stands for everyone whom a trusted proxy has logged in.
+pub(crate) const EVERYONE: &str = "*";
+
 pub(crate) fn check_name(name: &str) -> Result<(), String> {
     model::check_name("username", name, "-.@_")
 }

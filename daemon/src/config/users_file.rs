@@ -14,7 +14,7 @@ use std::path::Path;
 use serde::de::DeserializeOwned;
 use serde_yaml::{Mapping, Value};
 
-use super::user::{Password, User, check_name};
+use super::user::{EVERYONE, Password, User, check_name};
 use crate::system::logging::Secret;
 
 /// Maximum size of the file, in bytes.
@@ -63,7 +63,11 @@ fn user(entry: &Value) -> Result<User, String> {
     }
     let name = text(entry, "name")?.ok_or("has no name")?;
     let wrong = "has an invalid name: expected letters, numbers, '-', '.', '@' and '_'";
-    check_name(name).map_err(|_| wrong)?;
+    if name != EVERYONE {
+        check_name(name).map_err(|_| wrong)?;
+    } else if entry.keys().any(|key| !matches!(key.as_str(), Some("name" | "permissions"))) {
+        return Err("stands for everyone who has signed on, and can only have permissions".into());
+    }
     let password = match (text(entry, "password")?, text(entry, "password-hash")?) {
         (Some(""), None) => return Err("has an empty password".to_owned()),
         (Some(plain), None) => Password::Plain(Secret::new(plain)),
@@ -134,6 +138,8 @@ mod tests {
             ("- hunter2", "user 1 is not a mapping"),
             ("- {hunter2: x}", "user 1 has an unknown key: expected name, password"),
             ("- {name: ann, password: 'hunter2'", "invalid YAML at line "),
+            ("- {name: '*', password: hunter2}", "user 1 stands for everyone"),
+            ("- {name: '*', type: admin}", "can only have permissions"),
             ("- {password: hunter2}", "user 1 has no name"),
             (
                 "- {name: ann, password: a, password-hash: b}",

@@ -41,6 +41,7 @@ const MISTAKES: [&str; 13] = [
 const OUTAGE: [&str; 3] = ["influxdb", "waiting-points", "users"];
 const DOWNTIME: [&str; 1] = ["gap"];
 pub(crate) const HISTORY: [&str; 1] = ["no-history"];
+pub(crate) const NEVER_BEGUN: [&str; 1] = ["no-source"];
 pub(crate) const MEMORY: [&str; 1] = ["memory"];
 const ABSENCE: [&str; 2] = ["member-away", "task-missing"];
 const SOURCES: [&str; 1] = ["two-sources"];
@@ -50,6 +51,7 @@ const JOINING: [&str; 1] = ["member-not-ready"];
 const CRASHES: [&str; 2] = ["member-crashed", "task-crashed"];
 pub(crate) const ROUTES: [&str; 2] = ["no-handler", "shared-id"];
 pub(crate) const MUTED: [&str; 1] = ["muted"];
+pub(crate) const LOGINS: [&str; 1] = ["logins"];
 const HOST: [&str; 4] = ["crash", "no-points", "clock", "disk"];
 
 pub(crate) fn problems(member: &Member) -> Result<Vec<Json>, String> {
@@ -115,8 +117,10 @@ fn these_tests_cause_every_kind() {
         &BEFORE_TASKS[..],
         &MISTAKES,
         &OUTAGE,
+        &LOGINS,
         &DOWNTIME,
         &HISTORY,
+        &NEVER_BEGUN,
         &MEMORY,
         &ABSENCE,
         &SOURCES,

@@ -1,5 +1,10 @@
 //! Checks and hashes passwords. bcrypt is slow on purpose, so it runs for one password at a time, on
 //! a blocking thread: a flood of wrong passwords occupies one core, and delays only other logins.
+//!
+//! Behind a load balancer all clients have one address. So the limits count different passwords,
+//! not requests: any number of hosts with the same password cost one check, be it right or wrong.
+
+mod verdicts;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -8,8 +13,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use ring::hmac;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
 
+use self::verdicts::Verdicts;
 use crate::access::listener::network;
 use crate::config::user::{Password, User};
 use crate::system::logging::Secret;
@@ -17,7 +23,7 @@ use crate::system::logging::Secret;
 /// Logins that may wait for bcrypt, at most one per address. Further ones are refused.
 const MAX_WAITING: usize = 64;
 
-/// Pending logins of one address. A wrong password counts as pending for [`PENALTY`].
+/// Different pending logins of one address. A wrong password counts as pending for [`PENALTY`].
 const MAX_PER_ADDRESS: usize = 16;
 /// With this, an address can try fewer than two passwords per second, however many it sends.
 const PENALTY: Duration = Duration::from_secs(10);
@@ -36,28 +42,33 @@ pub(crate) enum HashError {
     Entropy,
 }
 
-/// Checks passwords, and caches successful logins.
+/// Checks passwords, and remembers the results.
 pub(crate) struct Passwords {
     cost: u32,
-    cache_ttl: Duration,
     /// A hash that no password matches, to compare with when a user does not exist.
     dummy_hash: Secret,
     waiting: Semaphore,
     /// A queue for each address. Each pending login holds one strong reference to it.
     addresses: Mutex<BTreeMap<IpAddr, Weak<Semaphore>>>,
     bcrypt: Arc<Semaphore>,
-    /// By user name. It holds only successful logins, so the number of users bounds its size.
-    cache: Mutex<BTreeMap<String, CachedLogin>>,
-    cache_key: hmac::Key,
-    /// By address and user: the passwords that were not in the cache, and the time of the first.
-    misses: Mutex<BTreeMap<(IpAddr, String), (Instant, usize)>>,
+    /// The checks in progress. Equal logins wait for the same one.
+    checks: Mutex<BTreeMap<Digest, Weak<OnceCell<bool>>>>,
+    verdicts: Mutex<Verdicts>,
+    digest_key: hmac::Key,
 }
 
-struct CachedLogin {
-    /// The user's password at the time. Changing it invalidates the entry.
-    stored: Password,
-    given: hmac::Tag,
-    expires: Instant,
+/// An HMAC with a key that only this process knows, so comparing two reveals nothing.
+type Digest = [u8; 32];
+
+/// An attempt to log in.
+struct Login {
+    network: IpAddr,
+    name: Digest,
+    /// Covers the name and both passwords, so a verdict ends when the user's password changes.
+    digest: Digest,
+    /// `None` if the user does not exist.
+    stored: Option<Password>,
+    given: Secret,
 }
 
 impl Passwords {
@@ -66,50 +77,61 @@ impl Passwords {
         let key = hmac::Key::generate(hmac::HMAC_SHA256, &ring::rand::SystemRandom::new());
         Self {
             cost,
-            cache_ttl,
             dummy_hash: Secret::new(format!("$2b${cost:02}${}", ".".repeat(53))),
             waiting: Semaphore::new(MAX_WAITING),
             addresses: Mutex::default(),
             bcrypt: Arc::new(Semaphore::new(1)),
-            cache: Mutex::default(),
-            misses: Mutex::default(),
-            cache_key: key.expect("the system provides random bytes"),
+            checks: Mutex::default(),
+            verdicts: Mutex::new(Verdicts::new(Instant::now(), cache_ttl)),
+            digest_key: key.expect("the system provides random bytes"),
         }
     }
 
     /// True if the password is that of `user`. Without a user it takes just as long, and is false.
     pub(crate) async fn check(
         &self,
+        name: &str,
         user: Option<&User>,
         password: Secret,
         from: IpAddr,
     ) -> Result<bool, Busy> {
-        let is_cached = || user.is_some_and(|user| self.is_cached(user, &password));
-        if let Some(user) = user
-            && self.ask_cache(user, &password, from)?
-        {
-            return Ok(true);
+        let stored = user.map(|user| user.password.clone());
+        let (hash, plain) = match &stored {
+            Some(Password::Hash(hash)) => (hash.expose(), ""),
+            Some(Password::Plain(plain)) => ("", plain.expose()),
+            Some(Password::None) | None => ("", ""),
+        };
+        let digest = self.digest(&[name, hash, plain, password.expose()]);
+        let name = self.digest(&[name]);
+        let login = Login { network: network(from), name, digest, stored, given: password };
+        let known = self.verdicts.lock().ask(Instant::now(), &login)?;
+        if let Some(is_correct) = known {
+            return Ok(is_correct);
         }
+        let check = share(&self.checks, digest, OnceCell::new);
+        check.get_or_try_init(|| self.run_bcrypt(&login)).await.copied()
+    }
+
+    async fn run_bcrypt(&self, login: &Login) -> Result<bool, Busy> {
         // An address that sends many logins delays other addresses by at most one.
-        let queue = self.queue_of(from)?;
+        let queue = share(&self.addresses, login.network, || Semaphore::new(1));
+        if Arc::strong_count(&queue) > MAX_PER_ADDRESS {
+            return Err(Busy);
+        }
         let first_in_queue = queue.acquire().await.expect("never closed");
         let turn = self.wait_for_bcrypt().await?;
-        // An earlier login in the queue may have had the same password.
-        if is_cached() {
-            return Ok(true);
-        }
-        let stored = user.map(|user| user.password.clone());
-        let given = password.clone();
+        let stored = login.stored.clone();
+        let given = login.given.clone();
         let dummy_hash = self.dummy_hash.clone();
         // The turn is held until bcrypt has finished, even if the client disconnects.
         let compare = move || (matches(stored.as_ref(), &given, &dummy_hash), turn);
         let is_correct =
             tokio::task::spawn_blocking(compare).await.is_ok_and(|(is_correct, _)| is_correct);
         drop(first_in_queue);
-        if let Some(user) = user.filter(|_| is_correct) {
-            self.remember(user, &password);
-            self.misses.lock().remove(&(network(from), user.name.clone()));
+        if is_correct {
+            self.verdicts.lock().add_right(Instant::now(), login);
         } else {
+            self.verdicts.lock().add_wrong(Instant::now(), login);
             tokio::spawn(async move {
                 tokio::time::sleep(PENALTY).await;
                 drop(queue);
@@ -132,56 +154,29 @@ impl Passwords {
         }
     }
 
-    fn queue_of(&self, from: IpAddr) -> Result<Arc<Semaphore>, Busy> {
-        let mut addresses = self.addresses.lock();
-        addresses.retain(|_, queue| queue.strong_count() > 0);
-        let known = addresses.entry(network(from)).or_default();
-        let queue = known.upgrade().unwrap_or_else(|| Arc::new(Semaphore::new(1)));
-        *known = Arc::downgrade(&queue);
-        if known.strong_count() > MAX_PER_ADDRESS { Err(Busy) } else { Ok(queue) }
-    }
-
     async fn wait_for_bcrypt(&self) -> Result<OwnedSemaphorePermit, Busy> {
         let _waiting = self.waiting.try_acquire().map_err(|_| Busy)?;
         Ok(self.bcrypt.clone().acquire_owned().await.expect("never closed"))
     }
 
-    /// The cache answers at once, so an address may ask it only a few times in vain about the same user.
-    fn ask_cache(&self, user: &User, password: &Secret, from: IpAddr) -> Result<bool, Busy> {
-        let mut misses = self.misses.lock();
-        let now = Instant::now();
-        let key = (network(from), user.name.clone());
-        if misses
-            .get(&key)
-            .is_some_and(|(since, count)| now < *since + PENALTY && *count >= MAX_PER_ADDRESS)
-        {
-            return Err(Busy);
+    fn digest(&self, parts: &[&str]) -> Digest {
+        let mut context = hmac::Context::with_key(&self.digest_key);
+        for part in parts {
+            context.update(&part.len().to_le_bytes());
+            context.update(part.as_bytes());
         }
-        let is_cached = self.is_cached(user, password);
-        if !is_cached {
-            misses.retain(|_, (since, _)| now < *since + PENALTY);
-            misses.entry(key).or_insert((now, 0)).1 += 1;
-        }
-        Ok(is_cached)
+        context.sign().as_ref().try_into().expect("SHA-256 has 32 bytes")
     }
+}
 
-    fn is_cached(&self, user: &User, password: &Secret) -> bool {
-        self.cache.lock().get(&user.name).is_some_and(|login| {
-            let given = password.expose().as_bytes();
-            (login.stored == user.password && login.expires > Instant::now())
-                && hmac::verify(&self.cache_key, given, login.given.as_ref()).is_ok()
-        })
-    }
-
-    fn remember(&self, user: &User, password: &Secret) {
-        let mut cache = self.cache.lock();
-        let now = Instant::now();
-        let given = hmac::sign(&self.cache_key, password.expose().as_bytes());
-        let stored = user.password.clone();
-        let expires = now + self.cache_ttl;
-        cache.retain(|_, login| login.expires > now);
-        cache.insert(user.name.clone(), CachedLogin { stored, given, expires });
-    }
+/// Returns the value that others with this key are holding, or else a new one.
+fn share<K: Ord, V>(held: &Mutex<BTreeMap<K, Weak<V>>>, key: K, new: impl FnOnce() -> V) -> Arc<V> {
+    let mut held = held.lock();
+    held.retain(|_, value| value.strong_count() > 0);
+    let entry = held.entry(key).or_default();
+    let value = entry.upgrade().unwrap_or_else(|| Arc::new(new()));
+    *entry = Arc::downgrade(&value);
+    value
 }
 
 /// Runs bcrypt once in every case, so that the timing does not reveal which users exist.
@@ -224,11 +219,11 @@ mod tests {
             for (given, right) in
                 [("sesame", true), ("Sesame", false), ("", false), ("sesame", true)]
             {
-                let got = passwords.check(Some(&user), Secret::new(given), HERE).await;
+                let got = passwords.check("ann", Some(&user), Secret::new(given), HERE).await;
                 assert_eq!(got, Ok(right), "{given}");
             }
         }
-        assert_eq!(passwords.check(None, Secret::new("sesame"), HERE).await, Ok(false));
+        assert_eq!(passwords.check("ann", None, Secret::new("sesame"), HERE).await, Ok(false));
         let long = passwords.hash(Secret::new("x".repeat(72))).await;
         assert_eq!(long, Err(HashError::TooLong));
     }
@@ -237,35 +232,43 @@ mod tests {
     async fn a_right_password_is_cached_until_it_changes() {
         let passwords = passwords(Duration::from_mins(1));
         let mut user = user(Password::Plain(Secret::new("old")));
-        assert_eq!(passwords.check(Some(&user), Secret::new("old"), HERE).await, Ok(true));
+        assert_eq!(passwords.check("ann", Some(&user), Secret::new("old"), HERE).await, Ok(true));
         // bcrypt is blocked, so only the cache can succeed now.
         let turn = passwords.bcrypt.clone().acquire_owned().await.expect("open");
-        assert_eq!(passwords.check(Some(&user), Secret::new("old"), HERE).await, Ok(true));
+        assert_eq!(passwords.check("ann", Some(&user), Secret::new("old"), HERE).await, Ok(true));
         user.password = Password::Plain(Secret::new("new"));
-        assert!(!passwords.is_cached(&user, &Secret::new("old")));
         drop(turn);
-        assert_eq!(passwords.check(Some(&user), Secret::new("old"), HERE).await, Ok(false));
+        assert_eq!(passwords.check("ann", Some(&user), Secret::new("old"), HERE).await, Ok(false));
     }
 
     #[tokio::test]
     async fn more_logins_than_can_wait_are_refused_and_the_believed_pass() {
         let passwords = Arc::new(passwords(Duration::from_mins(1)));
         let user = user(Password::Plain(Secret::new("sesame")));
-        assert_eq!(passwords.check(Some(&user), Secret::new("sesame"), HERE).await, Ok(true));
+        assert_eq!(
+            passwords.check("ann", Some(&user), Secret::new("sesame"), HERE).await,
+            Ok(true)
+        );
         let turn = passwords.bcrypt.clone().acquire_owned().await.expect("open");
         let flood: Vec<_> = (0..MAX_WAITING)
             .map(|n| {
                 let passwords = passwords.clone();
                 let from = IpAddr::from([10, 0, 0, n as u8]);
                 let password = Secret::new(n.to_string());
-                tokio::spawn(async move { passwords.check(None, password, from).await })
+                tokio::spawn(async move { passwords.check("ann", None, password, from).await })
             })
             .collect();
         while passwords.waiting.available_permits() > 0 {
             tokio::task::yield_now().await;
         }
-        assert_eq!(passwords.check(Some(&user), Secret::new("wrong"), HERE).await, Err(Busy));
-        assert_eq!(passwords.check(Some(&user), Secret::new("sesame"), HERE).await, Ok(true));
+        assert_eq!(
+            passwords.check("ann", Some(&user), Secret::new("wrong"), HERE).await,
+            Err(Busy)
+        );
+        assert_eq!(
+            passwords.check("ann", Some(&user), Secret::new("sesame"), HERE).await,
+            Ok(true)
+        );
         drop(turn);
         for login in flood {
             assert_eq!(login.await.expect("no panic"), Ok(false));
@@ -282,7 +285,7 @@ mod tests {
             let guesses = guesses.clone();
             let from = IpAddr::from([10, 0, 0, n as u8 % 4]);
             tokio::spawn(async move {
-                let _ = passwords.check(None, Secret::new("guess"), from).await;
+                let _ = passwords.check("ann", None, Secret::new(n.to_string()), from).await;
                 guesses.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
             });
         }
@@ -291,7 +294,10 @@ mod tests {
         }
         let user = user(Password::Plain(Secret::new("sesame")));
         drop(turn);
-        assert_eq!(passwords.check(Some(&user), Secret::new("sesame"), HERE).await, Ok(true));
+        assert_eq!(
+            passwords.check("ann", Some(&user), Secret::new("sesame"), HERE).await,
+            Ok(true)
+        );
         let before = guesses.load(std::sync::atomic::Ordering::Relaxed);
         assert!(before <= 5, "{before} of others came first");
     }
@@ -301,15 +307,40 @@ mod tests {
         // The right password is in the cache, which must not answer faster than the limit allows.
         let passwords = passwords(Duration::from_mins(1));
         let user = user(Password::Plain(Secret::new("sesame")));
-        assert_eq!(passwords.check(Some(&user), Secret::new("sesame"), HERE).await, Ok(true));
-        for _ in 0..MAX_PER_ADDRESS {
-            let guess = passwords.check(Some(&user), Secret::new("guess"), HERE).await;
+        assert_eq!(
+            passwords.check("ann", Some(&user), Secret::new("sesame"), HERE).await,
+            Ok(true)
+        );
+        for n in 0..MAX_PER_ADDRESS {
+            let guess = passwords.check("ann", Some(&user), Secret::new(n.to_string()), HERE).await;
             assert_eq!(guess, Ok(false));
         }
-        assert_eq!(passwords.check(Some(&user), Secret::new("sesame"), HERE).await, Err(Busy));
+        assert_eq!(
+            passwords.check("ann", Some(&user), Secret::new("sesame"), HERE).await,
+            Err(Busy)
+        );
         let elsewhere = IpAddr::from([10, 0, 0, 1]);
-        let other = passwords.check(Some(&user), Secret::new("sesame"), elsewhere).await;
+        let other = passwords.check("ann", Some(&user), Secret::new("sesame"), elsewhere).await;
         assert_eq!(other, Ok(true));
+    }
+
+    #[tokio::test]
+    async fn a_hundred_hosts_with_one_password_cost_one_check() {
+        let passwords = passwords(Duration::from_mins(1));
+        let mut user = user(Password::Plain(Secret::new("new")));
+        let fleet = async || {
+            let given = ["old", "new"].repeat(100).into_iter().map(Secret::new);
+            let logins = given.map(|password| passwords.check("ann", Some(&user), password, HERE));
+            futures::future::join_all(logins).await
+        };
+        let expect = [Ok(false), Ok(true)].repeat(100);
+        assert_eq!(fleet().await, expect);
+        // Any further check would be refused.
+        let places = passwords.waiting.try_acquire_many(MAX_WAITING as u32).expect("all are free");
+        assert_eq!(fleet().await, expect);
+        drop(places);
+        user.password = Password::Plain(Secret::new("old"));
+        assert_eq!(passwords.check("ann", Some(&user), Secret::new("old"), HERE).await, Ok(true));
     }
 
     #[tokio::test]

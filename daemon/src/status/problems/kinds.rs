@@ -61,7 +61,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 35] = [
+pub(super) const KINDS: [ProblemKind; 37] = [
     kind(RECEIVER, RETRY, receivers),
     kind(MUTED, Duration::ZERO, mutings),
     kind("crash", Duration::ZERO, crashes),
@@ -71,6 +71,7 @@ pub(super) const KINDS: [ProblemKind; 35] = [
     kind("disk", Duration::ZERO, disk),
     kind("influxdb", RETRY, influxdbs),
     kind("subscription", Duration::ZERO, subscriptions),
+    kind("no-source", RESTART, unconnected_databases),
     kind("no-points", Duration::ZERO, silent_databases),
     kind("memory", Duration::ZERO, super::memory::find),
     kind("task-stopped", RETRY, stopped_tasks),
@@ -93,6 +94,7 @@ pub(super) const KINDS: [ProblemKind; 35] = [
     kind("options", Duration::ZERO, options),
     kind("file", Duration::ZERO, files),
     kind("two-sources", Duration::ZERO, two_sources),
+    kind("logins", Duration::ZERO, logins),
     kind("users", Duration::ZERO, users),
     kind("waiting-points", RETRY, waiting_points),
     kind("old-database", Duration::ZERO, old_database),
@@ -215,10 +217,35 @@ fn influxdbs(seen: &Observation<'_>) -> Vec<Symptom> {
     let health = seen.app.subscriptions.health().into_iter();
     let refusing = health.filter_map(|(name, health)| Some((name, health.trouble?)));
     let all = seen.app.tasks.runner.context.influxdbs.away().into_iter().chain(refusing);
-    all.map(|(name, why)| {
+    let failing = all.map(|(name, why)| {
         symptom(format!("InfluxDB {name}"), format!("InfluxDB {name:?}: {why}"), remedy)
-    })
-    .collect()
+    });
+    let logins =
+        seen.app.tasks.runner.context.influxdbs.refusals().into_iter().map(|(name, why)| {
+            let text = format!("InfluxDB {name:?} refuses the login: {why}");
+            let remedy = "correct the token, or the username and password, in [[influxdb]]";
+            symptom(format!("InfluxDB {name}"), text, remedy)
+        });
+    failing.chain(logins).collect()
+}
+
+/// Some databases get points only once a day. So a restart alone reports none of them, unless
+/// InfluxDB has got points since.
+fn unconnected_databases(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy =
+        "give Telegraf an output for /cluster, or replicate the database: see docs/influxdb.md";
+    let sources = &seen.app.tasks.runner.context.reader.sources;
+    let mut dbrps = seen.app.ingest.wanted_dbrps();
+    dbrps.retain(|dbrp| {
+        sources.is_unconnected(dbrp)
+            && (seen.audit.newly_read.contains(dbrp)
+                || seen.app.ingest.write_log.read().is_broken(dbrp))
+    });
+    let found = dbrps.iter().map(|(database, policy)| {
+        let text = format!("tasks read {database}.{policy}, but it has no subscription, and no point of it has come");
+        symptom(format!("database {database}.{policy}"), text, remedy)
+    });
+    found.collect()
 }
 
 fn subscriptions(seen: &Observation<'_>) -> Vec<Symptom> {
@@ -339,7 +366,7 @@ fn lagging_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
         let (subject, remedy) = match cause {
             Cause::MissedWrite(database) | Cause::Gap(database) => (
                 format!("database {database}"),
-                "check its subscription with SHOW SUBSCRIPTIONS, and the network between the writer and this member",
+                "check its subscription (SHOW SUBSCRIPTIONS), replication or output of Telegraf, and the network between the writer and this member",
             ),
             Cause::Stall => ("stalls".to_owned(), "check for VM snapshots, swapping and CPU limits on its host"),
             Cause::CutOff => ("network".to_owned(), "check the network between the members"),
@@ -442,6 +469,18 @@ fn two_sources(seen: &Observation<'_>) -> Vec<Symptom> {
         symptom(key.to_string(), text, remedy)
     });
     found.collect()
+}
+
+fn logins(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "look for login=failed in the log, then correct the password on those hosts or block them; this clears two minutes after the last one";
+    let found = seen.app.auth.failing_logins().map(|series| {
+        let text = format!(
+            "logins keep failing, {} so far; the last came from {}",
+            series.count, series.last_from
+        );
+        Symptom { count: series.count, ..symptom("logins", text, remedy) }
+    });
+    found.into_iter().collect()
 }
 
 fn users(seen: &Observation<'_>) -> Vec<Symptom> {
