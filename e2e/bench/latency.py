@@ -41,6 +41,7 @@ def write(members, rate, seconds):
     def feed(member):
         connection = member.connection()
         connection.connect()
+        login = member.admin_login()
         for k in range(requests):
             due = start + k * BURST / rate
             lines = '\n'.join(
@@ -51,7 +52,7 @@ def write(members, rate, seconds):
             if pause > 0:
                 time.sleep(pause)
             begun.setdefault(k, time.monotonic())
-            status = connection.ask('POST', '/subscription/write?db=d&rp=r', lines).status
+            status = connection.ask('POST', '/subscription/write?db=d&rp=r', lines, login).status
             if status != 204:
                 problems.append(status)
 

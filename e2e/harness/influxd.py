@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import urllib.parse
 
 from .api import TIMEOUT, Server
@@ -78,5 +79,6 @@ def series_of(statement, response_body):
 
 
 def subscriptions_in(series, db):
-    """Name -> destinations, from the result of SHOW SUBSCRIPTIONS."""
-    return {name: urls for it in series if it['name'] == db for _, name, _, urls in it['values']}
+    """Name -> destinations without their tokens, from the result of SHOW SUBSCRIPTIONS."""
+    rows = [row for it in series if it['name'] == db for row in it['values']]
+    return {name: [re.sub('~subscriber:[^@]*@', '', url) for url in urls] for _, name, _, urls in rows}

@@ -51,8 +51,23 @@ impl Influx {
         answer.expect("influxd responds").success().expect("influxd accepts the points");
     }
 
-    /// All subscriptions: (database, name) to destinations. InfluxDB's own database is left out.
+    /// All subscriptions: (database, name) to destinations, without their tokens.
     pub fn subscriptions(&self, login: &str) -> BTreeMap<(String, String), Vec<String>> {
+        let mut found = self.subscriptions_with_tokens(login);
+        for destination in found.values_mut().flatten() {
+            if let Some((start, end)) = destination.find("~subscriber:").zip(destination.find('@'))
+            {
+                destination.replace_range(start..=end, "");
+            }
+        }
+        found
+    }
+
+    /// All subscriptions, with their destinations as InfluxDB shows them.
+    pub fn subscriptions_with_tokens(
+        &self,
+        login: &str,
+    ) -> BTreeMap<(String, String), Vec<String>> {
         let answer = self.query_as(login, "SHOW SUBSCRIPTIONS");
         let text = |json: &Json| json.as_str().unwrap_or("?").to_owned();
         let mut found = BTreeMap::new();

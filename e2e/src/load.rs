@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::ops::Range;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,6 +14,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use crate::http;
+use crate::member::{Member, ask_as_admin};
 use crate::receiver::Receiver;
 use crate::wait::until;
 
@@ -27,7 +29,8 @@ const WAITING: usize = 100;
 pub struct Events {
     taken: Arc<Mutex<BTreeSet<u64>>>,
     next: Arc<AtomicU64>,
-    is_subscription: bool,
+    /// The data directories of the members that are written to as by a subscription.
+    subscribed: Arc<Mutex<BTreeMap<SocketAddr, PathBuf>>>,
 }
 
 /// A running load; it ends with [`Load::stop`] or when it is dropped.
@@ -49,9 +52,10 @@ fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Events {
-    /// Events that are written to the path of subscriptions, so that members compare them.
-    pub fn of_subscription() -> Self {
-        Self { is_subscription: true, ..Self::default() }
+    /// Writes to these members on the path of subscriptions, so that they compare the events.
+    pub fn subscribe(&self, members: &[Member]) {
+        let directories = members.iter().map(|member| (member.http(), member.data_dir()));
+        lock(&self.subscribed).extend(directories);
     }
 
     /// Writes `count` events of measurements `m0`, `m1`, … to all of `members`, in one request each. Returns their
@@ -77,9 +81,13 @@ impl Events {
 
     /// Sends one write. Returns true if it was accepted.
     fn deliver(&self, member: SocketAddr, lines: &str, numbers: Range<u64>) -> bool {
-        let prefix = if self.is_subscription { "/subscription" } else { "/kapacitor/v1" };
-        let path = format!("{prefix}/write?db=telegraf&rp=autogen");
-        let answer = http::request(member, "POST", &path, &[], lines.as_bytes());
+        let path = |prefix| format!("{prefix}/write?db=telegraf&rp=autogen");
+        let body = lines.as_bytes();
+        let data_dir = lock(&self.subscribed).get(&member).cloned();
+        let answer = match data_dir {
+            Some(data_dir) => ask_as_admin(member, &data_dir, "POST", &path("/subscription"), body),
+            None => http::request(member, "POST", &path("/kapacitor/v1"), &[], body),
+        };
         let taken = answer.is_ok_and(|answer| answer.status == 204);
         if taken {
             lock(&self.taken).extend(numbers);

@@ -300,9 +300,7 @@ impl Member {
         if !guarded {
             return http::request(self.http(), method, path, &[], body);
         }
-        let token = std::fs::read_to_string(self.data_dir().join("admin.token"))?;
-        let login = format!("Bearer {}", token.trim());
-        http::request(self.http(), method, path, &[("Authorization", &login)], body)
+        ask_as_admin(self.http(), &self.data_dir(), method, path, body)
     }
 
     /// Sends a request that must succeed.
@@ -366,10 +364,12 @@ impl Member {
         self.ask("POST", path, lines.as_bytes()).map_err(|e| e.to_string())?.success()
     }
 
-    /// Writes points as a subscription of InfluxDB does, so that members compare them.
+    /// Writes points as a subscription of InfluxDB does, so that members compare them. Apart from
+    /// InfluxDB, only an admin may do that.
     pub fn write_as_subscription(&self, lines: &str) -> Result<Answer, String> {
         let path = "/subscription/write?db=telegraf&rp=autogen";
-        self.ask("POST", path, lines.as_bytes()).map_err(|e| e.to_string())?.success()
+        let answer = ask_as_admin(self.http(), &self.data_dir(), "POST", path, lines.as_bytes());
+        answer.map_err(|e| e.to_string())?.success()
     }
 
     /// Its Member ID.
@@ -420,4 +420,17 @@ impl Member {
         let value = line.and_then(|l| l.rsplit(' ').next()).and_then(|v| v.parse().ok());
         value.ok_or_else(|| format!("no metric {name}"))
     }
+}
+
+/// Sends a request with the token in a member's data directory.
+pub(crate) fn ask_as_admin(
+    to: SocketAddr,
+    data_dir: &Path,
+    method: &str,
+    path: &str,
+    body: &[u8],
+) -> io::Result<Answer> {
+    let token = std::fs::read_to_string(data_dir.join("admin.token"))?;
+    let login = format!("Bearer {}", token.trim());
+    http::request(to, method, path, &[("Authorization", &login)], body)
 }

@@ -8,8 +8,8 @@
 //!
 //! With UDP, each source has a separate port ([`sockets`]).
 //!
-//! If the HTTP API requires authentication, each subscription gets a separate token. Its destination URL is
-//! then a secret and is never logged.
+//! Over HTTP, each subscription gets a separate token, so that no one else can write as InfluxDB.
+//! Its destination URL is therefore a secret, and is never logged.
 
 mod sockets;
 mod syncs;
@@ -31,7 +31,7 @@ use rpc::ClusterState;
 use tokio::sync::{mpsc, oneshot};
 
 use super::udp::UdpInputs;
-use crate::access::auth::subscribers::{Grant, Subscribers};
+use crate::access::auth::subscribers::Subscribers;
 use crate::cluster::member_handle::MemberHandle;
 use crate::config::{Config, InfluxDb, Mode, Protocol, address};
 use crate::influxdb::InfluxDbs;
@@ -127,14 +127,6 @@ pub(crate) struct Subscriptions {
     asks: Mutex<BTreeMap<String, mpsc::Sender<SyncRequest>>>,
 }
 
-/// The credentials of subscriptions.
-#[derive(Clone)]
-pub(crate) struct Tokens {
-    pub(crate) subscribers: Arc<Subscribers>,
-    /// The HTTP API requires authentication.
-    pub(crate) needed: bool,
-}
-
 /// Syncs the subscriptions of one InfluxDB.
 struct SubscriptionSync {
     member: MemberHandle,
@@ -142,7 +134,7 @@ struct SubscriptionSync {
     /// The destination port, or 0 with UDP.
     port: u16,
     client: Arc<Client>,
-    tokens: Tokens,
+    tokens: Arc<Subscribers>,
     sockets: Sockets,
     transfers: Transfers,
     /// False if its subscriptions are to be left alone, or it has none.
@@ -274,11 +266,10 @@ impl SubscriptionSync {
         config: InfluxDb,
         client: Arc<Client>,
         api_port: u16,
-        mut tokens: Tokens,
+        tokens: Arc<Subscribers>,
         packets: &Arc<UdpInputs>,
     ) -> Self {
         let is_udp = config.subscription_protocol == Protocol::Udp;
-        tokens.needed &= !is_udp;
         let port = if is_udp { 0 } else { config.http_port.unwrap_or(api_port) };
         let sockets = Sockets::new(packets.clone(), &config);
         let transfers = Transfers::default();
@@ -427,7 +418,7 @@ impl SubscriptionSync {
         present.retain(|subscription| subscription.name == desired.name);
         self.sockets.retain(&present.iter().map(|subscription| &subscription.source).collect());
         let used: BTreeSet<&str> = present.iter().filter_map(Subscription::token).collect();
-        let tokens = &self.tokens.subscribers;
+        let tokens = &self.tokens;
         tokio::task::block_in_place(|| tokens.retain(&self.config.name, &used))?;
         if present.iter().any(|subscription| subscription.is_stale) {
             return Err(SyncError::Stale);
@@ -455,12 +446,12 @@ impl SubscriptionSync {
 
     /// True if this member would accept the points of an existing subscription.
     fn takes(&self, subscription: &Subscription) -> bool {
-        if !self.tokens.needed {
-            let arrives = !self.is_udp() || self.sockets.takes(subscription);
-            return arrives && !subscription.has_login();
+        if self.is_udp() {
+            return self.sockets.takes(subscription) && !subscription.has_login();
         }
-        let grant = subscription.token().and_then(|token| self.tokens.subscribers.find(token));
-        grant.is_some_and(|grant| *grant == Grant::new(&self.config.name, &subscription.source))
+        let grant = subscription.token().and_then(|token| self.tokens.find(token));
+        // The token may be that of another section with the same InfluxDB.
+        grant.is_some_and(|grant| grant.database == subscription.source.database)
     }
 
     async fn create(
@@ -474,10 +465,7 @@ impl SubscriptionSync {
             let desired = DesiredSubscriptions { destination, ..desired.clone() };
             return Ok(self.change(&desired.create_statement(source, None)).await?);
         }
-        if !self.tokens.needed {
-            return Ok(self.change(&desired.create_statement(source, None)).await?);
-        }
-        let issue = || self.tokens.subscribers.issue(&self.config.name, source);
+        let issue = || self.tokens.issue(&self.config.name, source);
         let token = tokio::task::block_in_place(issue)?;
         let statement = desired.create_statement(source, Some(token.expose()));
         self.change(&statement).await.map_err(|error| match error {

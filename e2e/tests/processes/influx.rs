@@ -200,19 +200,30 @@ fn a_subscription_that_still_sends_to_its_previous_destination_is_replaced() {
     let ca_certs = directory.path().join("ca.pem");
     assert!(std::process::Command::new("mkfifo").arg(&ca_certs).status().unwrap().success());
     influxd.set_ca_certs(&ca_certs).run();
+    influxd.query("CREATE DATABASE telegraf");
     let Some(mut member) = follower(&influxd) else { return };
     member.run();
     let subscription = format!("SUBSCRIPTION {:?} ON telegraf.autogen", own_name(&member));
+    // With any other token, the member would replace the subscription for that reason.
+    let valid = until(SOON, "the member has subscribed", || {
+        influxd.subscriptions_with_tokens("").into_values().flatten().next().ok_or("not yet")
+    });
     member.kill();
+    let sends = |expect: bool| {
+        let stats = influxd.query("SHOW STATS FOR 'subscriber'").to_string();
+        if stats.contains(&valid) == expect { Ok(()) } else { Err(stats) }
+    };
+    until(SOON, "InfluxDB has noticed the subscription", || sends(true));
+    influxd.query(&format!("DROP {subscription}"));
+    until(SOON, "InfluxDB has noticed its end", || sends(false));
 
     // While InfluxDB waits for the certificates of the first destination, it misses the change to the second.
-    influxd.query("CREATE DATABASE telegraf");
     influxd.query(&format!("CREATE {subscription} DESTINATIONS ANY 'https://127.0.0.1:1'"));
     let pipe = until(SOON, "InfluxDB reads its certificates", || {
         open(&ca_certs, OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())
     });
     influxd.query(&format!("DROP {subscription}"));
-    influxd.query(&format!("CREATE {subscription} DESTINATIONS ANY '{}'", destination(&member)));
+    influxd.query(&format!("CREATE {subscription} DESTINATIONS ANY '{valid}'"));
     drop(pipe);
 
     member.run();
@@ -362,10 +373,8 @@ fn each_subscription_logs_in_with_a_separate_token() {
     let name = own_name(&member);
     let url = destination(&member);
     has(&influxd, "", &[("telegraf", &name, &url), ("other", &name, &url)]);
-    member.kill();
-    member.set("[auth]", "enabled", "true").set("[http]", "auth-enabled", "true").run();
     let token = |database: &str| {
-        let found = influxd.subscriptions("");
+        let found = influxd.subscriptions_with_tokens("");
         let to = found.get(&(database.to_owned(), name.clone())).and_then(|to| to.first()).cloned();
         let login =
             to.as_deref().and_then(|to| to.strip_prefix("http://~subscriber:")?.split_once('@'));
@@ -380,12 +389,22 @@ fn each_subscription_logs_in_with_a_separate_token() {
         influxd.write("telegraf", "cpu value=1");
         member.metric("kapacitor_points_received_total{database=\"telegraf\"").map(|_| ())
     });
+    let api = member.http();
     let post = |path: &str| {
         let login = format!("Basic {}", STANDARD.encode(format!("~subscriber:{first}")));
         let headers = [("Authorization", &*login)];
-        e2e::http::request(member.http(), "POST", path, &headers, b"cpu value=1")
-            .expect("a response")
+        e2e::http::request(api, "POST", path, &headers, b"cpu value=1").expect("a response")
     };
+    let path = "/subscription/write?db=telegraf";
+    assert_eq!(post(path).status, 204);
+    assert_eq!(post("/subscription/write?db=other").status, 401);
+    for headers in [&[][..], &[("Authorization", "Token ~subscriber:guess")]] {
+        let forged = e2e::http::request(api, "POST", path, headers, b"cpu value=1");
+        let forged = forged.expect("a response");
+        assert_eq!((forged.status, forged.text().contains("/cluster/write")), (401, true));
+    }
+    member.kill();
+    member.set("[auth]", "enabled", "true").set("[http]", "auth-enabled", "true").run();
     assert_eq!(post("/write?db=telegraf").status, 204);
     let refused = post("/write?db=other");
     assert_eq!(refused.status, 401);
@@ -402,9 +421,6 @@ fn each_subscription_logs_in_with_a_separate_token() {
     let linked = || member.metric("kapacitor_subscriptions").and_then(|n| same(n, 2.0));
     until(SOON, "a pass over InfluxDB has ended", linked);
     assert_eq!(token("telegraf").as_ref(), Ok(&first), "it outlives a restart");
-    member.kill();
-    member.set("[http]", "auth-enabled", "false").run();
-    has(&influxd, "", &[("telegraf", &name, &url), ("other", &name, &url)]);
 }
 
 #[test]

@@ -142,7 +142,7 @@ pub(crate) struct Writer {
 
 impl Writer {
     pub(crate) fn start(members: &[Member], topics: u64) -> Self {
-        let writer = Self { events: Events::of_subscription(), targets: Arc::default() };
+        let writer = Self { events: Events::default(), targets: Arc::default() };
         writer.write_to(members);
         let events = writer.events.clone();
         let targets = Arc::downgrade(&writer.targets);
@@ -160,6 +160,7 @@ impl Writer {
 
     /// Takes effect after the current write has reached all members.
     pub(crate) fn write_to(&self, members: &[Member]) {
+        self.events.subscribe(members);
         *self.targets.lock().expect("no panic") = members.iter().map(Member::http).collect();
     }
 

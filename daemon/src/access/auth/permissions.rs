@@ -18,6 +18,9 @@ pub(crate) enum Needs {
     Read,
     Silence,
     WritePoints,
+    /// The token of a subscription. No permission is enough, because members compare these writes,
+    /// and one that reaches a single member makes the others fall behind.
+    Subscription,
     Api,
     ConfigApi,
     /// No permission is enough, because the route leads to all others, and to running programs.
@@ -28,7 +31,7 @@ impl Needs {
     /// The least permission that meets it, as it is written in the configuration.
     pub(crate) fn permission(self) -> Option<&'static str> {
         match self {
-            Self::Nothing | Self::Admin => None,
+            Self::Nothing | Self::Subscription | Self::Admin => None,
             Self::Any | Self::Read => Some("read"),
             Self::Silence => Some("silence"),
             Self::WritePoints => Some("write_points"),
@@ -46,7 +49,7 @@ impl Needs {
             Permission::WritePoints => matches!(self, Self::Any | Self::WritePoints),
             Permission::Api => matches!(self, Self::Any | Self::Read | Self::Silence | Self::Api),
             Permission::ConfigApi => matches!(self, Self::Any | Self::ConfigApi),
-            Permission::All => self != Self::Admin,
+            Permission::All => !matches!(self, Self::Subscription | Self::Admin),
         };
         self == Self::Nothing || permissions.iter().any(meets)
     }
@@ -108,7 +111,9 @@ impl Caller {
                 Identity::User(user) => {
                     user.kind == Kind::Admin || needs.is_met_by(&user.permissions)
                 }
-                Identity::Subscriber(_) => matches!(needs, Needs::Any | Needs::WritePoints),
+                Identity::Subscriber(_) => {
+                    matches!(needs, Needs::Any | Needs::WritePoints | Needs::Subscription)
+                }
             }
     }
 
@@ -164,9 +169,13 @@ mod tests {
             (normal(Api), &[], "Any Read Silence Api"),
             (normal(ConfigApi), &[], "Any ConfigApi"),
             (normal(All), &[], "Any Read Silence WritePoints Api ConfigApi"),
-            (user(Kind::Admin, &[]), &[], "Any Read Silence WritePoints Api ConfigApi Admin"),
-            (Identity::Admin, &[], "Any Read Silence WritePoints Api ConfigApi Admin"),
-            (subscriber(), &[], "Any WritePoints"),
+            (
+                user(Kind::Admin, &[]),
+                &[],
+                "Any Read Silence WritePoints Api ConfigApi Subscription Admin",
+            ),
+            (Identity::Admin, &[], "Any Read Silence WritePoints Api ConfigApi Subscription Admin"),
+            (subscriber(), &[], "Any WritePoints Subscription"),
         ];
         let all = [
             Needs::Any,
@@ -175,6 +184,7 @@ mod tests {
             Needs::WritePoints,
             Needs::Api,
             Needs::ConfigApi,
+            Needs::Subscription,
             Needs::Admin,
         ];
         for (identity, anonymous, expect) in cases {

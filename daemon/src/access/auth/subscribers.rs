@@ -30,7 +30,7 @@ pub(crate) struct Grant {
 }
 
 impl Grant {
-    pub(crate) fn new(influxdb: &str, source: &Source) -> Self {
+    fn new(influxdb: &str, source: &Source) -> Self {
         let Source { database, policy } = source.clone();
         Self { influxdb: influxdb.to_owned(), database, policy }
     }

@@ -9,7 +9,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::{MAX_REQUESTS, SubscriptionSync, Subscriptions, SyncRequest, Tokens};
+use super::{MAX_REQUESTS, SubscriptionSync, Subscriptions, SyncRequest};
+use crate::access::auth::subscribers::Subscribers;
 use crate::cluster::member_handle::MemberHandle;
 use crate::config::{InfluxDb, Mode};
 use crate::influxdb::{Clients, InfluxDbs};
@@ -25,7 +26,7 @@ pub(crate) struct SubscriptionSyncs {
     influxdbs: Arc<InfluxDbs>,
     /// The default destination port of subscriptions.
     api_port: u16,
-    tokens: Tokens,
+    tokens: Arc<Subscribers>,
     udp_inputs: Arc<UdpInputs>,
     tasks: Mutex<Tasks>,
 }
@@ -76,7 +77,7 @@ impl SubscriptionSyncs {
         subscriptions: Arc<Subscriptions>,
         influxdbs: Arc<InfluxDbs>,
         api_port: u16,
-        tokens: Tokens,
+        tokens: Arc<Subscribers>,
         udp_inputs: Arc<UdpInputs>,
     ) -> Self {
         Self {
@@ -136,7 +137,7 @@ impl SubscriptionSyncs {
         let begun = change.begin.into_iter().map(|sync| self.begin(sync)).collect();
         let followed: BTreeSet<String> = self.tasks().running.keys().cloned().collect();
         let followed = followed.iter().map(String::as_str).collect();
-        let revoke = || self.tokens.subscribers.forget_others(&followed);
+        let revoke = || self.tokens.forget_others(&followed);
         if let Err(error) = tokio::task::block_in_place(revoke) {
             tracing::error!(service = "influxdb", %error, "failed to revoke subscription tokens");
         }

@@ -17,7 +17,6 @@ use crate::access::auth::Auth;
 use crate::access::auth::admin::AdminAccess;
 use crate::access::auth::host::HostRight;
 use crate::access::auth::origin::Origins;
-use crate::access::auth::permissions::Needs;
 use crate::access::listener::rejections::{Rejections, Tally};
 use crate::app::App;
 use crate::cluster::call::Caller;
@@ -35,7 +34,8 @@ use crate::influxdb::{InfluxDbs, outage};
 use crate::input::catch_up::Reader;
 use crate::input::catch_up::attempt::Attempts;
 use crate::input::ingest::Ingest;
-use crate::input::subscriptions::{SubscriberIdentity, SubscriptionSyncs, Subscriptions, Tokens};
+use crate::input::sources::Sources;
+use crate::input::subscriptions::{SubscriberIdentity, SubscriptionSyncs, Subscriptions};
 use crate::input::udp::UdpInputs;
 use crate::input::write_log::SharedLog;
 use crate::output::deliver::Deliverer;
@@ -195,8 +195,11 @@ impl Base {
             influxdbs: self.influxdbs.clone(),
             cluster_writer: self.task_host.cluster_writer.clone(),
             reader: Arc::new(Reader::new(
-                self.influxdbs.clone(),
-                subscriptions.clone(),
+                Sources {
+                    influxdbs: self.influxdbs.clone(),
+                    subscriptions: subscriptions.clone(),
+                    ingest: self.ingest.clone(),
+                },
                 memory_limit,
                 Attempts::open(&config.data_dir, clock::now()),
             )),
@@ -251,14 +254,12 @@ impl Base {
         });
         let Caller { credentials, rejections: rpc_rejections } = dialer.caller.clone();
         let udp_inputs = UdpInputs::new(ingest.clone());
-        let needed = !Needs::WritePoints.is_met_by(&auth.anonymous);
-        let tokens = Tokens { subscribers: auth.subscribers.clone(), needed };
         let subscription_syncs = SubscriptionSyncs::new(
             member.clone(),
             subscriptions.clone(),
             self.influxdbs,
             port,
-            tokens,
+            auth.subscribers.clone(),
             udp_inputs.clone(),
         );
         let write_log = ingest.write_log.clone();

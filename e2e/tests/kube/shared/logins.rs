@@ -34,13 +34,13 @@ fn answer(cluster: &Cluster<'_>, ordinal: usize, path: &str, login: &str) -> Res
     Ok(http::request(to, "GET", &path, headers, b"").map_err(|e| format!("{to}: {e}"))?.status)
 }
 
-/// Exactly the first `n` members are subscribed, with a token or without.
-fn await_subscribers(cluster: &Cluster<'_>, influx: Influx, n: usize, token: bool) {
+/// Exactly the first `n` members are subscribed, each with a token.
+fn await_subscribers(cluster: &Cluster<'_>, influx: Influx, n: usize) {
     let expected: BTreeSet<(bool, String)> = (0..n)
-        .map(|ordinal| (token, format!("{}:9092/subscription", cluster.host(ordinal))))
+        .map(|ordinal| (true, format!("{}:9092/subscription", cluster.host(ordinal))))
         .collect();
-    until(LONG, &format!("{n} members are subscribed, with a token: {token}"), || {
-        let all = influx.subscriptions("");
+    until(LONG, &format!("{n} members are subscribed with a token"), || {
+        let all = influx.subscriptions_with_tokens("");
         let ours = all.into_iter().filter(|((db, _), _)| db == "smoke").flat_map(|(_, to)| to);
         let seen = ours.map(|destination| {
             let address = destination.trim_start_matches("http://");
@@ -63,7 +63,7 @@ fn e50_logins_come_to_the_api_and_go_again_while_members_come_and_go() {
     influx.query("CREATE DATABASE smoke");
     let cluster = Cluster::apply(&space, &subscribing(2, BEST_EFFORT, ""));
     cluster.await_sync(2, LONG);
-    await_subscribers(&cluster, influx, 2, false);
+    await_subscribers(&cluster, influx, 2);
     let ids = cluster.member_ids(2);
     let before = uids(&cluster);
 
@@ -84,7 +84,7 @@ fn e50_logins_come_to_the_api_and_go_again_while_members_come_and_go() {
     ] {
         assert_eq!(answer(&cluster, 0, path, login), Ok(expect), "{path} {login}");
     }
-    await_subscribers(&cluster, influx, 2, true);
+    await_subscribers(&cluster, influx, 2);
     for ordinal in 0..2 {
         until(SOON, &format!("points reach member {ordinal}"), || {
             // One that comes before the InfluxDB has connected again is lost to it.
@@ -106,11 +106,11 @@ fn e50_logins_come_to_the_api_and_go_again_while_members_come_and_go() {
     cluster.scale(3);
     cluster.await_recorded(3, LONG);
     await_sync_by_exec(&cluster, 3);
-    await_subscribers(&cluster, influx, 3, true);
+    await_subscribers(&cluster, influx, 3);
     cluster.scale(2);
     cluster.await_recorded(2, LONG);
     await_sync_by_exec(&cluster, 2);
-    await_subscribers(&cluster, influx, 2, true);
+    await_subscribers(&cluster, influx, 2);
 
     users(&space, &["ann", "bob"]);
     until(LONG, "both members know bob", || {
@@ -124,6 +124,6 @@ fn e50_logins_come_to_the_api_and_go_again_while_members_come_and_go() {
     cluster.patch(&json!({"http": null}));
     await_roll(&cluster, &before);
     cluster.await_sync(2, LONG);
-    await_subscribers(&cluster, influx, 2, false);
+    await_subscribers(&cluster, influx, 2);
     assert_eq!(cluster.member_ids(2), ids, "they have the same IDs");
 }
