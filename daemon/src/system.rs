@@ -1,6 +1,7 @@
 //! What every part of the daemon needs from the operating system: clocks, CPU, memory, text files and the log.
 //! Also decides what a panic ends.
 
+pub(crate) mod audit;
 pub(crate) mod clock;
 pub(crate) mod cpu;
 pub(crate) mod fault;

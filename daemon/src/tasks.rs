@@ -21,6 +21,7 @@ pub(crate) mod load;
 pub(crate) mod loaded;
 pub(crate) mod managed;
 pub(crate) mod memory_limit;
+pub(crate) mod preview;
 mod put;
 mod ready;
 pub(crate) mod recordings;
@@ -55,9 +56,10 @@ use self::definition::{TaskDefinition, TaskStatus, TaskTemplate};
 pub(crate) use self::runner::{ClusterInfo, Runner, TaskContext};
 use self::runner::{Occasion, StopReason};
 use self::script::CheckedScript;
-use self::shared::SharedChanges;
+use self::shared::{MapEntry, SharedChanges};
 use self::spread::LocalTies;
 use crate::store::{Change, Store, StoreError, Table};
+use crate::system::audit::Actor;
 use crate::system::clock;
 
 const TASKS: Table<TaskDefinition> = Table::new("tasks");
@@ -327,12 +329,20 @@ impl Tasks {
 
     /// Shares a change with the other members, then applies it. If sharing fails, nothing changes.
     async fn commit(&self, edits: Vec<Edit>) -> TaskResult {
-        self.share(edits.iter().map(Edit::encode).collect()).await?;
-        Ok(self.apply(edits).await?)
+        let unshared = self.share(edits.iter().map(Edit::encode).collect()).await?;
+        Ok(self.apply(edits, &unshared).await?)
+    }
+
+    /// Like [`Self::commit`], but also starts or stops the tasks.
+    async fn commit_and_start(&self, edits: Vec<Edit>) -> TaskResult {
+        let unshared = self.share(edits.iter().map(Edit::encode).collect()).await?;
+        self.apply_and_start(edits, &unshared).await
     }
 
     /// Stores a change in one transaction, and stops the tasks that it deletes.
-    async fn apply(&self, edits: Vec<Edit>) -> Result<(), StoreError> {
+    ///
+    /// Its `unshared` parts go into the audit trail. The others did so when they entered the map.
+    async fn apply(&self, edits: Vec<Edit>, unshared: &[MapEntry]) -> Result<(), StoreError> {
         let mut changes = Vec::new();
         let mut replaced = Vec::new();
         for edit in &edits {
@@ -352,6 +362,10 @@ impl Tasks {
             }
         }
         tokio::task::block_in_place(|| self.store.write(&changes))?;
+        for (key, after) in unshared {
+            let (_, before) = self.local(key);
+            Actor::current().record_change(key, before.as_deref(), after.as_deref());
+        }
         self.definitions.lock().replaced.extend(replaced);
         for edit in edits {
             match edit {

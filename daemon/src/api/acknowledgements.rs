@@ -13,7 +13,6 @@ use serde_json::json;
 use tokio::sync::Mutex;
 
 use super::AppState;
-use super::login::about;
 use super::request::{Params, read};
 use super::response::{ApiError, ApiResult, ok};
 use crate::access::auth::permissions::{Caller, Needs};
@@ -64,14 +63,14 @@ pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes
         )));
     }
     let added = add(&app, &caller, select(&app, &selector).await?, &author, &comment).await?;
-    Ok(about(&selector.to_string(), ok(&json!({"acknowledgements": added}))))
+    Ok(ok(&json!({"acknowledgements": added})))
 }
 
 /// `DELETE /acknowledgements?SELECTOR`
 pub(super) async fn delete(app: AppState, params: Params) -> ApiResult {
     let selector = params.selector(&[])?;
     let withdrawn = remove(&app, select(&app, &selector).await?).await?;
-    Ok(about(&selector.to_string(), ok(&json!({"withdrawn": withdrawn}))))
+    Ok(ok(&json!({"withdrawn": withdrawn})))
 }
 
 /// The ids of the selected alerts that are on.

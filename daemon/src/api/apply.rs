@@ -8,6 +8,7 @@ use super::AppState;
 use super::request::{Params, read};
 use super::response::{ApiError, ApiResult, ok};
 use crate::access::auth::host::HostRight;
+use crate::system::audit::Actor;
 use crate::tasks::apply::apply;
 
 pub(super) async fn post(
@@ -17,7 +18,8 @@ pub(super) async fn post(
     body: Bytes,
 ) -> ApiResult {
     let (request, dry_run): (ApplyRequest, _) = (read(&body)?, params.is_dry_run());
+    let work = async move { apply(&app.tasks, &request, &right, dry_run).await };
     // Spawned, so that a client that hangs up does not leave the folder half applied.
-    let applied = tokio::spawn(async move { apply(&app.tasks, &request, &right, dry_run).await });
+    let applied = tokio::spawn(Actor::current().run(work));
     Ok(ok(&applied.await.map_err(ApiError::failed)??))
 }

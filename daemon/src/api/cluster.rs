@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::body::Bytes;
-use axum::extract::Path;
+use axum::extract::{Extension, Path};
 use axum::http::StatusCode;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -16,17 +16,19 @@ use serde_json::{Value as Json, json};
 
 use super::AppState;
 use super::response::{ApiError, ApiResult, no_content, ok};
+use crate::access::auth::permissions::{self, Needs};
 use crate::app::App;
 use crate::cluster::call::Caller;
 use crate::cluster::credentials::Credentials;
 use crate::cluster::keys::new_key;
 use crate::config::keys::ClusterKey;
+use crate::system::audit;
 
 /// Maximum number of topics and of tasks in a response. Those with pending events come first.
 const MAX_SHOWN: usize = 1000;
 
 /// `GET /cluster`
-pub(super) async fn get(app: AppState) -> ApiResult {
+pub(super) async fn get(app: AppState, caller: Extension<permissions::Caller>) -> ApiResult {
     let look = |m: &Member| {
         (m.cluster_view(), m.topics_view(MAX_SHOWN), m.tasks_view(MAX_SHOWN), m.replication_view())
     };
@@ -56,6 +58,7 @@ pub(super) async fn get(app: AppState) -> ApiResult {
         let runs = task.runs.iter().map(|run| json!({"member": run.member, "warm": run.ready}));
         json!({"id": task.id, "runs": runs.collect::<Json>()})
     };
+    let conflict = |conflict| conflict_json(conflict, caller.has(Needs::Api));
     Ok(ok(&json!({
         "state": view.state.to_string(),
         "cluster-id": view.cluster,
@@ -64,7 +67,7 @@ pub(super) async fn get(app: AppState) -> ApiResult {
         "ready": view.ready,
         "load-errors": app.loader.errors(),
         "members": members.collect::<Json>(),
-        "conflicts": view.conflicts.iter().map(conflict_json).collect::<Json>(),
+        "conflicts": view.conflicts.iter().map(conflict).collect::<Json>(),
         "replication": {
             "specs": replication.specs,
             "states": replication.states,
@@ -81,7 +84,8 @@ pub(super) async fn get(app: AppState) -> ApiResult {
     })))
 }
 
-fn conflict_json(conflict: &member::specs::Conflict) -> Json {
+/// The edit that was lost has a script or options, which not every caller may see.
+fn conflict_json(conflict: &member::specs::Conflict, shows_lost: bool) -> Json {
     let (kind, topic, id) = match &conflict.key {
         rpc::SpecKey::Handler { topic, id } => ("handler", &**topic, Some(&**id)),
         rpc::SpecKey::Deletion { topic } => ("topic-deletion", &**topic, None),
@@ -98,7 +102,8 @@ fn conflict_json(conflict: &member::specs::Conflict) -> Json {
     let has_secrets = |json: &str| {
         alert::HandlerSpec::from_json(json.as_bytes()).is_ok_and(|spec| spec.has_secrets())
     };
-    let lost = conflict.lost.as_deref().filter(|json| !is_secret && !has_secrets(json));
+    let lost =
+        conflict.lost.as_deref().filter(|json| shows_lost && !is_secret && !has_secrets(json));
     let winner = conflict.winner.member;
     let loser = conflict.loser.member;
     json!({"kind": kind, "topic": topic, "id": id, "winner": winner, "loser": loser, "lost": lost})
@@ -131,6 +136,7 @@ async fn send_key(app: &App, address: &str, code: Key) -> ApiResult<()> {
     // The code is the only key that both members have so far.
     let credentials = Arc::new(Credentials::new(Vec::new(), code).map_err(ApiError::failed)?);
     let caller = Caller { credentials, rejections: app.rpc_rejections.clone() };
+    audit::record("send", format_args!("cluster key to {address}"));
     let request = Request::TakeKey(app.credentials.own());
     let deadline = Call::TakeKey.deadline();
     match caller.call(address, &app.dialer.header, &request, deadline).await {
@@ -160,6 +166,7 @@ pub(super) async fn invite(app: AppState) -> ApiResult {
     let code = new_key();
     let text = STANDARD.encode(code.expose());
     app.credentials.invite(code).map_err(ApiError::failed)?;
+    audit::record("create", "invitation");
     Ok(ok(&json!({"rpc-address": address, "code": text})))
 }
 

@@ -19,6 +19,7 @@ use crate::config::InfluxDb;
 use crate::config::overrides::Update;
 use crate::config::schema::{self, api_name, is_overridable};
 use crate::config::values::{is_empty, show_duration};
+use crate::system::audit::Actor;
 use crate::system::panics;
 use crate::tasks::link::Link;
 
@@ -75,14 +76,14 @@ pub(crate) async fn update(
     let update: Map<String, Json> = serde_json::from_slice(&body).map_err(undecoded)?;
     let update = Update::deserialize(Json::Object(update)).map_err(undecoded)?;
     // Spawned, so that the change completes even if the client disconnects.
-    let change = tokio::spawn(async move {
+    let change = tokio::spawn(Actor::current().run(async move {
         let syncs = &app.subscription_syncs;
         let prepare = |influxdbs: &[InfluxDb]| {
             let change = syncs.prepare(influxdbs)?;
             Ok(async move { syncs.follow(change).await.done(SUBSCRIPTION_TIMEOUT).await })
         };
         panics::catch_async(app.overrides.change(&app.member, &path, update, prepare)).await
-    });
+    }));
     change.await.map_err(|e| ApiError::failed(e.to_string()))?.map_err(ApiError::failed)??;
     Ok(no_content())
 }

@@ -1,4 +1,4 @@
-//! Authentication, authorization and the audit trail. Every request passes here.
+//! Authentication and authorization. Every request passes here.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -19,8 +19,9 @@ use crate::access::auth::Auth;
 use crate::access::auth::jwt::Jwt;
 use crate::access::auth::permissions::{Caller, Identity, Needs};
 use crate::app::App;
+use crate::system::audit::Actor;
 use crate::system::clock;
-use crate::system::logging::{AUDIT, Secret};
+use crate::system::logging::Secret;
 
 #[derive(Debug, PartialEq, Eq)]
 enum Credentials {
@@ -46,7 +47,8 @@ fn unauthorized(reason: &'static str, text: impl ToString) -> Denied {
     Denied(reason, ApiError::new(StatusCode::UNAUTHORIZED, text))
 }
 
-/// Attaches the [`Caller`] and its rights to the request, or refuses it. Writes the audit trail.
+/// Attaches the [`Caller`] and its rights to the request, or refuses it. The request runs on
+/// behalf of the caller, whom the audit trail therefore names.
 pub(super) async fn authorize(
     State((app, routes)): State<(Arc<App>, Arc<RouteNeeds>)>,
     request: Request,
@@ -75,78 +77,51 @@ pub(super) async fn authorize(
         }
         None => refuse(&app, &caller, needs, &method, uri.path()),
     };
-    let is_refused_login = claimed.is_some() || (denied.is_some() && !caller.name().is_empty());
-    let is_audited = is_refused_login || (is_change && needs != Needs::WritePoints);
-    let mut audit = is_audited.then(|| Audit {
-        user: caller.name().to_owned(),
-        login: match (&claimed, &caller.identity) {
-            (Some(_), _) => "failed",
-            (None, Identity::Anonymous) => "none",
-            (None, Identity::User(_)) => "user",
-            (None, Identity::Admin | Identity::Subscriber(_)) => "token",
-        },
-        claimed,
-        id: None,
-        address: caller.address,
-        method,
-        uri: uri.clone(),
-        status: None,
-    });
+    let actor = Arc::new(actor(&caller, claimed.as_deref()));
+    let record = |verb| actor.record(verb, &cut(&format!("{method} {}", uri.path())), None);
+    if claimed.is_some() {
+        record("log-in");
+    }
+    // Browsers first ask without a login, and writers repeat themselves.
+    let is_write = matches!(needs, Needs::WritePoints | Needs::Subscription);
+    let is_refusal_recorded = !caller.name().is_empty() || (is_change && !is_write);
     let response = match denied {
         Some(Denied(reason, error)) => {
             app.auth.refusals.add(reason);
-            ask_for_login(error.compact(), &uri)
+            error.compact()
         }
         None => {
             head.extensions
                 .insert(app.host_right.of(&caller, head.headers.contains_key(DECLINES_EXEC)));
             head.extensions.insert(caller);
-            ask_for_login(next.run(Request::from_parts(head, body)).await, &uri)
+            actor.clone().run(next.run(Request::from_parts(head, body))).await
         }
     };
-    if let Some(audit) = &mut audit {
-        audit.status = Some(response.status().as_u16());
-        audit.id = response.extensions().get::<Subject>().map(|it| it.0.clone());
+    let is_refused = matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
+    if is_refused && is_refusal_recorded {
+        record("denied");
     }
-    response
+    ask_for_login(response, &uri)
 }
 
-/// The id of what a request has changed.
-#[derive(Clone)]
-struct Subject(String);
-
-/// Names what a request has changed in the audit trail, because the path of a new thing has no id.
-pub(super) fn about(id: &str, mut response: Response) -> Response {
-    response.extensions_mut().insert(Subject(id.to_owned()));
-    response
-}
-
-/// Writes its line of the audit trail when it is dropped, so that a client cannot avoid it by hanging up.
-struct Audit {
-    user: String,
-    login: &'static str,
-    /// The user of a login that has failed.
-    claimed: Option<String>,
-    id: Option<String>,
-    address: IpAddr,
-    method: Method,
-    uri: Uri,
-    /// `None` until there is a response.
-    status: Option<u16>,
-}
-
-impl Drop for Audit {
-    fn drop(&mut self) {
-        let Self { user, login, claimed, id, address, method, uri, status } = self;
-        let cut = |text: &str| text.chars().take(MAX_AUDITED).collect::<String>();
-        let user = cut(user);
-        let claimed = claimed.as_deref().map(cut);
-        let path = cut(uri.path());
-        let status = status.unwrap_or(0);
-        tracing::info!(
-            target: AUDIT, service = AUDIT, user, login, claimed, %address, %method, path, id, status, "request"
-        );
+/// `claimed` is the user of a login that has failed.
+fn actor(caller: &Caller, claimed: Option<&str>) -> Actor {
+    let login = match (claimed, &caller.identity) {
+        (Some(_), _) => "failed",
+        (None, Identity::Anonymous) => "none",
+        (None, Identity::User(_)) => "user",
+        (None, Identity::Admin | Identity::Subscriber(_)) => "token",
+    };
+    Actor {
+        user: cut(caller.name()),
+        login,
+        claimed: claimed.map(cut),
+        address: Some(caller.address),
     }
+}
+
+fn cut(text: &str) -> String {
+    text.chars().take(MAX_AUDITED).collect()
 }
 
 /// Makes browsers show a login dialog. The original never does so for its API.
@@ -201,6 +176,11 @@ fn remedy(app: &App, needs: Needs) -> String {
             "this needs the permission {permission:?}, so log in as a user who has it, {token}, or add it to \
              anonymous in [auth] of kapacitor.conf"
         ),
+        None if needs == Needs::Subscription => {
+            "this needs the token of a subscription, which only InfluxDB has, so send points to \
+             /cluster/write instead"
+                .to_owned()
+        }
         None => format!("this needs an admin, so log in as one, or {token}"),
     }
 }

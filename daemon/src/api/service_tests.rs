@@ -14,7 +14,7 @@ use super::request::Params;
 use super::response::{ApiError, ApiResult, compact};
 use crate::app::App;
 use crate::influxdb::Clients;
-use crate::system::clock;
+use crate::system::{audit, clock};
 use crate::tasks::link::Link;
 
 #[derive(Clone, Copy)]
@@ -83,6 +83,7 @@ pub(crate) async fn run(
         }
         Service::Receiver(kind) => {
             let (event, options) = kind.sample(&given, clock::now()).map_err(undecoded)?;
+            audit::record("test", format_args!("service {name}"));
             match app.services.attempt(kind, &options, &event, false).await {
                 Outcome::Delivered => String::new(),
                 Outcome::Failed { text, .. } | Outcome::Busy { text, .. } => text,

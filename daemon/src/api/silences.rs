@@ -9,7 +9,7 @@ use rpc::SpecKey;
 use serde_json::json;
 
 use super::AppState;
-use super::login::{about, require};
+use super::login::require;
 use super::request::read;
 use super::response::{ApiError, ApiResult, no_content, ok};
 use crate::access::auth::permissions::{Caller, Needs};
@@ -38,7 +38,7 @@ pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes
     let snapshot = AlertSnapshot::take(&app).await?;
     let matching = tokio::task::block_in_place(|| snapshot.matching(silence.selector.matcher()));
     response["alerts"] = matching.len().into();
-    Ok(about(&silence.id, ok(&response)))
+    Ok(ok(&response))
 }
 
 /// `DELETE /silences/ID`: ends the silence now. It stays in the list for one more day.

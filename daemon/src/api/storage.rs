@@ -21,6 +21,7 @@ use super::AppState;
 use super::request::decode;
 use super::response::{ApiError, ApiResult, Streamed, no_content, ok};
 use crate::store::backup::Upload;
+use crate::system::audit;
 use crate::tasks::link::Link;
 
 const CHUNK_BYTES: usize = 64 << 10;
@@ -39,6 +40,7 @@ pub(super) async fn backup(app: AppState) -> ApiResult {
     let failed = |error: String| ApiError::failed(format!("failed to create a backup: {error}"));
     let file = block_in_place(|| app.tasks.store().back_up()).map_err(|e| failed(e.to_string()))?;
     let size = file.metadata().map_err(|e| failed(e.to_string()))?.len().to_string();
+    audit::record("read", "backup");
     let headers = [
         (header::CONTENT_TYPE, "application/octet-stream"),
         (header::CONTENT_DISPOSITION, "attachment; filename=\"kapacitor.redb\""),

@@ -6,6 +6,7 @@ use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::Path;
 use axum::http::StatusCode;
+use rpc::SpecKey;
 use serde_json::{Value as Json, json};
 use tokio::task::block_in_place;
 
@@ -17,6 +18,7 @@ use crate::access::auth::host::HostRight;
 use crate::access::auth::permissions::Caller;
 use crate::access::auth::permissions::Needs::{Api, Read};
 use crate::app::App;
+use crate::system::audit;
 use crate::tasks::definition::{TASK_KEYS, TEMPLATE_KEYS, TaskRequest};
 use crate::tasks::view::{ViewOptions, stats};
 
@@ -45,10 +47,13 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 async fn list_tasks(app: AppState, caller: Extension<Caller>, params: Params) -> ApiResult {
-    if params.fields().iter().any(|field| ["script", "vars"].contains(field)) {
+    if names_secrets(&params) {
         login::require(&app, &caller, Api)?;
     }
     let ids = params.page(app.tasks.ids(), |id| id)?;
+    if caller.has(Api) && lists_secrets(&params) {
+        audit::record_read(ids.iter().map(|id| SpecKey::task(id)));
+    }
     let tasks = app.tasks.list(&ids, view_options(&params)?, &params.fields()).await;
     block_in_place(|| {
         let mut tasks = params.select(tasks.into_iter().map(|task| shown_to(&caller, task)))?;
@@ -62,6 +67,9 @@ async fn list_tasks(app: AppState, caller: Extension<Caller>, params: Params) ->
 async fn list_templates(app: AppState, params: Params) -> ApiResult {
     let all = params.page(app.tasks.templates(), |t| &t.id)?;
     let options = view_options(&params)?;
+    if lists_secrets(&params) {
+        audit::record_read(all.iter().map(|template| SpecKey::template(&template.id)));
+    }
     let shown = all.iter().map(|t| app.tasks.template_json(t, &params.fields(), options));
     let mut templates = block_in_place(|| params.select(shown))?;
     // The original lists `vars` only on request.
@@ -71,6 +79,15 @@ async fn list_templates(app: AppState, params: Params) -> ApiResult {
         }
     }
     Ok(ok(&json!({"templates": templates})))
+}
+
+fn names_secrets(params: &Params) -> bool {
+    params.fields().iter().any(|field| ["script", "vars"].contains(field))
+}
+
+/// A list has all fields unless the request names some.
+fn lists_secrets(params: &Params) -> bool {
+    params.fields().is_empty() || names_secrets(params)
 }
 
 async fn create_task(app: AppState, right: Right, params: Params, body: Bytes) -> ApiResult {
@@ -91,10 +108,7 @@ async fn create_template(app: AppState, right: Right, params: Params, body: Byte
         return Ok(no_content());
     }
     let template = app.tasks.create_template(request, &right).await?;
-    Ok(login::about(
-        &template.id,
-        ok(&app.tasks.template_json(&template, &[], ViewOptions::default())),
-    ))
+    Ok(ok(&app.tasks.template_json(&template, &[], ViewOptions::default())))
 }
 
 /// `GET /tasks/ID` and `GET /tasks/ID/ENDPOINT`
@@ -123,6 +137,9 @@ async fn get_task(
     } else if let pending @ [_, ..] = &*app.tasks.pending_alerts(&id).await {
         task["pending"] = json!(pending);
     }
+    if caller.has(Api) {
+        audit::record_read([SpecKey::task(&id)]);
+    }
     Ok(ok(&shown_to(&caller, task)))
 }
 
@@ -140,6 +157,7 @@ async fn get_template(app: AppState, id: Path<String>, params: Params) -> ApiRes
     let options = view_options(&params)?;
     let template =
         app.tasks.template(&id).ok_or_else(|| ApiError::missing("no template exists"))?;
+    audit::record_read([SpecKey::template(&id)]);
     Ok(ok(&app.tasks.template_json(&template, &[], options)))
 }
 
@@ -151,6 +169,8 @@ async fn patch_task(app: AppState, right: Right, id: Path<String>, body: Bytes) 
     if !was_started {
         app.tasks.wait_until_ready(&id).await;
     }
+    // The response shows the script, even if the request has changed nothing.
+    audit::record_read([SpecKey::task(&id)]);
     changed_task(&app, &id, is_redefined).await
 }
 
@@ -165,6 +185,7 @@ async fn reload_task(app: AppState, right: Right, Path(path): Path<String>) -> A
 async fn patch_template(app: AppState, right: Right, id: Path<String>, body: Bytes) -> ApiResult {
     let request = TaskRequest::from_json(read(&body)?, TEMPLATE_KEYS)?;
     let template = app.tasks.patch_template(&id, request, &right).await?;
+    audit::record_read([SpecKey::template(&template.id)]);
     Ok(ok(&app.tasks.template_json(&template, &[], ViewOptions::default())))
 }
 
@@ -181,7 +202,7 @@ async fn delete_template(app: AppState, id: Path<String>) -> ApiResult {
 /// Responds with a task and its notes. InfluxDB is consulted only if the definition has changed.
 async fn changed_task(app: &App, id: &str, is_redefined: bool) -> ApiResult {
     let task = app.tasks.show(id, ViewOptions::default()).await.ok_or_else(no_task)?;
-    Ok(with_notes(login::about(id, ok(&task)), app.tasks.notes(id, is_redefined).await))
+    Ok(with_notes(ok(&task), app.tasks.notes(id, is_redefined).await))
 }
 
 fn no_task() -> ApiError {

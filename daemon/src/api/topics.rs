@@ -20,6 +20,7 @@ use crate::access::auth::host::HostRight;
 use crate::access::auth::permissions::Caller;
 use crate::access::auth::permissions::Needs::{Api, Read};
 use crate::app::App;
+use crate::system::audit;
 use crate::system::text_file::without_mark;
 use crate::tasks::definition::check_keys;
 use crate::tasks::findings::missing_section;
@@ -122,6 +123,7 @@ async fn put_event(app: AppState, Path((topic, id)): InTopic, body: Bytes) -> Ap
         let origin = alert::EventOrigin::default();
         let state =
             EventState { message, details, time, duration, level, origin, level_since: None };
+        audit::record("import", format_args!("alert {id} of topic {topic}"));
         app.member.tell(member::Input::RestoreState { topic, id, state });
         app.member.command(Command::Barrier).await?;
     }
@@ -137,13 +139,15 @@ async fn list_handlers(
 ) -> ApiResult {
     let pattern = pattern(&Params::of(&uri))?;
     let mut specs = specs(&app, topic.clone()).await?;
-    if !caller.has(Api) {
+    specs.retain(|spec| pattern.matches(&spec.id));
+    if caller.has(Api) {
+        audit::record_read(specs.iter().map(key_of));
+    } else {
         for spec in &mut specs {
             spec.options.clear();
         }
     }
-    let handlers: Json =
-        specs.iter().filter(|s| pattern.matches(&s.id)).map(handler_json).collect();
+    let handlers: Json = specs.iter().map(handler_json).collect();
     Ok(ok(&json!({"link": Link::verbatim(uri.to_string()), "topic": topic, "handlers": handlers})))
 }
 
@@ -165,7 +169,13 @@ async fn find_handler(app: &App, (topic, id): &(Str, Str)) -> ApiResult<HandlerS
 }
 
 async fn get_handler(app: AppState, path: InTopic) -> ApiResult {
-    Ok(ok(&handler_json(&find_handler(&app, &path).await?)))
+    let spec = find_handler(&app, &path).await?;
+    audit::record_read([key_of(&spec)]);
+    Ok(ok(&handler_json(&spec)))
+}
+
+fn key_of(spec: &HandlerSpec) -> rpc::SpecKey {
+    rpc::SpecKey::handler(&spec.topic, &spec.id)
 }
 
 async fn create_handler(
@@ -200,6 +210,8 @@ async fn patch_handler(app: AppState, right: Right, path: InTopic, body: Bytes) 
              patch it on a member that is upgraded, or replace it"
         )));
     }
+    // The response shows the options, even if the patch changes nothing.
+    audit::record_read([key_of(&old)]);
     let patch = serde_json::from_slice(&body)
         .map_err(|e| ApiError::bad(format!("invalid patch json: {e}")))?;
     let new = patched(
@@ -223,7 +235,7 @@ async fn patch_handler(app: AppState, right: Right, path: InTopic, body: Bytes) 
 
 /// Returns a field that a later release has stored in a handler, and that `spec` therefore lacks.
 async fn later_field(app: &App, spec: &HandlerSpec) -> ApiResult<Option<String>> {
-    let key = rpc::SpecKey::handler(&spec.topic, &spec.id);
+    let key = key_of(spec);
     let stored = app.member.look(move |member| member.specs().value(&key).cloned()).await?;
     let stored: Map<String, Json> =
         stored.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default();
@@ -303,7 +315,7 @@ async fn save(app: &App, spec: Arc<HandlerSpec>, create: bool, context: &str) ->
         handler.as_ref().and_then(|it| missing_section(&app.services.sections(), it.action()));
     let advice = handler.as_ref().and_then(notify::Handler::advice).map(str::to_owned);
     Ok(with_notes(
-        super::login::about(&spec.id, ok(&handler_json(&spec))),
+        ok(&handler_json(&spec)),
         finding.map(|finding| finding.to_string()).into_iter().chain(advice),
     ))
 }

@@ -4,6 +4,7 @@
 //! so a write starts before anything that follows it. The state machine holds back whatever depends on a
 //! write until an input reports the commit.
 
+mod commands;
 mod disk;
 mod in_transit;
 
@@ -22,7 +23,9 @@ use tokio::sync::oneshot;
 
 pub(crate) use disk::{Disk, RECORD_KIND};
 
+use self::commands::RunningCommand;
 use self::in_transit::{Affected, InTransit};
+use crate::system::audit::Actor;
 use crate::system::memory::Share;
 use crate::system::{clock, fault};
 
@@ -61,7 +64,7 @@ enum Message {
     Packet(SocketAddr, Vec<u8>),
     Raise(Vec<Event>, Arc<Backlog>),
     Raised(oneshot::Sender<()>),
-    Command(Command, oneshot::Sender<Result<Done, CommandError>>),
+    Command(Command, Arc<Actor>, oneshot::Sender<Result<Done, CommandError>>),
     Request(Header, Request, oneshot::Sender<Answer>),
     Sync(SocketAddr, Vec<u8>, oneshot::Sender<Vec<u8>>),
     Rewrite(Vec<Vec<u8>>, oneshot::Sender<bool>),
@@ -159,7 +162,7 @@ impl MemberHandle {
 
     /// Runs a command. Its effects are durable when this returns.
     pub(crate) async fn command(&self, command: Command) -> Result<Done, CommandError> {
-        let answered = self.ask(|answer| Message::Command(command, answer));
+        let answered = self.ask(|answer| Message::Command(command, Actor::current(), answer));
         answered.await.unwrap_or(Err(CommandError::Leaving("going down")))
     }
 
@@ -266,7 +269,7 @@ enum Waiting {
 struct Driver<E> {
     member: Member,
     executor: E,
-    tickets: BTreeMap<Ticket, oneshot::Sender<Result<Done, CommandError>>>,
+    tickets: BTreeMap<Ticket, RunningCommand>,
     rewrites: BTreeMap<Ticket, oneshot::Sender<bool>>,
     requests: BTreeMap<InboundId, oneshot::Sender<Answer>>,
     syncs: BTreeMap<InboundId, oneshot::Sender<Vec<u8>>>,
@@ -321,10 +324,11 @@ impl<E: Executor> Driver<E> {
                 self.waiting.push_back(Waiting::Marker(reached));
                 self.raise_waiting();
             }
-            Message::Command(command, answer) => {
+            Message::Command(command, actor, answer) => {
                 let ticket = Ticket(self.number());
-                self.tickets.insert(ticket, answer);
-                self.member.handle(now(), Input::Command { ticket, command });
+                let running =
+                    RunningCommand::start(&mut self.member, ticket, command, actor, answer);
+                self.tickets.insert(ticket, running);
             }
             Message::Request(header, request, answer) => {
                 let id = InboundId(self.number());
@@ -400,8 +404,8 @@ impl<E: Executor> Driver<E> {
                 Output::Completed { ticket, result } => {
                     if let Some(waits) = self.rewrites.remove(&ticket) {
                         let _ = waits.send(result.is_ok());
-                    } else if let Some(waits) = self.tickets.remove(&ticket) {
-                        let _ = waits.send(result);
+                    } else if let Some(running) = self.tickets.remove(&ticket) {
+                        running.complete(result);
                     }
                 }
                 Output::Answer { id, answer } => {

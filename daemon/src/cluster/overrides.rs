@@ -19,6 +19,7 @@ use crate::access::tls::UNUSABLE;
 use crate::config::overrides::{self as rules, Override, Update};
 use crate::config::{Config, InfluxDb};
 use crate::store::{Change, Store, StoreError, Table};
+use crate::system::audit::Actor;
 
 const OVERRIDES: Table<Override> = Table::new("overrides");
 
@@ -179,9 +180,9 @@ impl Overrides {
         };
         let changes = difference(&old.stored, &new.stored);
         if rules::is_shared(path) {
-            let text = |it| serde_json::to_string(it).expect("an override has text keys").into();
-            let changes = changes
-                .map(|(path, it)| (SpecKey::Override { path: path.as_str().into() }, it.map(text)));
+            let changes = changes.map(|(path, it)| {
+                (SpecKey::Override { path: path.as_str().into() }, it.map(to_text))
+            });
             let shared = member.command(Command::Share(changes.collect())).await;
             shared.map_err(|why| failed(why.to_string()))?;
             self.load_shared(member).await;
@@ -197,11 +198,20 @@ impl Overrides {
         });
         let write = || self.store.write(&changes.collect::<Result<Vec<_>, _>>()?);
         tokio::task::block_in_place(write).map_err(|e| failed(e.to_string()))?;
+        for (path, after) in difference(&old.stored, &new.stored) {
+            let key = SpecKey::Override { path: path.as_str().into() };
+            let before = old.stored.get(path).map(to_text);
+            Actor::current().record_change(&key, before.as_deref(), after.map(to_text).as_deref());
+        }
         *self.applied.write().unwrap_or_else(PoisonError::into_inner) = new;
         tracing::info!(service = "config", path, "configuration changed over the API");
         switch_influxdbs.await;
         Ok(())
     }
+}
+
+fn to_text(change: &Override) -> model::Str {
+    serde_json::to_string(change).expect("an override has text keys").into()
 }
 
 /// The overrides that the members of a cluster share.

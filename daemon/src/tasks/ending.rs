@@ -19,6 +19,7 @@ use super::runner::inline_handlers;
 use super::workers::Job;
 use super::{TaskError, TaskResult, Tasks, loaded};
 use crate::cluster::ask::{ask, ask_others};
+use crate::system::audit;
 
 /// Asks if a member has a task: the request is its id, the response a boolean.
 pub(crate) const HAS_TASK: &str = "has-task";
@@ -116,6 +117,9 @@ impl Tasks {
         for chunk in found.chunks(CHUNK) {
             let alerts = chunk.iter().map(|states| EndedAlert::of(states)).collect();
             let request = EndRequest { author: author.to_owned(), alerts };
+            for alert in &request.alerts {
+                audit::record("end", format_args!("alert {}", alert.id));
+            }
             // This member comes last: it may lack the task, and so the inline handlers.
             let question =
                 Question { about: END_ALERTS.into(), json: json!(request).to_string().into() };

@@ -77,8 +77,7 @@ impl Tasks {
             }
         });
         if !edits.is_empty() {
-            self.share(edits.iter().map(Edit::encode).collect()).await?;
-            self.apply_and_start(edits).await?;
+            self.commit_and_start(edits).await?;
         }
         Ok(rejections)
     }

@@ -22,7 +22,7 @@ impl Tasks {
         }
         let mut new = self.build_template(id, script, right)?;
         new.created = old.map_or(new.created, |old| old.created);
-        Ok(self.apply(vec![Edit::PutTemplate(new)]).await?)
+        self.apply_unshared(Edit::PutTemplate(new)).await
     }
 
     /// Defines a task, enabled by default, and starts it. An unchanged task keeps running, and keeps
@@ -61,8 +61,13 @@ impl Tasks {
         }
         self.check_before_storing(&new)?;
         let id = new.id.clone();
-        self.apply(vec![Edit::PutTask(new)]).await?;
+        self.apply_unshared(Edit::PutTask(new)).await?;
         // Treating it as disabled before restarts it if it is running.
         self.follow_status(&id, TaskStatus::Disabled).await
+    }
+
+    async fn apply_unshared(&self, edit: Edit) -> TaskResult {
+        let unshared = [edit.encode()];
+        Ok(self.apply(vec![edit], &unshared).await?)
     }
 }

@@ -35,8 +35,7 @@ impl Tasks {
             Restored { added: names(&specs, &edits), kept: names(&kept_specs, &kept_edits) };
         let shared = member.command(Command::Share(specs)).await;
         shared.map_err(|error| TaskError::Failed(error.to_string()))?;
-        self.share(edits.iter().map(Edit::encode).collect()).await?;
-        self.apply_and_start(edits).await?;
+        self.commit_and_start(edits).await?;
         Ok(restored)
     }
 }

@@ -41,7 +41,7 @@ impl SharedChanges {
 }
 
 /// An entry of the replicated map. `None` is a deletion.
-type MapEntry = (SpecKey, Option<Str>);
+pub(super) type MapEntry = (SpecKey, Option<Str>);
 
 impl Edit {
     pub(super) fn encode(&self) -> MapEntry {
@@ -137,15 +137,16 @@ impl Tasks {
         self.runner.member.tell(Input::SharedTasksStopped);
     }
 
-    /// Writes entries to the map, except those of the load directory.
-    pub(super) async fn share(&self, mut entries: Vec<MapEntry>) -> TaskResult {
+    /// Writes entries to the map, except those of the load directory. Returns those left out.
+    pub(super) async fn share(&self, entries: Vec<MapEntry>) -> TaskResult<Vec<MapEntry>> {
         if self.shared.is_none() {
-            return Ok(());
+            return Ok(entries);
         }
         let loaded = loaded::keys(&self.store)?;
-        entries.retain(|(key, _)| !loaded.contains(key));
-        let shared = self.runner.member.command(Command::Share(entries)).await;
-        shared.map(drop).map_err(|error| TaskError::Failed(error.to_string()))
+        let (unshared, shared) = entries.into_iter().partition(|(key, _)| loaded.contains(key));
+        let written = self.runner.member.command(Command::Share(shared)).await;
+        written.map_err(|error| TaskError::Failed(error.to_string()))?;
+        Ok(unshared)
     }
 
     /// Reconciles this member with the map after a start or a load: the later change wins. The map
@@ -176,7 +177,7 @@ impl Tasks {
     }
 
     /// Returns the local definition in the form of the map.
-    fn local(&self, key: &SpecKey) -> MapEntry {
+    pub(super) fn local(&self, key: &SpecKey) -> MapEntry {
         let known = self.definitions.lock();
         let text = match key {
             SpecKey::Task { id } => known.tasks.get(&**id).map(|(task, _)| to_text(task)),
@@ -215,11 +216,15 @@ impl Tasks {
         keys.retain(|key| !loaded.contains(key));
         let entries = self.read_map(keys).await.into_iter();
         let changed = entries.filter(|entry| self.local(&entry.0) != *entry);
-        self.apply_and_start(changed.filter_map(Edit::decode).collect()).await
+        self.apply_and_start(changed.filter_map(Edit::decode).collect(), &[]).await
     }
 
     /// Applies a change, and starts or stops its tasks. A new `last_enabled` restarts a task.
-    pub(super) async fn apply_and_start(&self, edits: Vec<Edit>) -> TaskResult {
+    pub(super) async fn apply_and_start(
+        &self,
+        edits: Vec<Edit>,
+        unshared: &[MapEntry],
+    ) -> TaskResult {
         let mut statuses = Vec::new();
         for edit in &edits {
             let Edit::PutTask(new) = edit else { continue };
@@ -228,7 +233,7 @@ impl Tasks {
             let before = if goes_on { TaskStatus::Enabled } else { TaskStatus::Disabled };
             statuses.push((new.id.clone(), before));
         }
-        self.apply(edits).await?;
+        self.apply(edits, unshared).await?;
         for (task, before) in statuses {
             if let Err(error) = self.follow_status(&task, before).await {
                 tracing::error!(service = "task_store", %task, %error, "failed to start the task");

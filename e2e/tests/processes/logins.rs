@@ -11,6 +11,8 @@ use e2e::http::{self, Answer};
 use e2e::{Member, Process, program, until};
 use serde_json::json;
 
+use crate::problems::{LOGINS, put, reported};
+
 const SOON: Duration = Duration::from_secs(15);
 const SCRIPT: &str =
     "stream|from()|alert().message('KEY-IN-SCRIPT').crit(lambda: TRUE).topic('cpu')|httpOut('o')";
@@ -116,22 +118,12 @@ fn without_a_login_people_can_look_write_points_and_silence() {
     assert_eq!(author, "\"boss (localhost)\"");
 
     assert_eq!(ask(member.http(), "mallory:guess", "GET /v1/config", "").status, 401);
-    wait_for_audit(
-        &member,
-        &[
-            "user=admin",
-            "address=127.",
-            "method=POST",
-            "path=/kapacitor/v1/tasks",
-            "id=cpu",
-            "status=200",
-        ],
-    );
-    wait_for_audit(&member, &["method=DELETE", "path=/kapacitor/v1/tasks/cpu", "status=401"]);
+    wait_for_audit(&member, &["user=admin", "address=127.", r#"verb=create object="task cpu""#]);
+    wait_for_audit(&member, &[r#"verb=denied object="DELETE /kapacitor/v1/tasks/cpu""#]);
     assert_eq!(ask(member.http(), "ceo:guess", "POST /v1/silences", SILENCE).status, 200);
-    wait_for_audit(&member, &["user=\"\" login=failed claimed=ceo", "status=200"]);
-    wait_for_audit(&member, &["claimed=mallory", "path=/kapacitor/v1/config", "status=401"]);
-    assert!(!member.log().contains("path=/write"), "points are no change");
+    wait_for_audit(&member, &["user=\"\" login=failed claimed=ceo", "verb=create", "silence"]);
+    wait_for_audit(&member, &["claimed=mallory", "verb=log-in", "GET /kapacitor/v1/config"]);
+    assert!(!member.log().contains("/write"), "points are no change");
 }
 
 #[test]
@@ -147,6 +139,21 @@ fn silences_without_a_login_leave_room_for_tasks() {
     let refused = (0..400).map(|_| add("", 8)).find(|answer| answer.status != 200);
     assert!(refused.expect("there is a limit").text().contains("too many silences"));
     assert_eq!(add(&define(&member), 1).status, 200);
+}
+
+#[test]
+fn hosts_with_an_old_password_are_a_problem_and_lock_no_one_out() {
+    let Some(mut member) = member() else { return };
+    let users = put(&member, "users.yaml", "[{name: host, password: new, permissions: [all]}]");
+    member.set("[http]", "auth-enabled", "true").set("[auth]", "enabled", "true");
+    member.set("[auth]", "users-file", &format!("\"{}\"", users.display()));
+    member.set("[auth]", "bcrypt-cost", "4").run();
+    let write = |login: &str| ask(member.http(), login, "POST /write?db=d&rp=r", "m v=1").status;
+    for _ in 0..100 {
+        assert_eq!(["host:old", "deleted:old", "host:new"].map(write), [401, 401, 204]);
+    }
+    reported(std::slice::from_ref(&member), &LOGINS, || {});
+    assert!((0..100).any(|guess| write(&format!("host:{guess}")) == 503), "guessing is throttled");
 }
 
 /// Under `e2e/rootless.sh`, root is the only user.
@@ -204,8 +211,24 @@ fn a_trusted_proxy_logs_people_in() {
     }
     assert_eq!(member.json("/silences").expect("listed")["silences"][0]["author"], "ann");
     assert_eq!(member.json("/tasks/cpu").expect("shown")["modified-by"], "ann");
-    wait_for_audit(&member, &["user=ann", "method=PATCH", "status=200"]);
+    wait_for_audit(&member, &["user=ann", r#"verb=disable object="task cpu""#]);
     assert!(!member.log().contains("127.0.0.77"), "the address is that of the client");
+
+    let users = "[{name: ann, permissions: [api]}, {name: bob, permissions: [silence]}, \
+                 {name: '*', permissions: [read]}]";
+    put(&member, "users.yaml", users);
+    until(SOON, "all colleagues may look", || ask(proxy, "eve:pw", "GET /ui/alerts", "").success());
+    for (to, login, line, body, status) in [
+        (proxy, "eve:pw", "POST /v1/silences", SILENCE, 403),
+        (proxy, "bob:pw", "POST /v1/silences", SILENCE, 200),
+        (proxy, "bob:pw", "GET /ui/alerts", "", 200),
+        (member.http(), "", "GET /ui/alerts", "", 401),
+        (member.http(), "*:", "GET /ui/alerts", "", 401),
+    ] {
+        assert_eq!(ask(to, login, line, body).status, status, "{login} {line}");
+    }
+    wait_for_audit(&member, &["user=eve", "verb=denied", "POST /kapacitor/v1/silences"]);
+    wait_for_audit(&member, &[r#"login=internal verb=create object="user *" detail=[read]"#]);
 
     let forged =
         http::request(member.http(), "GET", "/metrics", &[("X-Forwarded-User", "ann")], b"");

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::config::user::{Kind, Password, Permissions, User};
 use crate::store::{Store, StoreError, Table};
+use crate::system::audit::{self, Actor};
 use crate::system::logging::Secret;
 
 const USERS: Table<StoredUser> = Table::new("users");
@@ -78,8 +79,15 @@ impl Users {
 
     /// Replaces the users from the file. Returns true if they have changed.
     pub(crate) fn set_file(&self, users: &[User]) -> bool {
-        let mut file = self.file.write();
-        std::mem::replace(&mut *file, by_name(users.to_vec())) != *file
+        let new = by_name(users.to_vec());
+        let old = std::mem::replace(&mut *self.file.write(), new.clone());
+        for name in old.keys().filter(|name| !new.contains_key(*name)) {
+            audit::record("delete", format_args!("user {name}"));
+        }
+        for user in users {
+            record_change(old.get(&user.name).map(Arc::as_ref), user);
+        }
+        old != new
     }
 
     pub(crate) fn create(&self, user: User) -> Result<Arc<User>, UserError> {
@@ -108,7 +116,9 @@ impl Users {
     pub(crate) fn delete(&self, name: &str) -> Result<(), UserError> {
         let _changing = self.begin_change(name)?;
         self.store.delete(USERS, name)?;
-        self.stored.write().remove(name);
+        if self.stored.write().remove(name).is_some() {
+            audit::record("delete", format_args!("user {name}"));
+        }
         Ok(())
     }
 
@@ -125,8 +135,24 @@ impl Users {
         let permissions = user.permissions.clone();
         let hash = hash.expose().to_owned();
         self.store.put(USERS, &user.name, &StoredUser { kind: user.kind, permissions, hash })?;
-        self.stored.write().insert(user.name.clone(), user.clone());
+        let old = self.stored.write().insert(user.name.clone(), user.clone());
+        record_change(old.as_deref(), &user);
         Ok(user)
+    }
+}
+
+/// Records a new or changed user in the audit trail, with the rights that it has now.
+fn record_change(old: Option<&User>, new: &User) {
+    let mut detail = match new.kind {
+        Kind::Admin => "admin".to_owned(),
+        Kind::Normal => serde_json::json!(new.permissions).to_string().replace('"', ""),
+    };
+    if old.is_some_and(|old| old.password != new.password) {
+        detail.push_str(", new password");
+    }
+    if old != Some(new) {
+        let verb = if old.is_some() { "change" } else { "create" };
+        Actor::current().record(verb, &format_args!("user {}", new.name), Some(&detail));
     }
 }
 

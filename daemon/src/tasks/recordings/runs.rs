@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::store::{Store, StoreError, Table};
-use crate::system::{clock, panics};
+use crate::system::{audit, clock, panics};
 use crate::tasks::{TaskError, TaskResult};
 
 /// Maximum number of concurrent recordings, and of concurrent replays.
@@ -147,6 +147,7 @@ impl<T: Clone + Serialize + DeserializeOwned + Send + 'static> Runs<T> {
         }
         let run = BackgroundRun::new(id, clock::now(), RunStatus::Running, info.clone());
         self.put(run.clone())?;
+        self.audit("create", id);
         let this = self.clone();
         let id = id.to_owned();
         let control = Arc::<RunControl>::default();
@@ -162,6 +163,11 @@ impl<T: Clone + Serialize + DeserializeOwned + Send + 'static> Runs<T> {
             return Err(TaskError::Failed(text));
         }
         Ok(run)
+    }
+
+    fn audit(&self, verb: &str, id: &str) {
+        let singular = self.table.name.trim_end_matches('s');
+        audit::record(verb, format_args!("{singular} {id}"));
     }
 
     fn finish(&self, id: &str, info: T, result: RunResult) {
@@ -187,6 +193,9 @@ impl<T: Clone + Serialize + DeserializeOwned + Send + 'static> Runs<T> {
         self.store.delete(self.table, id)?;
         let deleted = known.remove(id);
         drop(known);
+        if deleted.is_some() {
+            self.audit("delete", id);
+        }
         self.stop(|running| running == id, 10 * POLL);
         Ok(deleted)
     }
