@@ -35,8 +35,8 @@ use self::rejections::Rejections;
 use self::timeouts::TimedStream;
 use super::tls::{Acceptor, ClientCertificates, is_about_certificates};
 use crate::system::memory::Share;
-use crate::system::os;
 use crate::system::panics::{self, Panic};
+use crate::system::{open_files, os};
 
 /// Maximum size of a request body, also after decompression. InfluxDB sends at most 25 MB at once.
 pub(crate) const BODY_LIMIT: usize = 32 << 20;
@@ -89,7 +89,9 @@ pub(crate) struct ListenerLimits {
 impl Default for ListenerLimits {
     fn default() -> Self {
         Self {
-            connections: (Share::Connections.bytes() / CONNECTION_BYTES).min(4096),
+            connections: (Share::Connections.bytes() / CONNECTION_BYTES)
+                .min(4096)
+                .min(open_files::share_of_port()),
             header_time: Duration::from_secs(10),
             idle_time: Duration::from_hours(1),
             header_bytes: 64 << 10,

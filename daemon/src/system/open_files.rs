@@ -12,6 +12,12 @@ pub(crate) fn raise_limit() {
     }
 }
 
+/// The connections that one port may have. This leaves files for the other ports, the disk and
+/// the receivers of alerts.
+pub(crate) fn share_of_port() -> usize {
+    getrlimit(Resource::Nofile).current.map_or(usize::MAX, |files| (files / 5 * 2) as usize)
+}
+
 fn raised(limit: Rlimit) -> Rlimit {
     let wanted = limit.maximum.map_or(WANTED_FILES, |hard| hard.min(WANTED_FILES));
     Rlimit { current: limit.current.map(|soft| soft.max(wanted)), ..limit }
