@@ -5,6 +5,7 @@
 //! borrowed while it runs. A node that waits for a response queues later messages in its inbox.
 
 mod admission;
+mod past;
 mod stages;
 mod tracing;
 

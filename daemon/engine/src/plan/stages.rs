@@ -74,6 +74,14 @@ impl Plan {
         stages
     }
 
+    /// The ids of those children of a node whose branches remember nothing.
+    pub(crate) fn stateless_children(&self, name: &str) -> Box<[usize]> {
+        let branches = self.branches();
+        let parent = self.nodes.iter().filter(|node| *node.name == *name);
+        let children = parent.flat_map(|node| node.children.iter().map(|link| link.node));
+        children.filter(|id| !branches[*id].has_state).collect()
+    }
+
     fn ordering(&self, node: &PlannedNode, branch: Branch) -> Ordering {
         let gets_batches = node.parents().iter().any(|id| self.nodes[*id].provides == Edge::Batch);
         match node.definition.ordering() {

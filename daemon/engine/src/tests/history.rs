@@ -91,3 +91,26 @@ fn the_wait_lasts_as_long_as_the_node_that_causes_it() {
     bench.clock = Time(24 * HOUR.0);
     assert_eq!(hours_to_wait(&bench), None);
 }
+
+#[test]
+fn the_level_at_the_end_of_a_history_reaches_the_outputs_after_the_alert() {
+    for (rest, last, written) in [
+        (".topic('x')", 9, "m,level=CRITICAL v=9 3"),
+        (r#".topic('x')|eval(lambda: "v" + 1.0).as('v')"#, 9, "m,level=CRITICAL v=10 3"),
+        ("", 9, "m,level=CRITICAL v=9 3"),
+        (".topic('x')", 0, ""),
+        // This node would count the point twice.
+        (".topic('x')|cumulativeSum('v')", 9, ""),
+    ] {
+        let mut bench = started(&format!(
+            r#"|alert().crit(lambda: "v" > 1).levelTag('level'){rest}
+               |influxDBOut().database('out').buffer(1)"#
+        ));
+        bench.task.set_sending(crate::Sending::Nothing, Time(0), &Nowhere);
+        bench.write(&["m v=5 1", "m v=0 2", &format!("m v={last} 3")]);
+        bench.task.set_sending(crate::Sending::All, Time(4), &Nowhere);
+        bench.drain();
+        let lines: String = bench.log.lines().filter(|line| line.starts_with('m')).collect();
+        assert_eq!(lines, written, "{rest}");
+    }
+}

@@ -8,8 +8,8 @@ pub(super) mod held;
 mod inhibit;
 mod mistakes;
 mod topics;
+mod withheld;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use alert::{Body, HandlerSpec, Level, Position, Positions, ServerInfo, Source, TopicLevels};
@@ -18,8 +18,8 @@ use model::{Batch, Duration, Group, Str, Tags, Time};
 use self::compare::Differences;
 use self::held::HeldAlert;
 use self::mistakes::Mistakes;
+use self::withheld::Withheld;
 use super::expiry::Expiry;
-use super::forward::Additions;
 use super::judged::{JudgedValues, ValueLog};
 use super::keeping::Keeping;
 use super::last_data::LastData;
@@ -84,8 +84,10 @@ pub(super) struct Evaluator {
     inhibitors: Inhibitors,
     /// `None` until the first event.
     positions: Option<Box<Positions>>,
-    /// While the task sends nothing: the last event of each id.
-    withheld: Option<BTreeMap<Str, Arc<Body>>>,
+    /// `None` unless the task sends nothing.
+    withheld: Option<Box<Withheld>>,
+    /// The children that can get the data of a withheld event again without counting it twice.
+    stateless_children: Box<[usize]>,
     /// Events by level.
     triggered: [i64; 4],
     inhibited: i64,
@@ -140,6 +142,7 @@ impl AlertNode {
             inhibitors: settings.inhibitors.clone(),
             positions: None,
             withheld: None,
+            stateless_children: start.plan.stateless_children(start.name),
             triggered: [0; 4],
             inhibited: 0,
         };
@@ -220,9 +223,7 @@ impl RunningNode for AlertNode {
         if out.sending() == Sending::Nothing {
             self.evaluator.withheld.get_or_insert_default();
         } else if let Some(withheld) = self.evaluator.withheld.take() {
-            for body in withheld.values() {
-                self.evaluator.send_if_change(body, out);
-            }
+            self.evaluator.send_changes(&withheld, out);
             self.register_inhibitions();
         }
     }
@@ -334,10 +335,8 @@ impl RunningNode for AlertNode {
         let subject = Subject { point, batch: Some(batch), is_late: out.timing().is_late() };
         let event = evaluator.advance(slot, judgement, subject, out);
         self.correct_with(subject, out);
-        let Some(event) = event else { return };
-        match self.evaluator.additions() {
-            Some(additions) => out.batch(&additions.to_batch(batch, &event)),
-            None => out.batch(batch),
+        if let Some(event) = event {
+            self.evaluator.forward_batch(batch, &event, out);
         }
     }
 
@@ -425,18 +424,6 @@ impl Evaluator {
         let mut texts = GroupTexts::new(point.group);
         let group = texts.group.clone();
         self.templates.id(&self.template_data(point, &group), &mut texts, &mut Vec::new())
-    }
-
-    /// Passes on the point that has raised an event.
-    fn forward(&self, grouped: &GroupedPoint, event: &Body, out: &mut Out<'_>) {
-        match self.additions() {
-            Some(additions) => out.point(&grouped.with(additions.to_point(grouped.view(), event))),
-            None => out.point(grouped),
-        }
-    }
-
-    fn additions(&self) -> Option<&Additions> {
-        self.alert.additions.as_deref().filter(|it| !it.is_empty())
     }
 
     fn template_data<'a>(&'a self, point: PointView<'a>, group: &'a str) -> TemplateData<'a> {

@@ -1,14 +1,15 @@
-//! Assembles the events of an alert node, and sends them to its topics.
+//! Assembles the events of an alert node, sends them to its topics, and passes their data on.
 
 use std::sync::Arc;
 
-use alert::{Body, Data, Level, Position, Series, SeriesRow};
-use model::{Duration, Str, Tags};
+use alert::{Body, Data, Position, Series, SeriesRow};
+use model::{Batch, Duration, Str, Tags};
 
 use super::{Evaluator, Subject};
 use crate::effect::Effect;
 use crate::graph::{Out, Sending};
-use crate::message::PointView;
+use crate::message::{GroupedPoint, MessageRef, PointView};
+use crate::node::alert::forward::Additions;
 use crate::node::alert::states::AlertState;
 use crate::node::alert::text::EventData;
 
@@ -90,24 +91,34 @@ impl Evaluator {
         }
         let body = Arc::new(body);
         match &mut self.withheld {
-            Some(withheld) => _ = withheld.insert(body.id.clone(), Arc::clone(&body)),
+            Some(withheld) => withheld.add(&body),
             None => self.topics().for_each(|topic| send(topic, &body, out)),
         }
         body
     }
 
-    /// Sends the last event of the history to the topics that have another level.
-    pub(super) fn send_if_change(&self, body: &Arc<Body>, out: &mut Out<'_>) {
-        for topic in self.topics() {
-            let level = out.topic_state(topic, &body.id).map_or(Level::Ok, |state| state.level);
-            if level != body.level && !out.has_passed(topic, &body.id, body.time) {
-                send(topic, body, out);
-            }
-        }
+    /// Passes on the point that has raised an event.
+    pub(super) fn forward(&mut self, point: &GroupedPoint, event: &Body, out: &mut Out<'_>) {
+        let extended =
+            self.additions().map(|added| point.with(added.to_point(point.view(), event)));
+        let point = extended.as_ref().unwrap_or(point);
+        self.withhold_data(&event.id, MessageRef::Point(point));
+        out.point(point);
+    }
+
+    pub(super) fn forward_batch(&mut self, batch: &Batch, event: &Body, out: &mut Out<'_>) {
+        let extended = self.additions().map(|added| added.to_batch(batch, event));
+        let batch = extended.as_ref().unwrap_or(batch);
+        self.withhold_data(&event.id, MessageRef::Batch(batch));
+        out.batch(batch);
+    }
+
+    fn additions(&self) -> Option<&Additions> {
+        self.alert.additions.as_deref().filter(|additions| !additions.is_empty())
     }
 }
 
-fn send(topic: &Str, body: &Arc<Body>, out: &mut Out<'_>) {
+pub(super) fn send(topic: &Str, body: &Arc<Body>, out: &mut Out<'_>) {
     // After a crash, the task has to handle points again whose events were already sent.
     if out.sending() != Sending::Changes || !out.has_passed(topic, &body.id, body.time) {
         out.effect(Effect::Raise { topic: topic.clone(), body: Arc::clone(body) });

@@ -1,0 +1,51 @@
+//! While a task reads its history, it sends nothing. Afterwards it sends the levels that are new.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use alert::{Body, Level};
+use model::Str;
+
+use super::Evaluator;
+use super::event::send;
+use crate::graph::Out;
+use crate::message::{Message, MessageRef};
+
+/// The last event of each id, with the data that was passed on for it.
+#[derive(Default)]
+pub(super) struct Withheld(BTreeMap<Str, (Arc<Body>, Option<Message>)>);
+
+impl Withheld {
+    pub(super) fn add(&mut self, event: &Arc<Body>) {
+        self.0.insert(event.id.clone(), (Arc::clone(event), None));
+    }
+}
+
+impl Evaluator {
+    pub(super) fn withhold_data(&mut self, id: &str, message: MessageRef<'_>) {
+        if !self.stateless_children.is_empty()
+            && let Some(withheld) = &mut self.withheld
+            && let Some((_, data)) = withheld.0.get_mut(id)
+        {
+            data.get_or_insert_with(|| message.owned());
+        }
+    }
+
+    /// Sends each event to the topics that have another level. Its data is then passed on again,
+    /// because outputs such as `influxDBOut` have ignored it.
+    pub(super) fn send_changes(&self, withheld: &Withheld, out: &mut Out<'_>) {
+        for (body, data) in withheld.0.values() {
+            let mut is_change = self.topics().next().is_none() && body.level != Level::Ok;
+            for topic in self.topics() {
+                let level = out.topic_state(topic, &body.id).map_or(Level::Ok, |state| state.level);
+                if level != body.level && !out.has_passed(topic, &body.id, body.time) {
+                    send(topic, body, out);
+                    is_change = true;
+                }
+            }
+            if is_change && let Some(data) = data {
+                out.repeat_for(&self.stateless_children, data);
+            }
+        }
+    }
+}
