@@ -1,8 +1,10 @@
 //! `query`: queries InfluxDB for a time range on a schedule, and emits a batch for each series.
 //!
-//! A failed query counts as an error, and the next one runs on schedule. Only this node waits while a
-//! query is running. In a replay, the node makes no queries and receives recorded batches instead.
+//! A failed query counts as an error, and the next one runs on schedule, unless InfluxDB has an
+//! [`outage`]. Only this node waits while a query is running. In a replay, the node makes no
+//! queries and receives recorded batches instead.
 
+mod outage;
 mod past;
 mod read_only;
 mod schedule;
@@ -12,6 +14,7 @@ mod statement;
 use model::{Batch, Duration, Str, Tags, Time};
 use tick::{ArgType, Signature, Value};
 
+use self::outage::Recovery;
 pub use self::past::{PastQueries, UserQuery};
 use self::schedule::Schedule;
 use self::statement::Statement;
@@ -112,7 +115,15 @@ impl NodeDefinition for QueryDefinition {
             start.settings.check_influxdb(&self.cluster, NO_INFLUXDB)?;
             next = Next::Start;
         }
-        Ok(Box::new(QueryNode { statement, schedule, next, last: None, batches: 0, points: 0 }))
+        Ok(Box::new(QueryNode {
+            statement,
+            schedule,
+            next,
+            recovery: Recovery::new(&self.cluster, start.settings.catch_up),
+            last: None,
+            batches: 0,
+            points: 0,
+        }))
     }
 
     fn lead(&self) -> Duration {
@@ -145,6 +156,11 @@ enum Next {
         tick: Time,
         sent: Time,
     },
+    /// The end of the outage in which the query for `tick` has failed.
+    Influxdb {
+        tick: Time,
+        check_at: Time,
+    },
     /// The task is suspended. The query for this time is left to the next start.
     Suspended(Time),
     Never,
@@ -154,7 +170,10 @@ impl Next {
     /// The time of the first query whose result has not been emitted.
     fn tick(self) -> Option<Time> {
         match self {
-            Self::At(tick) | Self::Answer { tick, .. } | Self::Suspended(tick) => Some(tick),
+            Self::At(tick)
+            | Self::Answer { tick, .. }
+            | Self::Influxdb { tick, .. }
+            | Self::Suspended(tick) => Some(tick),
             Self::Start | Self::Never => None,
         }
     }
@@ -164,6 +183,7 @@ struct QueryNode {
     statement: Statement,
     schedule: Schedule,
     next: Next,
+    recovery: Recovery,
     /// The time of the last query that was answered since the task started.
     last: Option<Time>,
     batches: i64,
@@ -183,7 +203,7 @@ impl RunningNode for QueryNode {
     fn wakes_at(&self) -> Option<Time> {
         match self.next {
             Next::Start => Some(Time(i64::MIN)),
-            Next::At(time) => Some(time),
+            Next::At(time) | Next::Influxdb { check_at: time, .. } => Some(time),
             Next::Answer { .. } | Next::Suspended(_) | Next::Never => None,
         }
     }
@@ -195,13 +215,22 @@ impl RunningNode for QueryNode {
                 self.next = Next::Answer { tick, sent: out.now() };
                 out.request(NodeRequest::Query(Box::new(self.statement.query(tick))));
             }
+            Next::Influxdb { tick, .. } => {
+                self.next = self.recovery.check(&self.schedule, tick, out);
+            }
             Next::Answer { .. } | Next::Suspended(_) | Next::Never => {}
         }
     }
 
     /// Starts the schedule over if runs would be skipped. An open query is for a wrong time then.
     fn clock_stepped(&mut self, step: ClockStep) {
-        let (Next::At(tick) | Next::Answer { tick, .. }) = self.next else { return };
+        if let Next::Influxdb { check_at, .. } = &mut self.next {
+            *check_at = step.now;
+        }
+        let (Next::At(tick) | Next::Answer { tick, .. } | Next::Influxdb { tick, .. }) = self.next
+        else {
+            return;
+        };
         let second = self.schedule.first(step.now).and_then(|first| self.schedule.after(first));
         if second.is_some_and(|second| second < tick) {
             self.next = Next::Start;
@@ -212,17 +241,28 @@ impl RunningNode for QueryNode {
         let Next::Answer { tick, sent } = self.next else { return };
         self.last = Some(tick);
         out.record_time(out.now().since(sent).to_std());
-        self.next = self.schedule.next(tick, out.now()).map_or(Next::Never, Next::At);
         let series = match answer {
             Answer::Series(series) => series,
-            Answer::Failed(why) => return out.error(why),
-            Answer::Http { .. } | Answer::Replicas(_) => return,
+            Answer::Failed(why) => {
+                self.next = self.recovery.after_failure(&self.schedule, tick, sent, out);
+                return out.error(why);
+            }
+            Answer::Http { .. } | Answer::Replicas(_) => Vec::new(),
         };
+        let is_made_up = self.recovery.is_making_up();
+        self.next = self.recovery.after_success(&self.schedule, tick, out);
         let found = series.len();
         let (batches, filled) = self.statement.batches(tick, series);
         out.ok(filled);
-        batches[..found].iter().for_each(|batch| self.batch(batch, out));
-        batches[found..].iter().for_each(|batch| out.filled(batch));
+        let mut emit = |out: &mut Out<'_>| {
+            batches[..found].iter().for_each(|batch| self.batch(batch, out));
+            batches[found..].iter().for_each(|batch| out.filled(batch));
+        };
+        if is_made_up {
+            out.with_only_changes(emit);
+        } else {
+            emit(out);
+        }
     }
 
     fn is_source(&self) -> bool {

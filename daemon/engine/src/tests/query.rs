@@ -7,7 +7,7 @@ use model::{BatchPoint, Dimensions, Duration, Fields, Tags, Time, Value};
 use tick::TaskType;
 
 use super::{Bench, Nowhere, plan_of, settings};
-use crate::{Answer, Series, Settings, Task};
+use crate::{Answer, Outage, Series, Settings, Task, TaskInput, World};
 
 fn start(script: &str, settings: &Settings) -> Result<Bench, String> {
     Bench::of(&plan_of(TaskType::Batch, script, &BTreeMap::new())?, settings)
@@ -284,4 +284,49 @@ fn mistakes_are_told_when_the_task_starts() {
     let error = start("batch|query('SELECT v FROM m').every(1m)|log()", &settings()).err();
     let expect = "batch query is not allowed to request data from \"\".\"\"";
     assert_eq!(error.as_deref(), Some(expect));
+}
+
+/// The world at this time. Its InfluxDB is down from 01:00:30 to 01:04:10.
+struct Outages(Time);
+
+impl World for Outages {
+    fn outage(&self, _: &TaskInput, after: Time) -> Option<Outage> {
+        let since = time("01:00:30");
+        let end = Some(time("01:04:10")).filter(|end| *end <= self.0);
+        let outage = Outage { since, reached_elsewhere: since, end, why: "refused".into() };
+        (since <= self.0 && end.is_none_or(|end| after < end)).then_some(outage)
+    }
+}
+
+#[test]
+fn the_queries_of_an_outage_are_made_up_and_send_no_repeats() {
+    // `[task] catch-up` and the time of a query, in seconds; the minutes that are answered.
+    for (catch_up, takes, answered) in
+        [(3600, 0, "0 1 2 3 4 5"), (90, 0, "0 3 4 5"), (3600, 12, "0 1 2 5"), (0, 0, "0 5")]
+    {
+        let script = "batch|query('SELECT v FROM d.r.m').period(1m).every(1m).align()
+            .groupBy('host')|alert().crit(lambda: \"v\" > 0).topic('x')";
+        let settings = Settings { catch_up: Duration::from_secs(catch_up), ..settings() };
+        let mut bench = start(script, &settings).expect("it starts");
+        let mut now = time("00:59:30");
+        let mut minutes = Vec::new();
+        while wait(&bench.task, now) < time("01:06:00") {
+            now = wait(&bench.task, now);
+            bench.task.handle_timeout(now, &Outages(now));
+            bench.drain();
+            let Some(token) = bench.open.pop() else { continue };
+            let (_, end) = bench.log.rsplit_once("09T").expect("the end of the range");
+            let answer = if (time("01:00:30")..time("01:04:10")).contains(&now) {
+                Answer::Failed("refused".to_owned())
+            } else {
+                minutes.push(end[4..5].to_owned());
+                series(&[&end[..8]])
+            };
+            now = now.plus(Duration::from_secs(takes));
+            bench.task.handle_answer(now, token, answer, &Outages(now));
+            bench.drain();
+        }
+        assert_eq!(minutes.join(" "), answered);
+        assert_eq!(bench.topics.raised.len(), 2, "{answered}");
+    }
 }
