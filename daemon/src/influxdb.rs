@@ -6,6 +6,7 @@ pub(crate) mod cluster_writer;
 pub(crate) mod inventory;
 pub(crate) mod outage;
 pub(crate) mod query;
+mod survey;
 pub(crate) mod write;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,6 +63,8 @@ pub(crate) struct InfluxDbs {
     is_member_slow: AtomicBool,
     /// The points that each InfluxDB sends to this member, if that is known.
     subscribed: Mutex<BTreeMap<Str, BTreeSet<Source>>>,
+    /// What each InfluxDB had when it was last asked.
+    contents: Mutex<BTreeMap<Str, survey::Contents>>,
     /// The inventory for the last task that was defined, with its time.
     last_inventory: Mutex<Option<(std::time::Instant, Arc<inventory::Inventory>)>>,
 }

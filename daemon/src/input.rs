@@ -3,7 +3,7 @@
 //! Each format has a file: [`write_body`], [`gzip`], [`udp`], [`query_results`] and [`loopback`]. Live points
 //! then pass [`ingest`], which logs the write and puts its points into the [`feed`] of each task that wants them.
 //! [`subscriptions`] makes InfluxDB send points, [`compare`] finds those that only other members got, and
-//! [`catch_up`] reads those that all of them missed.
+//! [`catch_up`] reads those that all of them missed, from the InfluxDB that [`sources`] names.
 
 pub(crate) mod catch_up;
 pub(crate) mod compare;
@@ -12,6 +12,7 @@ pub(crate) mod gzip;
 pub(crate) mod ingest;
 pub(crate) mod loopback;
 pub(crate) mod query_results;
+pub(crate) mod sources;
 pub(crate) mod subscriptions;
 pub(crate) mod udp;
 pub(crate) mod write_body;

@@ -51,7 +51,7 @@ impl SeriesKey {
 /// Part of the state of a task. Its driver keeps it up to date.
 #[derive(Clone, Default)]
 pub struct Seen {
-    /// Its last points did not come from a subscription, so InfluxDB cannot fill its gaps.
+    /// InfluxDB is not known to have its last points, and so cannot fill its gaps.
     pub is_fed_directly: bool,
     last: FxHashMap<SeriesKey, Time>,
     /// The size of `last` after old series were last dropped.
@@ -115,7 +115,7 @@ impl Seen {
         slowest.minus(overlap).max(since.minus(READ_OVERLAP))
     }
 
-    /// Records a point of a subscription.
+    /// Records a live point.
     pub fn add(&mut self, series: SeriesKey, time: Time, now: Time) {
         if !self.advance(series, time, now) {
             return;

@@ -8,7 +8,7 @@ mod gaps;
 mod known;
 mod own;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::{MemberId, Str};
@@ -54,8 +54,16 @@ struct Database {
     /// How many such writes came since the last comparison, and while the member was last cut off.
     uncompared: u64,
     while_cut_off: u64,
-    /// `None` unless tasks get the writes by a subscription, and gaps are filled.
+    /// `None` unless InfluxDB has the writes that tasks get, and gaps are filled.
     watch: Option<Watch>,
+}
+
+impl Database {
+    /// True if InfluxDB has the writes that come in this way.
+    fn stores(&self, kind: WriteKind) -> bool {
+        kind == WriteKind::Subscription
+            || self.watch.as_ref().is_some_and(|watch| watch.way == kind)
+    }
 }
 
 /// A state machine without I/O, shared by all tasks of a member.
@@ -101,7 +109,8 @@ impl WriteLog {
         self.expire(now);
         let index = self.index_of(dbrp);
         self.known.add_own(now, index, fingerprint);
-        let write = self.own.add(now, index, kind, fingerprint);
+        let is_stored = self.databases[index].stores(kind);
+        let write = self.own.add(now, index, kind, fingerprint, is_stored);
         if write.is_shared() {
             let database = &mut self.databases[index];
             database.is_shared = true;
@@ -111,6 +120,11 @@ impl WriteLog {
         }
         if kind == WriteKind::Subscription {
             self.note_subscribed(now, index);
+        }
+        let watch = self.databases[index].watch.as_mut();
+        if is_stored && watch.is_some_and(|watch| watch.handle_write(now)) {
+            // Each member notices this by itself, so those that have lost nothing go on.
+            self.add_lost(now, index, WriteKind::Gap);
         }
         write
     }
@@ -122,10 +136,6 @@ impl WriteLog {
             // The other members have probably got writes before the first one here.
             self.contact.be_strict_until(now);
             self.known.expect_subscribed(now, index);
-        }
-        if database.watch.as_mut().is_some_and(|watch| watch.handle_write(now)) {
-            // Each member notices this by itself, so those that have lost nothing are not disturbed.
-            self.add_lost(now, index, WriteKind::Gap);
         }
     }
 
@@ -235,6 +245,7 @@ impl WriteLog {
             let is_expected = match write.kind {
                 WriteKind::Local => false,
                 WriteKind::Cluster => true,
+                WriteKind::Gap if database.watch.is_some() => true,
                 WriteKind::Subscription | WriteKind::Gap => subscribes || database.is_subscribed,
             };
             database.is_shared |= is_expected;
@@ -245,15 +256,19 @@ impl WriteLog {
         self.contact.set_read(from, LogPosition { log, number: read.max(page.last.number) });
     }
 
-    /// Sets the databases that tasks read from subscriptions. Returns those to probe now.
-    pub fn watch(&mut self, now: Instant, dbrps: &[Dbrp]) -> Vec<Dbrp> {
-        let watched: BTreeSet<usize> = dbrps.iter().map(|dbrp| self.index_of(dbrp)).collect();
+    /// Sets the databases that tasks read and InfluxDB has, each with the way in which its writes
+    /// come here. Returns those to probe now.
+    pub fn watch(&mut self, now: Instant, ways: &[(Dbrp, WriteKind)]) -> Vec<Dbrp> {
+        let ways: BTreeMap<_, _> =
+            ways.iter().map(|(dbrp, way)| (self.index_of(dbrp), *way)).collect();
         let has_contact = self.contact.has_peers() && !self.contact.is_cut_off();
         let mut due = Vec::new();
         for (index, Database { dbrp, watch, .. }) in self.databases.iter_mut().enumerate() {
-            if !watched.contains(&index) {
-                *watch = None;
-            } else if watch.get_or_insert_with(|| Watch::new(now)).poll_probe(now, has_contact) {
+            let way = ways.get(&index).copied();
+            if way != watch.as_ref().map(|watch| watch.way) {
+                *watch = way.map(|way| Watch::new(now, way));
+            }
+            if watch.as_mut().is_some_and(|watch| watch.poll_probe(now, has_contact)) {
                 due.push(dbrp.clone());
             }
         }
@@ -276,7 +291,7 @@ impl WriteLog {
         watch.handle_probe(now, probe);
         if probe == Probe::Gap {
             let fingerprint = self.add_lost(now, index, WriteKind::Gap);
-            let gap = self.own.add(now, index, WriteKind::Gap, fingerprint);
+            let gap = self.own.add(now, index, WriteKind::Gap, fingerprint, true);
             self.databases[index].last_shared = gap.number;
             self.contact.note_write(now);
         }

@@ -157,8 +157,12 @@ async fn tasks(out: &mut Families, app: &App) {
 
 fn influxdb(out: &mut Families, app: &App) {
     let health = app.subscriptions.health();
-    let up = health.iter().map(|(name, h)| (name, u8::from(h.trouble.is_none() && h.passes > 0)));
-    out.gauge("kapacitor_influxdb_up", "1 if the last subscription sync succeeded.")
+    let refusals = app.tasks.runner.context.influxdbs.refusals();
+    let up = health.iter().map(|(name, health)| {
+        let is_synced = health.trouble.is_none() && health.passes > 0;
+        (name, u8::from(is_synced && !refusals.contains_key(name.as_str())))
+    });
+    out.gauge("kapacitor_influxdb_up", "1 if the login and the last subscription sync succeeded.")
         .by("influxdb", up);
     out.gauge("kapacitor_subscriptions", "InfluxDB subscriptions of this member.")
         .by("influxdb", health.iter().map(|(name, health)| (name, health.linked)));

@@ -96,7 +96,7 @@ impl InfluxDbs {
 }
 
 /// Adds the databases of one InfluxDB, and the contents of the `wanted` ones.
-async fn list(
+pub(super) async fn list(
     client: &Client,
     wanted: &BTreeSet<&str>,
     all: &mut Inventory,

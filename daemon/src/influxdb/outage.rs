@@ -43,14 +43,20 @@ impl InfluxDbs {
     }
 
     /// The InfluxDBs that have a subscription for these points, or have not been reached yet. If there is none, the
-    /// points may come from the replication of the default InfluxDB.
+    /// points may come from the replication of the one that has their database.
     pub(crate) fn senders_of(&self, (database, policy): &(Str, Str)) -> Vec<Str> {
         let source = Source { database: database.to_string(), policy: policy.to_string() };
         let clients = self.now();
         let subscribed = self.subscribed.lock();
         let sends = |name: &&Str| subscribed.get(*name).is_none_or(|all| all.contains(&source));
         let names: Vec<Str> = clients.by_name.keys().filter(sends).cloned().collect();
-        if names.is_empty() { vec![clients.default.clone()] } else { names }
+        if names.is_empty() { Vec::from_iter(self.likeliest_for(database)) } else { names }
+    }
+
+    /// True if this member has a subscription for these points, over any protocol.
+    pub(crate) fn is_subscribed(&self, (database, policy): &(Str, Str)) -> bool {
+        let source = Source { database: database.to_string(), policy: policy.to_string() };
+        self.subscribed.lock().values().any(|sources| sources.contains(&source))
     }
 
     /// The name and error of each InfluxDB that is currently unreachable.

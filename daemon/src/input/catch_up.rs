@@ -22,8 +22,7 @@ use tokio::time::{Instant, sleep};
 
 use self::attempt::Attempts;
 use self::round::{Hanging, Round};
-use super::subscriptions::Subscriptions;
-use crate::influxdb::InfluxDbs;
+use super::sources::Sources;
 use crate::system::clock;
 
 /// A round begins when no request has come for the first of these times, or else after the second.
@@ -36,8 +35,7 @@ const BYTES_PER_SLICE_POINT: usize = 10_000;
 const SLICE_POINTS: (usize, usize) = (5_000, 150_000);
 
 pub(crate) struct Reader {
-    influxdbs: Arc<InfluxDbs>,
-    subscriptions: Arc<Subscriptions>,
+    pub(crate) sources: Sources,
     /// Slices grow or shrink to about this many points.
     slice_points: usize,
     attempts: Attempts,
@@ -68,28 +66,16 @@ pub(crate) struct Reading {
 }
 
 impl Reader {
-    pub(crate) fn new(
-        influxdbs: Arc<InfluxDbs>,
-        subscriptions: Arc<Subscriptions>,
-        memory_limit: usize,
-        attempts: Attempts,
-    ) -> Self {
+    pub(crate) fn new(sources: Sources, memory_limit: usize, attempts: Attempts) -> Self {
         let slice_points =
             (memory_limit / BYTES_PER_SLICE_POINT).clamp(SLICE_POINTS.0, SLICE_POINTS.1);
-        Self {
-            influxdbs,
-            subscriptions,
-            slice_points,
-            attempts,
-            short: Lane::default(),
-            long: Lane::default(),
-        }
+        Self { sources, slice_points, attempts, short: Lane::default(), long: Lane::default() }
     }
 
-    /// The InfluxDBs whose subscriptions bring the points of this database.
-    fn sources(&self, dbrp: &Dbrp) -> Vec<Arc<Client>> {
-        let clients = self.influxdbs.now();
-        let names = self.subscriptions.sources(dbrp);
+    /// The InfluxDBs that have the points of this database.
+    fn clients(&self, dbrp: &Dbrp) -> Vec<Arc<Client>> {
+        let clients = self.sources.influxdbs.now();
+        let names = self.sources.names(dbrp);
         names.iter().filter_map(|name| Some(clients.get(name)?.1.clone())).collect()
     }
 

@@ -192,10 +192,10 @@ impl Ingest {
         let write = self.is_logged(&dbrp).then(|| fingerprint(&dbrp, seed as u64, body.as_ref()));
         // The body may be large, and passing its points on takes time.
         drop(body);
-        self.count(database, policy, measurements.iter().map(|m| (&m.name, m.lines)));
-        if kind == WriteKind::Subscription {
+        if kind != WriteKind::Local {
             self.newest.note(&dbrp, &measurements);
         }
+        self.count(database, policy, measurements.iter().map(|m| (&m.name, m.lines)));
         if retention_policy.is_empty()
             && let Some(warning) = self.missed(database, policy)
         {
@@ -377,6 +377,17 @@ impl Ingest {
             policy.clone(),
             measurement.clone(),
         ))
+    }
+
+    pub(crate) fn has_received_any(&self, (database, policy): &Dbrp) -> bool {
+        let received = self.received.lock();
+        let first = received.0.range((database.clone(), policy.clone(), Str::default())..).next();
+        first.is_some_and(|(key, _)| key.0 == *database && key.1 == *policy)
+    }
+
+    /// True if points have come, and all of them were meant for this member only.
+    pub(crate) fn is_fed_locally(&self, dbrp: &Dbrp) -> bool {
+        self.has_received_any(dbrp) && self.newest.measurements(dbrp).is_empty()
     }
 
     /// Points received by (database, retention policy, measurement).

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use influx::{Client, Error, Series, ident, literal};
+use influx::{Client, Error, Series, Version, ident, literal};
 use model::{Fields, Hashes, Point, Str, Tags, Time, Value};
 use replica::Dbrp;
 use serde_json::Value as Json;
@@ -73,11 +73,22 @@ fn select(fields: &str, from: &[Measurements], times: &Range<Time>, clauses: &st
 impl Measurements {
     /// `"autogen"."cpu"`
     fn in_database(&self) -> String {
-        format!(
-            "{}.{}",
-            ident(&self.dbrp.1),
-            self.name.as_ref().map_or("/.*/".into(), |it| ident(it))
-        )
+        format!("{}.{}", ident(&self.dbrp.1), self.in_policy())
+    }
+
+    fn in_policy(&self) -> String {
+        self.name.as_ref().map_or("/.*/".into(), |name| ident(name))
+    }
+
+    async fn field_keys(&self, client: &Client) -> Result<Vec<Series>, Error> {
+        let (database, policy) = &self.dbrp;
+        // InfluxDB 3 refuses a retention policy here. It is part of the name of the database.
+        let (database, from) = match (client.ping().await?, &**policy) {
+            (Version::Three, "autogen") => (database.to_string(), self.in_policy()),
+            (Version::Three, _) => (format!("{database}/{policy}"), self.in_policy()),
+            (Version::One | Version::Two, _) => (database.to_string(), self.in_database()),
+        };
+        client.query(&database, &format!("SHOW FIELD KEYS FROM {from}")).await
     }
 
     fn select(&self, fields: &str, times: &Range<Time>, clauses: &str) -> String {
@@ -85,19 +96,19 @@ impl Measurements {
     }
 
     pub(crate) async fn integer_fields(&self, client: &Client) -> Result<IntegerFields, String> {
-        let statement = format!("SHOW FIELD KEYS FROM {}", self.in_database());
         let of_series = |series: Series| {
+            let is_whole = |kind: &Json| kind == "integer" || kind == "unsigned";
             let named = |is_integer: bool| -> BTreeSet<String> {
                 let rows = series
                     .values
                     .iter()
-                    .filter(|row| row.get(1).is_some_and(|it| it == "integer") == is_integer);
+                    .filter(|row| row.get(1).is_some_and(is_whole) == is_integer);
                 rows.filter_map(|row| Some(row.first()?.as_str()?.to_owned())).collect()
             };
             // A field that has changed its type is listed twice, and is read as a float.
             (series.name.clone(), &named(true) - &named(false))
         };
-        let query = async || within(QUICK_LIMIT, client.query(&self.dbrp.0, &statement)).await;
+        let query = async || within(QUICK_LIMIT, self.field_keys(client)).await;
         let mut found = query().await;
         while found.is_err() && clock::elapsed() < BOOT_TIME {
             sleep(RETRY_PAUSE).await;

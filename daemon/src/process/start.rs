@@ -130,6 +130,7 @@ async fn start_parts(
         tokio::spawn(cluster::seeds::join(member.clone(), app.dialer.clone(), rpc_address, seeds)),
         tokio::spawn(app.overrides.clone().follow(member.clone())),
         tokio::spawn(comparison(&app).run()),
+        tokio::spawn(app.tasks.runner.context.reader.sources.clone().survey()),
         tokio::spawn(app.tasks.clone().restart_crashed(crashed_tasks)),
     ];
 

@@ -281,6 +281,7 @@ impl Runner {
             sideloads: self.context.sideloads.clone(),
             inhibitors: self.inhibitors.clone(),
             replay: None,
+            catch_up: self.context.catch_up,
             disabled_handlers: self.context.disabled_handlers.clone(),
             zone: self.context.zone.clone(),
             seed: getrandom::u64().expect("the system provides random bytes"),
@@ -316,12 +317,12 @@ impl Runner {
 
     /// See [`TaskSpec::catch_up`].
     fn catch_up(&self, task: &TaskDefinition) -> model::Duration {
-        let is_subscribed = || {
+        let has_source = || {
             let dbrps = self.settings(task).dbrps;
-            dbrps.iter().any(|dbrp| self.context.subscriptions.includes(dbrp))
+            dbrps.iter().any(|dbrp| !self.context.reader.sources.names(dbrp).is_empty())
         };
         let is_stored =
-            task.kind == TaskKind::Batch || (is_subscribed() && !self.reads_statistics(task));
+            task.kind == TaskKind::Batch || (has_source() && !self.reads_statistics(task));
         if is_stored { self.context.catch_up } else { model::Duration(0) }
     }
 

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use engine::{Sending, SeriesKey, SnapshotOrigin, Task, World};
 use member::Now;
 use model::{Point, Time};
-use rpc::WriteKind;
 
 use super::{Output, Phase, Replica, Stop};
 use crate::contact::Stall;
@@ -182,14 +181,14 @@ impl Replica {
         if !self.inbox.has_begun() {
             task.begin_write();
         }
-        task.seen.is_fed_directly = write.kind != WriteKind::Subscription;
+        task.seen.is_fed_directly = !write.is_stored;
         if is_late {
             task.set_sending(Sending::Late, now.wall, world);
         }
-        let done = if self.spec.catch_up.0 == 0 || task.seen.is_fed_directly {
+        let done = if self.spec.catch_up.0 == 0 || !write.is_shared() {
             task.continue_write(now.wall, points, world)
         } else {
-            handle_subscribed(task, now.wall, points, world)
+            handle_unread(task, now.wall, points, world)
         };
         if is_late {
             task.set_sending(Sending::All, now.wall, world);
@@ -199,8 +198,9 @@ impl Replica {
     }
 }
 
-/// Handles the first points of a subscription's write, except those that were read from InfluxDB. Returns how many are done.
-fn handle_subscribed(
+/// Handles the first points of a write, except those that were read from InfluxDB. Returns how
+/// many are done.
+fn handle_unread(
     task: &mut Task,
     now: Time,
     mut points: &[Arc<Point>],

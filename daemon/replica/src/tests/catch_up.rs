@@ -50,6 +50,7 @@ struct Lab {
     second: u64,
     /// How far the clock of host `a` is ahead.
     skew: model::Duration,
+    way: WriteKind,
     log: WriteLog,
     /// `None` while the member is down.
     replica: Option<Replica>,
@@ -86,6 +87,7 @@ impl Lab {
             spec: spec(rule, false),
             second: 0,
             skew: model::Duration(0),
+            way: WriteKind::Subscription,
             log: WriteLog::new(0),
             replica: None,
             fault: None,
@@ -143,7 +145,7 @@ impl Lab {
                 self.replica.as_mut().filter(|_| matches!(self.fault, None | Some(Fault::Overflow)))
             {
                 let print = fingerprint(&dbrp, 0, body.as_bytes());
-                let write = self.log.add(Instant::from(now), &dbrp, WriteKind::Subscription, print);
+                let write = self.log.add(Instant::from(now), &dbrp, self.way, print);
                 match self.fault {
                     Some(_) => replica.handle_dropped(now.into(), &self.log),
                     None => replica.handle_points(Points { write, points, bytes: 0 }),
@@ -158,7 +160,7 @@ impl Lab {
     }
 
     fn probe(&mut self, now: Instant) {
-        for dbrp in self.log.watch(now, &[dbrp()]) {
+        for dbrp in self.log.watch(now, &[(dbrp(), self.way)]) {
             let probe = match self.fault {
                 Some(Fault::Cut) => Probe::Unreachable,
                 _ if std::mem::replace(&mut self.known, self.stored.len()) < self.stored.len() => {
@@ -263,6 +265,18 @@ fn a_gap_changes_no_alert() {
                 continue;
             }
             let mut lab = Lab::new(rule);
+            lab.start(None);
+            lab.suffer(fault);
+            assert_eq!(lab.finish(), undisturbed(rule), "{fault:?} {rule}");
+        }
+    }
+}
+
+#[test]
+fn nor_does_it_without_a_subscription() {
+    for rule in RULES {
+        for fault in [Fault::Stop, Fault::Crash, Fault::Block, Fault::Overflow] {
+            let mut lab = Lab { way: WriteKind::Cluster, ..Lab::new(rule) };
             lab.start(None);
             lab.suffer(fault);
             assert_eq!(lab.finish(), undisturbed(rule), "{fault:?} {rule}");
@@ -452,7 +466,7 @@ fn the_write_that_ends_a_gap_waits_for_it_even_if_another_member_got_it_first() 
     let [start, there, here] = [1, 2, 3].map(|n| Instant::START + n * COMPARE_INTERVAL);
     let mut replica = Replica::running(spec.clone(), spec.start().expect("valid"), None, at(start));
     let mut log = WriteLog::new(0);
-    log.watch(start, &[dbrp()]);
+    log.watch(start, &[(dbrp(), WriteKind::Subscription)]);
     log.handle_probe(start, &dbrp(), Probe::Unreachable);
     let mut other = WriteLog::new(1);
     other.add(there, &dbrp(), WriteKind::Subscription, 7);
@@ -493,5 +507,15 @@ fn a_task_that_is_far_behind_its_full_queue_goes_straight_to_the_present() {
         lab.replica = Some(slow);
         lab.run_until(62 + behind);
         assert_eq!(lab.gaps.iter().map(|gap| &*gap.why).collect::<Vec<_>>(), gaps, "{behind} s");
+    }
+}
+
+#[test]
+fn an_unreachable_influxdb_loses_only_the_writes_of_a_subscription() {
+    for (way, is_broken) in [(WriteKind::Subscription, true), (WriteKind::Cluster, false)] {
+        let mut log = WriteLog::new(0);
+        log.watch(Instant::START, &[(dbrp(), way)]);
+        log.handle_probe(Instant::START, &dbrp(), Probe::Unreachable);
+        assert_eq!(log.is_broken(&dbrp()), is_broken, "{way:?}");
     }
 }

@@ -22,9 +22,11 @@ pub enum Probe {
     Gap,
 }
 
-/// What is known about the subscription to a database that tasks read.
+/// What is known about the writes to a database that tasks read.
 #[derive(Debug)]
 pub(super) struct Watch {
+    /// How the writes that InfluxDB has come here.
+    pub(super) way: WriteKind,
     rhythm: Rhythm,
     /// The last write to any member, or the last probe that found something wrong.
     silent_since: Instant,
@@ -44,8 +46,9 @@ pub(super) struct Watch {
 }
 
 impl Watch {
-    pub(super) fn new(now: Instant) -> Self {
+    pub(super) fn new(now: Instant, way: WriteKind) -> Self {
         Self {
+            way,
             rhythm: Rhythm::default(),
             silent_since: now,
             is_urgent: false,
@@ -82,12 +85,14 @@ impl Watch {
         match probe {
             Probe::Nothing if self.is_broken => {}
             Probe::Nothing => self.complete = now,
+            // Other writers try again, and Telegraf even reaches the members without InfluxDB.
+            Probe::Unreachable if self.way != WriteKind::Subscription => {}
             Probe::Unreachable => self.note_broken(now),
             Probe::Gap => self.note_gap(now),
         }
     }
 
-    /// Notes a write of the subscription here. Returns true if it ends a gap.
+    /// Notes a write here that InfluxDB has. Returns true if it ends a gap.
     pub(super) fn handle_write(&mut self, now: Instant) -> bool {
         // If a probe is long overdue, the process did not run, and InfluxDB may have given up.
         let ends_gap = self.is_broken || self.next_probe() + MAX_WAIT / 2 < now;
@@ -108,11 +113,11 @@ impl Watch {
     /// Notes an entry in the log of another member.
     pub(super) fn handle_other(&mut self, at: Instant, kind: WriteKind) {
         match kind {
-            WriteKind::Local | WriteKind::Cluster => return,
-            WriteKind::Subscription => self.heard_elsewhere = self.heard_elsewhere.max(at),
             // A write here has already ended that gap.
             WriteKind::Gap if at < self.heard => return,
             WriteKind::Gap => self.note_gap(at),
+            _ if kind == self.way => self.heard_elsewhere = self.heard_elsewhere.max(at),
+            _ => return,
         }
         self.checked = self.checked.max(at);
         self.silent_since = self.silent_since.max(at);
@@ -187,7 +192,7 @@ mod tests {
 
     /// The seconds in which a database is probed that gets writes in the given seconds.
     fn probes(is_written: impl Fn(u64) -> bool, seconds: Range<u64>) -> Vec<u64> {
-        let mut watch = Watch::new(Instant::START);
+        let mut watch = Watch::new(Instant::START, WriteKind::Subscription);
         let mut probes = Vec::new();
         for second in 0..seconds.end {
             let now = Instant::START + Duration::from_secs(second);

@@ -16,6 +16,8 @@ pub struct Logged {
     pub(crate) fingerprint: u64,
     pub(crate) arrived: Instant,
     pub(crate) kind: WriteKind,
+    /// InfluxDB has its points, too.
+    pub(crate) is_stored: bool,
 }
 
 impl Logged {
@@ -44,9 +46,10 @@ impl OwnWrites {
         database: usize,
         kind: WriteKind,
         fingerprint: u64,
+        is_stored: bool,
     ) -> Logged {
         self.last.number += 1;
-        let write = Logged { number: self.last.number, fingerprint, arrived: now, kind };
+        let write = Logged { number: self.last.number, fingerprint, arrived: now, kind, is_stored };
         self.recent.push_back((write, database));
         write
     }
@@ -81,7 +84,7 @@ impl OwnWrites {
                 page.dbrps.push(name(database));
                 page.dbrps.len() as u32 - 1
             });
-            let Logged { number, fingerprint, arrived, kind } = write;
+            let Logged { number, fingerprint, arrived, kind, .. } = write;
             let age_ms = now.since(arrived).as_millis() as u32;
             page.writes.push(LoggedWrite { fingerprint, dbrp, kind, age_ms });
             page.last.number = number;

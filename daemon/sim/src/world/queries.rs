@@ -75,7 +75,7 @@ impl World {
             runner.log.watch(now.into(), &[]);
             return;
         }
-        let due = runner.log.watch(now.into(), std::slice::from_ref(&DBRP));
+        let due = runner.log.watch(now.into(), &[(DBRP.clone(), rpc::WriteKind::Subscription)]);
         if due.is_empty() || runner.is_probing {
             return;
         }

@@ -74,7 +74,7 @@ impl Reader {
     async fn count(&self, all: &BTreeSet<Measurements>, times: Range<Time>) -> Option<u64> {
         let mut count = 0;
         for measurements in all {
-            for client in self.sources(&measurements.dbrp) {
+            for client in self.clients(&measurements.dbrp) {
                 count += measurements.count(&client, &times).await.ok()?;
             }
         }

@@ -8,6 +8,7 @@ use engine::READ_OVERLAP;
 use influx::Client;
 use model::{Str, Time};
 use replica::{COMPARE_INTERVAL, Dbrp, Probe};
+use rpc::WriteKind;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 
@@ -18,6 +19,11 @@ use crate::system::clock;
 
 /// A point that InfluxDB has stored reaches a healthy subscription within this time.
 const IN_TRANSIT: Duration = Duration::from_millis(300);
+/// The same without a subscription. Each output of Telegraf flushes at its own moment, by default
+/// every 10 s.
+const IN_BUFFER: Duration = Duration::from_secs(12);
+/// The least pause between probes while a writer has a backlog. It lets tasks read each gap.
+const BACKLOG_PAUSE: Duration = Duration::from_secs(3);
 /// The timers of tasks wait for a probe, so it ends after this time.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 /// The pause after a probe is this many times as long as its queries took, which spares a large InfluxDB.
@@ -48,30 +54,38 @@ impl Prober {
             while let Some(Ok(dbrp)) = probes.try_join_next() {
                 open.remove(&dbrp);
             }
-            let mut dbrps = self.ingest.wanted_dbrps();
-            dbrps.retain(|dbrp| self.reader.subscriptions.includes(dbrp));
+            let dbrps = self.ingest.wanted_dbrps();
+            let way = |dbrp: &Dbrp| Some((dbrp.clone(), self.reader.sources.way(dbrp)?));
+            let ways: Vec<_> = dbrps.iter().filter_map(way).collect();
             let since = |dbrp: &Dbrp| watched_since.get(dbrp).copied().unwrap_or(last_looked);
             watched_since = dbrps.iter().map(|dbrp| (dbrp.clone(), since(dbrp))).collect();
-            let due = self.ingest.write_log.write().watch(clock::instant(), &dbrps);
-            for dbrp in due.into_iter().filter(|dbrp| open.insert(dbrp.clone())) {
-                let since = watched_since[&dbrp];
-                probes.spawn(self.clone().probe(dbrp, since));
+            let due = self.ingest.write_log.write().watch(clock::instant(), &ways);
+            for (dbrp, way) in ways {
+                // A backlog ends the silence, but the newest points are still only in InfluxDB.
+                if !open.contains(&dbrp)
+                    && (self.ingest.newest.take_backlog(&dbrp) || due.contains(&dbrp))
+                {
+                    open.insert(dbrp.clone());
+                    let since = watched_since[&dbrp];
+                    probes.spawn(self.clone().probe(dbrp, way, since));
+                }
             }
         }
     }
 
-    async fn probe(self, dbrp: Dbrp, since: Time) -> Dbrp {
+    async fn probe(self, dbrp: Dbrp, way: WriteKind, since: Time) -> Dbrp {
         let began = Instant::now();
         let found = timeout(TIME_LIMIT, self.find_newer(&dbrp, since)).await.ok().flatten();
         let pause = (began.elapsed() * PAUSE_FACTOR).min(TIME_LIMIT);
         let probe = match found {
             Some(found) if found.is_empty() => Probe::Nothing,
-            Some(found) => self.confirm(&dbrp, &found).await,
-            None if self.reader.influxdbs.away().is_empty() => Probe::Nothing,
+            Some(found) => self.confirm(&dbrp, way, &found).await,
+            None if self.reader.sources.influxdbs.away().is_empty() => Probe::Nothing,
             None => Probe::Unreachable,
         };
         self.ingest.write_log.write().handle_probe(clock::instant(), &dbrp, probe);
-        sleep(pause).await;
+        let has_backlog = self.ingest.newest.expects_backlog(&dbrp);
+        sleep(if has_backlog { pause.max(BACKLOG_PAUSE) } else { pause }).await;
         dbrp
     }
 
@@ -85,7 +99,7 @@ impl Prober {
             return Some(found);
         };
         let times = oldest.max(clock::now().minus(READ_OVERLAP))..clock::now();
-        for client in self.reader.sources(dbrp) {
+        for client in self.reader.clients(dbrp) {
             // Usually this one query shows that nothing is missing.
             let stored = newest_of_each(&all, &client, &times).await.ok()?;
             for wanted in &all {
@@ -133,16 +147,29 @@ impl Prober {
     }
 
     /// It is a gap unless the points were only on their way.
-    async fn confirm(&self, dbrp: &Dbrp, found: &[(Option<Str>, Time)]) -> Probe {
-        sleep(IN_TRANSIT).await;
+    async fn confirm(&self, dbrp: &Dbrp, way: WriteKind, found: &[(Option<Str>, Time)]) -> Probe {
         let newest = &self.ingest.newest;
-        if found.iter().all(|(name, time)| newest.get(dbrp, name.as_ref()) >= Some(*time)) {
-            return Probe::Nothing;
+        let is_buffered = way != WriteKind::Subscription;
+        let deadline = Instant::now() + if is_buffered { IN_BUFFER } else { IN_TRANSIT };
+        let is_known =
+            || newest.expects_backlog(dbrp) || self.ingest.write_log.read().is_broken(dbrp);
+        loop {
+            sleep(IN_TRANSIT).await;
+            if found.iter().all(|(name, time)| newest.get(dbrp, name.as_ref()) >= Some(*time)) {
+                return Probe::Nothing;
+            }
+            if is_known() || deadline <= Instant::now() {
+                break;
+            }
         }
-        if !self.ingest.write_log.read().is_broken(dbrp) {
+        if !is_known() {
             let (database, policy) = dbrp;
-            let text = "InfluxDB has points that its subscription did not bring: reading them until it works again";
+            let text =
+                "InfluxDB has points that did not come here: reading them until they do again";
             tracing::warn!(service = "influxdb", %database, retention_policy = %policy, "{text}");
+        }
+        if is_buffered && let Some(end) = found.iter().map(|(_, time)| *time).max() {
+            newest.expect_backlog(dbrp, end);
         }
         // The next probe looks for points after these.
         for (name, time) in found {

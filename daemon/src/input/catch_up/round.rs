@@ -108,7 +108,7 @@ impl<'a> Round<'a> {
     async fn read(&mut self, times: &Range<Time>, limit: usize) -> Found {
         let mut found = Found::new();
         for dbrp in self.index.pairs().cloned().collect::<BTreeSet<_>>() {
-            let sources = self.reader.subscriptions.sources(&dbrp);
+            let sources = self.reader.sources.names(&dbrp);
             let began = Instant::now();
             let points = match self.hanging.get(&sources) {
                 Some(why) => Err(why.clone()),
@@ -131,7 +131,7 @@ impl<'a> Round<'a> {
         let mut points = Vec::new();
         for name in self.index.measurements(dbrp) {
             let measurements = Measurements { dbrp: dbrp.clone(), name };
-            for (n, client) in self.reader.sources(dbrp).iter().enumerate() {
+            for (n, client) in self.reader.clients(dbrp).iter().enumerate() {
                 let integers = match self.integers.entry((measurements.clone(), n)) {
                     Entry::Occupied(known) => known.into_mut(),
                     Entry::Vacant(new) => new.insert(measurements.integer_fields(client).await?),

@@ -1,4 +1,5 @@
-//! The times of the newest points that subscriptions have brought. Any newer point in InfluxDB was missed.
+//! The times of the newest points that have come for all members. Any newer point in InfluxDB was
+//! missed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,10 +25,25 @@ struct Table {
     quota: NameQuota,
     /// The number of times in all [`Newest::ahead`].
     ahead: usize,
+    backlogs: BTreeMap<Dbrp, Backlog>,
+}
+
+/// The points of a gap that their writer has yet to send.
+struct Backlog {
+    /// The time of the newest of them.
+    end: Time,
+    /// Some have come since [`NewestPoints::take_backlog`].
+    is_arriving: bool,
 }
 
 impl Table {
-    fn update(&mut self, dbrp: &Dbrp, name: &Str, newest: Option<Time>, ahead: &[Time]) {
+    fn update(
+        &mut self,
+        dbrp: &Dbrp,
+        name: &Str,
+        newest: Option<Time>,
+        ahead: &[Time],
+    ) -> &mut Newest {
         let known = self.by_name.entry(dbrp.clone()).or_default().entry(name.clone()).or_default();
         self.ahead -= known.ahead.len();
         if self.ahead < MAX_ALL_AHEAD {
@@ -35,6 +51,7 @@ impl Table {
         }
         known.advance(newest);
         self.ahead += known.ahead.len();
+        known
     }
 }
 
@@ -44,6 +61,8 @@ struct Newest {
     time: Option<Time>,
     /// The others, from a host whose clock is ahead. They must not hide the points of all other hosts.
     ahead: BTreeSet<Time>,
+    /// False if only probes have found its points.
+    has_come: bool,
 }
 
 impl Newest {
@@ -64,9 +83,38 @@ impl NewestPoints {
         for Measurement { name, newest, ahead, .. } in measurements {
             let is_known = table.by_name.get(dbrp).is_some_and(|known| known.contains_key(name));
             if is_known || table.quota.admit([&dbrp.0, &dbrp.1, name]) {
-                table.update(dbrp, name, *newest, ahead);
+                table.update(dbrp, name, *newest, ahead).has_come = true;
             }
         }
+        if let Some(backlog) = table.backlogs.get_mut(dbrp) {
+            backlog.is_arriving = true;
+            if measurements.iter().any(|measurement| measurement.newest >= Some(backlog.end)) {
+                table.backlogs.remove(dbrp);
+            }
+        }
+    }
+
+    /// The measurements that writes have brought.
+    pub(crate) fn measurements(&self, dbrp: &Dbrp) -> Vec<Str> {
+        let table = self.0.lock();
+        let all = table.by_name.get(dbrp).into_iter().flatten();
+        all.filter(|(_, known)| known.has_come).map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Notes that the writer of a database has yet to send the points up to this time.
+    pub(crate) fn expect_backlog(&self, dbrp: &Dbrp, end: Time) {
+        self.0.lock().backlogs.insert(dbrp.clone(), Backlog { end, is_arriving: false });
+    }
+
+    /// True until a write has reached the end of the backlog.
+    pub(crate) fn expects_backlog(&self, dbrp: &Dbrp) -> bool {
+        self.0.lock().backlogs.contains_key(dbrp)
+    }
+
+    /// True if a part of the backlog has come since the last call, and more is to come.
+    pub(crate) fn take_backlog(&self, dbrp: &Dbrp) -> bool {
+        let mut table = self.0.lock();
+        table.backlogs.get_mut(dbrp).is_some_and(|backlog| std::mem::take(&mut backlog.is_arriving))
     }
 
     /// Notes that the points up to this time are accounted for. A task reads this measurement, so

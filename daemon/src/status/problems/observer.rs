@@ -83,6 +83,8 @@ pub(super) struct Audit {
     pub(super) options: Vec<String>,
     /// Databases whose points have stopped, and the time of the last ones.
     pub(super) silent: Vec<(Str, Time)>,
+    /// The databases of the tasks that were enabled while this member was running.
+    pub(super) newly_read: BTreeSet<replica::Dbrp>,
 }
 
 /// Facts from the workers.
@@ -225,6 +227,7 @@ pub(super) struct Observer {
     next_audit: Instant,
     /// The state of the tasks at the last audit.
     audited: (usize, Option<Time>),
+    started: Time,
 }
 
 impl Observer {
@@ -244,6 +247,7 @@ impl Observer {
             earliest_audit: soon,
             next_audit: soon,
             audited,
+            started: clock::now(),
         }
     }
 
@@ -447,6 +451,9 @@ impl Observer {
             }
         }
         let silent = self.traffic.stopped(clock::now(), totals);
+        let new_tasks = tasks.iter().filter(|task| task.last_enabled >= Some(self.started));
+        let dbrps = new_tasks.flat_map(|task| &task.dbrps);
+        let newly_read = dbrps.map(|dbrp| (Str::from(&*dbrp.db), Str::from(&*dbrp.rp))).collect();
         let two_sources =
             if members.len() < 2 { Vec::new() } else { app.tasks.loaded_and_shared().await };
         Ok(tokio::task::block_in_place(|| Audit {
@@ -457,6 +464,7 @@ impl Observer {
             disagreements: if members.len() < 2 { Vec::new() } else { app.tasks.disagreements() },
             options: check_protocols(&app.overrides.in_effect()),
             silent,
+            newly_read,
         }))
     }
 }
