@@ -97,7 +97,7 @@ pub fn make_certificate(dir: &Path, names: &str) {
 }
 
 /// Returns a command without the `KAPACITOR_*` variables of the test's environment.
-pub(crate) fn clean(path: &Path) -> Command {
+pub fn clean(path: &Path) -> Command {
     let mut command = Command::new(path);
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("KAPACITOR_") {
