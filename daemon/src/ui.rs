@@ -10,6 +10,7 @@ mod alerts_view;
 mod handlers_view;
 mod members_view;
 mod new_silence_view;
+mod preview_view;
 mod silences_view;
 mod task_view;
 mod tasks_view;

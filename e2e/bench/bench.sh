@@ -72,6 +72,7 @@ bench 'Takeover' ./takeover.py "${in_memory[@]}"
 bench 'Throughput' ./throughput.py "${on_disk[@]}"
 full 'Faults' ../comparison/long.sh "$programs"
 bench 'The history of new rules' ./history.py "${on_disk[@]}"
+full 'The preview of a week' ./preview.py "${on_disk[@]}"
 full 'Compared with Alertmanager' ./peers.py "${in_memory[@]}"
 bench 'The cluster, simulated' "$programs/simulate" measure --members $simulated
 bench 'InfluxDB' ./influxdb.py "${daemon[@]}" --rounds $rounds

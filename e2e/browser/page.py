@@ -3,6 +3,7 @@
 page.py PROGRAMS [WORD…]      runs the tests whose names contain one of the words, or all
 
 The tests share one cluster and run in order. Those that change what the others see come last.
+Those of preview.py follow, with a member of their own.
 """
 
 import datetime
@@ -21,6 +22,7 @@ import zoneinfo
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import expect
 
+import preview
 import sample
 from browser import DESKTOP, PHONE, ZONE, Browser, other_site
 from harness.checks import check, until
@@ -39,6 +41,7 @@ VIEWS = [
     'ui/tasks',
     'ui/task?id=requests',
     'ui/explain?id=requests',
+    'ui/preview?id=requests',
     'ui/handlers',
     'ui/members',
 ]
@@ -520,15 +523,13 @@ def prepare(world):
         until('member %s has the problem' % name, lambda: world.get(name, '/problems')['problems'], 60)
 
 
-def main():
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    expect.set_options(timeout=45_000)
-    tests = [it for it in TESTS if any(word in it.__name__ for word in sys.argv[2:] or [''])]
+def run_suite(set_up, tests):
+    """Returns the number of tests that fail."""
     world = World(sys.argv[1])
     failed = 0
     try:
         with Browser() as browser:
-            prepare(world)
+            set_up(world)
             for run in tests:
                 start = time.time()
                 try:
@@ -543,8 +544,20 @@ def main():
                 print('%s: %s, %.1f s' % (run.__name__, outcome, time.time() - start), flush=True)
     finally:
         world.close()
-    print('%d passed, %d failed' % (len(tests) - failed, failed))
-    return 1 if failed or not tests else 0
+    return failed
+
+
+def main():
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    expect.set_options(timeout=45_000)
+    total = failed = 0
+    for set_up, suite in [(prepare, TESTS), (preview.prepare, preview.TESTS)]:
+        tests = [run for run in suite if any(word in run.__name__ for word in sys.argv[2:] or [''])]
+        if tests:
+            total += len(tests)
+            failed += run_suite(set_up, tests)
+    print('%d passed, %d failed' % (total - failed, failed))
+    return 1 if failed or not total else 0
 
 
 if __name__ == '__main__':

@@ -98,7 +98,10 @@ class Process:
         """Seconds of CPU for each name of a thread, without its number."""
         sums = collections.Counter()
         for path in pathlib.Path('/proc/%d/task' % self.pid).glob('*/stat'):
-            name, seconds = _read_stat(path)
+            try:
+                name, seconds = _read_stat(path)
+            except (FileNotFoundError, ProcessLookupError):  # the thread has just ended
+                continue
             sums[name.rstrip('0123456789')] += seconds
         return sums
 

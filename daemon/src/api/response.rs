@@ -118,4 +118,4 @@ pub(super) fn with_notes(mut to: Response, notes: impl IntoIterator<Item = Strin
 
 /// Marks a response that is sent as it is produced. It is not compressed, which would delay it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Streamed;
+pub(crate) struct Streamed;

@@ -120,7 +120,7 @@ fn parse(script: &str) -> TaskResult<(Program, TaskType)> {
 }
 
 /// Returns the `dbrp` statements of a script, or none if it does not parse.
-pub(super) fn declared_dbrps(script: &str) -> Vec<Dbrp> {
+pub(crate) fn declared_dbrps(script: &str) -> Vec<Dbrp> {
     tick::parse(script).map(|program| dbrps_in(&program)).unwrap_or_default()
 }
 

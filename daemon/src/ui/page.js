@@ -11,6 +11,7 @@ const TYPING_PAUSE = 250; // milliseconds between a keystroke and the search
 const clock = { hour: "2-digit", minute: "2-digit", hourCycle: "h23" };
 const formats = {
   minute: new Intl.DateTimeFormat("en", clock),
+  weekday: new Intl.DateTimeFormat("en", { ...clock, weekday: "short" }),
   second: new Intl.DateTimeFormat("en", { ...clock, second: "2-digit" }),
   moment: new Intl.DateTimeFormat("en", { ...clock, second: "2-digit", month: "short", day: "numeric", timeZoneName: "short" }),
 };
@@ -30,7 +31,8 @@ function currentAddress() {
 
 function schedule(pause) {
   clearTimeout(timer);
-  timer = setTimeout(refresh, pause);
+  // A refresh would discard the results of a preview.
+  if (!document.getElementById("draft")) timer = setTimeout(refresh, pause);
 }
 
 async function refresh() {

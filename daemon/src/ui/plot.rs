@@ -2,6 +2,7 @@
 //!
 //! Horizontal positions are percentages, so the chart fills any width without stretching its text.
 
+use alert::Level;
 use engine::JudgedField;
 use maud::{Markup, html};
 use model::Time;
@@ -9,10 +10,10 @@ use model::Time;
 use super::text::{NAME, count, cut, level_word, time_of_day};
 
 /// In pixels.
-const HEIGHT: f64 = 150.0;
+pub(super) const HEIGHT: f64 = 150.0;
 
 /// Thresholds drawn per field.
-const MAX_THRESHOLDS: usize = 6;
+pub(super) const MAX_THRESHOLDS: usize = 6;
 
 /// Larger values are drawn as this one, so that differences stay finite.
 const MAX_VALUE: f64 = 1e300;
@@ -25,15 +26,12 @@ pub(super) fn plot(field: &JudgedField) -> Markup {
     };
     let thresholds = &field.thresholds[..field.thresholds.len().min(MAX_THRESHOLDS)];
     let (lowest, highest) = range(values.iter().map(|it| it.1));
-    let ticks = ticks(range(thresholds.iter().map(|it| it.1).chain([lowest, highest])));
-    let bottom = ticks[0];
-    let top = ticks[ticks.len() - 1];
-    let y =
-        |value: f64| format!("{:.1}", HEIGHT * (top - value.clamp(bottom, top)) / (top - bottom));
+    let scale =
+        Scale::enclosing(thresholds.iter().map(|(_, value)| *value).chain([lowest, highest]));
     let x =
         |time: Time| 100.0 - 100.0 * end.since(time).0 as f64 / end.since(start).0.max(1) as f64;
     let line: Vec<_> =
-        values.iter().map(|(at, value)| format!("{:.1},{}", x(*at), y(*value))).collect();
+        values.iter().map(|(at, value)| format!("{:.1},{}", x(*at), scale.y(*value))).collect();
     let name = cut(&field.name, NAME);
     let line = line.join(" ");
     let description = format!(
@@ -46,20 +44,47 @@ pub(super) fn plot(field: &JudgedField) -> Markup {
         figure .plot {
             figcaption { b { (short(latest)) } " " code { (name) } }
             svg height=(HEIGHT) role="img" aria-label=(description) {
-                @for tick in &ticks {
-                    line .grid x2="100%" y1=(y(*tick)) y2=(y(*tick)) {}
-                    text x="-8" y=(y(*tick)) dy="4" { (short(*tick)) }
-                }
-                @for (level, value) in thresholds {
-                    line .threshold .(level_word(*level)) x2="100%" y1=(y(*value)) y2=(y(*value)) {}
-                }
+                (scale.lines(thresholds))
                 svg viewBox={ "0 0 100 " (HEIGHT) } preserveAspectRatio="none" {
                     polygon points={ (format!("{:.1}", x(start))) "," (HEIGHT) " " (line) " 100," (HEIGHT) } {}
                     polyline points=(line) {}
                 }
-                circle cx="100%" cy=(y(latest)) r="3.5" {}
+                circle cx="100%" cy=(scale.y(latest)) r="3.5" {}
             }
             p .axis { @if start < end { (time_of_day(start)) } @else { span {} } (time_of_day(end)) }
+        }
+    }
+}
+
+/// The vertical axis.
+pub(super) struct Scale {
+    ticks: Vec<f64>,
+}
+
+impl Scale {
+    /// There must be at least one value.
+    pub(super) fn enclosing(values: impl Iterator<Item = f64>) -> Self {
+        Self { ticks: ticks(range(values)) }
+    }
+
+    pub(super) fn y(&self, value: f64) -> String {
+        let bottom = self.ticks[0];
+        let top = self.ticks[self.ticks.len() - 1];
+        format!("{:.1}", HEIGHT * (top - value.clamp(bottom, top)) / (top - bottom))
+    }
+
+    /// The grid with its labels, and the thresholds.
+    pub(super) fn lines(&self, thresholds: &[(Level, f64)]) -> Markup {
+        html! {
+            @for tick in &self.ticks {
+                @let y = self.y(*tick);
+                line .grid x2="100%" y1=(y) y2=(y) {}
+                text x="-8" y=(y) dy="4" { (short(*tick)) }
+            }
+            @for (level, value) in thresholds.iter().take(MAX_THRESHOLDS) {
+                @let y = self.y(*value);
+                line .threshold .(level_word(*level)) x2="100%" y1=(y) y2=(y) {}
+            }
         }
     }
 }
@@ -83,7 +108,7 @@ fn ticks((low, high): (f64, f64)) -> Vec<f64> {
 }
 
 /// A number with at most four significant digits: `97.53`, `12.5k`.
-fn short(value: f64) -> String {
+pub(super) fn short(value: f64) -> String {
     let size = value.abs();
     if size >= 1e15 || (size < 1e-3 && size > 0.0) {
         return format!("{value:.2e}");

@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use super::filter::AlertFilter;
 use super::{
     PageError, PageResult, actions, alert_view, alerts_view, handlers_view, members_view,
-    new_silence_view, silences_view, task_view, tasks_view, with_headers,
+    new_silence_view, preview_view, silences_view, task_view, tasks_view, with_headers,
 };
 use crate::access::auth::permissions::Needs::{Api, Read, Silence};
 use crate::api::request::Params;
@@ -39,12 +39,19 @@ pub(crate) fn routes() -> Vec<Route> {
         // The same page. It makes the browser ask for a login.
         route("GET /ui/script", Api, task_view::show),
         route("GET /ui/explain", Api, task_view::explain),
+        route("GET /ui/preview", Api, preview_view::show),
+        route("POST /ui/preview", Api, preview_view::run),
         route("GET /ui/members", Read, members_view::show),
         route("GET /ui/page.css", Read, file("text/css; charset=utf-8", include_str!("page.css"))),
         route(
             "GET /ui/page.js",
             Read,
             file("text/javascript; charset=utf-8", include_str!("page.js")),
+        ),
+        route(
+            "GET /ui/preview.js",
+            Read,
+            file("text/javascript; charset=utf-8", include_str!("preview.js")),
         ),
         route("GET /ui/icon.svg", Read, file("image/svg+xml", include_str!("icon.svg"))),
     ];

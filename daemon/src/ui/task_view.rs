@@ -24,7 +24,7 @@ use crate::api::AppState;
 use crate::api::request::Params;
 use crate::api::response::ApiError;
 use crate::status::alerts::ListedAlert;
-use crate::system::clock;
+use crate::system::{audit, clock};
 use crate::tasks::inspect::InspectionRequest;
 use crate::tasks::live_alerts::LiveAlerts;
 
@@ -89,6 +89,7 @@ async fn render(
     let alerts = AlertFilter::of_task(id);
     let pending = app.tasks.live_alerts(&[id.to_owned()], &alerts.selector).await;
     let shows_script = caller.has(Needs::Api);
+    audit::record_read(shows_script.then(|| rpc::SpecKey::task(id)));
     let encoded_id: String = form_urlencoded::byte_serialize(id.as_bytes()).collect();
     let content = html! {
         div .heading {
@@ -105,7 +106,10 @@ async fn render(
                 }
                 h1 { (cut(id, LINE)) }
             }
-            a .button href=(alerts.address()) { "Alerts of this task" }
+            div .buttons {
+                a .button .primary href={ "preview?id=" (encoded_id) } { "Preview a change" }
+                a .button href=(alerts.address()) { "Alerts of this task" }
+            }
         }
         @if let Some(error) = &error { p #error .notice .critical .sentence { (cut(error, PARAGRAPH)) } }
         @if let Some(unmatched) = &inspection.unmatched {

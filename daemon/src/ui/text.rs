@@ -68,13 +68,17 @@ pub(super) fn period(duration: Duration) -> String {
     }
 }
 
-/// Date and time in UTC. `page.js` converts this and the next two to the reader's zone.
+/// Date and time in UTC. `page.js` converts this and the next three to the reader's zone.
 pub(super) fn moment(time: Time) -> Markup {
     stamp(time, "moment", "%b %-d, %H:%M:%S UTC")
 }
 
 pub(super) fn hour_and_minute(time: Time) -> Markup {
     stamp(time, "minute", "%H:%M")
+}
+
+pub(super) fn weekday_and_time(time: Time) -> Markup {
+    stamp(time, "weekday", "%a %H:%M")
 }
 
 pub(super) fn time_of_day(time: Time) -> Markup {

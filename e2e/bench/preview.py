@@ -1,0 +1,136 @@
+#!/usr/bin/env python3
+"""Measures the preview of a week on a real influxd, and how much it delays live alerts.
+
+preview.py --programs DIR [--hosts 100] [--every 10] [--data DIR]
+
+Each host has a week of points like those of Telegraf's cpu, and is busy once a day. The preview compares two thresholds
+of the library's cpu-high. Before and meanwhile, five points a second go through InfluxDB to a live task of the same
+member, and each raises an alert. Exits with 1 if a target is missed.
+"""
+
+import argparse
+import contextlib
+import pathlib
+import re
+import statistics
+import sys
+import tempfile
+import threading
+import time
+import urllib.parse
+import urllib.request
+
+from cluster import start_member
+from harness.checks import until
+from harness.influxd import Influxd
+from harness.member import NO_LOGIN
+from harness.receiver import Receiver
+from history import LINES_PER_WRITE, OTHER_FIELDS
+
+DAY = 86400
+MAX_DELAY = 1.0  # seconds, for a live alert
+PROBE_PAUSE = 0.2  # seconds
+SCRIPT = (pathlib.Path(__file__).parent / '../../library/templates/cpu-high.tick').read_text()
+# Each probe is a group of its own. Within a group, a point after an uneven pause would wait for those in between.
+LIVE = """stream|from('live').groupBy('sent')
+    |alert().message('{{ index .Tags "sent" }}').crit(lambda: TRUE).post('%s/alerts')"""
+
+
+def fill(influxd, hosts, every):
+    """While they are busy, the even hosts are 2 % idle, and the odd ones 7 %."""
+    start = int(time.time()) - 7 * DAY
+    others = ','.join('usage_%s=%r' % (name, number / 97) for number, name in enumerate(OTHER_FIELDS))
+    lines = []
+    for offset in range(0, 7 * DAY, every):
+        for host in range(hosts):
+            is_busy = offset % DAY // 1800 == 4 + host % 40
+            idle = 2 + 5 * (host % 2) if is_busy else 60 + (host + offset) * 37 % 1009 / 101
+            lines.append('cpu,cpu=cpu-total,host=h%d usage_idle=%r,%s %d' % (host, idle, others, start + offset))
+        if len(lines) >= LINES_PER_WRITE or offset + every >= 7 * DAY:
+            influxd.write('\n'.join(lines), 'telegraf', precision='s')
+            lines.clear()
+
+
+@contextlib.contextmanager
+def live_alerts(influxd, receiver):
+    """Raises alerts. Afterwards, the list that it yields has the delay of each."""
+    known = len(receiver.alerts())
+    sent, delays = [], []
+    stopping = threading.Event()
+
+    def probe():
+        while not stopping.wait(PROBE_PAUSE):
+            sent.append(time.time())
+            influxd.write('live,sent=%r value=1' % sent[-1], 'telegraf')
+
+    thread = threading.Thread(target=probe, daemon=True)
+    thread.start()
+    yield delays
+    stopping.set()
+    thread.join()
+    until('all live alerts arrive', lambda: len(receiver.alerts()) >= known + len(sent), 60)
+    delays.extend(alert['arrived'] - float(alert['message']) for alert in receiver.alerts()[known:])
+
+
+def start_preview(member):
+    path = '/ui/preview?id=cpu-high'
+    token = re.search('name="token" value="(.*?)"', member.call('GET', path)).group(1)
+    form = {'token': token, 'since': '7d', 'script': SCRIPT, 'var-idle': '5'}
+    return urllib.request.urlopen(member.url + path, urllib.parse.urlencode(form).encode())
+
+
+def measure(member, influxd, receiver, hosts):
+    """Yields what was measured, its value, and whether that is acceptable."""
+    with live_alerts(influxd, receiver) as before:
+        until('50 live alerts arrive', lambda: len(receiver.alerts()) >= 50, 60)
+    began, cpu, memory = time.monotonic(), member.cpu(), member.memory()
+    with live_alerts(influxd, receiver) as meanwhile, start_preview(member) as response:
+        page = response.read().decode()
+    text = re.sub('<.*?>|\u202f', '', page)
+    fired = re.search(r'Times fired(\d+ → \d+)', text)
+    if not fired:
+        sys.exit('the preview has no result: ' + text[-500:])
+    yield 'points', re.search(r'(\d+) points from', text).group(1), True
+    yield 'times fired', fired.group(1), fired.group(1) == '%d → %d' % (7 * hosts, 7 * len(range(0, hosts, 2)))
+    yield "time; the member's CPU", '%.0f s; %.0f s' % (time.monotonic() - began, member.cpu() - cpu), True
+    yield "the member's memory before; at its peak", '%.0f; %.0f MB' % (memory, member.memory('VmHWM')), True
+    yield 'steps of progress', len(set(re.findall(r'<!--\d+%-->', page))), True
+    for when, delays in ('before', before), ('meanwhile', meanwhile):
+        value = '%.0f; %.0f ms' % (1000 * statistics.median(delays), 1000 * max(delays))
+        yield '%d live alerts %s: median; longest delay' % (len(delays), when), value, max(delays) <= MAX_DELAY
+    with start_preview(member) as response:
+        next(line for line in response if line != b'<!--0%-->\n')
+    began = time.monotonic()
+    until('the cancelled preview ends', lambda: 'preview' not in member.cpu_by_thread())
+    yield 'time to cancel', '%.2f s' % (time.monotonic() - began), True
+
+
+def main():
+    parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
+    parser.add_argument('--programs', required=True, help='directory of kapacitord')
+    parser.add_argument('--hosts', type=int, default=100)
+    parser.add_argument('--every', type=int, default=10, help='seconds between two points of a host')
+    parser.add_argument('--data', default=None, help='where data directories are created')
+    options = parser.parse_args()
+    with contextlib.ExitStack() as stack:
+        dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='preview-', dir=options.data))
+        influxd = stack.enter_context(Influxd(dir, {'coordinator': {'write-timeout': '60s'}}, timeout=60))
+        influxd.run()
+        influxd.query('CREATE DATABASE telegraf')
+        fill(influxd, options.hosts, options.every)
+        subscriber = {'influxdb': [{'enabled': True, 'urls': [influxd.url]}]}
+        member = stack.enter_context(start_member(options.programs, dir + '/member', subscriber, NO_LOGIN))
+        member.wait_until_it_serves()
+        until('the member has subscribed', lambda: influxd.subscriptions('telegraf'))
+        receiver = Receiver()
+        member.define('cpu-high', SCRIPT, 'telegraf')
+        member.define('live', LIVE % receiver.url, 'telegraf')
+        rows = list(measure(member, influxd, receiver, options.hosts))
+    print('| measure | value |\n|---|---|')
+    for what, value, is_met in rows:
+        print('| %s | %s%s |' % (what, value, '' if is_met else ' **missed**'))
+    return 0 if all(is_met for *_, is_met in rows) else 1
+
+
+if __name__ == '__main__':
+    sys.exit(main())
