@@ -43,7 +43,13 @@ pub enum Request {
     /// De-duplication messages.
     Frame(Frame),
     /// Exchanges digests. With `pull_back`, the callee starts a sync in the other direction if they differ.
-    Sync { digests: Digests, pull_back: bool },
+    Sync {
+        digests: Digests,
+        pull_back: bool,
+        /// The caller has dropped messages for the callee, which must pull its positions.
+        #[serde(default)]
+        has_dropped: bool,
+    },
     /// Fetches the rows of a shared table that differ from the caller's.
     Pull(Pull),
     /// Rows of shared tables that changed on the caller.

@@ -165,6 +165,7 @@ fn requests() -> Vec<Request> {
         Request::Sync {
             digests: Digests { specs: 1, ready: true, ..Digests::default() },
             pull_back: true,
+            has_dropped: false,
         },
         Request::Pull(Pull {
             table: SharedTable::States,

@@ -118,6 +118,7 @@ impl Member {
         self.calls.cancel(|to, purpose| to == Some(id) && purpose == Purpose::Frame);
         if let Some(peer) = self.peers.get_mut(&id) {
             peer.outbox = Outbox::default();
+            peer.lacks_messages = true;
             peer.positions_synced = false;
         }
     }

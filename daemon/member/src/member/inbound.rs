@@ -77,7 +77,12 @@ impl Member {
                 frame.messages.into_iter().for_each(|m| self.handle_message(from, m));
                 Ok(Reply::Ok)
             }
-            Request::Sync { digests, pull_back } => Ok(self.serve_sync(from, digests, pull_back)),
+            Request::Sync { digests, pull_back, has_dropped } => {
+                if has_dropped && let Some(peer) = self.peers.get_mut(&from) {
+                    peer.positions_synced = false;
+                }
+                Ok(self.serve_sync(from, digests, pull_back || has_dropped))
+            }
             Request::Pull(pull) => Ok(Reply::Page(Box::new(self.serve_pull(from, &pull)))),
             Request::Push(rows) => {
                 self.merge_rows(from, *rows);

@@ -28,6 +28,9 @@ pub(super) struct Peer {
     pub(super) sync: SyncStatus,
     /// True if its positions were pulled since either of the two members was last away.
     pub(super) positions_synced: bool,
+    /// True if messages for it were dropped, until a sync tells it so. It may not have noticed that
+    /// it was taken for down.
+    pub(super) lacks_messages: bool,
     /// The version of its task list that this member has.
     pub(super) tasks_version: Option<(BootGeneration, u64)>,
     /// The digests it reported last.
@@ -179,6 +182,10 @@ impl Member {
             .cancel(|to, why| to == Some(id) && matches!(why, Purpose::Frame | Purpose::Push));
         self.frame_ended(id, false);
         self.push_ended(id, false);
+        if let Some(peer) = self.peers.get_mut(&id) {
+            // A new process pulls all positions anyway.
+            peer.lacks_messages = false;
+        }
         self.peer_up(id);
     }
 
@@ -209,6 +216,8 @@ impl Member {
 
     /// Checks by RPC if a member is up, because calls may get through where UDP does not.
     pub(super) fn ping(&mut self, id: MemberId) {
-        self.call(id, Request::Sync { digests: self.digests(), pull_back: false }, Purpose::Ping);
+        let request =
+            Request::Sync { digests: self.digests(), pull_back: false, has_dropped: false };
+        self.call(id, request, Purpose::Ping);
     }
 }

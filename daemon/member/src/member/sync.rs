@@ -42,6 +42,7 @@ pub(super) struct Syncs {
 struct Job {
     peer: MemberId,
     pull_back: bool,
+    has_dropped: bool,
     theirs: Digests,
     /// The difference between the digests at the start.
     difference: [u64; 4],
@@ -117,14 +118,15 @@ impl Member {
             && let Some((peer, pull_back)) = self.syncs.queue.pop_front()
         {
             if peer != self.id && self.gossip.roster().live(&peer).is_some() {
+                let has_dropped = self
+                    .peers
+                    .get_mut(&peer)
+                    .is_some_and(|peer| std::mem::take(&mut peer.lacks_messages));
                 let (theirs, difference) = Default::default();
                 self.syncs.current =
-                    Some(Job { peer, pull_back, theirs, difference, tables: TABLES });
-                self.call(
-                    peer,
-                    Request::Sync { digests: self.digests(), pull_back },
-                    Purpose::Sync,
-                );
+                    Some(Job { peer, pull_back, has_dropped, theirs, difference, tables: TABLES });
+                let request = Request::Sync { digests: self.digests(), pull_back, has_dropped };
+                self.call(peer, request, Purpose::Sync);
             }
         }
     }
@@ -181,6 +183,7 @@ impl Member {
         self.log_member(Severity::Debug, "a sync failed", job.peer);
         if let Some(peer) = self.peers.get_mut(&job.peer) {
             peer.sync.is_stuck = true;
+            peer.lacks_messages |= job.has_dropped;
         }
         let wait = if self.membership.is_ready() { RETRY } else { FIRST_RETRY };
         self.syncs.retry_at = Some(self.now.elapsed + wait);

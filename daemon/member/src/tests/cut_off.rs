@@ -283,19 +283,36 @@ fn a_slow_member_repeats_an_event_that_its_only_peer_may_have_sent_before_an_old
     }
 }
 
-#[test]
-fn a_wait_goes_on_while_the_first_member_keeps_slowing_down_and_recovering() {
-    let order = dedup::order("cpu", [0, 1, 2].map(member_id));
-    let [first, second] = [0, 1].map(|place| (0..3).position(|n| member_id(n) == order[place]));
-    let (first, second) = first.zip(second).expect("both are members");
-    let mut world = World::cluster(3);
+/// Three members raise an event while the first in its order is slow. Also returns that order.
+fn with_slow_first() -> (World, [usize; 3]) {
+    let ids = dedup::order("cpu", [0, 1, 2].map(member_id));
+    let mut order = [0, 1, 2];
+    order.sort_by_key(|n| ids.iter().position(|id| *id == member_id(*n)));
+    let mut world = World::cluster_with(3, |config| config.full_sync_interval = 2 * SECOND);
     world.put_handler(0, "cpu", "h", "post");
     world.run(5 * SECOND);
-    let heard_late = order[1..].iter().copied().collect();
-    world.input(first, Input::Slow(Slowness { heard_late, ..Slowness::default() }));
-    world.raise(&[0, 1, 2], "cpu", "a", 1);
+    let heard_late = ids[1..].iter().copied().collect();
+    world.input(order[0], Input::Slow(Slowness { heard_late, ..Slowness::default() }));
+    world.raise(&order, "cpu", "a", 1);
+    (world, order)
+}
+
+#[test]
+fn a_member_learns_from_the_next_sync_that_reports_for_it_were_dropped() {
+    let (mut world, [first, second, third]) = with_slow_first();
+    world.run(Duration::from_millis(9_900));
+    world.cut.extend([(second, first), (third, first)]);
+    world.run(SECOND / 2);
+    world.cut.clear();
+    world.run(90 * SECOND);
+    assert_eq!(take_sent(&mut world), [(second, 1)]);
+}
+
+#[test]
+fn a_wait_goes_on_while_the_first_member_keeps_slowing_down_and_recovering() {
+    let (mut world, [first, second, _]) = with_slow_first();
     for is_slow in [true, false, true] {
-        let slow_peers = is_slow.then_some(order[0]).into_iter().collect();
+        let slow_peers = is_slow.then_some(member_id(first)).into_iter().collect();
         world.input(second, Input::Slow(Slowness { slow_peers, ..Slowness::default() }));
         world.run(4 * SECOND);
     }
