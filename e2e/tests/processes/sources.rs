@@ -92,8 +92,14 @@ fn stream_tasks_go_on_without_influxdb_and_batch_tasks_make_up_their_queries() {
     site.sends(&[("hot a", "CRITICAL")]);
     site.telegraf.collect(CALM);
     reported(&site.members, &["influxdb"], || ());
+    // This count shows that the points do not depend on InfluxDB.
+    site.wait_for_deadman();
+    site.telegraf.collect(B_IS_DEAD);
+    site.sends(&[("hot a", "CRITICAL OK"), ("dead b", "CRITICAL")]);
     site.influxdb.store.run();
-    site.sends(&[("hot a", "CRITICAL OK"), ("batch a", "CRITICAL OK")]);
+    site.wait_for_deadman();
+    site.wait_for_deadman();
+    site.sends(&[("hot a", "CRITICAL OK"), ("dead b", "CRITICAL"), ("batch a", "CRITICAL OK")]);
 }
 
 #[test]
@@ -191,6 +197,18 @@ impl Site {
     /// A member that no test stops.
     fn survivor(&self) -> &Member {
         self.members.last().expect("there is one")
+    }
+
+    /// Waits until the task `dead` has counted once more.
+    fn wait_for_deadman(&self) {
+        let counts = || {
+            let task = self.survivor().json("/tasks/dead").expect("served");
+            let nodes = task["stats"]["node-stats"].as_object().expect("it runs");
+            let alert = nodes.iter().find(|(name, _)| name.starts_with("alert"));
+            alert.and_then(|(_, stats)| stats["collected"].as_u64())
+        };
+        let before = counts();
+        until(SOON, "the deadman counts", || (counts() > before).then_some(()).ok_or("not yet"));
     }
 
     fn sends(&self, expected: &[(&str, &str)]) {

@@ -67,7 +67,11 @@ impl OutageWatch {
         let reason = out.outage(&self.input, began.minus(self.interval)).filter(matters).and_then(
             |outage| {
                 let lasts = outage.end.is_none() && outage.since <= began;
-                self.flowed = self.flowed.filter(|at| lasts && *at > outage.since);
+                // Points from its last interval may only show that InfluxDB was back.
+                let is_before_end =
+                    |at: Time| outage.end.is_some_and(|end| at.plus(self.interval) < end);
+                self.flowed =
+                    self.flowed.filter(|at| *at > outage.since && (lasts || is_before_end(*at)));
                 let flows = self.flowed.is_some_and(|at| at < *time);
                 if lasts && !is_silent {
                     self.flowed.get_or_insert(*time);
