@@ -48,6 +48,7 @@ use client::vars;
 use member::Input;
 use model::Str;
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 
 use self::booting::BootingTasks;
 use self::change_lock::ChangeLock;
@@ -156,6 +157,8 @@ pub(crate) struct Tasks {
     pub(crate) runner: Arc<Runner>,
     definitions: Mutex<Definitions>,
     changing: ChangeLock,
+    /// Held by the thread of the running preview, and closed when the member stops.
+    preview_turn: Arc<Semaphore>,
     /// `None` without `[cluster] share-definitions`.
     shared: Option<Arc<SharedChanges>>,
     /// True with `[cluster] task-members`.
@@ -185,6 +188,7 @@ impl Tasks {
             runner: Arc::new(runner),
             definitions,
             changing: ChangeLock::default(),
+            preview_turn: Arc::new(Semaphore::new(1)),
             shared,
             spreads,
             booting: BootingTasks::default(),

@@ -97,6 +97,12 @@ def run(page, script=None):
     page.get_by_role('button', name='Run preview').click()
 
 
+def start_long_preview(page):
+    """Its 8 million timers take far longer than a test."""
+    run(page, "stream|from('cpu')|stats(10ms)|where(lambda: FALSE)")
+    expect(page.locator('#running .meta')).to_have_text(re.compile(r'^[1-9]\d? %'))
+
+
 def expect_totals(page, fired, messages):
     expect(page.locator('#totals dd')).to_have_text([fired, messages, re.compile('.')])
 
@@ -193,6 +199,8 @@ def a_preview_needs_permission_and_sends_writes_and_executes_nothing(world, brow
     expect_totals(page, '6 → 6', '18 → 54')
     run(page, BATCH + "|sideload().source('file:///etc').order('a.yml').field('a', '')")
     expect(page.locator('#mistake')).to_contain_text('needs the permission "exec"')
+    run(page, BATCH + "|sideload().source('%s').order('a').field('a', '')" % url)
+    expect(page.locator('#mistake')).to_contain_text('sends no requests')
     check('nothing is sent', not world.receiver.requests, world.receiver.requests)
     check('nothing is executed or logged', not trace.exists())
     check('nothing is written', 'written' not in str(world.influxd.query('SHOW DATABASES')))
@@ -204,9 +212,7 @@ def a_preview_shows_progress_can_be_cancelled_and_keeps_to_its_memory(world, bro
         return 'preview' in world.members['one'].cpu_by_thread()
 
     page = open_preview(world, browser, 'hourly')
-    # Its 8 million timers take far longer than this test.
-    run(page, "stream|from('cpu')|stats(10ms)|where(lambda: FALSE)")
-    expect(page.locator('#running .meta')).to_have_text(re.compile(r'^[1-9]\d? %'))
+    start_long_preview(page)
     check('it has a thread', is_running())
     page.get_by_role('button', name='Cancel').click()
     expect(page.locator('#interrupted')).to_have_text('The preview was cancelled.')
@@ -214,3 +220,12 @@ def a_preview_shows_progress_can_be_cancelled_and_keeps_to_its_memory(world, bro
     long_texts = """|stats(1s)|eval(lambda: string("emitted") + '%s').as('text')""" % ('x' * 1000)
     run(page, "stream|from('cpu')%s|window().period(1d).every(1d)|log()" % long_texts)
     expect(page.locator('#mistake')).to_contain_text('needs more memory')
+
+
+@test
+def a_preview_ends_when_its_member_stops(world, browser):
+    page = open_preview(world, browser, 'hourly')
+    start_long_preview(page)
+    world.members['one'].stop(30)
+    expect(page.locator('#mistake')).to_have_text('this member is shutting down')
+    check('the store is closed', 'still in use' not in world.members['one'].output())

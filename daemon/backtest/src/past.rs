@@ -53,7 +53,11 @@ impl Past {
             let tags = first_column(&rows(influx, keys("TAG")).await?);
             let fields = rows(influx, keys("FIELD")).await?;
             let mut conditions = vec![format!("time >= '{from}' AND time < '{to}'")];
-            conditions.extend(condition(filters, &(&tags - &first_column(&fields))));
+            let wanted = condition(filters, &(&tags - &first_column(&fields)));
+            // A member refuses a statement with a value such as 'a;b'. The task filters anyway.
+            let is_accepted =
+                |text: &String| query(dbrp, format!("SELECT {text}")).check_read_only().is_ok();
+            conditions.extend(wanted.filter(is_accepted));
             let points =
                 format!("SELECT * FROM {db}.{rp}.{name} WHERE {}", conditions.join(" AND "));
             let is_integer = |row: &&Vec<Json>| {

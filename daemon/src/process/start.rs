@@ -314,6 +314,7 @@ impl Handle {
         }
         let _ = self.http_stop.send(true);
         self.app.log.end_followers();
+        self.app.tasks.end_previews();
         drop(self.inputs);
         let _ = tokio::time::timeout_at(by(4), self.http).await;
         tokio::task::block_in_place(|| {

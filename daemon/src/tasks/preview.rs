@@ -6,6 +6,7 @@
 mod allowance;
 pub(crate) mod draft;
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,19 +19,21 @@ use model::{Str, Time};
 use notify::Handler;
 use replay::{Backtest, Player, Receivers, Tally, Timeline};
 use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, oneshot, watch};
-use tokio::time::{sleep, timeout};
+use tokio::sync::{oneshot, watch};
+use tokio::time::timeout;
 
-use self::allowance::{Allowance, TIME_LIMIT, too_slow};
+use self::allowance::Allowance;
 use self::draft::{Draft, Mistake};
 use super::Tasks;
 use super::definition::TaskDefinition;
-use super::sideload::WithoutReload;
+use super::sideload::WithoutRequests;
 use crate::influxdb::query::relay;
 use crate::system::{clock, panics};
 
-/// Held by the thread of the running preview.
-static TURN: Semaphore = Semaphore::const_new(1);
+const STOPPING: &str = "this member is shutting down";
+
+/// How often a preview that waits for InfluxDB looks for a reason to end.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Long enough for a preview that was just cancelled to end.
 const TURN_WAIT: Duration = Duration::from_secs(3);
@@ -61,6 +64,10 @@ struct Job {
 }
 
 impl Tasks {
+    pub(crate) fn end_previews(&self) {
+        self.preview_turn.close();
+    }
+
     /// Starts a preview of the time of this `length` that ends now.
     pub(crate) async fn preview(
         self: &Arc<Self>,
@@ -72,14 +79,16 @@ impl Tasks {
             return Err(Mistake::general("this member has no [[influxdb]] to read past data from"));
         }
         let busy = "this member is running another preview: try again later, or on another member";
-        let turn = timeout(TURN_WAIT, TURN.acquire()).await.map_err(|_| Mistake::general(busy))?;
+        let turn = timeout(TURN_WAIT, Arc::clone(&self.preview_turn).acquire_owned()).await;
+        let turn = turn.map_err(|_| Mistake::general(busy))?;
+        let turn = turn.map_err(|_| Mistake::general(STOPPING))?;
         let handlers = self.runner.member.look(Member::topic_handlers).await;
         let now = clock::now().truncate(model::Duration::from_secs(1));
         let job = Job {
             tasks: Arc::clone(self),
             current,
             draft,
-            handlers: handlers.map_err(|_| Mistake::general("this member is shutting down"))?,
+            handlers: handlers.map_err(|_| Mistake::general(STOPPING))?,
             range: (now.minus(length), now),
             allowance: Allowance::beside(&self.runner.budget),
             progress: watch::Sender::new(0),
@@ -130,7 +139,7 @@ impl Job {
         Settings {
             has_run: false,
             inhibitors: Inhibitors::default(),
-            sideloads: Arc::new(WithoutReload(runner.context.sideloads.clone())),
+            sideloads: Arc::new(WithoutRequests(runner.context.sideloads.clone())),
             budget: self.allowance.budget(),
             // Both versions get the same numbers from `rand()`.
             seed: 1,
@@ -153,21 +162,30 @@ impl Job {
 
     async fn feed(&self, reads: &Reads, backtests: Vec<Backtest>) -> Result<Vec<Tally>, String> {
         let (from, to) = self.range;
-        let cancelled = || "the preview was cancelled".to_owned();
         let watch = |now: Time, backtests: &[Backtest]| {
-            if self.progress.is_closed() {
-                return Err(cancelled());
-            }
+            self.check_is_wanted()?;
             let percent = (100 * now.since(from).0 / to.since(from).0) as u8;
             self.progress.send_if_modified(|shown| std::mem::replace(shown, percent) != percent);
             self.allowance.enforce(backtests)
         };
-        // `watch` ends a preview that computes, and the other branches one that waits.
-        tokio::select! {
-            tallies = backtest::run(self, reads, backtests, self.range, watch) => tallies,
-            () = self.progress.closed() => Err(cancelled()),
-            () = sleep(TIME_LIMIT) => Err(too_slow()),
+        let mut run = pin!(backtest::run(self, reads, backtests, self.range, watch));
+        loop {
+            if let Ok(tallies) = timeout(CHECK_INTERVAL, &mut run).await {
+                return tallies;
+            }
+            self.check_is_wanted()?;
+            self.allowance.check_time()?;
         }
+    }
+
+    fn check_is_wanted(&self) -> Result<(), String> {
+        if self.progress.is_closed() {
+            return Err("the preview was cancelled".to_owned());
+        }
+        if self.tasks.preview_turn.is_closed() {
+            return Err(STOPPING.to_owned());
+        }
+        Ok(())
     }
 }
 

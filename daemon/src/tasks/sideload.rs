@@ -112,6 +112,23 @@ impl engine::Sideloads for WithoutReload {
     }
 }
 
+/// Like [`WithoutReload`], but fetches nothing over HTTP.
+#[derive(Debug)]
+pub(crate) struct WithoutRequests(pub(crate) Arc<Sideloads>);
+
+impl engine::Sideloads for WithoutRequests {
+    fn open(&self, source: &str) -> Result<Arc<dyn Sideload>, String> {
+        let known = self.0.lock().get(source).and_then(Weak::upgrade);
+        match known {
+            Some(known) => Ok(known),
+            None if source.starts_with("file://") => self.0.open(source),
+            None => Err("a preview sends no requests: open it on a member that runs a task with \
+                         this sideload source"
+                .to_owned()),
+        }
+    }
+}
+
 impl Sideloads {
     pub(crate) fn new(services: Arc<Services>, runtime: Handle) -> Self {
         Self { services, runtime, open: Mutex::default() }

@@ -11,7 +11,7 @@ use replay::Backtest;
 use crate::system::cpu;
 use crate::tasks::memory_limit::Usage;
 
-pub(super) const TIME_LIMIT: Duration = Duration::from_mins(30);
+const TIME_LIMIT: Duration = Duration::from_mins(30);
 
 const MAX_BYTES: usize = 512 << 20;
 
@@ -67,9 +67,7 @@ impl Allowance {
     /// Call it after each step. It may put the thread to sleep.
     pub(super) fn enforce(&self, backtests: &[Backtest]) -> Result<(), String> {
         if self.slice_began.get().elapsed() >= SLICE {
-            if self.began.elapsed() > TIME_LIMIT {
-                return Err(too_slow());
-            }
+            self.check_time()?;
             let process = Usage::of_process();
             if process.percent() >= PROCESS_PERCENT {
                 return Err(format!("the preview stopped because {process} is in use: {ADVICE}"));
@@ -79,6 +77,13 @@ impl Allowance {
             self.slice_began.set(Instant::now());
         }
         self.check_memory(backtests)
+    }
+
+    pub(super) fn check_time(&self) -> Result<(), String> {
+        if self.began.elapsed() <= TIME_LIMIT {
+            return Ok(());
+        }
+        Err(format!("the preview stopped after {} minutes: {ADVICE}", TIME_LIMIT.as_secs() / 60))
     }
 
     fn check_memory(&self, backtests: &[Backtest]) -> Result<(), String> {
@@ -92,8 +97,4 @@ impl Allowance {
              it: {ADVICE}"
         ))
     }
-}
-
-pub(super) fn too_slow() -> String {
-    format!("the preview stopped after {} minutes: {ADVICE}", TIME_LIMIT.as_secs() / 60)
 }

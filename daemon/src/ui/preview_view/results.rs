@@ -10,6 +10,7 @@ use replay::{Tally, Timeline};
 use super::chart::{Background, axis, bands, chart};
 use crate::tasks::preview::Outcome;
 use crate::tasks::preview::draft::{Mistake, Place};
+use crate::ui::strip::DAY;
 use crate::ui::text::{LINE, NAME, PARAGRAPH, badge, count, cut, moment, number, period};
 
 /// Alerts whose series are in the plots. `page.css` has a colour for each.
@@ -99,7 +100,9 @@ fn totals(versions: &[Version<'_>]) -> Markup {
     });
     let time_on = change(versions, |version| {
         let times = version.timeline.tracks.values().map(|track| track.time_on.0);
-        period(Duration(times.fold(0, i64::saturating_add)))
+        let total = Duration(times.fold(0, i64::saturating_add));
+        // Whole days would hide a difference.
+        if total < DAY { period(total) } else { number(total.to_std().as_secs() / 3600) + " h" }
     });
     let sent = change(versions, |version| number(version.tally.messages.values().sum()));
     html! {
