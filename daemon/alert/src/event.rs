@@ -259,12 +259,17 @@ impl Body {
     }
 
     /// True if no one's template has made the message, so nothing in it is meant as markup: it is
-    /// the default, which errors of templates may follow, a forced end, or no alert of a task.
+    /// the default of `alert` or `deadman`, a forced end, or no alert of a task.
     pub fn has_plain_message(&self) -> bool {
         let rest = self.message.strip_prefix(&*self.id).unwrap_or_default();
-        let errors =
-            rest.strip_prefix(" is ").and_then(|rest| rest.strip_prefix(self.level.name()));
-        errors.is_some_and(|errors| errors.is_empty() || errors.starts_with(" (template: "))
+        // The errors of templates follow the message.
+        let text = rest.split(" (template: ").next().unwrap_or_default();
+        let is_default = match text.split(' ').collect::<Vec<_>>()[..] {
+            ["", "is", level] => level == self.level.name(),
+            ["", "is", "alive:" | "dead:", _, unit] => unit.starts_with("points/"),
+            _ => false,
+        };
+        is_default
             || rest.starts_with(HAS_ENDED)
             || matches!(&self.source, Source::Other(name) if !name.is_empty())
     }

@@ -74,6 +74,7 @@ fn every_receiver_with_markup_gets_a_tag_escaped() {
         event(&format!("{TAG} is CRITICAL")),
         event(&format!("{TAG} is CRITICAL (template: message:1: wrong type)")),
         event(&format!("{TAG}{HAS_ENDED}its task was deleted")),
+        event(&format!("{TAG} is dead: 0.000 points/10s.")),
         problem,
         notification(&format!("{TAG} is hot"), false),
         notification(&format!("{TAG} is hot"), true),
