@@ -29,6 +29,7 @@ use tokio::time::timeout;
 
 use self::copy::TaskCopy;
 use self::rule::Story;
+pub(crate) use self::rule::closed_filter;
 use self::sample::Samples;
 use super::AppState;
 use super::history::parse_time;
@@ -251,7 +252,7 @@ impl Inquiry<'_> {
     async fn closed_filter(&self, paths: &[AlertPath]) -> Option<Verdict> {
         let request = InspectionRequest { task: self.task.id.clone(), ..<_>::default() };
         let inspection = timeout(MIN_PATIENCE, self.app.tasks.inspect(request)).await.ok()?;
-        rule::closed_filter(paths, &inspection)
+        closed_filter(paths, &inspection)
     }
 
     async fn samples(&self) -> ApiResult<Samples> {

@@ -21,6 +21,7 @@ use super::text::{LINE, NAME, PARAGRAPH, count, cut, moment};
 use super::{PageResult, inspect_task};
 use crate::access::auth::permissions::{Caller, Needs};
 use crate::api::AppState;
+use crate::api::explain::closed_filter;
 use crate::api::request::Params;
 use crate::api::response::ApiError;
 use crate::status::alerts::ListedAlert;
@@ -90,6 +91,14 @@ async fn render(
     let pending = app.tasks.live_alerts(&[id.to_owned()], &alerts.selector).await;
     let shows_script = caller.has(Needs::Api);
     audit::record_read(shows_script.then(|| rpc::SpecKey::task(id)));
+    let unmatched = match (&inspection.unmatched, &plan) {
+        (Some(unmatched), _) => Some(unmatched.describe(shows_script)),
+        (None, Ok((plan, _))) if shows_script => {
+            let paths: Vec<_> = plan.alert_paths().collect();
+            closed_filter(&paths, &inspection).map(|verdict| verdict.answer)
+        }
+        _ => None,
+    };
     let encoded_id: String = form_urlencoded::byte_serialize(id.as_bytes()).collect();
     let content = html! {
         div .heading {
@@ -112,8 +121,8 @@ async fn render(
             }
         }
         @if let Some(error) = &error { p #error .notice .critical .sentence { (cut(error, PARAGRAPH)) } }
-        @if let Some(unmatched) = &inspection.unmatched {
-            p #unmatched .notice .warning { (cut(&unmatched.describe(shows_script), PARAGRAPH)) }
+        @if let Some(unmatched) = &unmatched {
+            p #unmatched .notice .warning { (cut(unmatched, PARAGRAPH)) }
         }
         @if let Some(answer) = &answer { (explanation_card(params, answer)) }
         div #columns .columns .graph-first {

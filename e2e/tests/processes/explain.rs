@@ -73,6 +73,7 @@ fn the_causes_within_a_rule_are_named() {
     assert!(member.cli(&["show", "pending"]).out.contains("Pending: pending/db1 becomes CRITICAL"));
     for (path, text) in [
         ("/ui/task?id=filter", "Points of filter have arrived, but none has matched"),
+        ("/ui/task?id=where", "no point has passed the filter in line 1"),
         ("/ui/explain?id=filter&tags=host%3Ddb1", "drops the point"),
     ] {
         let page = member.get(path).expect("served").text();
@@ -156,7 +157,7 @@ fn an_earlier_time_is_replayed_from_influxdb() {
     member.define_of("batch", "batch", &format!("batch|{query}.groupBy('host'){rule}"));
     member.define("dead", &script("old", "|deadman(0.0, 5m)"));
     for (tasks, host, time, cause, text) in [
-        ("stream batch", "db1", "00:00", "no-data", "No data"),
+        ("stream batch", "db1", "00:00", "no-data", "that time"),
         ("stream batch", "bd1", "00:10", "no-data", r#"did you mean "db1"?"#),
         ("stream batch", "db1", "00:10", "within-limit", "false for v=10"),
         ("stream", "db1", "00:25", "pending", "4m30s to go"),

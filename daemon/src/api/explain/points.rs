@@ -130,9 +130,10 @@ async fn stored(inquiry: &Inquiry<'_>) -> Result<Stored, String> {
     let unknown = words::unknown_tag(&source_name(inquiry), &inquiry.selected, &known);
     Ok(Stored::Nothing(unknown.filter(|_| !known.is_empty()).unwrap_or_else(|| {
         format!(
-            "InfluxDB has no point of {} in the last {}",
+            "InfluxDB has no point of {} in the last {}{}",
             series_name(inquiry),
-            words::length(LONG_AGO)
+            words::length(LONG_AGO),
+            if inquiry.at.is_some() { " before that time" } else { "" }
         )
     })))
 }

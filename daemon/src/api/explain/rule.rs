@@ -103,7 +103,7 @@ pub(super) fn tell<'a>(
 }
 
 /// Names a filter that has dropped all points so far, if no alert has got any.
-pub(super) fn closed_filter(paths: &[AlertPath], inspection: &TaskInspection) -> Option<Verdict> {
+pub(crate) fn closed_filter(paths: &[AlertPath], inspection: &TaskInspection) -> Option<Verdict> {
     let activity = |node: &PathNode| inspection.nodes.get(node.id)?.activity.as_ref();
     if paths.iter().filter_map(|path| activity(&path.alert)).any(|counts| counts.received > 0) {
         return None;
@@ -301,6 +301,12 @@ impl<'a, 'b> Walk<'a, 'b> {
         }
         self.error(node);
         if let Some(active) = self.facts.active {
+            let tags = &active.alert.origin.tags;
+            if !tags_agree(tags, &self.sample.tags) {
+                let result =
+                    format!("shared by the whole group; it is about {}", words::tags(tags));
+                self.steps.push(Step::new("alert", &*active.alert.id, result));
+            }
             self.timers(active);
         }
     }
