@@ -35,7 +35,6 @@ use crate::access::auth::subscribers::Subscribers;
 use crate::cluster::member_handle::MemberHandle;
 use crate::config::{Config, InfluxDb, Mode, Protocol, address};
 use crate::influxdb::InfluxDbs;
-use crate::store::StoreError;
 use sockets::Sockets;
 pub(crate) use syncs::{FirstPasses, SubscriptionSyncs};
 use unheard::Transfers;
@@ -98,8 +97,6 @@ fn may_be_replaced(member: &Member) -> bool {
 enum SyncError {
     #[error(transparent)]
     Influx(#[from] Error),
-    #[error("failed to save the subscription tokens: {0}")]
-    Store(#[from] StoreError),
     #[error("failed to listen on UDP: {0}")]
     Socket(#[from] std::io::Error),
     #[error("the subscription destination is not allowed: {0}")]
@@ -419,7 +416,7 @@ impl SubscriptionSync {
         self.sockets.retain(&present.iter().map(|subscription| &subscription.source).collect());
         let used: BTreeSet<&str> = present.iter().filter_map(Subscription::token).collect();
         let tokens = &self.tokens;
-        tokio::task::block_in_place(|| tokens.retain(&self.config.name, &used))?;
+        tokio::task::block_in_place(|| tokens.retain(&self.config.name, &used));
         if present.iter().any(|subscription| subscription.is_stale) {
             return Err(SyncError::Stale);
         }
@@ -466,7 +463,7 @@ impl SubscriptionSync {
             return Ok(self.change(&desired.create_statement(source, None)).await?);
         }
         let issue = || self.tokens.issue(&self.config.name, source);
-        let token = tokio::task::block_in_place(issue)?;
+        let token = tokio::task::block_in_place(issue);
         let statement = desired.create_statement(source, Some(token.expose()));
         self.change(&statement).await.map_err(|error| match error {
             // InfluxDB quotes a rejected destination, including its token.

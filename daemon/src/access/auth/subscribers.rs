@@ -1,5 +1,8 @@
 //! Tokens that InfluxDB uses to write the points of a subscription. Each is valid for one database,
 //! and for `/ping`. Like subscriptions, they survive a restart. Only their digests are stored.
+//!
+//! A full disk must not keep points away, so a change that cannot be stored holds in memory. After
+//! a restart, the first sync replaces unknown tokens and revokes unused ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -51,36 +54,41 @@ impl Subscribers {
     }
 
     /// Creates and stores a token for a subscription.
-    pub(crate) fn issue(&self, influxdb: &str, source: &Source) -> Result<Secret, StoreError> {
+    pub(crate) fn issue(&self, influxdb: &str, source: &Source) -> Secret {
         let mut random = [0; TOKEN_BYTES];
         getrandom::fill(&mut random).expect("the system provides random bytes");
         let token = URL_SAFE_NO_PAD.encode([influxdb.as_bytes(), b";", &random].concat());
         let grant = Arc::new(Grant::new(influxdb, source));
-        self.store.put(GRANTS, &digest(&token), &grant)?;
+        warn_if_unsaved(self.store.put(GRANTS, &digest(&token), &grant));
         self.grants.write().insert(digest(&token), grant);
-        Ok(Secret::new(token))
+        Secret::new(token)
     }
 
     /// Revokes the tokens of an InfluxDB that none of its subscriptions uses any more.
-    pub(crate) fn retain(&self, influxdb: &str, used: &BTreeSet<&str>) -> Result<(), StoreError> {
+    pub(crate) fn retain(&self, influxdb: &str, used: &BTreeSet<&str>) {
         let used: BTreeSet<String> = used.iter().map(|token| digest(token)).collect();
-        self.revoke(|digest, grant| grant.influxdb == influxdb && !used.contains(digest))
+        self.revoke(|digest, grant| grant.influxdb == influxdb && !used.contains(digest));
     }
 
     /// Revokes the tokens of every InfluxDB except these.
-    pub(crate) fn forget_others(&self, influxdbs: &BTreeSet<&str>) -> Result<(), StoreError> {
-        self.revoke(|_, grant| !influxdbs.contains(&*grant.influxdb))
+    pub(crate) fn forget_others(&self, influxdbs: &BTreeSet<&str>) {
+        self.revoke(|_, grant| !influxdbs.contains(&*grant.influxdb));
     }
 
-    fn revoke(&self, which: impl Fn(&str, &Grant) -> bool) -> Result<(), StoreError> {
+    fn revoke(&self, which: impl Fn(&str, &Grant) -> bool) {
         let mut revoked = self.grants.read().clone();
         revoked.retain(|digest, grant| which(digest, grant));
         if !revoked.is_empty() {
             let changes: Vec<_> = revoked.keys().map(|key| Change::delete(GRANTS, key)).collect();
-            self.store.write(&changes)?;
+            warn_if_unsaved(self.store.write(&changes));
             self.grants.write().retain(|digest, _| !revoked.contains_key(digest));
         }
-        Ok(())
+    }
+}
+
+fn warn_if_unsaved(saved: Result<(), StoreError>) {
+    if let Err(error) = saved {
+        tracing::warn!(service = "influxdb", %error, "failed to save the subscription tokens");
     }
 }
 
@@ -102,21 +110,20 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let source = |database: &str| Source { database: database.into(), policy: "r".into() };
         let tokens = open(dir.path());
-        let issue = |influxdb, database| {
-            tokens.issue(influxdb, &source(database)).expect("kept").expose().to_owned()
-        };
+        let issue =
+            |influxdb, database| tokens.issue(influxdb, &source(database)).expose().to_owned();
         let (used, unused, other) = (issue("main", "a"), issue("main", "b"), issue("other", "a"));
         let decoded = URL_SAFE_NO_PAD.decode(&used).expect("base64");
         assert!(decoded.starts_with(b"main;") && decoded.len() == 5 + TOKEN_BYTES);
         drop(tokens);
         let tokens = open(dir.path());
         assert_eq!(tokens.find(&unused).as_deref(), Some(&Grant::new("main", &source("b"))));
-        tokens.retain("main", &BTreeSet::from([used.as_str()])).expect("written");
+        tokens.retain("main", &BTreeSet::from([used.as_str()]));
         let known = |tokens: &Subscribers| {
             [&used, &unused, &other].map(|token| tokens.find(token).is_some())
         };
         assert_eq!(known(&tokens), [true, false, true]);
-        tokens.forget_others(&BTreeSet::from(["main"])).expect("written");
+        tokens.forget_others(&BTreeSet::from(["main"]));
         assert_eq!(known(&tokens), [true, false, false]);
         drop(tokens);
         assert_eq!(known(&open(dir.path())), [true, false, false]);

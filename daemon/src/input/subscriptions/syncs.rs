@@ -137,10 +137,7 @@ impl SubscriptionSyncs {
         let begun = change.begin.into_iter().map(|sync| self.begin(sync)).collect();
         let followed: BTreeSet<String> = self.tasks().running.keys().cloned().collect();
         let followed = followed.iter().map(String::as_str).collect();
-        let revoke = || self.tokens.forget_others(&followed);
-        if let Err(error) = tokio::task::block_in_place(revoke) {
-            tracing::error!(service = "influxdb", %error, "failed to revoke subscription tokens");
-        }
+        tokio::task::block_in_place(|| self.tokens.forget_others(&followed));
         FirstPasses(begun)
     }
 
