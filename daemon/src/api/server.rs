@@ -42,6 +42,7 @@ pub(super) async fn loglevel(app: AppState, body: Bytes) -> ApiResult {
 
 /// `POST /subscriptions`: syncs the InfluxDB subscriptions now.
 pub(super) async fn subscriptions(app: AppState) -> ApiResult {
+    audit::record("reload", "subscriptions");
     let synced = app.subscriptions.sync_now().await;
     synced.map_err(|e| ApiError::failed(format!("failed to link subscriptions: {e}")))?;
     Ok(no_content())

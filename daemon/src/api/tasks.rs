@@ -96,7 +96,11 @@ async fn create_task(app: AppState, right: Right, params: Params, body: Bytes) -
         app.tasks.check(request, &right)?;
         return Ok(no_content());
     }
+    let template =
+        (!request.template_id.is_empty()).then(|| SpecKey::template(&request.template_id));
     let id = app.tasks.create(request, &right).await?;
+    // The response shows the script of the template.
+    audit::record_read(template);
     app.tasks.wait_until_ready(&id).await;
     changed_task(&app, &id, true).await
 }

@@ -100,6 +100,12 @@ fn each_change_is_recorded_with_its_object() {
         ("DELETE /users/ann", Json::Null, &["delete user ann"]),
         ("POST /recordings/stream", recording, &["create recording r"]),
         ("DELETE /recordings/r", Json::Null, &["delete recording r"]),
+        (
+            "POST /tasks",
+            json!({"id": "b", "template-id": "base"}),
+            &["create task b", "read template base"],
+        ),
+        ("POST /subscriptions", Json::Null, &["reload subscriptions"]),
         ("POST /loglevel", json!({"level": "error"}), &["change log level to ERROR"]),
         ("GET /storage/backup", Json::Null, &["read backup"]),
     ];
