@@ -86,8 +86,11 @@ mod tests {
     use super::*;
     use crate::tests::world::member_id;
 
-    /// The view of member `me`. Each step lasts 10 s, and lists the members that are slow.
-    fn after(me: usize, order: &[MemberId], steps: &[&[usize]]) -> SlowMembers {
+    /// Each step lasts 10 s, and lists the members that are slow.
+    type Steps = &'static [&'static [usize]];
+
+    /// The view of member `me`.
+    fn after(me: usize, order: &[MemberId], steps: Steps) -> SlowMembers {
         let mut members = SlowMembers::new(order[me]);
         for (step, slow) in (0..).zip(steps) {
             let peers = (0..order.len()).filter(|n| *n != me);
@@ -102,7 +105,7 @@ mod tests {
     fn an_event_is_left_to_the_members_that_have_not_been_slow_or_else_to_the_first() {
         let order = [0, 1, 2].map(member_id);
         // Who is slow, when the event is raised, and when the wait of each member may begin.
-        let cases: &[(&[&[usize]], u64, [u64; 3])] = &[
+        let cases: &[(Steps, u64, [u64; 3])] = &[
             (&[&[0]], 5, [65, 0, 0]),
             (&[&[1]], 5, [0, 65, 0]),
             (&[&[0, 1, 2]], 5, [0, 65, 65]),
