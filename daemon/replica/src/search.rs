@@ -72,9 +72,10 @@ impl Search {
         }
     }
 
-    /// For a task that has a state to go on with. Its budget also covers the first round.
-    pub(crate) fn repairing(begin: Instant, needs: LogPosition) -> Self {
-        Self { waiting_since: Some(begin), ..Self::new(begin, needs) }
+    /// For a task that has a state to go on with. Its budget also covers the first round, and is
+    /// longer by `extra`.
+    pub(crate) fn repairing(begin: Instant, extra: Duration, needs: LogPosition) -> Self {
+        Self { waiting_since: Some(begin + extra), ..Self::new(begin, needs) }
     }
 
     pub(crate) fn deadline(&self) -> Instant {
@@ -171,7 +172,7 @@ mod tests {
 
     #[test]
     fn a_repair_asks_busy_members_less_and_less_often_and_ends_on_time() {
-        let mut search = Search::repairing(Instant::START, LogPosition::default());
+        let mut search = Search::repairing(Instant::START, Duration::ZERO, LogPosition::default());
         let mut now = Instant::START + GRACE;
         let mut rounds = 0;
         while search.next_round(now, MAX_WAIT) {

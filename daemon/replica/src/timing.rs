@@ -30,6 +30,9 @@ pub(crate) const HELD_UP: Duration = Duration::from_millis(500);
 pub(crate) const MIN_ROUND_PAUSE: Duration = Duration::from_millis(10);
 /// While a task keeps falling behind, the pause between its copies doubles from [`GRACE`] to this.
 pub(crate) const MAX_COPY_PAUSE: Duration = Duration::from_secs(16);
+/// A task that has stalled waits this much longer for a state. The others may have forgotten the
+/// writes that were held up, so they wait for them, and only then choose the best of themselves.
+pub(crate) const STALL_PATIENCE: Duration = NO_ANSWER.saturating_mul(3);
 
 // Reading from InfluxDB
 
@@ -51,7 +54,8 @@ const _: () = {
         "one lost call must not cut a member off"
     );
     assert!(
-        MAX_COPY_PAUSE.as_millis() + MAX_WAIT.as_millis() < RETENTION.as_millis(),
+        MAX_COPY_PAUSE.as_millis() + MAX_WAIT.as_millis() + STALL_PATIENCE.as_millis()
+            < RETENTION.as_millis(),
         "the log must still know the writes that have waited for a copy"
     );
     assert!(

@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use std::time::Duration;
+
 use member::{Confirmation, Input};
 use model::Time;
 use rpc::{Standing, StateRequest, WriteKind};
@@ -11,7 +13,7 @@ use crate::Instant;
 use crate::contact::Stall;
 use crate::lag::Cause;
 use crate::search::{Ask, Search};
-use crate::timing::{GRACE, HELD_UP, MAX_WAIT, NO_ANSWER};
+use crate::timing::{GRACE, HELD_UP, MAX_WAIT, NO_ANSWER, STALL_PATIENCE};
 use crate::write_log::{Dbrp, Overdue, Trust, WriteLog};
 
 impl Replica {
@@ -144,6 +146,7 @@ impl Replica {
     pub(super) fn fall_behind(&mut self, now: Instant, cause: Cause, log: &WriteLog) -> Phase {
         let are_writes_held_up = matches!(cause, Cause::Stall | Cause::CutOff);
         let begin = if are_writes_held_up { now + HELD_UP } else { now };
+        let extra = if matches!(cause, Cause::Stall) { STALL_PATIENCE } else { Duration::ZERO };
         // Members start a task at different moments, so the first one may lack a write that another one has.
         let is_part_of_start = matches!(cause, Cause::MissedWrite(_))
             && self.loaded.is_some_and(|at| now <= at + GRACE + NO_ANSWER);
@@ -152,7 +155,7 @@ impl Replica {
             self.outputs.push_back(Output::FellBehind(cause));
         }
         Phase::Behind {
-            search: Search::repairing(begin, log.last_shared(self.dbrps())).into(),
+            search: Search::repairing(begin, extra, log.last_shared(self.dbrps())).into(),
             gap_began: log.gap_began(self.dbrps()).filter(|_| self.has_gap(log)),
         }
     }
