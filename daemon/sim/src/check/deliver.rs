@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::RECOVERY;
 use super::case::{Case, Deviation};
 use crate::observed::{EventHistory, EventName, Observed};
 
@@ -43,7 +44,12 @@ fn lost(observed: &Observed, name: &EventName, event: &EventHistory) -> Option<C
     let has_got = |handler| {
         let mut settled = observed.of_id(name).filter(|(_, other)| other.is_settled(handler));
         // The time of an event may come from a wrong clock.
-        settled.any(|(other, history)| other >= name || history.raised > event.raised)
+        settled.any(|(other, history)| {
+            let is_same_change = other.level == name.level
+                && history.raised.is_some_and(|(at, _)| name.time() <= at)
+                && other.time() + RECOVERY < name.time();
+            other >= name || history.raised > event.raised || is_same_change
+        })
     };
     (!event.handlers.iter().all(has_got)).then(|| Case::new(Deviation::Lost, name, stored))
 }
