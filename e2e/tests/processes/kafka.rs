@@ -108,7 +108,12 @@ fn takes_an_alert(brokers: &str, consumer: &Process) {
     for member in &members {
         member.write("cpu value=95 1700000000000000000").expect("written");
     }
-    let records = || consumer.log().lines().filter(|line| *line == "record load: CRITICAL").count();
+    // A debug line of kcat can begin in the middle of a record.
+    let records = || {
+        let log = consumer.log();
+        let printed = log.split_inclusive('\n').filter_map(|line| line.split("%7|").next());
+        printed.collect::<String>().lines().filter(|line| *line == "record load: CRITICAL").count()
+    };
     until(SOON, "the record is there", || if records() > 0 { Ok(()) } else { Err(consumer.log()) });
     all_have_raised_and_sent(&members);
     assert_eq!(records(), 1);
