@@ -165,3 +165,19 @@ fn a_task_whose_queue_overflows_handles_its_backlog_unless_that_is_old() {
         assert_eq!((cluster.sums(), cluster.gaps.len()), (vec![sum], 1), "{seconds} s");
     }
 }
+
+#[test]
+fn a_task_that_has_stalled_outwaits_the_others_while_they_hope_for_a_forgotten_write() {
+    let mut cluster = Cluster::start(3);
+    cluster.hosts[0].is_paused = true;
+    cluster.write(70, &[1, 2]);
+    cluster.hosts[0].is_paused = false;
+    cluster.deliver(0, 4, WriteKind::Cluster);
+    for _ in 0..50 {
+        // Late writes keep the last host hoping.
+        cluster.write(1, &[0, 1]);
+        cluster.deliver(2, cluster.written, WriteKind::Cluster);
+    }
+    cluster.write_to_all(5);
+    assert_eq!(cluster.sums(), [cluster.written; 3]);
+}
