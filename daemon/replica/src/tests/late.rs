@@ -168,16 +168,20 @@ fn a_task_whose_queue_overflows_handles_its_backlog_unless_that_is_old() {
 
 #[test]
 fn a_task_that_has_stalled_outwaits_the_others_while_they_hope_for_a_forgotten_write() {
-    let mut cluster = Cluster::start(3);
-    cluster.hosts[0].is_paused = true;
-    cluster.write(70, &[1, 2]);
-    cluster.hosts[0].is_paused = false;
-    cluster.deliver(0, 4, WriteKind::Cluster);
-    for _ in 0..50 {
-        // Late writes keep the last host hoping.
-        cluster.write(1, &[0, 1]);
-        cluster.deliver(2, cluster.written, WriteKind::Cluster);
+    // The outcome must not depend on which host happens to ask first.
+    for millis in [0, 100, 200, 300, 400] {
+        let mut cluster = Cluster::start(3);
+        cluster.hosts[0].is_paused = true;
+        cluster.write(70, &[1, 2]);
+        cluster.hosts[0].is_paused = false;
+        cluster.run(Duration::from_millis(millis));
+        cluster.deliver(0, 4, WriteKind::Cluster);
+        for _ in 0..50 {
+            // Late writes keep the last host hoping.
+            cluster.write(1, &[0, 1]);
+            cluster.deliver(2, cluster.written, WriteKind::Cluster);
+        }
+        cluster.write_to_all(5);
+        assert_eq!(cluster.sums(), [cluster.written; 3], "the write comes after {millis} ms");
     }
-    cluster.write_to_all(5);
-    assert_eq!(cluster.sums(), [cluster.written; 3]);
 }
