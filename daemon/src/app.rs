@@ -70,7 +70,8 @@ pub(crate) struct App {
 }
 
 impl App {
-    /// Returns migration advice if a database of the original Kapacitor exists and no tasks are defined yet.
+    /// Returns migration advice if a database of the original Kapacitor exists and no tasks are
+    /// defined yet.
     pub(crate) fn old_database(&self) -> Option<String> {
         let file = &self.config.storage.boltdb;
         if self.tasks.has_any() || !file.is_file() {

@@ -1,5 +1,5 @@
-//! Networking between members: gossip packets and streams on port 9090, calls on port 9091, and probes of a
-//! joining member's addresses.
+//! Networking between members: gossip packets and streams on port 9090, calls on port 9091, and
+//! probes of a joining member's addresses.
 
 pub(crate) mod ask;
 pub(crate) mod call;

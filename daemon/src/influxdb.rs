@@ -1,6 +1,7 @@
 //! A client for each configured InfluxDB, under the name that scripts use.
 //!
-//! Subscriptions, task writes and batch queries share the clients. They are replaced when the configuration changes.
+//! Subscriptions, task writes and batch queries share the clients. They are replaced when the
+//! configuration changes.
 
 pub(crate) mod cluster_writer;
 pub(crate) mod inventory;
@@ -56,7 +57,8 @@ impl Clients {
 #[derive(Debug, Default)]
 pub(crate) struct InfluxDbs {
     clients: RwLock<Arc<Clients>>,
-    /// Limits concurrent batch queries per InfluxDB, so that one that hangs does not delay the others.
+    /// Limits concurrent batch queries per InfluxDB, so that one that hangs does not delay the
+    /// others.
     queries: Mutex<BTreeMap<Str, Arc<Semaphore>>>,
     outages: Mutex<BTreeMap<Str, Outage>>,
     /// This member is short of CPU, so a timeout says nothing about InfluxDB.

@@ -1,9 +1,10 @@
 //! The ways in which points reach tasks.
 //!
-//! Each format has a file: [`write_body`], [`gzip`], [`udp`], [`query_results`] and [`loopback`]. Live points
-//! then pass [`ingest`], which logs the write and puts its points into the [`feed`] of each task that wants them.
-//! [`subscriptions`] makes InfluxDB send points, [`compare`] finds those that only other members got, and
-//! [`catch_up`] reads those that all of them missed, from the InfluxDB that [`sources`] names.
+//! Each format has a file: [`write_body`], [`gzip`], [`udp`], [`query_results`] and [`loopback`].
+//! Live points then pass [`ingest`], which logs the write and puts its points into the [`feed`] of
+//! each task that wants them. [`subscriptions`] makes InfluxDB send points, [`compare`] finds those
+//! that only other members got, and [`catch_up`] reads those that all of them missed, from the
+//! InfluxDB that [`sources`] names.
 
 pub(crate) mod catch_up;
 pub(crate) mod compare;

@@ -1,8 +1,8 @@
-//! kapacitord as a library: the daemon of one member. It owns everything that the core must not know about:
-//! the command line, configuration, disk, logging, sockets and clocks.
+//! kapacitord as a library: the daemon of one member. It owns everything that the core must not
+//! know about: the command line, configuration, disk, logging, sockets and clocks.
 //!
-//! Start reading at [`command::run`] (the process) or [`start::start`] (a member, also used by tests). A module
-//! imports only those above it in this list.
+//! Start reading at [`command::run`] (the process) or [`start::start`] (a member, also used by
+//! tests). A module imports only those above it in this list.
 
 // What everything else stands on.
 mod system;
@@ -40,6 +40,6 @@ pub use system::logging;
 /// The release, as reported to clients and peers.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// The value of `X-Kapacitor-Version`: the release of the original whose API is implemented, then our release
-/// after the `+`. Chronograf uses the first part to decide which features it can use.
+/// The value of `X-Kapacitor-Version`: the release of the original whose API is implemented, then
+/// our release after the `+`. Chronograf uses the first part to decide which features it can use.
 pub const API_VERSION: &str = concat!("1.8.0+clustered.", env!("CARGO_PKG_VERSION"));

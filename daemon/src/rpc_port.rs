@@ -93,9 +93,9 @@ fn respond(answer: &rpc::Answer) -> Response {
     response
 }
 
-/// Authorizes a call, takes a permit for it and reads its body. The permit is released if the body does not
-/// arrive within the call's deadline. Writes need no permit: they may wait for tasks and must not block other
-/// calls.
+/// Authorizes a call, takes a permit for it and reads its body. The permit is released if the body
+/// does not arrive within the call's deadline. Writes need no permit: they may wait for tasks and
+/// must not block other calls.
 async fn admitted<'a>(
     port: &Port,
     permits: &'a Semaphore,
@@ -119,7 +119,8 @@ async fn admitted<'a>(
 }
 
 impl Port {
-    /// Handles a call. The member always checks the caller first, even if the daemon does the actual work.
+    /// Handles a call. The member always checks the caller first, even if the daemon does the
+    /// actual work.
     async fn answered(&self, caller: &Caller, header: Header, request: Request) -> rpc::Answer {
         let path = request.call().path();
         let for_daemon = matches!(

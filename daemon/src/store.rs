@@ -1,12 +1,15 @@
-//! Persistent state: definitions in redb, events in an append-only journal, the identity files and the admin token.
+//! Persistent state: definitions in redb, events in an append-only journal, the identity files and
+//! the admin token.
 //!
-//! Invariants: a lock file allows one process per data directory. Data is on disk when a call returns `Ok`. A
-//! truncated or corrupt file causes an error that explains how to recover, never a panic. Calls block on the
-//! disk, so async code must use `tokio::task::spawn_blocking` or `block_in_place`.
+//! Invariants: a lock file allows one process per data directory. Data is on disk when a call
+//! returns `Ok`. A truncated or corrupt file causes an error that explains how to recover, never a
+//! panic. Calls block on the disk, so async code must use `tokio::task::spawn_blocking` or
+//! `block_in_place`.
 //!
-//! Each module declares a table for its definitions, `const TASKS: Table<Task> = Table::new("tasks");`, and
-//! then calls `store.put(TASKS, id, &task)` or `store.list(TASKS)`. Rows that a state machine encodes itself
-//! go through [`Change`] and [`Store::rows`] as bytes.
+//! Each module declares a table for its definitions,
+//! `const TASKS: Table<Task> = Table::new("tasks");`, and then calls `store.put(TASKS, id, &task)`
+//! or `store.list(TASKS)`. Rows that a state machine encodes itself go through [`Change`] and
+//! [`Store::rows`] as bytes.
 
 pub(crate) mod backup;
 pub(crate) mod crashes;

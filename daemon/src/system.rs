@@ -1,5 +1,5 @@
-//! What every part of the daemon needs from the operating system: clocks, CPU, memory, text files and the log.
-//! Also decides what a panic ends.
+//! What every part of the daemon needs from the operating system: clocks, CPU, memory, text files
+//! and the log. Also decides what a panic ends.
 
 pub(crate) mod audit;
 pub(crate) mod clock;

@@ -64,7 +64,8 @@ use crate::system::audit::Actor;
 use crate::system::clock;
 
 const TASKS: Table<TaskDefinition> = Table::new("tasks");
-/// The definitions that tasks last ran with, for those that were changed and have not started since.
+/// The definitions that tasks last ran with, for those that were changed and have not started
+/// since.
 const REPLACED: Table<TaskDefinition> = Table::new("replaced_tasks");
 const TEMPLATES: Table<TaskTemplate> = Table::new("templates");
 
@@ -243,7 +244,8 @@ impl Tasks {
         }
     }
 
-    /// Retries enabled tasks that call user-defined functions, whenever a function becomes available.
+    /// Retries enabled tasks that call user-defined functions, whenever a function becomes
+    /// available.
     pub(crate) async fn start_when_functions_answer(self: Arc<Self>) {
         let mut functions = self.runner.context.functions.follow();
         while functions.changed().await.is_ok() {

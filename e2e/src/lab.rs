@@ -1,10 +1,10 @@
 //! An isolated network whose links can be cut or made to lose packets.
 //!
 //! Each host is a network namespace. A bridge in one more namespace connects them, and the test's
-//! thread enters that one. Anything that the thread starts (receivers, kapacitorctl) can always reach
-//! all hosts, whichever links between them are cut. Any number of labs can run in parallel with the same
-//! addresses. A lab needs root, at least in a user namespace (`e2e/rootless.sh`); without it the test is
-//! skipped.
+//! thread enters that one. Anything that the thread starts (receivers, kapacitorctl) can always
+//! reach all hosts, whichever links between them are cut. Any number of labs can run in parallel
+//! with the same addresses. A lab needs root, at least in a user namespace (`e2e/rootless.sh`);
+//! without it the test is skipped.
 
 use std::fmt::Write as _;
 use std::fs::File;
@@ -42,7 +42,8 @@ impl Lab {
     /// Address of the test itself, for receivers.
     pub const HERE: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 254);
 
-    /// Creates a network with this many hosts. The calling thread stays in it until the lab is dropped.
+    /// Creates a network with this many hosts. The calling thread stays in it until the lab is
+    /// dropped.
     pub fn enter(hosts: u8) -> Option<Self> {
         if !rustix::process::geteuid().is_root() {
             skip("only root can create network namespaces: run the test with e2e/rootless.sh");
@@ -111,8 +112,8 @@ impl Lab {
         counts.filter_map(|c| c.split(' ').next()?.parse::<u64>().ok()).sum()
     }
 
-    /// Bytes that host `n` has sent to and received from host `other` on TCP port `port`, since the call of
-    /// [`Lab::meter`].
+    /// Bytes that host `n` has sent to and received from host `other` on TCP port `port`, since the
+    /// call of [`Lab::meter`].
     pub fn metered(&self, n: usize) -> u64 {
         let mut list = self.at(n, "nft");
         list.args(["list", "table", "inet", "metered"]);
@@ -121,8 +122,8 @@ impl Lab {
         counts.filter_map(|c| c.split_whitespace().next()?.parse::<u64>().ok()).sum()
     }
 
-    /// Starts counting the TCP bytes, including headers, between host `n` and the others, with this port
-    /// on either side.
+    /// Starts counting the TCP bytes, including headers, between host `n` and the others, with this
+    /// port on either side.
     pub fn meter(&self, n: usize, port: u16) {
         let rules = format!(
             "table inet metered\ndelete table inet metered\ntable inet metered {{\n\
@@ -134,7 +135,8 @@ impl Lab {
         self.nft(n, &rules);
     }
 
-    /// Replaces an nftables table of the host with one that applies the verdict to packets from `from`.
+    /// Replaces an nftables table of the host with one that applies the verdict to packets from
+    /// `from`.
     fn filter(&self, n: usize, table: &str, from: &[usize], verdict: &str) {
         let mut rules = format!("table inet {table}\ndelete table inet {table}\n");
         if !from.is_empty() {

@@ -2,12 +2,13 @@
 //!
 //! A test starts members ([`Member`]), a real InfluxDB ([`Influxd`]) and a receiver of
 //! alerts ([`Receiver`]), each on a separate loopback address ([`host::fresh`]), so that any number
-//! of tests can run in parallel. It waits for conditions with [`until`], never for a fixed time. All
-//! processes end with the test, and a failure prints their logs. [`cluster`] joins members, and
+//! of tests can run in parallel. It waits for conditions with [`until`], never for a fixed time.
+//! All processes end with the test, and a failure prints their logs. [`cluster`] joins members, and
 //! [`LineReceiver`] stands in for receivers without HTTP. The harness for Python is `e2e/harness`.
 //!
-//! `KAPACITOR_PROGRAMS` is the directory of the programs under test. The default is the tests' own build.
-//! If a program is missing, the test prints a note and passes; with `CI=true` it fails ([`program::need`]).
+//! `KAPACITOR_PROGRAMS` is the directory of the programs under test. The default is the tests' own
+//! build. If a program is missing, the test prints a note and passes; with `CI=true` it fails
+//! ([`program::need`]).
 
 pub mod cluster;
 pub mod host;

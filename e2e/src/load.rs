@@ -1,7 +1,8 @@
-//! Writes events at a steady rate to any number of members, as InfluxDB's subscriptions do. Tracks which events
-//! were accepted, which arrived at the receiver, and how often.
+//! Writes events at a steady rate to any number of members, as InfluxDB's subscriptions do. Tracks
+//! which events were accepted, which arrived at the receiver, and how often.
 //!
-//! Each event has a number, which is the `n` of its point and, by [`Load::script`], its alert's message.
+//! Each event has a number, which is the `n` of its point and, by [`Load::script`], its alert's
+//! message.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -21,10 +22,12 @@ use crate::wait::until;
 /// Time between two writes to a member.
 const PERIOD: Duration = Duration::from_millis(50);
 
-/// Most writes that may wait for a slow member. It misses further ones, as with InfluxDB, unless all are that slow.
+/// Most writes that may wait for a slow member. It misses further ones, as with InfluxDB, unless
+/// all are that slow.
 const WAITING: usize = 100;
 
-/// The events that a test has written, and the numbers of those that at least one member has accepted.
+/// The events that a test has written, and the numbers of those that at least one member has
+/// accepted.
 #[derive(Clone, Debug, Default)]
 pub struct Events {
     taken: Arc<Mutex<BTreeSet<u64>>>,
@@ -58,8 +61,8 @@ impl Events {
         lock(&self.subscribed).extend(directories);
     }
 
-    /// Writes `count` events of measurements `m0`, `m1`, … to all of `members`, in one request each. Returns their
-    /// numbers.
+    /// Writes `count` events of measurements `m0`, `m1`, … to all of `members`, in one request
+    /// each. Returns their numbers.
     pub fn write(&self, members: &[SocketAddr], count: u64, topics: u64) -> Range<u64> {
         let (lines, numbers) = self.batch(count, topics);
         for member in members {
@@ -174,7 +177,8 @@ impl Load {
         )
     }
 
-    /// Starts writing `rate` events per second, spread over this many topics, to the members of [`Load::set`].
+    /// Starts writing `rate` events per second, spread over this many topics, to the members of
+    /// [`Load::set`].
     pub fn start(events: &Events, rate: u64, topics: u64) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let targets = Targets::default();

@@ -43,7 +43,8 @@ pub struct Member {
 }
 
 impl Member {
-    /// Starts a member with the defaults of [`Member::prepare`]. Returns `None` if the test is skipped.
+    /// Starts a member with the defaults of [`Member::prepare`]. Returns `None` if the test is
+    /// skipped.
     pub fn start() -> Option<Self> {
         let mut member = Self::prepare()?;
         member.run();
@@ -124,7 +125,8 @@ impl Member {
         self
     }
 
-    /// Makes the member crash, panic or hang at this step (see [`Member::set_faulty`]; the steps are in `daemon/src/system/fault.rs`).
+    /// Makes the member crash, panic or hang at this step (see [`Member::set_faulty`]; the steps
+    /// are in `daemon/src/system/fault.rs`).
     pub fn arm(&self, step: &str) {
         // Rename the file into place, so that the member never reads a partial step name.
         let file = self.fault_file();
@@ -294,7 +296,8 @@ impl Member {
         self.config()
     }
 
-    /// Sends a request, with the member's token if it requires a login. Returns the response, whatever its status.
+    /// Sends a request, with the member's token if it requires a login. Returns the response,
+    /// whatever its status.
     pub fn ask(&self, method: &str, path: &str, body: &[u8]) -> io::Result<Answer> {
         let guarded = self.sections["[http]"].get("auth-enabled").is_some_and(|on| on == "true");
         if !guarded {
@@ -332,7 +335,8 @@ impl Member {
             "dbrps": [{"db": "telegraf", "rp": "autogen"}],
         });
         let answer = self.send("POST", "/tasks", &task).expect("the task is accepted");
-        // The error of a task that runs is a problem of it, which the member may have found already.
+        // The error of a task that runs is a problem of it, which the member may have found
+        // already.
         let task = answer.json();
         assert!(task["error"] == "" || task["executing"] == true, "the task does not run: {task}");
     }
@@ -390,14 +394,16 @@ impl Member {
         Ok(members.map(|m| (text(&m["rpc-address"]), text(&m["status"]))).collect())
     }
 
-    /// Runs `kapacitorctl WORDS…` against this member, with its configuration if the command reads one.
+    /// Runs `kapacitorctl WORDS…` against this member, with its configuration if the command reads
+    /// one.
     pub fn ctl(&self, words: &[&str]) -> Said {
         let url = self.url();
         let config = self.config().display().to_string();
         let mut all = vec!["-url", url.as_str()];
         all.extend(words);
         let mut environment = vec![("KAPACITOR_CONFIG_PATH", config.as_str())];
-        // kapacitorctl does not look up the token of another host, so pass it as an administrator would.
+        // kapacitorctl does not look up the token of another host, so pass it as an administrator
+        // would.
         let token = std::fs::read_to_string(self.data_dir().join("admin.token"));
         if let (Some(_), Ok(token)) = (&self.host.namespace, &token) {
             environment.push(("KAPACITOR_ADMIN_TOKEN", token.trim()));
@@ -405,7 +411,8 @@ impl Member {
         program::run_with("kapacitorctl", &all, &environment)
     }
 
-    /// Runs `kapacitor WORDS…` against this member, with its configuration if the command reads one.
+    /// Runs `kapacitor WORDS…` against this member, with its configuration if the command reads
+    /// one.
     pub fn cli(&self, words: &[&str]) -> Said {
         let url = self.url();
         let config = self.config().display().to_string();

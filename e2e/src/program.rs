@@ -9,8 +9,8 @@ pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("e2e is in the root").to_owned()
 }
 
-/// Finds a program of this project or of the system. If it is missing, returns `None` and reports that
-/// the test is skipped, or fails with `CI=true`.
+/// Finds a program of this project or of the system. If it is missing, returns `None` and reports
+/// that the test is skipped, or fails with `CI=true`.
 pub fn need(name: &str) -> Option<PathBuf> {
     let found = find(name);
     if found.is_none() {
@@ -19,7 +19,8 @@ pub fn need(name: &str) -> Option<PathBuf> {
     found
 }
 
-/// Finds a program with fault points. It always comes from the tests' own build, whichever programs are under test.
+/// Finds a program with fault points. It always comes from the tests' own build, whichever programs
+/// are under test.
 pub fn need_debug(name: &str) -> Option<PathBuf> {
     let file = built().join(name);
     if file.is_file() {
@@ -82,7 +83,8 @@ pub fn run_with(name: &str, arguments: &[&str], environment: &[(&str, &str)]) ->
     Said { code: output.status.code(), out: text(&output.stdout), err: text(&output.stderr) }
 }
 
-/// Creates `tls.crt` and `tls.key` in `dir` as the manual describes, for names such as `DNS:a,IP:127.0.0.1`.
+/// Creates `tls.crt` and `tls.key` in `dir` as the manual describes, for names such as
+/// `DNS:a,IP:127.0.0.1`.
 pub fn make_certificate(dir: &Path, names: &str) {
     let names = format!("subjectAltName={names}");
     let mut command = Command::new("openssl");

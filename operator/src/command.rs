@@ -43,10 +43,12 @@ struct Flags {
     /// Allow privileged containers, host paths and the like in spec.podTemplate
     #[arg(long, action = ArgAction::Set, default_value_t = false)]
     allow_unsafe_pods: bool,
-    /// Namespaces whose clusters may select tasks and handlers of other namespaces, separated by commas
+    /// Namespaces whose clusters may select tasks and handlers of other namespaces, separated by
+    /// commas
     #[arg(long, value_delimiter = ',')]
     shared_cluster_namespaces: Vec<String>,
-    /// Name of the ValidatingWebhookConfiguration, and of its Service and Secret [default: no webhook]
+    /// Name of the ValidatingWebhookConfiguration, and of its Service and Secret [default: no
+    /// webhook]
     #[arg(long)]
     webhook: Option<String>,
     /// Address of the webhook
@@ -118,7 +120,8 @@ async fn operate(flags: &Flags, context: Arc<Context>) -> anyhow::Result<()> {
     }
 }
 
-/// Waits for the lease, then runs the controllers until SIGTERM. A process that loses the lease exits.
+/// Waits for the lease, then runs the controllers until SIGTERM. A process that loses the lease
+/// exits.
 async fn lead(lease_name: &str, health: &Health, context: &Arc<Context>) -> anyhow::Result<()> {
     let mut terminate = signal(SignalKind::terminate()).context("failed to handle SIGTERM")?;
     let acquire = async {

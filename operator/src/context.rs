@@ -1,4 +1,5 @@
-//! State that all controllers of the process share: the client, options, metrics, events and the watched clusters.
+//! State that all controllers of the process share: the client, options, metrics, events and the
+//! watched clusters.
 
 use std::fmt::Debug;
 use std::sync::{Arc, OnceLock};
@@ -61,7 +62,8 @@ pub struct Context {
     pub client: Client,
     pub options: Options,
     pub metrics: Metrics,
-    /// Caches of the watched clusters, one for each scope. Set when the controller of clusters starts.
+    /// Caches of the watched clusters, one for each scope. Set when the controller of clusters
+    /// starts.
     pub(crate) cluster_stores: OnceLock<Vec<Store<KapacitorCluster>>>,
     recorder: Recorder,
     is_openshift: OnceCell<bool>,

@@ -4,8 +4,9 @@
 //! reconcile: read → validate → apply objects → add and remove members → drop subscriptions → status
 //! ```
 //!
-//! Each reconcile starts from live objects and from the member lists, and each step can be repeated, so the operator
-//! can crash at any point. Members form the cluster by themselves (`[cluster] seeds`), and Kubernetes rolls the pods.
+//! Each reconcile starts from live objects and from the member lists, and each step can be
+//! repeated, so the operator can crash at any point. Members form the cluster by themselves
+//! (`[cluster] seeds`), and Kubernetes rolls the pods.
 
 pub mod build;
 pub mod desired;

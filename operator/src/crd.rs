@@ -1,8 +1,8 @@
 //! The resource `kapacitorclusters.kapacitor.dev/v1alpha1`: spec and status.
 //!
-//! `crds/` and the chart's copy are generated from these types ([`files`]); a test compares them. Validation rules are
-//! part of the schema (CEL). Every field has a working default, and the name that the daemon's configuration uses for
-//! the same thing.
+//! `crds/` and the chart's copy are generated from these types ([`files`]); a test compares them.
+//! Validation rules are part of the schema (CEL). Every field has a working default, and the name
+//! that the daemon's configuration uses for the same thing.
 
 #![expect(unreachable_pub, reason = "KubeSchema generates a second type inside a function")]
 
@@ -116,8 +116,8 @@ pub const MAX_REPLICAS: i32 = 100;
         .field_path(".alert.redundancy")
 )]
 pub struct KapacitorClusterSpec {
-    /// Desired number of members; 0 stops all, and keeps volumes and membership. Fewer than 3 cannot lose a
-    /// member and restart another at the same time.
+    /// Desired number of members; 0 stops all, and keeps volumes and membership. Fewer than 3
+    /// cannot lose a member and restart another at the same time.
     #[serde(default = "three")]
     #[schemars(range(min = 0, max = MAX_REPLICAS))]
     pub replicas: i32,
@@ -126,7 +126,8 @@ pub struct KapacitorClusterSpec {
     #[serde(default)]
     pub stopped: bool,
 
-    /// Suspends all changes to the cluster. If the resource is deleted, the operator still cleans up.
+    /// Suspends all changes to the cluster. If the resource is deleted, the operator still cleans
+    /// up.
     #[serde(default)]
     pub paused: bool,
 
@@ -156,8 +157,8 @@ pub struct KapacitorClusterSpec {
     #[serde(default)]
     pub http: Http,
 
-    /// The InfluxDBs that send points to each member, and that tasks query and write to. Without any, points arrive
-    /// only through the HTTP API.
+    /// The InfluxDBs that send points to each member, and that tasks query and write to. Without
+    /// any, points arrive only through the HTTP API.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     #[x_kube(
@@ -173,8 +174,8 @@ pub struct KapacitorClusterSpec {
     #[serde(default)]
     pub external: External,
 
-    /// The address at which people open the status page, such as `https://kapacitor.example.com`. Silences and
-    /// acknowledgements work under that name, and messages link to it.
+    /// The address at which people open the status page, such as `https://kapacitor.example.com`.
+    /// Silences and acknowledgements work under that name, and messages link to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(max = 512),
@@ -193,39 +194,43 @@ pub struct KapacitorClusterSpec {
     #[schemars(length(max = 50))]
     pub load: Vec<Load>,
 
-    /// Selects KapacitorTasks, KapacitorTemplates and KapacitorHandlers by their labels. Empty selects all.
+    /// Selects KapacitorTasks, KapacitorTemplates and KapacitorHandlers by their labels. Empty
+    /// selects all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task_selector: Option<LabelSelector>,
 
-    /// Selects other namespaces whose tasks, templates and handlers run here. Empty selects all. The cluster's own
-    /// namespace must be in `sharedClusterNamespaces` of the operator's chart.
+    /// Selects other namespaces whose tasks, templates and handlers run here. Empty selects all.
+    /// The cluster's own namespace must be in `sharedClusterNamespaces` of the operator's chart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace_selector: Option<LabelSelector>,
 
-    /// The databases whose points the stream tasks of each other namespace get, such as `team-a: [telegraf]`. `*`
-    /// stands for all namespaces, or for all databases. For queries and writes, see `influxdb[].namespaces`.
+    /// The databases whose points the stream tasks of each other namespace get, such as
+    /// `team-a: [telegraf]`. `*` stands for all namespaces, or for all databases. For queries and
+    /// writes, see `influxdb[].namespaces`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub namespace_databases: BTreeMap<String, Vec<String>>,
 
-    /// Maximum number of tasks, templates and handlers from each other namespace. The oldest ones run.
+    /// Maximum number of tasks, templates and handlers from each other namespace. The oldest ones
+    /// run.
     #[serde(default = "two_hundred")]
     #[schemars(schema_with = "limit_schema")]
     pub namespace_limit: u32,
 
-    /// Additional options of kapacitor.conf, as TOML. Options that the operator sets (host name, data directory,
-    /// addresses, admin keys, InfluxDBs) are rejected. Do not put secrets here.
+    /// Additional options of kapacitor.conf, as TOML. Options that the operator sets (host name,
+    /// data directory, addresses, admin keys, InfluxDBs) are rejected. Do not put secrets here.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 65536))]
     pub extra_config: String,
 
-    /// Environment variables of the members, such as KAPACITOR_SECTION_OPTION with a value from a Secret. Variables
-    /// that the operator sets are rejected.
+    /// Environment variables of the members, such as KAPACITOR_SECTION_OPTION with a value from a
+    /// Secret. Variables that the operator sets are rejected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub env: Vec<EnvVar>,
 
-    /// ConfigMaps and Secrets whose keys all become variables. `env` and the operator's variables take precedence.
+    /// ConfigMaps and Secrets whose keys all become variables. `env` and the operator's variables
+    /// take precedence.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 50))]
     pub env_from: Vec<EnvFromSource>,
@@ -269,8 +274,8 @@ pub struct KapacitorClusterSpec {
     #[serde(default)]
     pub monitoring: Monitoring,
 
-    /// Allows handlers of kind `exec`, so that every user who can define a handler can run programs in the pods. The
-    /// default image contains no other programs.
+    /// Allows handlers of kind `exec`, so that every user who can define a handler can run programs
+    /// in the pods. The default image contains no other programs.
     #[serde(default)]
     pub allow_exec: bool,
 }
@@ -325,7 +330,8 @@ pub fn files() -> [(String, String); 4] {
 fn yaml(mut crd: CustomResourceDefinition) -> String {
     let schema = crd.spec.versions[0].schema.as_mut().and_then(|it| it.open_api_v3_schema.as_mut());
     let status = schema.and_then(|schema| schema.properties.as_mut()?.get_mut("status"));
-    // Without a status, kstatus would consider a new resource ready before the operator has seen it.
+    // Without a status, kstatus would consider a new resource ready before the operator has seen
+    // it.
     status.expect("the resource has a status").default =
         Some(JSON(serde_json::json!({"observedGeneration": -1})));
     let crd = serde_yaml::to_string(&crd).expect("a definition has only string keys");

@@ -4,9 +4,9 @@
 //! watch resources → check each → for each cluster: select → compare with its members → send changes → write statuses
 //! ```
 //!
-//! Each cluster has a separate loop ([`sync`]), so one that hangs delays no other. Members remember which definitions
-//! the operator manages, and at which revision. So the operator stores nothing, and needs no finalizer: it deletes the
-//! managed definitions that have no resource.
+//! Each cluster has a separate loop ([`sync`]), so one that hangs delays no other. Members remember
+//! which definitions the operator manages, and at which revision. So the operator stores nothing,
+//! and needs no finalizer: it deletes the managed definitions that have no resource.
 
 mod cache;
 mod check;

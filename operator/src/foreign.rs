@@ -1,5 +1,5 @@
-//! Kinds that other projects define. They may not be installed, and the operator has rights to them only if its chart
-//! says so.
+//! Kinds that other projects define. They may not be installed, and the operator has rights to them
+//! only if its chart says so.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! The operator's `/healthz`, `/readyz` and `/metrics`. It is ready if it can list KapacitorClusters.
+//! The operator's `/healthz`, `/readyz` and `/metrics`. It is ready if it can list
+//! KapacitorClusters.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! The admin key of a cluster. The operator keeps it in a Secret, and members get the public half.
 //!
-//! A request carries a short-lived token (JWT, EdDSA) for one cluster or one member, so it is useless elsewhere or
-//! later. The private half is never printed.
+//! A request carries a short-lived token (JWT, EdDSA) for one cluster or one member, so it is
+//! useless elsewhere or later. The private half is never printed.
 
 use std::fmt;
 
@@ -61,8 +61,8 @@ impl AdminKey {
         STANDARD.encode(self.0.verifying_key().to_bytes())
     }
 
-    /// A token for `audience`, the ID of a cluster or the host name of a member; `now` in seconds since
-    /// 1970.
+    /// A token for `audience`, the ID of a cluster or the host name of a member; `now` in seconds
+    /// since 1970.
     pub fn token(&self, audience: &str, now: u64) -> String {
         let encode = |value: serde_json::Value| URL_SAFE_NO_PAD.encode(value.to_string());
         let head = encode(json!({"alg": "EdDSA", "typ": "JWT"}));

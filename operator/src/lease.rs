@@ -1,6 +1,7 @@
 //! Leader election: one operator holds a Lease and works; the others wait.
 //!
-//! Two leaders for a moment do no harm: each reconcile starts from live objects, and each step can be repeated.
+//! Two leaders for a moment do no harm: each reconcile starts from live objects, and each step can
+//! be repeated.
 
 use std::time::Duration;
 

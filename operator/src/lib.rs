@@ -1,9 +1,10 @@
 //! Runs Kapacitor clusters on Kubernetes: one [`crd::KapacitorCluster`] is one cluster.
 //!
-//! The process ([`command`]) holds a lease and runs the controllers, which share a [`context::Context`]. It talks to
-//! members only through their HTTP API ([`member`]).
+//! The process ([`command`]) holds a lease and runs the controllers, which share a
+//! [`context::Context`]. It talks to members only through their HTTP API ([`member`]).
 //!
-//! Start with [`controller`] for clusters, and with [`definitions`] for tasks, templates and handlers.
+//! Start with [`controller`] for clusters, and with [`definitions`] for tasks, templates and
+//! handlers.
 
 pub mod command;
 pub mod context;

@@ -1,7 +1,7 @@
 //! Access to the HTTP API of members.
 //!
-//! During a rolling update some pods use TLS or require a login and others do not, so the settings come from each
-//! pod, not from the spec.
+//! During a rolling update some pods use TLS or require a login and others do not, so the settings
+//! come from each pod, not from the spec.
 
 use std::sync::Arc;
 use std::time::Duration;

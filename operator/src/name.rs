@@ -22,7 +22,8 @@ pub const FINALIZER: &str = "kapacitor.dev/cleanup";
 pub const REPLACE: &str = "kapacitor.dev/replace";
 /// Annotation of the resource, set by users: `true` does not wait until subscriptions are dropped.
 pub const SKIP_CLEANUP: &str = "kapacitor.dev/skip-subscription-cleanup";
-/// Annotation of the resource, set by users: `true` removes a member even if some tasks run only there.
+/// Annotation of the resource, set by users: `true` removes a member even if some tasks run only
+/// there.
 pub const ALLOW_TASK_LOSS: &str = "kapacitor.dev/allow-task-loss";
 
 /// Label that holds the name of the resource.
@@ -115,7 +116,8 @@ impl Names {
         format!("{}:{RPC_PORT}", self.host(&self.pod(ordinal)))
     }
 
-    /// The ordinal of the pod with this address, `host:port`; `None` for a host outside the StatefulSet.
+    /// The ordinal of the pod with this address, `host:port`; `None` for a host outside the
+    /// StatefulSet.
     pub fn ordinal_at(&self, address: &str) -> Option<i32> {
         let (pod, rest) = address.split_once('.')?;
         let service = format!("{}.{}.svc.", self.headless(), self.namespace);
@@ -141,8 +143,8 @@ impl Names {
         labels
     }
 
-    /// Makes a URL from the spec usable in the operator's namespace: a host without a dot is a Service in the
-    /// cluster's namespace.
+    /// Makes a URL from the spec usable in the operator's namespace: a host without a dot is a
+    /// Service in the cluster's namespace.
     pub fn qualify_url(&self, url: &str) -> String {
         let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
         let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));

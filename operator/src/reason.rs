@@ -1,4 +1,5 @@
-//! The outcome of a reconcile: one reason and a message, shown in the conditions `Ready`, `Reconciling` and `Stalled`.
+//! The outcome of a reconcile: one reason and a message, shown in the conditions `Ready`,
+//! `Reconciling` and `Stalled`.
 
 use std::time::Duration;
 
@@ -48,7 +49,8 @@ impl Reason {
         }
     }
 
-    /// Time until the next reconcile, if no watched object changes. Members and Secrets are not watched.
+    /// Time until the next reconcile, if no watched object changes. Members and Secrets are not
+    /// watched.
     pub fn retry_after(self) -> Duration {
         Duration::from_secs(match (self, self.phase()) {
             (Self::Scaling | Self::WaitingForMembers, _) => 1,

@@ -1,10 +1,12 @@
-//! The validating webhook, which makes `kubectl apply` refuse invalid tasks, templates and handlers.
+//! The validating webhook, which makes `kubectl apply` refuse invalid tasks, templates and
+//! handlers.
 //!
-//! Every operator serves it, not only the leader. They share a self-signed certificate in a Secret, and write it into
-//! the ValidatingWebhookConfiguration. The Secret, the configuration and the Service have the same name.
+//! Every operator serves it, not only the leader. They share a self-signed certificate in a Secret,
+//! and write it into the ValidatingWebhookConfiguration. The Secret, the configuration and the
+//! Service have the same name.
 //!
-//! Any pod can call it, so each step has a limit. Kubernetes accepts a resource if the webhook gives up, and its status
-//! then shows the mistake.
+//! Any pod can call it, so each step has a limit. Kubernetes accepts a resource if the webhook
+//! gives up, and its status then shows the mistake.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -143,7 +145,8 @@ async fn review(body: Body) -> anyhow::Result<Value> {
 }
 
 impl ReviewRequest {
-    /// Returns the spec if it needs a check. The labels and finalizers of an invalid resource can still be changed.
+    /// Returns the spec if it needs a check. The labels and finalizers of an invalid resource can
+    /// still be changed.
     fn changed_spec(&self) -> Result<Option<DefinitionSpec>, String> {
         let ReviewedObject { kind, spec } = &self.object;
         if self.old_object.as_ref().is_some_and(|old| old.spec == *spec) {

@@ -39,16 +39,18 @@ pub struct Event {
     pub body: Arc<Body>,
     /// Set for a recovery that no task raised.
     pub forced: Option<Forced>,
-    /// The time of the event that brought its id to this level, if that was an earlier one. Set like `previous`.
+    /// The time of the event that brought its id to this level, if that was an earlier one. Set
+    /// like `previous`.
     #[serde(default)]
     pub level_since: Option<Time>,
-    /// Set for a message of a handler with `notify`. Each member composes its own, so it is never sent or stored.
+    /// Set for a message of a handler with `notify`. Each member composes its own, so it is never
+    /// sent or stored.
     #[serde(skip)]
     pub group: Option<Arc<AlertGroup>>,
 }
 
-/// Marks a recovery that is due to a change of its task, or to a request. Its script may be gone, so
-/// it carries the inline handlers that it is for, and any member can deliver it.
+/// Marks a recovery that is due to a change of its task, or to a request. Its script may be gone,
+/// so it carries the inline handlers that it is for, and any member can deliver it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Forced {
     /// The id and the JSON of each handler.

@@ -7,7 +7,8 @@ use model::{Str, Tags};
 
 use crate::{Event, Level};
 
-/// The content of a message. The event that carries it has the worst level and the common tags of these alerts.
+/// The content of a message. The event that carries it has the worst level and the common tags of
+/// these alerts.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AlertGroup {
     /// The values of the `group-by` tags. `None` if the handler sends each alert by itself.
@@ -16,7 +17,8 @@ pub struct AlertGroup {
     pub is_reminder: bool,
     /// True if the handler has its own template for the message.
     pub has_own_message: bool,
-    /// The alerts that are on, the worst first, and then those that have ended since the last message.
+    /// The alerts that are on, the worst first, and then those that have ended since the last
+    /// message.
     pub alerts: Vec<GroupedAlert>,
 }
 
@@ -66,7 +68,8 @@ impl AlertGroup {
         Some(alert.event.body.message.trim()).filter(|message| !message.is_empty())
     }
 
-    /// `dc=north,switch=a`. A comma in a value is escaped, so that different keys get different texts.
+    /// `dc=north,switch=a`. A comma in a value is escaped, so that different keys get different
+    /// texts.
     pub fn describe_key(key: &Tags) -> String {
         let pairs: Vec<String> = key
             .iter()

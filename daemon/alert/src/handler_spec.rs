@@ -7,8 +7,9 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
-/// A topic handler as the user defined it. The JSON form is `{id, topic, kind, options, match, notify}`;
-/// missing members are empty and unknown ones are ignored.
+/// A topic handler as the user defined it. The JSON form is
+/// `{id, topic, kind, options, match, notify}`; missing members are empty and unknown ones are
+/// ignored.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HandlerSpec {
@@ -29,7 +30,8 @@ pub struct HandlerSpec {
     /// and ignores the value that the author sent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub privileged: bool,
-    /// The user or address that changed it last; empty for a handler from a file. The member sets this, too.
+    /// The user or address that changed it last; empty for a handler from a file. The member sets
+    /// this, too.
     #[serde(rename = "modified-by", skip_serializing_if = "String::is_empty")]
     pub modified_by: String,
     /// Set if a controller manages the handler.
@@ -137,7 +139,8 @@ impl HandlerSpec {
         let mut secrets = self.secrets();
         // One secret may contain another.
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
-        // Marked first: a secret that occurs in the replacement would multiply the text in each pass.
+        // Marked first: a secret that occurs in the replacement would multiply the text in each
+        // pass.
         let marked = secrets.into_iter().fold(text.to_owned(), |text, secret| {
             let quoted = format!("{secret:?}");
             [&quoted, secret].into_iter().fold(text, |text, form| mark(&text, form))

@@ -1,10 +1,12 @@
-//! Alerts as data: levels, events, their order, topics and their states, and the definitions of handlers.
+//! Alerts as data: levels, events, their order, topics and their states, and the definitions of
+//! handlers.
 //!
-//! Layer 2; imports `model` and `template`. This crate decides nothing about notifications: `notify` does, and
-//! `receiver` builds their requests.
+//! Layer 2; imports `model` and `template`. This crate decides nothing about notifications:
+//! `notify` does, and `receiver` builds their requests.
 //!
-//! Start with [`Event`] (raised by an alert node), [`Topics`] (last states) and [`HandlerSpec`] (defined by users).
-//! [`json`] and [`SeriesRow`] write JSON as Go does, for all parts that show data.
+//! Start with [`Event`] (raised by an alert node), [`Topics`] (last states) and [`HandlerSpec`]
+//! (defined by users). [`json`] and [`SeriesRow`] write JSON as Go does, for all parts that show
+//! data.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod annotations;

@@ -88,7 +88,8 @@ impl Report {
     }
 
     /// The later of two reports of a group. If its sender did not know of the other, the receiver
-    /// may have either. The result then has the alerts that are on in any of them, and is uncertain.
+    /// may have either. The result then has the alerts that are on in any of them, and is
+    /// uncertain.
     #[must_use]
     pub fn merged_with(&self, other: &Self) -> Self {
         let is_earlier = (self.at, &self.alerts) < (other.at, &other.alerts);

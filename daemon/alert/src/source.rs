@@ -22,8 +22,8 @@ pub enum Source {
     Other(Str),
 }
 
-/// The topic of an alert node's inline handlers: `main:TASK:NODE`, or `main:REPLAY/TASK:NODE` in a replay. It is open
-/// while its task runs.
+/// The topic of an alert node's inline handlers: `main:TASK:NODE`, or `main:REPLAY/TASK:NODE` in a
+/// replay. It is open while its task runs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AnonymousTopic(Str);
 

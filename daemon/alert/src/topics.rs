@@ -205,7 +205,8 @@ impl Topics {
         topic.states.get(id).map(|entry| (entry.level(), entry.time()))
     }
 
-    /// True if the event has the level and the task of the state of its id. An unknown id counts as OK.
+    /// True if the event has the level and the task of the state of its id. An unknown id counts as
+    /// OK.
     pub fn is_repeat(&self, event: &Event) -> bool {
         let Body { id, level, data, .. } = &*event.body;
         match self.open.get(&event.topic).and_then(|topic| topic.states.get(id)) {
@@ -223,7 +224,8 @@ impl Topics {
         topic.states.get(id).map(Entry::state)
     }
 
-    /// The state of an event id in an open or closed topic as an event. `position` is that of the state.
+    /// The state of an event id in an open or closed topic as an event. `position` is that of the
+    /// state.
     pub fn last_event(&self, topic: &Str, id: &Str, position: Position) -> Option<Arc<Event>> {
         let states = &self.open.get(topic).or_else(|| self.closed.get(topic))?.states;
         Some(match states.get(id)? {

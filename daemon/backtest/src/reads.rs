@@ -10,7 +10,8 @@ use model::Str;
 /// A database with its retention policy, and a name. The empty name stands for all measurements.
 pub(crate) type Measurement = ((Str, Str), Str);
 
-/// A point is wanted if it passes any filter of its measurement. Displays as `telegraf.autogen.cpu`.
+/// A point is wanted if it passes any filter of its measurement. Displays as
+/// `telegraf.autogen.cpu`.
 #[derive(Default)]
 pub struct Reads(pub(crate) BTreeMap<Measurement, BTreeSet<TagFilter>>);
 

@@ -13,7 +13,8 @@ use crate::tool::Tool;
 pub(crate) struct Command {
     /// One or two words.
     pub(crate) name: &'static str,
-    /// The arguments as the help shows them. If empty, the command accepts none. Completion reads this, too.
+    /// The arguments as the help shows them. If empty, the command accepts none. Completion reads
+    /// this, too.
     pub(crate) arguments: &'static str,
     /// The help text. The list of commands shows only its first line.
     pub(crate) about: &'static str,
@@ -95,7 +96,8 @@ impl From<String> for Output {
     }
 }
 
-/// A failed command. The variant selects the exit code and the layout of the message, as in the original.
+/// A failed command. The variant selects the exit code and the layout of the message, as in the
+/// original.
 #[derive(Debug)]
 pub(crate) enum Failure {
     /// Invalid command line. The help follows the message.

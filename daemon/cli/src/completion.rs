@@ -1,6 +1,7 @@
 //! `completion SHELL`: completes commands, flags, and the ids that the member knows.
 //!
-//! Each time the user presses Tab, the shell script runs `completion words LINE` with the line up to the cursor.
+//! Each time the user presses Tab, the shell script runs `completion words LINE` with the line up
+//! to the cursor.
 
 use std::time::Duration;
 

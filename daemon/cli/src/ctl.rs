@@ -1,4 +1,5 @@
-//! `kapacitorctl`: cluster members and silences. Exit codes: 0 success, 1 failure, 2 invalid command line.
+//! `kapacitorctl`: cluster members and silences. Exit codes: 0 success, 1 failure, 2 invalid
+//! command line.
 
 mod cluster_status;
 mod doctor;

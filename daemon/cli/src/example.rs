@@ -1,4 +1,5 @@
-//! Tests of `examples/company`: its guide quotes it, and its routes work for every rule of the library.
+//! Tests of `examples/company`: its guide quotes it, and its routes work for every rule of the
+//! library.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -72,7 +73,8 @@ fn each_rule_reaches_the_team_of_its_host_and_no_other() {
     }
 }
 
-/// Runs the tests of a rule with a team on all points. They expect nothing, so each message is printed.
+/// Runs the tests of a rule with a team on all points. They expect nothing, so each message is
+/// printed.
 fn run_for_team(mut suite: Json, rule: &str, team: &str) -> String {
     suite["script"] = json!(path(EXAMPLE).join(format!("templates/{rule}.tick")));
     suite["handlers"] = json!([path(EXAMPLE).join("handlers")]);

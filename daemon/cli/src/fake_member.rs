@@ -19,7 +19,8 @@ pub(crate) struct ReceivedRequest {
     pub(crate) body: String,
 }
 
-/// Returns the status, extra header lines and body of the response. Status 0 closes the connection instead.
+/// Returns the status, extra header lines and body of the response. Status 0 closes the connection
+/// instead.
 pub(crate) type Responder = fn(&ReceivedRequest) -> (u16, &'static str, String);
 
 /// An HTTP server on a free port that runs until the test process ends.

@@ -1,4 +1,5 @@
-//! Reads and replaces the files that users name: scripts, variables, task files and handler files. Errors are complete messages.
+//! Reads and replaces the files that users name: scripts, variables, task files and handler files.
+//! Errors are complete messages.
 
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
@@ -65,7 +66,8 @@ pub(crate) fn replace(path: &Path, text: &str) -> Result<(), String> {
     written.inspect_err(|_| drop(fs::remove_file(&temporary))).map_err(fail)
 }
 
-/// Reads a definition. Unknown keys are errors, because a misspelled key would otherwise be ignored.
+/// Reads a definition. Unknown keys are errors, because a misspelled key would otherwise be
+/// ignored.
 pub(crate) fn decode_definition<T: DeserializeOwned>(
     name: &str,
     keys: &[&str],

@@ -1,4 +1,5 @@
-//! Splits a command line into flags and arguments. The syntax and the errors are Go's, but flags may appear anywhere.
+//! Splits a command line into flags and arguments. The syntax and the errors are Go's, but flags
+//! may appear anywhere.
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Flag {

@@ -1,5 +1,6 @@
-//! `kapacitor`: tasks, templates, topics and handlers. Flags, messages, tables and exit codes are those of the original:
-//! 0 success, 1 unknown command, 2 invalid command line, 3 failure, 4 invalid URL.
+//! `kapacitor`: tasks, templates, topics and handlers. Flags, messages, tables and exit codes are
+//! those of the original: 0 success, 1 unknown command, 2 invalid command line, 3 failure, 4
+//! invalid URL.
 
 mod ack;
 mod alerts;

@@ -1,4 +1,5 @@
-//! Tests of the rules in `library/`: they work, they stay short, and the files that describe them are up to date.
+//! Tests of the rules in `library/`: they work, they stay short, and the files that describe them
+//! are up to date.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -7,8 +8,8 @@ use serde_json::{Value as Json, json};
 
 use crate::fake_member;
 
-/// CPU high for 10 minutes, disk full in 4 hours, host down, an error ratio from two counters, a certificate that
-/// expires soon, and a threshold that differs by host.
+/// CPU high for 10 minutes, disk full in 4 hours, host down, an error ratio from two counters, a
+/// certificate that expires soon, and a threshold that differs by host.
 const EVERYDAY_RULES: [&str; 6] = [
     "cpu-high",
     "disk-filling",

@@ -1,5 +1,6 @@
-//! All output goes through this module. It may contain text from points and from other servers, so control characters
-//! are escaped: they could clear the terminal, write to the clipboard, or hide earlier output.
+//! All output goes through this module. It may contain text from points and from other servers, so
+//! control characters are escaped: they could clear the terminal, write to the clipboard, or hide
+//! earlier output.
 
 use std::fs::File;
 use std::io::{self, IsTerminal, Write as _};
@@ -18,7 +19,8 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 /// Returns to the start of the line and erases it.
 const CLEAR_LINE: &str = "\r\x1b[K";
 
-/// The start time of the command and the text of its progress line. `None` if progress is not shown.
+/// The start time of the command and the text of its progress line. `None` if progress is not
+/// shown.
 static PROGRESS: Mutex<Option<(Instant, String)>> = Mutex::new(None);
 
 pub(crate) fn print(text: &str) -> io::Result<()> {
@@ -57,8 +59,8 @@ fn redirected(stream: &(impl AsFd + IsTerminal)) -> Result<File, String> {
     stream.as_fd().try_clone_to_owned().map(File::from).map_err(|error| error.to_string())
 }
 
-/// If standard error is a terminal, shows a progress line there while the command runs. It has its own thread, so it
-/// also works for commands that block.
+/// If standard error is a terminal, shows a progress line there while the command runs. It has its
+/// own thread, so it also works for commands that block.
 pub(crate) fn start_progress() {
     if !io::stderr().is_terminal() {
         return;
@@ -95,7 +97,8 @@ fn progress_state() -> MutexGuard<'static, Option<(Instant, String)>> {
     PROGRESS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Escapes control characters other than newlines and tabs. The escapes are those of JSON, so JSON output stays valid.
+/// Escapes control characters other than newlines and tabs. The escapes are those of JSON, so JSON
+/// output stays valid.
 pub(crate) fn escape(text: &str) -> String {
     let escaped = |c: char| match c {
         c if c.is_control() && !matches!(c, '\n' | '\t') => format!("\\u{:04x}", u32::from(c)),

@@ -1,7 +1,8 @@
 //! Finds the admin token, and decides which members may receive it.
 //!
-//! `KAPACITOR_ADMIN_TOKEN` is sent to any member. If it is not set, the token of the local daemon is read from the data
-//! directory in its configuration, and is sent only to this host. The configuration also has the daemon's address.
+//! `KAPACITOR_ADMIN_TOKEN` is sent to any member. If it is not set, the token of the local daemon
+//! is read from the data directory in its configuration, and is sent only to this host. The
+//! configuration also has the daemon's address.
 
 use std::fs;
 use std::net::{ToSocketAddrs as _, UdpSocket};
@@ -69,7 +70,8 @@ fn local_token(
     parse(&text).ok_or_else(|| format!("{name} does not contain a valid token"))
 }
 
-/// A member creates its token at its first start, which a script may have begun just before this command.
+/// A member creates its token at its first start, which a script may have begun just before this
+/// command.
 fn wait_for_first_start(token: &Path) {
     let deadline = Instant::now() + FIRST_START;
     while matches!(token.try_exists(), Ok(false)) && Instant::now() < deadline {
@@ -130,8 +132,8 @@ fn tcp_sockets() -> String {
         .concat()
 }
 
-/// Returns the uid of a user other than `owner` and root who listens on the port. While the daemon is down, any local
-/// user can take its port.
+/// Returns the uid of a user other than `owner` and root who listens on the port. While the daemon
+/// is down, any local user can take its port.
 fn other_listener(port: u16, owner: u32, sockets: &str) -> Option<u32> {
     const LISTEN: &str = "0A";
     sockets.lines().find_map(|line| {

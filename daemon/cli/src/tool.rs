@@ -1,4 +1,5 @@
-//! A tool is a list of commands. It finds and runs the requested command, prints help, and sets the exit code.
+//! A tool is a list of commands. It finds and runs the requested command, prints help, and sets the
+//! exit code.
 
 use std::io;
 use std::process::ExitCode;
@@ -187,7 +188,8 @@ impl Tool {
     }
 }
 
-/// Checks the flags and arguments that the parser cannot check without knowing the command, then runs the command.
+/// Checks the flags and arguments that the parser cannot check without knowing the command, then
+/// runs the command.
 fn run_command(command: &Command, call: Call) -> Result<Output, Failure> {
     for (name, value) in &call.line.flags {
         if !command.flags.iter().chain(GLOBAL_FLAGS).any(|flag| flag.name == *name) {

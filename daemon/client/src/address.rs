@@ -30,7 +30,8 @@ pub enum InvalidAddress {
 impl Address {
     /// Parses `http://host:9092`, `https://user:password@host` or `http://host?u=user&p=password`.
     ///
-    /// Credentials in front of the host take precedence over those in the query. Other parameters are ignored.
+    /// Credentials in front of the host take precedence over those in the query. Other parameters
+    /// are ignored.
     pub fn parse(text: &str) -> Result<(Self, Option<Login>), InvalidAddress> {
         let (scheme, rest) = text.split_once("://").unwrap_or(("", text));
         if !matches!(scheme.to_ascii_lowercase().as_str(), "http" | "https") {

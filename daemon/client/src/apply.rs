@@ -1,4 +1,5 @@
-//! `/apply`: makes the definitions of a cluster match a [folder](crate::folder). If any file is invalid, nothing changes.
+//! `/apply`: makes the definitions of a cluster match a [folder](crate::folder). If any file is
+//! invalid, nothing changes.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,8 @@ use crate::{Client, Error, HandlerSpec};
 pub struct ApplyRequest {
     /// The content of each file, by a path such as `tasks/cpu.tick`.
     pub files: BTreeMap<String, String>,
-    /// The name that the definitions are marked with. If it is empty, they keep the name that they have.
+    /// The name that the definitions are marked with. If it is empty, they keep the name that they
+    /// have.
     pub set: String,
     /// Deletes the definitions of the set that have no file.
     pub prune: bool,
@@ -62,7 +64,8 @@ pub struct Change {
     pub name: String,
     /// `None` if it is created.
     pub before: Option<String>,
-    /// `None` if it is deleted. Equal to `before` for a task that changes only through its template.
+    /// `None` if it is deleted. Equal to `before` for a task that changes only through its
+    /// template.
     pub after: Option<String>,
 }
 

@@ -120,8 +120,8 @@ pub struct PortCheck {
     /// `gossip`, `rpc` or `api`.
     pub service: String,
     pub address: String,
-    /// `name`: the host does not resolve. `port`: the port is closed, or belongs to something else. `udp`: TCP works,
-    /// but the member's UDP packets do not arrive.
+    /// `name`: the host does not resolve. `port`: the port is closed, or belongs to something else.
+    /// `udp`: TCP works, but the member's UDP packets do not arrive.
     pub problem: Option<String>,
     pub error: Option<String>,
 }
@@ -237,8 +237,8 @@ impl Client {
         self.get(&["cluster", "check"], &[("member", &member.to_string())]).await
     }
 
-    /// Adds the member at `rpc_address` (`host:port`) to this member's cluster. `code` is from the new member's
-    /// invitation, if one is needed. Safe to repeat. For admins.
+    /// Adds the member at `rpc_address` (`host:port`) to this member's cluster. `code` is from the
+    /// new member's invitation, if one is needed. Safe to repeat. For admins.
     pub async fn add_member(&self, rpc_address: &str, code: Option<&str>) -> Result<(), Error> {
         let mut body = json!({"rpc-address": rpc_address});
         if let Some(code) = code {

@@ -60,7 +60,8 @@ impl Client {
         self.post(&["config", section], json!({"add": options})).await.map(drop)
     }
 
-    /// Makes the member drop its subscriptions in one InfluxDB, or (`false`) follow its configuration file again.
+    /// Makes the member drop its subscriptions in one InfluxDB, or (`false`) follow its
+    /// configuration file again.
     pub async fn disable_subscriptions(&self, influxdb: &str, disable: bool) -> Result<(), Error> {
         let option = "disable-subscriptions";
         let body =

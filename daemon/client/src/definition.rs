@@ -1,4 +1,5 @@
-//! Definitions as users write them, in requests and in files. Members and `kapacitor check` parse them alike.
+//! Definitions as users write them, in requests and in files. Members and `kapacitor check` parse
+//! them alike.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
@@ -59,7 +60,8 @@ pub const TASK_KEYS: &[&str] = &["id", "type", "dbrps", "script", "status", "var
 /// `vars` is ignored, but responses contain it.
 pub const TEMPLATE_KEYS: &[&str] = &["id", "type", "script", "vars"];
 
-/// Keys that only responses use. They are ignored, so that a response can be sent back as a request.
+/// Keys that only responses use. They are ignored, so that a response can be sent back as a
+/// request.
 const READ_ONLY_KEYS: [&str; 11] = [
     "link",
     "dot",

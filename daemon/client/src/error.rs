@@ -67,7 +67,8 @@ impl Error {
 
 type Cause<'a> = &'a (dyn StdError + 'static);
 
-/// Like `source`, but does not skip the error that an `io::Error` wraps. TLS errors arrive that way.
+/// Like `source`, but does not skip the error that an `io::Error` wraps. TLS errors arrive that
+/// way.
 fn next_cause<'a>(error: &Cause<'a>) -> Option<Cause<'a>> {
     let wrapped = error.downcast_ref().and_then(io::Error::get_ref);
     wrapped.map(|inner| inner as _).or_else(|| (*error).source())

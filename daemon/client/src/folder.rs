@@ -1,4 +1,5 @@
-//! A folder of definitions, as the load directory and `kapacitor apply` have it: its layout, and what its files mean.
+//! A folder of definitions, as the load directory and `kapacitor apply` have it: its layout, and
+//! what its files mean.
 
 mod walk;
 
@@ -96,7 +97,8 @@ pub fn parse_task(file: &Path, text: &str) -> Result<TaskRequest, InvalidDefinit
     TaskRequest::from_json(fields, TASK_KEYS)
 }
 
-/// Parses a file of [`HANDLERS`]. Also returns its content as JSON, which does not depend on its layout.
+/// Parses a file of [`HANDLERS`]. Also returns its content as JSON, which does not depend on its
+/// layout.
 pub fn parse_handler(text: &str) -> Result<(HandlerSpec, String), InvalidDefinition> {
     let fields = object(text)?;
     check_keys(&fields, &HandlerSpec::KEYS)?;

@@ -1,10 +1,12 @@
 //! Types of a member's HTTP API, and a small client for it.
 //!
-//! The client talks to one member. It keeps no state, does not fail over to other members, and does not retry. Every
-//! request is limited in time and memory ([`Options::timeout`], [`Options::memory`]).
+//! The client talks to one member. It keeps no state, does not fail over to other members, and does
+//! not retry. Every request is limited in time and memory ([`Options::timeout`],
+//! [`Options::memory`]).
 //!
-//! Start with [`Client::new`]. Calls that work alike for all resources, such as [`Client::list`] and
-//! [`Client::delete`], take a path. Each module adds the calls that are specific to its resource.
+//! Start with [`Client::new`]. Calls that work alike for all resources, such as [`Client::list`]
+//! and [`Client::delete`], take a path. Each module adds the calls that are specific to its
+//! resource.
 
 mod address;
 mod error;

@@ -1,7 +1,9 @@
-//! `/managed`: tasks, templates and handlers that a controller, such as the Kubernetes operator, keeps up to date.
+//! `/managed`: tasks, templates and handlers that a controller, such as the Kubernetes operator,
+//! keeps up to date.
 //!
-//! The controller gives each definition a revision. A change through the rest of the API clears the revision, which
-//! shows the controller that it must send the definition again. Other definitions cannot be changed here.
+//! The controller gives each definition a revision. A change through the rest of the API clears the
+//! revision, which shows the controller that it must send the definition again. Other definitions
+//! cannot be changed here.
 
 use alert::HandlerSpec;
 use serde::{Deserialize, Serialize};
@@ -104,10 +106,11 @@ pub enum ManagedChange {
 pub struct ManagedTask {
     pub id: String,
     pub revision: String,
-    /// Put before the topics and categories in the script. A task with a prefix cannot use `kapacitorLoopback` or
-    /// `k8sAutoscale`.
+    /// Put before the topics and categories in the script. A task with a prefix cannot use
+    /// `kapacitorLoopback` or `k8sAutoscale`.
     pub prefix: String,
-    /// The only `[[influxdb]]` through which a task with a prefix queries and writes. Without one, it can do neither.
+    /// The only `[[influxdb]]` through which a task with a prefix queries and writes. Without one,
+    /// it can do neither.
     pub influxdb: Option<String>,
     /// The template that `script` comes from, if any.
     pub template_id: String,

@@ -1,4 +1,5 @@
-//! Sends requests to one member: builds the URL, adds credentials, and turns error statuses into [`Error`].
+//! Sends requests to one member: builds the URL, adds credentials, and turns error statuses into
+//! [`Error`].
 
 use std::time::Duration;
 
@@ -28,11 +29,12 @@ pub struct Options {
     pub trust: Trust,
     /// Sent as `Authorization: Bearer …`. Credentials from the URL are then sent in the query.
     pub token: Option<String>,
-    /// Limit for a whole request. If too small, adding a member (which waits for both clusters) is reported as failed
-    /// while it is still in progress. If too large, a hung member blocks the caller for that long.
+    /// Limit for a whole request. If too small, adding a member (which waits for both clusters) is
+    /// reported as failed while it is still in progress. If too large, a hung member blocks the
+    /// caller for that long.
     pub timeout: Duration,
-    /// Memory limit for a response, in bytes. If too small, long lists fail. If too large, a malicious server can make
-    /// the caller run out of memory.
+    /// Memory limit for a response, in bytes. If too small, long lists fail. If too large, a
+    /// malicious server can make the caller run out of memory.
     pub memory: usize,
     pub user_agent: String,
 }
@@ -97,7 +99,8 @@ impl Client {
         Self { login_hint: Some(hint), ..self }
     }
 
-    /// Gives up the `exec` permission, even for admins: the member rejects definitions that need it.
+    /// Gives up the `exec` permission, even for admins: the member rejects definitions that need
+    /// it.
     pub fn without_exec(self) -> Self {
         Self { declines_exec: true, ..self }
     }
@@ -116,7 +119,8 @@ impl Client {
         }
         match self.send(request).await {
             Ok(response) => self.read(response).await,
-            // An id that contains a slash matches no route, and the router's error does not name it.
+            // An id that contains a slash matches no route, and the router's error does not name
+            // it.
             Err(Error::Refused { status: 404, text }) if text == "Not Found" => {
                 let text = format!("{:?} does not exist", path.last().unwrap_or(&""));
                 Err(Error::Refused { status: 404, text })
@@ -165,7 +169,8 @@ impl Client {
         }
         let body = String::from_utf8_lossy(&response.body.text);
         let body: String = body.trim().chars().take(QUOTED_BODY_CHARS).collect();
-        // A proxy in front of a member may send 5xx and these statuses, so they do not mean that the address is wrong.
+        // A proxy in front of a member may send 5xx and these statuses, so they do not mean that
+        // the address is wrong.
         let is_other_server = !response.headers.contains_key("x-kapacitor-version")
             && status.is_client_error()
             && !matches!(code, 401 | 403 | 407 | 408 | 429);
@@ -191,7 +196,8 @@ impl Client {
 }
 
 impl ApiResponse<'_> {
-    /// Warnings about a definition that was accepted, such as a database that InfluxDB does not have.
+    /// Warnings about a definition that was accepted, such as a database that InfluxDB does not
+    /// have.
     pub(crate) fn notes(&self) -> Vec<String> {
         let notes = self.headers.get_all("x-kapacitor-note").iter();
         notes.map(|note| String::from_utf8_lossy(note.as_bytes()).into_owned()).collect()

@@ -1,6 +1,8 @@
-//! Calls that work alike for all resources. A path is a list of segments below `/kapacitor/v1`: `["tasks", "cpu"]`.
+//! Calls that work alike for all resources. A path is a list of segments below `/kapacitor/v1`:
+//! `["tasks", "cpu"]`.
 //!
-//! Calls that save a definition return the member's notes about it. An empty pattern matches everything.
+//! Calls that save a definition return the member's notes about it. An empty pattern matches
+//! everything.
 
 use connect::response::ReadError;
 use reqwest::Method;
@@ -28,7 +30,8 @@ impl Client {
         self.get(path, &[]).await.or_else(|e| if e.is_missing() { Ok(None) } else { Err(e) })
     }
 
-    /// Reads a list that is not paged. The last segment of the path is also its key in the response.
+    /// Reads a list that is not paged. The last segment of the path is also its key in the
+    /// response.
     pub async fn get_list<T: DeserializeOwned>(
         &self,
         path: ApiPath<'_>,
@@ -37,8 +40,8 @@ impl Client {
         self.call(Method::GET, path, query, None).await?.decode_list(path.last().unwrap_or(&""))
     }
 
-    /// Lists the `tasks`, `templates`, `recordings` or `replays` whose ids match a glob pattern, page by page. If
-    /// `fields` is not empty, the member sends only those fields and the id.
+    /// Lists the `tasks`, `templates`, `recordings` or `replays` whose ids match a glob pattern,
+    /// page by page. If `fields` is not empty, the member sends only those fields and the id.
     pub async fn list<T: DeserializeOwned>(
         &self,
         collection: &str,
@@ -88,7 +91,8 @@ impl Client {
         self.call(Method::POST, path, &[("dry-run", "true")], Some(json!(new))).await.map(drop)
     }
 
-    /// Changes some fields of a task or template. A running task keeps its old definition until it is restarted.
+    /// Changes some fields of a task or template. A running task keeps its old definition until it
+    /// is restarted.
     pub async fn update(&self, path: ApiPath<'_>, change: &impl Serialize) -> Result<Notes, Error> {
         Ok(self.call(Method::PATCH, path, &[], Some(json!(change))).await?.notes())
     }

@@ -157,8 +157,8 @@ pub struct Var {
     pub description: String,
 }
 
-/// Creates or updates a task or template. Fields that are `None` or empty are left unchanged. A template has only `id`,
-/// `kind` and `script`.
+/// Creates or updates a task or template. Fields that are `None` or empty are left unchanged. A
+/// template has only `id`, `kind` and `script`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct DefinitionChange {
@@ -189,7 +189,8 @@ impl Client {
         self.get(&["tasks", id], &[]).await
     }
 
-    /// Enables a task, and starts it without its state. Its alerts keep their levels until it can judge them.
+    /// Enables a task, and starts it without its state. Its alerts keep their levels until it can
+    /// judge them.
     pub async fn reload_task(&self, id: &str) -> Result<Notes, Error> {
         Ok(self.post(&["tasks", id, "reload"], json!({})).await?.notes())
     }

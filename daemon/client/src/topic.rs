@@ -49,7 +49,8 @@ impl Client {
         self.get_list(&["alerts", "topics", topic, "events"], &[("min-level", min.name())]).await
     }
 
-    /// The handlers of a topic whose ids match a glob pattern, sorted by id. An unknown topic has none.
+    /// The handlers of a topic whose ids match a glob pattern, sorted by id. An unknown topic has
+    /// none.
     pub async fn handlers(&self, topic: &str, pattern: &str) -> Result<Vec<HandlerSpec>, Error> {
         let path = ["alerts", "topics", topic, "handlers"];
         let handlers = self.get_list(&path, &[("pattern", pattern)]).await?.into_iter();
@@ -67,7 +68,8 @@ impl Client {
         Ok(handlers)
     }
 
-    /// Creates a handler, or replaces the one with the same id and topic. Returns the member's notes about it.
+    /// Creates a handler, or replaces the one with the same id and topic. Returns the member's
+    /// notes about it.
     pub async fn define_handler(&self, spec: &HandlerSpec) -> Result<Vec<String>, Error> {
         let path = ["alerts", "topics", &spec.topic, "handlers", &spec.id];
         match self.find::<HandlerSpec>(&path).await? {

@@ -1,5 +1,5 @@
-//! The places that an address from the API must not lead to: the networks of `-blacklist-cidrs`, link-local addresses,
-//! where clouds serve credentials, and the configured InfluxDBs.
+//! The places that an address from the API must not lead to: the networks of `-blacklist-cidrs`,
+//! link-local addresses, where clouds serve credentials, and the configured InfluxDBs.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
@@ -9,29 +9,31 @@ use reqwest::Url;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use tokio::net::{TcpStream, lookup_host};
 
-/// The meaning of `private`: loopback, link-local, private, shared and unique-local ranges, and the unspecified
-/// addresses.
+/// The meaning of `private`: loopback, link-local, private, shared and unique-local ranges, and the
+/// unspecified addresses.
 const PRIVATE: &str = "0.0.0.0/8,100.64.0.0/10,::/128,127.0.0.0/8,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,\
                        169.254.0.0/16,::1/128,fe80::/10,fc00::/7";
 
 const IS_INFLUXDB: &str = "is a configured InfluxDB; write to it with influxDBOut, \
                            or put the address into kapacitor.conf";
 
-/// Blocks connections to some places; the default blocks none. The check runs after name resolution. Callers can also
-/// check an address in advance, to report that a request will never succeed.
+/// Blocks connections to some places; the default blocks none. The check runs after name
+/// resolution. Callers can also check an address in advance, to report that a request will never
+/// succeed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Guard {
     blacklist: Vec<IpNet>,
     blocks_link_local: bool,
     /// Host and port of each InfluxDB server.
     influxdbs: Vec<(String, u16)>,
-    /// The port that names are resolved for, because HTTP clients do not tell their resolver. See [`Self::for_url`].
+    /// The port that names are resolved for, because HTTP clients do not tell their resolver. See
+    /// [`Self::for_url`].
     port: u16,
 }
 
 impl Guard {
-    /// Blocks link-local addresses and a comma-separated list of ranges such as `10.0.0.0/8`. The word `private` stands
-    /// for all private ranges.
+    /// Blocks link-local addresses and a comma-separated list of ranges such as `10.0.0.0/8`. The
+    /// word `private` stands for all private ranges.
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.replace("private", PRIVATE);
         let ranges = text.split(',').map(str::trim).filter(|range| !range.is_empty());
@@ -48,7 +50,8 @@ impl Guard {
         self
     }
 
-    /// The guard to build the HTTP client for this URL with. It is the same for all ports that no InfluxDB uses.
+    /// The guard to build the HTTP client for this URL with. It is the same for all ports that no
+    /// InfluxDB uses.
     #[must_use]
     pub fn for_url(&self, url: &str) -> Self {
         let port = host_and_port(url).ok().map(|(_, port)| port);
@@ -79,11 +82,13 @@ impl Guard {
         self.check_address(&format!("{host}:{port}")).await
     }
 
-    /// Fails if any address of `host:port` is blocked, because the connection could use any of them.
+    /// Fails if any address of `host:port` is blocked, because the connection could use any of
+    /// them.
     pub async fn check_address(&self, address: &str) -> Result<(), String> {
         let port = address.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
         let is_name = address.parse::<SocketAddr>().is_err();
-        // Few names are link-local, and connecting catches them. That saves a look-up for each request.
+        // Few names are link-local, and connecting catches them. That saves a look-up for each
+        // request.
         if is_name && self.blacklist.is_empty() && !port.is_some_and(|it| self.is_influxdb_port(it))
         {
             return Ok(());
@@ -157,7 +162,8 @@ fn is_link_local(ip: IpAddr) -> bool {
     }
 }
 
-/// A server on this host usually listens on all of the host's addresses. Those are the ones that can be bound.
+/// A server on this host usually listens on all of the host's addresses. Those are the ones that
+/// can be bound.
 fn is_same_host(a: IpAddr, b: IpAddr) -> bool {
     let is_local = |ip: IpAddr| ip.is_loopback() || UdpSocket::bind((ip, 0)).is_ok();
     a == b || is_local(a) && is_local(b)

@@ -1,7 +1,8 @@
-//! Builds HTTP clients with the TLS options of `kapacitor.conf`, Kubernetes resources and the command lines.
+//! Builds HTTP clients with the TLS options of `kapacitor.conf`, Kubernetes resources and the
+//! command lines.
 //!
-//! This crate knows no particular API. All requests to members, InfluxDB and alert receivers use [`http_client`], and
-//! all responses are read through [`response`].
+//! This crate knows no particular API. All requests to members, InfluxDB and alert receivers use
+//! [`http_client`], and all responses are read through [`response`].
 
 mod guard;
 mod proxy;
@@ -85,8 +86,8 @@ const TLS_ADVICE: [(&str, &str); 5] = [
     ),
 ];
 
-/// Formats an error and its causes on one line, outermost first. Skips a cause that the text already contains, and
-/// explains why a server's TLS settings or certificate are refused.
+/// Formats an error and its causes on one line, outermost first. Skips a cause that the text
+/// already contains, and explains why a server's TLS settings or certificate are refused.
 pub fn causes(error: &(dyn std::error::Error + 'static)) -> String {
     let mut text = error.to_string();
     let mut next = error.source();
@@ -104,8 +105,8 @@ pub fn causes(error: &(dyn std::error::Error + 'static)) -> String {
     }
 }
 
-/// Builds a client with a connection pool and an optional request timeout. The client does not follow redirects;
-/// [`send`] does.
+/// Builds a client with a connection pool and an optional request timeout. The client does not
+/// follow redirects; [`send`] does.
 pub fn http_client(
     tls: &Tls,
     user_agent: &str,
@@ -118,9 +119,9 @@ pub fn http_client(
     Ok(builder.build()?)
 }
 
-/// The builder behind [`http_client`], for URLs that users choose. It rejects host names that resolve to a place
-/// blocked by `guard`, which must come from [`Guard::for_url`]. URLs with an IP address bypass the resolver: check them
-/// with [`Guard::check_url`].
+/// The builder behind [`http_client`], for URLs that users choose. It rejects host names that
+/// resolve to a place blocked by `guard`, which must come from [`Guard::for_url`]. URLs with an IP
+/// address bypass the resolver: check them with [`Guard::check_url`].
 pub fn http_client_builder(
     tls: &Tls,
     user_agent: &str,

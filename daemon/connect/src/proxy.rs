@@ -1,5 +1,5 @@
-//! Selects the proxy for a request from `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY` (or their lower-case forms), as Go
-//! programs do. Loopback addresses never use a proxy.
+//! Selects the proxy for a request from `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY` (or their
+//! lower-case forms), as Go programs do. Loopback addresses never use a proxy.
 
 use std::net::IpAddr;
 
@@ -56,8 +56,9 @@ impl Proxies {
     }
 }
 
-/// True if an entry of `NO_PROXY` matches the host. Entries are `*`, `10.0.0.0/8`, `10.0.0.1`, `example.com` (with its
-/// subdomains), or `.example.com` and `*.example.com` (subdomains only). An entry with a port matches only that port.
+/// True if an entry of `NO_PROXY` matches the host. Entries are `*`, `10.0.0.0/8`, `10.0.0.1`,
+/// `example.com` (with its subdomains), or `.example.com` and `*.example.com` (subdomains only). An
+/// entry with a port matches only that port.
 fn entry_matches(entry: &str, host: &str, ip: Option<IpAddr>, port: &str) -> bool {
     if entry == "*" {
         return true;

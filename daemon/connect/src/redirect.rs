@@ -1,8 +1,8 @@
 //! Follows redirects without changing the method, headers or body.
 //!
-//! `reqwest` turns a redirected POST into a GET without a body, and the response to that GET looks like success. So our
-//! clients do not follow redirects themselves. [`send`] does, if the request can be repeated unchanged on the same
-//! host.
+//! `reqwest` turns a redirected POST into a GET without a body, and the response to that GET looks
+//! like success. So our clients do not follow redirects themselves. [`send`] does, if the request
+//! can be repeated unchanged on the same host.
 
 use reqwest::redirect::Policy;
 use reqwest::{Client, Method, Request, Response, StatusCode, Url};
@@ -38,9 +38,9 @@ pub(crate) fn policy(guard: Guard) -> Policy {
     })
 }
 
-/// Sends a request and follows redirects, but only within the same origin or to `https` on the same host, because
-/// headers and credentials are meant for one host. A POST that is redirected with 302 or 303, typically to a login
-/// page, fails.
+/// Sends a request and follows redirects, but only within the same origin or to `https` on the same
+/// host, because headers and credentials are meant for one host. A POST that is redirected with 302
+/// or 303, typically to a login page, fails.
 pub async fn send(client: &Client, mut request: Request) -> reqwest::Result<Response> {
     for _ in 0..REDIRECTS {
         let Some(mut again) = request.try_clone() else { break };
@@ -69,8 +69,8 @@ impl Moved {
         stays && from.host() == to.host() && (same || upgraded)
     }
 
-    /// The new address, without its query and without the path segments that the old address also has: either may
-    /// contain a token.
+    /// The new address, without its query and without the path segments that the old address also
+    /// has: either may contain a token.
     fn shown(&self) -> String {
         let old: Vec<&str> = self.from.path_segments().into_iter().flatten().collect();
         let mut shown = self.to.origin().ascii_serialization();

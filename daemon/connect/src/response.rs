@@ -1,9 +1,9 @@
 //! Reads HTTP responses within memory limits. All clients use this module.
 //!
-//! The limits apply to the memory that a response needs once it is parsed: the six bytes `[1,1],` become a row of 200
-//! bytes. Small responses are read immediately. Large ones are read and used one at a time, while the others wait. So
-//! all responses in a process together need little more than [`LARGEST`], and none fails just because others arrived at
-//! the same time.
+//! The limits apply to the memory that a response needs once it is parsed: the six bytes `[1,1],`
+//! become a row of 200 bytes. Small responses are read immediately. Large ones are read and used
+//! one at a time, while the others wait. So all responses in a process together need little more
+//! than [`LARGEST`], and none fails just because others arrived at the same time.
 
 use std::time::Duration;
 
@@ -126,7 +126,8 @@ impl From<Response> for Lines {
 }
 
 impl Lines {
-    /// Returns the next line, or `None` at the end. Fails if the line would need more than `limit` bytes once parsed.
+    /// Returns the next line, or `None` at the end. Fails if the line would need more than `limit`
+    /// bytes once parsed.
     pub async fn next(&mut self, limit: usize) -> Result<Option<Body>, ReadError> {
         let line = self.read(limit, Some(b'\n')).await?;
         Ok(Some(line).filter(|line| !line.text.is_empty()))

@@ -7,8 +7,9 @@ use rustls::crypto::CryptoProvider;
 use rustls::{DigitallySignedStruct, Error, SignatureScheme};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
-/// Accepts any certificate. It does not verify the server's signature either: an attacker could sign with a certificate
-/// of their own, and rustls cannot verify those of X.509 version 1 or of short RSA keys, which old devices have.
+/// Accepts any certificate. It does not verify the server's signature either: an attacker could
+/// sign with a certificate of their own, and rustls cannot verify those of X.509 version 1 or of
+/// short RSA keys, which old devices have.
 #[derive(Debug)]
 pub struct TrustAll(pub Arc<CryptoProvider>);
 

@@ -7,8 +7,9 @@ use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
-/// Like the verifier of rustls, but a server may also show one of the roots itself, as Go and OpenSSL allow. That is
-/// the usual case for a self-signed certificate, which `openssl req -x509` marks as a CA.
+/// Like the verifier of rustls, but a server may also show one of the roots itself, as Go and
+/// OpenSSL allow. That is the usual case for a self-signed certificate, which `openssl req -x509`
+/// marks as a CA.
 #[derive(Debug)]
 pub(crate) struct TrustRoots {
     pub(crate) roots: RootCertStore,
@@ -16,7 +17,8 @@ pub(crate) struct TrustRoots {
 }
 
 impl TrustRoots {
-    /// True if a root has the subject and the key of this certificate. That key could sign any name.
+    /// True if a root has the subject and the key of this certificate. That key could sign any
+    /// name.
     fn is_root(&self, certificate: &CertificateDer<'_>) -> bool {
         let mut own = RootCertStore::empty();
         own.add_parsable_certificates([certificate.clone()]);

@@ -1,4 +1,5 @@
-//! The position up to which each queue is done: one entry per alert id and handler, regardless of the number of events.
+//! The position up to which each queue is done: one entry per alert id and handler, regardless of
+//! the number of events.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,8 +8,8 @@ use alert::Position;
 
 use crate::queue::QueueId;
 
-/// Maximum number of positions, at 64 bytes each. Above it, the least recently updated half is dropped. A member that
-/// returns with an event of such a queue sends it again.
+/// Maximum number of positions, at 64 bytes each. Above it, the least recently updated half is
+/// dropped. A member that returns with an event of such a queue sends it again.
 pub const MAX_DONE: usize = 2_000_000;
 
 #[derive(Debug)]

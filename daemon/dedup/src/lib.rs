@@ -1,8 +1,8 @@
-//! De-duplication: each alert is sent once, no matter how many members raise it, and another member takes over when
-//! the sender fails. `DEDUP.md` explains the protocol.
+//! De-duplication: each alert is sent once, no matter how many members raise it, and another member
+//! takes over when the sender fails. `DEDUP.md` explains the protocol.
 //!
-//! Layer 3: may import `model` and `alert`. [`Dedup`] is a state machine without I/O: the time is passed in, and
-//! effects come out as [`Output`]s.
+//! Layer 3: may import `model` and `alert`. [`Dedup`] is a state machine without I/O: the time is
+//! passed in, and effects come out as [`Output`]s.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod done;

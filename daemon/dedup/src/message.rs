@@ -1,7 +1,7 @@
 //! The messages that members exchange about alerts.
 //!
-//! The caller resends a message until it arrives. Duplicates and reordering are harmless, because positions only move
-//! forward.
+//! The caller resends a message until it arrives. Duplicates and reordering are harmless, because
+//! positions only move forward.
 
 use std::sync::Arc;
 
@@ -39,7 +39,8 @@ pub struct Progress {
 pub struct Offer {
     pub event: Arc<Event>,
     pub handler: Str,
-    /// The member that offers it is sending the events of its queue, so the others wait even if they come first.
+    /// The member that offers it is sending the events of its queue, so the others wait even if
+    /// they come first.
     pub is_sending: bool,
 }
 

@@ -40,7 +40,8 @@ pub(crate) struct Queue {
     pub(crate) worker: Option<MemberId>,
     /// Set while this member is sending an event.
     pub(crate) sending: Option<Sending>,
-    /// The members that were offered events, and the position up to which each should still have them.
+    /// The members that were offered events, and the position up to which each should still have
+    /// them.
     pub(crate) offered: BTreeMap<MemberId, Position>,
     /// Events up to here were handed over, because this member is leaving.
     pub(crate) handed_over: Position,
@@ -95,8 +96,8 @@ impl Queue {
         }
     }
 
-    /// The core rule: a member's turn comes after the queue has been quiet for one delay per member ahead of it.
-    /// Returns `None` if `me` is not in the delivery order.
+    /// The core rule: a member's turn comes after the queue has been quiet for one delay per member
+    /// ahead of it. Returns `None` if `me` is not in the delivery order.
     pub(crate) fn turn(
         &self,
         me: MemberId,

@@ -1,4 +1,5 @@
-//! A small simulated cluster: messages take a millisecond, and each test decides how the receiver responds.
+//! A small simulated cluster: messages take a millisecond, and each test decides how the receiver
+//! responds.
 
 mod steps;
 
@@ -405,8 +406,8 @@ fn deleting_a_handler_drops_only_its_events() {
     assert!(!world.members[1].is_waiting(&events[0], "slack"));
 }
 
-/// Members miss events and crash, messages are lost with them, and the receiver is sometimes slow. Every event that a
-/// surviving member has is still sent, in order for each id.
+/// Members miss events and crash, messages are lost with them, and the receiver is sometimes slow.
+/// Every event that a surviving member has is still sent, in order for each id.
 #[test]
 fn nothing_is_lost_that_a_living_member_holds() {
     for seed in 0..300 {

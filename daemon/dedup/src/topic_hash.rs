@@ -1,5 +1,5 @@
-//! Rendezvous hashing: all members compute the same order for a topic, and adding or removing a member does not
-//! reorder the others.
+//! Rendezvous hashing: all members compute the same order for a topic, and adding or removing a
+//! member does not reorder the others.
 
 use model::MemberId;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};

@@ -1,5 +1,5 @@
-//! The state machine. On each member, a queue is *idle* (no events), *waiting* for this member's turn, or *sending*
-//! its events, oldest first.
+//! The state machine. On each member, a queue is *idle* (no events), *waiting* for this member's
+//! turn, or *sending* its events, oldest first.
 //!
 //! After every change, [`Dedup::decide`] applies the rule in [`Queue::turn`].
 
@@ -17,7 +17,8 @@ use crate::message::{Message, Offerer, Progress};
 use crate::queue::{Next, Queue, QueueId, Sending, Waiting};
 pub use offers::OFFER_AFTER;
 
-/// A delivery that takes longer than this is reported to the others, and again every quarter of `delay-per-member`.
+/// A delivery that takes longer than this is reported to the others, and again every quarter of
+/// `delay-per-member`.
 const REPORT_AFTER: Duration = Duration::from_millis(100);
 /// Maximum number of waiting events. Further events are dropped and counted.
 pub const MAX_WAITING: usize = 200_000;
@@ -40,7 +41,8 @@ pub trait Cluster {
     /// have entered it without this member's knowledge.
     fn audience(&self, event: &Event) -> Vec<MemberId>;
 
-    /// Chooses among the events of a queue, which are oldest first. Returns `None` if there are none.
+    /// Chooses among the events of a queue, which are oldest first. Returns `None` if there are
+    /// none.
     fn next<'a>(&self, waiting: impl Iterator<Item = &'a Waiting>) -> Option<Next>;
 }
 
@@ -51,7 +53,8 @@ pub enum Output {
     Done(QueueId, Position),
     /// Send the message to a member, and retry until it arrives.
     Send(MemberId, Message),
-    /// Deliver the event, which has been waiting since `since`. Report the result with [`Dedup::ended`].
+    /// Deliver the event, which has been waiting since `since`. Report the result with
+    /// [`Dedup::ended`].
     Start { queue: QueueId, handler: HandlerName, event: Arc<Event>, since: Duration },
     /// Stop retrying. Report the result of the last attempt with [`Dedup::ended`].
     Stop { queue: QueueId, handler: HandlerName },
@@ -63,7 +66,8 @@ pub struct Counters {
     pub primary_handled: u64,
     /// `secondary-handle-count`: events that it finished in place of the first.
     pub secondary_handled: u64,
-    /// `notification_dropped`: events that another member finished while this one was still sending them.
+    /// `notification_dropped`: events that another member finished while this one was still sending
+    /// them.
     pub notification_dropped: u64,
     /// Events that another member had finished before they were raised here.
     pub suppressed: u64,
@@ -84,7 +88,8 @@ pub struct PendingEvent {
     pub since: Duration,
 }
 
-/// Ensures that each event is sent once. It is deterministic, so the simulator runs the same code as the daemon.
+/// Ensures that each event is sent once. It is deterministic, so the simulator runs the same code
+/// as the daemon.
 #[derive(Debug)]
 pub struct Dedup {
     config: Config,
@@ -142,7 +147,8 @@ impl Dedup {
         self.done.advance(self.now, queue, position);
     }
 
-    /// Queues an event that was raised here, or offered by another member. Returns true if it was added.
+    /// Queues an event that was raised here, or offered by another member. Returns true if it was
+    /// added.
     pub fn add(
         &mut self,
         now: Duration,
@@ -217,14 +223,16 @@ impl Dedup {
         } else {
             queue.worker = worker;
             if worker.is_none() {
-                // The previous worker's queue is empty, so it lacks the events that still wait here.
+                // The previous worker's queue is empty, so it lacks the events that still wait
+                // here.
                 queue.forget_offers(|_| true);
             }
         }
         self.decide(id, cluster);
     }
 
-    /// Merges a position that comes without a worker. If it is news, another member has taken this one's turn.
+    /// Merges a position that comes without a worker. If it is news, another member has taken this
+    /// one's turn.
     pub fn merge(&mut self, now: Duration, queue: QueueId, to: Position, cluster: &impl Cluster) {
         if to <= self.done.position(queue) {
             return;
@@ -238,8 +246,8 @@ impl Dedup {
         );
     }
 
-    /// Ends the delivery begun by [`Output::Start`]. `is_final` is true if the event was delivered, refused or given up,
-    /// and false if the delivery was stopped and may be retried.
+    /// Ends the delivery begun by [`Output::Start`]. `is_final` is true if the event was delivered,
+    /// refused or given up, and false if the delivery was stopped and may be retried.
     pub fn ended(&mut self, now: Duration, id: QueueId, is_final: bool, cluster: &impl Cluster) {
         self.now = now;
         let me = self.config.me;
@@ -254,7 +262,8 @@ impl Dedup {
             self.advance(id, sending.position);
             self.report(id, &audience);
         } else if !is_final && queue.worker == Some(me) && !self.leaving && !sending.keeps_turn {
-            // Pass the queue on, so that every member gets a turn while the receiver is unreachable.
+            // Pass the queue on, so that every member gets a turn while the receiver is
+            // unreachable.
             self.counters.handed_on += 1;
             let order = queue.order(cluster);
             let after_me = order.iter().skip_while(|member| **member != me);
@@ -277,8 +286,9 @@ impl Dedup {
         self.order_changed(now, |_| true, |_| true, cluster);
     }
 
-    /// Reconsiders the queues of the events that match, because their delivery order may have changed. Their events are
-    /// offered again only to the members that `may_lack` them: one join changes the order many times.
+    /// Reconsiders the queues of the events that match, because their delivery order may have
+    /// changed. Their events are offered again only to the members that `may_lack` them: one join
+    /// changes the order many times.
     pub fn order_changed(
         &mut self,
         now: Duration,
@@ -291,7 +301,8 @@ impl Dedup {
             let Some(queue) = self.queues.get_mut(&id) else { continue };
             queue.forget_offers(&may_lack);
             queue.handed_over = Position::FIRST;
-            // If a member is gone, its successor sends at once, and the members after that give it one delay to do so.
+            // If a member is gone, its successor sends at once, and the members after that give it
+            // one delay to do so.
             queue.last_activity = now;
             self.decide(id, cluster);
         }
@@ -306,7 +317,8 @@ impl Dedup {
         }
     }
 
-    /// Prepares to leave: lets running requests finish, starts no new ones, and hands over the waiting events.
+    /// Prepares to leave: lets running requests finish, starts no new ones, and hands over the
+    /// waiting events.
     pub fn leave(&mut self, now: Duration, cluster: &impl Cluster) {
         self.now = now;
         self.leaving = true;
@@ -329,8 +341,8 @@ impl Dedup {
         }
     }
 
-    /// Stops retrying the events that are being sent, so that each waits for this member's turn again. No queue is
-    /// passed on, because the next member may lack its events.
+    /// Stops retrying the events that are being sent, so that each waits for this member's turn
+    /// again. No queue is passed on, because the next member may lack its events.
     pub fn stop_all(&mut self) {
         for id in self.queues_where(|queue| queue.sending.is_some()) {
             self.stop(id);
@@ -471,7 +483,8 @@ impl Dedup {
         self.set_timer(id, wake_at.into_iter().chain(offer_at).min());
     }
 
-    /// Reports that the delivery is still in progress, and stops it after one delay. Returns the next time to check.
+    /// Reports that the delivery is still in progress, and stops it after one delay. Returns the
+    /// next time to check.
     fn keep_sending(&mut self, id: QueueId, order: &[MemberId]) -> Option<Duration> {
         let now = self.now;
         let delay = self.config.delay_per_member;

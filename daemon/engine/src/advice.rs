@@ -31,7 +31,8 @@ fn what_it_has<'a>(name: &'a str, point: PointView<'a>) -> impl fmt::Display {
     })
 }
 
-/// Explains the `error` of a lambda with these references: the one that is missing, or else their types.
+/// Explains the `error` of a lambda with these references: the one that is missing, or else their
+/// types.
 pub(crate) fn for_lambda<'a>(
     error: &'a impl fmt::Display,
     references: &'a [Str],

@@ -1,7 +1,8 @@
 //! One field of a window's points, held as numbers.
 //!
-//! A point with ten fields takes 450 bytes, and a window that slides visits it many times. An aggregate needs 16 of
-//! these bytes. So a window that only aggregates read holds a [`Column`] for each, and they read it in place.
+//! A point with ten fields takes 450 bytes, and a window that slides visits it many times. An
+//! aggregate needs 16 of these bytes. So a window that only aggregates read holds a [`Column`] for
+//! each, and they read it in place.
 
 mod kept;
 
@@ -63,7 +64,8 @@ codec!(Column { cells, runs, kept });
 #[derive(Clone, Default)]
 struct Cells(VecDeque<(Time, u64)>);
 
-/// Consecutive points with the same tags and type. The type is `Nil` if their values do not fit a cell.
+/// Consecutive points with the same tags and type. The type is `Nil` if their values do not fit a
+/// cell.
 #[derive(Clone)]
 struct Run {
     length: u32,
@@ -91,7 +93,8 @@ impl Column {
         self.cells.0.iter().map(|(time, _)| *time)
     }
 
-    /// All columns of a window share one `pattern`, which therefore stays in the CPU's cache: see [`kept`].
+    /// All columns of a window share one `pattern`, which therefore stays in the CPU's cache: see
+    /// [`kept`].
     pub(crate) fn push(&mut self, point: PointView<'_>, reading: &Reading, pattern: &mut Fields) {
         let value = point.fields.get(&reading.field).filter(|it| fits_cell(it));
         let kind = value.map_or(ValueKind::Nil, Value::kind);
@@ -100,7 +103,8 @@ impl Column {
             let kept = self.kept.get_or_insert_default();
             let pattern = value.and_then(|_| kept.pattern_for(point.fields, pattern));
             if let (Selects::Best(selector), Some(value)) = (reading.selects, value) {
-                // A point that a later one beats is never selected, because it leaves the window first.
+                // A point that a later one beats is never selected, because it leaves the window
+                // first.
                 kept.drop_newest_while(|index, old_kind| {
                     let (time, bits) = cells[index];
                     let old = from_bits(old_kind, bits).filter(|_| old_kind == kind);
@@ -189,7 +193,8 @@ impl Column {
         (self.kind()? == ValueKind::Float).then_some(floats)
     }
 
-    /// Integers that compare like the values. `None` unless all are integers, or all are floats other than NaN and -0.
+    /// Integers that compare like the values. `None` unless all are integers, or all are floats
+    /// other than NaN and -0.
     pub(crate) fn sort_keys(&self) -> Option<Vec<i64>> {
         let bits = self.cells.0.iter().map(|(_, bits)| bits.cast_signed());
         // The bits of a negative float grow with its magnitude.
@@ -205,8 +210,8 @@ impl Column {
         }
     }
 
-    /// The index of the point that a [`Selects::Best`] selects: the oldest one that no later one has beaten. `None`
-    /// unless all values are numbers of one type.
+    /// The index of the point that a [`Selects::Best`] selects: the oldest one that no later one
+    /// has beaten. `None` unless all values are numbers of one type.
     pub(crate) fn best(&self) -> Option<usize> {
         let are_numbers = matches!(self.kind()?, ValueKind::Int | ValueKind::Float);
         self.kept.as_ref()?.oldest().filter(|_| are_numbers)
@@ -224,7 +229,8 @@ impl Column {
     }
 }
 
-/// Grows the list by an eighth when it is full. Doubling it would waste a third of a window's memory.
+/// Grows the list by an eighth when it is full. Doubling it would waste a third of a window's
+/// memory.
 fn reserve_tightly<T>(list: &mut VecDeque<T>, count: usize) {
     if list.len() + count > list.capacity() {
         list.reserve_exact(list.len().clamp(count, 4 * count).max(list.len() / 8));

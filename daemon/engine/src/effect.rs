@@ -29,11 +29,11 @@ pub enum LogLevel {
 /// Each `node` is a node name such as `eval2`.
 #[derive(Debug)]
 pub enum Effect {
-    /// Perform the request and pass the result to [`crate::Task::handle_answer`] with this token. The
-    /// node waits for it while the rest of the task continues.
+    /// Perform the request and pass the result to [`crate::Task::handle_answer`] with this token.
+    /// The node waits for it while the rest of the task continues.
     Request { token: Token, request: NodeRequest },
-    /// An alert node raised an event: `Event::new(topic, body)`. The topic is either the node's anonymous
-    /// topic (`main:TASK:alert2`) or its named one.
+    /// An alert node raised an event: `Event::new(topic, body)`. The topic is either the node's
+    /// anonymous topic (`main:TASK:alert2`) or its named one.
     Raise { topic: Str, body: Arc<alert::Body> },
     /// A topic has the wrong level: see [`crate::Task::compare_levels`].
     Correct(alert::Correction),
@@ -43,8 +43,8 @@ pub enum Effect {
     Restore { topic: Str, id: Str, state: alert::EventState },
     /// Write the points of a `kapacitorLoopback` node back to this member.
     Loopback { database: Str, retention_policy: Str, points: Vec<Arc<Point>> },
-    /// Send a message to the agent of a `@name()` node (see [`crate::Plan::agents`]). Its output goes to
-    /// [`crate::Task::handle_agent`].
+    /// Send a message to the agent of a `@name()` node (see [`crate::Plan::agents`]). Its output
+    /// goes to [`crate::Task::handle_agent`].
     Agent { node: Str, message: ToAgent },
     /// Write lines to an InfluxDB. The task does not wait; the counters record the outcome.
     Write(Write),
@@ -160,7 +160,8 @@ pub enum NodeRequest {
     HttpPost(Box<HttpPost>),
     /// Query an InfluxDB. The response is [`Answer::Series`].
     Query(Box<Query>),
-    /// Read or set the replica count of a Kubernetes resource. The response is [`Answer::Replicas`].
+    /// Read or set the replica count of a Kubernetes resource. The response is
+    /// [`Answer::Replicas`].
     Scale(Box<Scale>),
 }
 

@@ -57,12 +57,14 @@ pub enum Sending {
     Nothing,
 }
 
-/// How far a message can be trusted to change a level, if the task lacks the history that it once had.
+/// How far a message can be trusted to change a level, if the task lacks the history that it once
+/// had.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Doubt {
     #[default]
     None,
-    /// A condition has held since the first point, and perhaps for longer. This can raise a level, but not lower it.
+    /// A condition has held since the first point, and perhaps for longer. This can raise a level,
+    /// but not lower it.
     LowerBound,
     /// A window has not filled yet.
     Incomplete,
@@ -73,7 +75,8 @@ pub(crate) enum Doubt {
 pub(crate) struct Filling {
     /// See [`Out::is_partial`].
     pub(crate) is_partial: bool,
-    /// [`crate::Settings::has_run`] when it began to fill. Only a new task judges a partial batch, as in the original.
+    /// [`crate::Settings::has_run`] when it began to fill. Only a new task judges a partial batch,
+    /// as in the original.
     pub(crate) has_run: bool,
 }
 
@@ -106,7 +109,8 @@ pub(crate) struct Context {
     filled: bool,
     /// The input on which the current message arrives.
     input: usize,
-    /// The database of computed points. Not global, so that threads do not share its reference count.
+    /// The database of computed points. Not global, so that threads do not share its reference
+    /// count.
     empty: Str,
     max_result_bytes: usize,
 }
@@ -155,7 +159,8 @@ pub(crate) struct NodeInfo {
 }
 
 impl NodeInfo {
-    /// The number of the last message. A query receives no messages, so its responses count instead.
+    /// The number of the last message. A query receives no messages, so its responses count
+    /// instead.
     fn last_message(&self) -> u64 {
         self.collected.max(self.answers)
     }
@@ -231,7 +236,8 @@ impl Graph {
         first(&mut self.slots[id..], &mut self.context, world)
     }
 
-    /// Delivers a response to the node that waits for it, then the node's inbox until it waits again.
+    /// Delivers a response to the node that waits for it, then the node's inbox until it waits
+    /// again.
     pub(crate) fn answer(&mut self, token: Token, answer: Answer, world: &dyn World) {
         let waits = |slot: &Slot| slot.info.waiting == Some(token);
         let Some(id) = self.slots.iter().position(waits) else { return };
@@ -348,7 +354,8 @@ impl Out<'_> {
         self.in_window(filling, |out| out.batch(batch));
     }
 
-    /// Emits a batch of a window that has only aggregates as children, which never wait, and no watchers.
+    /// Emits a batch of a window that has only aggregates as children, which never wait, and no
+    /// watchers.
     pub(crate) fn columns(&mut self, batch: &ColumnBatch<'_>, filling: Filling) {
         self.in_window(filling, |Self { info, tail, context, world }| {
             info.emitted += 1;
@@ -369,7 +376,8 @@ impl Out<'_> {
         self.context.marks.is_partial = was_partial;
     }
 
-    /// True if nothing depends on the batches of a window that is filling. They would be most of the work of a history.
+    /// True if nothing depends on the batches of a window that is filling. They would be most of
+    /// the work of a history.
     pub(crate) fn skips_partial_windows(&self) -> bool {
         let is_watched = |info: &NodeInfo| !info.watchers.is_empty();
         self.sending() == Sending::Nothing
@@ -461,18 +469,20 @@ impl Out<'_> {
         GroupedPoint { point: point.into(), group: group.clone() }
     }
 
-    /// The input on which the current message arrived. Valid only until the node emits something, and
-    /// only in nodes that make no requests.
+    /// The input on which the current message arrived. Valid only until the node emits something,
+    /// and only in nodes that make no requests.
     pub(crate) fn input(&self) -> usize {
         self.context.input
     }
 
-    /// Counts an error and logs it, unless the node is quiet or has reached its limit for this call.
+    /// Counts an error and logs it, unless the node is quiet or has reached its limit for this
+    /// call.
     pub(crate) fn error(&mut self, text: impl fmt::Display) {
         self.error_in_line(0, text);
     }
 
-    /// Like [`Out::error`], for a lambda. One from before the node is a var, which may come from outside the script.
+    /// Like [`Out::error`], for a lambda. One from before the node is a var, which may come from
+    /// outside the script.
     pub(crate) fn error_in_line(&mut self, line: u32, text: impl fmt::Display) {
         self.info.errors += 1;
         self.trace(|trace, visit| trace.note_error(visit, &text));
@@ -584,7 +594,8 @@ impl Out<'_> {
         self.world.outage(input, since)
     }
 
-    /// True while a window before this node is emitting a batch that does not cover its whole period.
+    /// True while a window before this node is emitting a batch that does not cover its whole
+    /// period.
     pub(crate) fn is_partial(&self) -> bool {
         self.context.marks.is_partial
     }

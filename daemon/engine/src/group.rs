@@ -102,7 +102,8 @@ impl Grouper {
         Some(group)
     }
 
-    /// Hands out the restored groups from now on, because nodes find those faster than equal copies.
+    /// Hands out the restored groups from now on, because nodes find those faster than equal
+    /// copies.
     pub(crate) fn adopt(&mut self, groups: &[Group]) {
         let fits = |group: &&Group| match &self.by {
             Grouping::Tags(names) => *names == group.dimensions().tags,
@@ -205,8 +206,8 @@ fn is_named(group: &Group, by_name: bool, name: &Str) -> bool {
 
 /// A node's state per group. Lookup is by hash, and iteration is in order of appearance.
 ///
-/// A clone shares the states. They are copied piece by piece when they change, so that a snapshot of
-/// many groups does not hold up the task.
+/// A clone shares the states. They are copied piece by piece when they change, so that a snapshot
+/// of many groups does not hold up the task.
 #[derive(Clone, Debug)]
 pub(crate) struct Groups<S> {
     /// Positions in `pieces`.
@@ -222,7 +223,8 @@ type Slot<S> = Option<(Group, S)>;
 
 type Piece<S> = Arc<[Slot<S>; PIECE]>;
 
-/// Slots per piece. More make a clone faster, but a write that touches many groups then copies much more.
+/// Slots per piece. More make a clone faster, but a write that touches many groups then copies much
+/// more.
 const PIECE: usize = 4;
 
 impl<S> Default for Groups<S> {
@@ -340,7 +342,8 @@ impl<S: Clone> Groups<S> {
 }
 
 impl<S: Codec + Clone> Groups<S> {
-    /// The memory of the slots at these positions, with their parts of the index and of their pieces.
+    /// The memory of the slots at these positions, with their parts of the index and of their
+    /// pieces.
     fn bytes_at(&self, places: Range<usize>) -> usize {
         let each = size_of::<Slot<S>>() + 2 * size_of::<usize>();
         places.map(|at| each + slot(&self.pieces, at).map_or(0, Codec::heap_bytes)).sum()

@@ -1,7 +1,7 @@
 //! Inhibition: a group of one alert suppresses events of a category, across tasks.
 //!
-//! An alert that inhibits its own category is *mutual*. Mutual alerts inhibit neither themselves nor
-//! each other, or none of them would be sent.
+//! An alert that inhibits its own category is *mutual*. Mutual alerts inhibit neither themselves
+//! nor each other, or none of them would be sent.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};

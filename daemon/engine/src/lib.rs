@@ -1,8 +1,8 @@
-//! Runs TICKscript tasks. A [`Plan`] is built from a script, and a [`Task`] is started from a plan. The
-//! task receives points and responses, and produces [`Effect`]s.
+//! Runs TICKscript tasks. A [`Plan`] is built from a script, and a [`Task`] is started from a plan.
+//! The task receives points and responses, and produces [`Effect`]s.
 //!
-//! Layer 4. Imports `model`, `tick`, `template` and `alert`. Sans-IO: no clock, socket, thread or file.
-//! The time and all responses come in as values, and all output is returned as values.
+//! Layer 4. Imports `model`, `tick`, `template` and `alert`. Sans-IO: no clock, socket, thread or
+//! file. The time and all responses come in as values, and all output is returned as values.
 //!
 //! Invariants: each point runs through the task, or up to a stage of `order.rs` that holds it,
 //! before the next. Nodes are called in graph order, so a task's output depends only on its input.

@@ -233,12 +233,14 @@ pub(crate) trait NodeDefinition: Any + Send + Sync {
         Vec::new()
     }
 
-    /// The field that it replaces with its result, and the name of that. `label` is that of its kind.
+    /// The field that it replaces with its result, and the name of that. `label` is that of its
+    /// kind.
     fn renames(&self, _label: &str) -> Option<(Str, Str)> {
         None
     }
 
-    /// What it reads of a batch, if a column can hold that. It then implements [`RunningNode::columns`].
+    /// What it reads of a batch, if a column can hold that. It then implements
+    /// [`RunningNode::columns`].
     fn reading(&self) -> Option<Reading> {
         None
     }
@@ -258,7 +260,8 @@ pub(crate) trait NodeDefinition: Any + Send + Sync {
         None
     }
 
-    /// The reason why members with the same input can get different results, if alignment cannot fix it.
+    /// The reason why members with the same input can get different results, if alignment cannot
+    /// fix it.
     fn disagrees(&self) -> Option<&'static str> {
         None
     }
@@ -290,7 +293,8 @@ impl StartContext<'_> {
         self.plan.lateness(self.settings)
     }
 
-    /// The definition of the node that starts. It is shared with the plan, which takes less memory than a clone.
+    /// The definition of the node that starts. It is shared with the plan, which takes less memory
+    /// than a clone.
     pub(crate) fn shared<T: NodeDefinition>(&self) -> Arc<T> {
         let definition: Arc<dyn Any + Send + Sync> = self.definition.clone();
         definition.downcast().expect("a node asks for its own definition")
@@ -322,7 +326,8 @@ pub(crate) trait RunningNode: Send {
         out.barrier(group, time);
     }
 
-    /// Drops the state of `group`. Most nodes with such state forward this only for groups they know.
+    /// Drops the state of `group`. Most nodes with such state forward this only for groups they
+    /// know.
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
         out.delete_group(group);
     }
@@ -348,7 +353,8 @@ pub(crate) trait RunningNode: Send {
     /// The wall clock was set. A node that keeps times of that clock moves them.
     fn clock_stepped(&mut self, _step: ClockStep) {}
 
-    /// The clock that writes a group was set back. A node that keeps times of that group moves them.
+    /// The clock that writes a group was set back. A node that keeps times of that group moves
+    /// them.
     fn rewind(&mut self, _group: &Group, _by: Duration) {}
 
     /// The task stops for good. Emits buffered data, where the original does.

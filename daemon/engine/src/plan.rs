@@ -1,4 +1,5 @@
-//! A plan: the validated graph of nodes that a script defines. It can be started any number of times.
+//! A plan: the validated graph of nodes that a script defines. It can be started any number of
+//! times.
 
 mod builder;
 pub(crate) mod fields;
@@ -171,8 +172,8 @@ struct ScriptFacts {
 }
 
 impl Plan {
-    /// Parses and evaluates `script`, and validates every node. The caller must check that the script
-    /// has the task type of `definition` ([`tick::ast::Program::task_type`]).
+    /// Parses and evaluates `script`, and validates every node. The caller must check that the
+    /// script has the task type of `definition` ([`tick::ast::Program::task_type`]).
     pub fn build(script: &str, definition: Definition<'_>) -> Result<Self, PlanError> {
         Self::of_program(&tick::parse(script).map_err(PlanError)?, definition)
     }
@@ -189,7 +190,8 @@ impl Plan {
         Ok(Self { nodes: nodes.into(), script: script.into() })
     }
 
-    /// Puts `prefix` before all topics and categories. Call it before the plan is cloned or started.
+    /// Puts `prefix` before all topics and categories. Call it before the plan is cloned or
+    /// started.
     pub fn with_prefix(mut self, prefix: &str) -> Self {
         let nodes = Arc::get_mut(&mut self.nodes).expect("the plan is not shared yet");
         for alert in nodes.iter_mut().filter_map(PlannedNode::get_mut::<Alert>) {
@@ -311,8 +313,8 @@ impl Plan {
             .collect()
     }
 
-    /// The tag values that a `from` and its only child require. Other points can be skipped only if one
-    /// of the two would drop them before any node counts them.
+    /// The tag values that a `from` and its only child require. Other points can be skipped only if
+    /// one of the two would drop them before any node counts them.
     fn required_tags(&self, from: &PlannedNode) -> Option<TagFilter> {
         let required = |node: &PlannedNode| {
             let of_from = node.get::<FromDefinition>().and_then(|it| it.condition.as_ref());
@@ -362,7 +364,8 @@ impl Plan {
         self.all::<InfluxDbOut>().any(|node| *node.database == *database)
     }
 
-    /// Where its `influxDBOut` nodes write to. An empty name depends on the data, or is the default.
+    /// Where its `influxDBOut` nodes write to. An empty name depends on the data, or is the
+    /// default.
     pub fn outputs(&self) -> Vec<Filter> {
         self.all::<InfluxDbOut>().map(InfluxDbOut::output).collect()
     }
@@ -388,8 +391,8 @@ impl Plan {
         self.all::<SideloadDefinition>().filter_map(|node| node.source.strip_prefix("file://"))
     }
 
-    /// The queries that each `query` node would have made between two times, in order of node id. For
-    /// recordings. Fails with the same errors as [`crate::Task::start`].
+    /// The queries that each `query` node would have made between two times, in order of node id.
+    /// For recordings. Fails with the same errors as [`crate::Task::start`].
     pub fn past_queries(
         &self,
         settings: &Settings,
@@ -427,8 +430,8 @@ impl Plan {
         self.nodes.iter().any(|node| *node.name == *name && gets[node.id])
     }
 
-    /// Finds the errors of [`crate::Task::start`] that no configuration can mend, except those in the options of
-    /// outputs.
+    /// Finds the errors of [`crate::Task::start`] that no configuration can mend, except those in
+    /// the options of outputs.
     pub fn check_nodes(&self) -> Result<(), PlanError> {
         self.check_templates()?;
         let settings = &Settings::new(Str::default(), Vec::new());

@@ -1,7 +1,7 @@
 //! The last point that a task has had of each series, and how far its clock is off.
 //!
-//! InfluxDB does not know when a point arrived. So points that are read from it overlap with those that came live,
-//! and this tells them apart.
+//! InfluxDB does not know when a point arrived. So points that are read from it overlap with those
+//! that came live, and this tells them apart.
 
 use std::num::NonZeroU64;
 

@@ -1,4 +1,5 @@
-//! How values are ordered, and which point `min`, `max`, `first` and `last` select. Ties follow the original.
+//! How values are ordered, and which point `min`, `max`, `first` and `last` select. Ties follow the
+//! original.
 
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 

@@ -1,7 +1,7 @@
 //! Parses the JSON results of InfluxDB queries.
 //!
-//! With many tasks and series, this is most of the cost of a batch query. So names are shared between
-//! series, and buffers are reused.
+//! With many tasks and series, this is most of the cost of a batch query. So names are shared
+//! between series, and buffers are reused.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -12,7 +12,8 @@ use serde::Deserialize;
 use serde::de::{Deserializer, SeqAccess, Visitor};
 use serde_json::Value as Json;
 
-/// Measurement, tag and field names shared within one result. Further names are allocated each time.
+/// Measurement, tag and field names shared within one result. Further names are allocated each
+/// time.
 const MAX_SHARED: usize = 32;
 
 /// One series of a query result.
@@ -34,7 +35,8 @@ impl Series {
     }
 }
 
-/// The series of a result. As in the original, every number is a float: JSON does not mark integers.
+/// The series of a result. As in the original, every number is a float: JSON does not mark
+/// integers.
 #[derive(Debug, Default)]
 pub struct SeriesList(pub Vec<Series>);
 

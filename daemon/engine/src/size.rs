@@ -1,7 +1,9 @@
-//! Estimates the memory that the state of a task takes, and bounds what a node builds from one message.
+//! Estimates the memory that the state of a task takes, and bounds what a node builds from one
+//! message.
 //!
-//! The owners of a shared value are charged equal parts of it, so the sizes of all tasks add up to their memory.
-//! Every group is visited, because one of them may hold most of the state. Only long lists are sampled.
+//! The owners of a shared value are charged equal parts of it, so the sizes of all tasks add up to
+//! their memory. Every group is visited, because one of them may hold most of the state. Only long
+//! lists are sampled.
 
 use std::ops::Range;
 
@@ -15,10 +17,12 @@ const GROUPS_PER_STEP: usize = 512;
 /// The least number of items in the sample of a list.
 const MIN_SAMPLE: usize = 16;
 
-/// The most items that one item of a sample stands for. A prime, because lists often repeat a pattern.
+/// The most items that one item of a sample stands for. A prime, because lists often repeat a
+/// pattern.
 const MAX_STRIDE: usize = 61;
 
-/// One step of measuring a task. A step is short, so that points can be processed between two steps.
+/// One step of measuring a task. A step is short, so that points can be processed between two
+/// steps.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Measurement {
     step: usize,

@@ -1,7 +1,7 @@
 //! Snapshots of a task's state, so that it can continue after a restart or on another member.
 //!
-//! Taking a snapshot only clones the state of each node, which is cheap because [`crate::group::Groups`]
-//! copies on write. Any thread can then encode it while the task goes on.
+//! Taking a snapshot only clones the state of each node, which is cheap because
+//! [`crate::group::Groups`] copies on write. Any thread can then encode it while the task goes on.
 //!
 //! ```text
 //! snapshot = FORMAT, times, the series seen, the parts of points, the nodes without history,
@@ -143,8 +143,8 @@ impl Resumption<'_> {
     }
 }
 
-/// Implements `save`, `restore` and `measure` of [`crate::node::RunningNode`] for the listed fields. A field after
-/// `measures` is a cache, which takes memory but is not saved.
+/// Implements `save`, `restore` and `measure` of [`crate::node::RunningNode`] for the listed
+/// fields. A field after `measures` is a cache, which takes memory but is not saved.
 macro_rules! saves {
     ($($($field:ident).+),+ $(; measures $unsaved:ident)?) => {
         fn measure(&self, measurement: &mut $crate::size::Measurement) {

@@ -1,9 +1,9 @@
 //! A running task.
 //!
 //! Inputs: [`Task::handle_points`], [`Task::handle_batch`], [`Task::handle_answer`],
-//! [`Task::handle_agent`], [`Task::handle_timeout`], [`Task::handle_clock_step`], [`Task::stop`] and
-//! [`Task::suspend`]. After each, call [`Task::poll_effect`] until it returns `None`, then check
-//! [`Task::poll_timeout`]. All other methods are read-only.
+//! [`Task::handle_agent`], [`Task::handle_timeout`], [`Task::handle_clock_step`], [`Task::stop`]
+//! and [`Task::suspend`]. After each, call [`Task::poll_effect`] until it returns `None`, then
+//! check [`Task::poll_timeout`]. All other methods are read-only.
 
 mod clock_step;
 mod dot;
@@ -54,12 +54,12 @@ use crate::udf::FromAgent;
 /// One in this many points is timed through all nodes, for `avg_exec_time_ns`.
 const TIMED_EVERY: u64 = 256;
 
-/// Messages that may wait in a task's inboxes before it stops accepting points. The original's edges
-/// hold as many.
+/// Messages that may wait in a task's inboxes before it stops accepting points. The original's
+/// edges hold as many.
 const MAX_WAITING: usize = 1_000;
 
-/// How far ahead of the clock a point's time is still trusted. A later time, from a host with a wrong
-/// clock, would stall windows and joins until that time.
+/// How far ahead of the clock a point's time is still trusted. A later time, from a host with a
+/// wrong clock, would stall windows and joins until that time.
 pub(crate) const MAX_AHEAD: Duration = Duration::from_secs(600);
 
 /// Opens the sources of `sideload` nodes.
@@ -98,12 +98,13 @@ pub struct Settings {
     pub lateness: Duration,
     /// `[task] catch-up`: how far back queries are made up after an outage of InfluxDB.
     pub catch_up: Duration,
-    /// The task has run before, here or elsewhere. Its alerts then keep their levels for as long as it lacks the
-    /// history to judge them.
+    /// The task has run before, here or elsewhere. Its alerts then keep their levels for as long as
+    /// it lacks the history to judge them.
     pub has_run: bool,
     /// The handler sections of the configuration, for global handlers and `[[httppost]]` endpoints.
     pub sections: Arc<receiver::Sections>,
-    /// Names of the enabled `[[influxdb]]` sections. The default one is also listed as the empty name.
+    /// Names of the enabled `[[influxdb]]` sections. The default one is also listed as the empty
+    /// name.
     pub influxdbs: Box<[Str]>,
     /// The default templates of `deadman` nodes.
     pub deadman: Arc<DeadmanTexts>,
@@ -123,7 +124,8 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// The settings of a task without any configuration, as in a rule test. Equal points then give equal results.
+    /// The settings of a task without any configuration, as in a rule test. Equal points then give
+    /// equal results.
     pub fn new(task_id: Str, dbrps: Vec<(Str, Str)>) -> Self {
         Self {
             task_id,
@@ -188,7 +190,8 @@ pub trait World {
         None
     }
 
-    /// The time of the last event with this id in a topic, even if that was a recovery before a restart.
+    /// The time of the last event with this id in a topic, even if that was a recovery before a
+    /// restart.
     fn last_event(&self, topic: &str, id: &str) -> Option<Time> {
         self.topic_state(topic, id).map(|state| state.time)
     }
@@ -315,8 +318,8 @@ impl Task {
         self.sources().count()
     }
 
-    /// Passes a recorded batch to a `query` node in a replay ([`Settings::replay`]). `query` is its index
-    /// in [`Plan::past_queries`].
+    /// Passes a recorded batch to a `query` node in a replay ([`Settings::replay`]). `query` is its
+    /// index in [`Plan::past_queries`].
     pub fn handle_batch(&mut self, now: Time, query: usize, batch: &Batch, world: &dyn World) {
         let Some(id) = self.sources().nth(query).filter(|_| self.finishing.is_none()) else {
             return;
@@ -434,8 +437,8 @@ impl Task {
         self.graph.slots.iter().map(|slot| slot.inbox.len()).sum::<usize>() < MAX_WAITING
     }
 
-    /// Stops accepting data. Each node emits its buffered data once all nodes before it have finished.
-    /// Open requests still need their responses; see [`Task::is_finished`].
+    /// Stops accepting data. Each node emits its buffered data once all nodes before it have
+    /// finished. Open requests still need their responses; see [`Task::is_finished`].
     pub fn stop(&mut self, now: Time, world: &dyn World) {
         self.finishing.get_or_insert(0);
         for source in self.graph.slots.iter_mut().filter(|slot| slot.node.is_source()) {

@@ -1,4 +1,5 @@
-//! All decoders of untrusted input. `make fuzz` feeds them, and `tests/decoders` measures their memory use.
+//! All decoders of untrusted input. `make fuzz` feeds them, and `tests/decoders` measures their
+//! memory use.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -1,6 +1,6 @@
-//! TICKscript: any script that parses must still parse after formatting. Formatting is not always idempotent:
-//! as in the original, the line break in a binary operation depends on the position of the operator in its
-//! left operand.
+//! TICKscript: any script that parses must still parse after formatting. Formatting is not always
+//! idempotent: as in the original, the line break in a binary operation depends on the position of
+//! the operator in its left operand.
 #![no_main]
 
 mod decoders;

@@ -82,8 +82,9 @@ impl Inbox {
     }
 }
 
-/// Collects broadcasts from packets. The detector owns its handler and gives no access to it, so the
-/// inbox is shared through a second handle. There is only one thread, so the lock is never contended.
+/// Collects broadcasts from packets. The detector owns its handler and gives no access to it, so
+/// the inbox is shared through a second handle. There is only one thread, so the lock is never
+/// contended.
 #[derive(Clone, Default)]
 pub(crate) struct Broadcasts(Arc<Mutex<Inbox>>);
 

@@ -1,4 +1,5 @@
-//! The rules for adding and removing members, as pure functions. The crate `member` makes the calls.
+//! The rules for adding and removing members, as pure functions. The crate `member` makes the
+//! calls.
 
 use model::wire::Protocols;
 use model::{BootGeneration, ClusterId, MemberId, Str};

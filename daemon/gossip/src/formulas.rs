@@ -26,7 +26,8 @@ pub(crate) fn suspicion_minimum(members: usize, probe_interval: Duration) -> Dur
     Duration::from_millis(millis as u64)
 }
 
-/// Longest normal time without a packet from an active member. Two members probe each other once per round.
+/// Longest normal time without a packet from an active member. Two members probe each other once
+/// per round.
 pub(crate) fn silence_limit(members: usize, probe_interval: Duration) -> Duration {
     let rounds = SILENT_ROUNDS * u32::try_from(members).unwrap_or(u32::MAX);
     probe_interval.saturating_mul(rounds.max(10))

@@ -21,7 +21,8 @@ impl Identity {
         Self { id, boot: BootGeneration(0), renewals: 0 }
     }
 
-    /// The first bytes of the detector's packets. They are not sent, because the header has the same data.
+    /// The first bytes of the detector's packets. They are not sent, because the header has the
+    /// same data.
     pub(crate) fn prefix(id: MemberId, boot: BootGeneration) -> Vec<u8> {
         postcard::to_allocvec(&(id.as_uuid().as_bytes(), boot.0)).expect("plain data")
     }

@@ -1,12 +1,13 @@
-//! Cluster membership: failure detection with foca, the roster, encrypted packets, and the rules for
-//! adding and removing members.
+//! Cluster membership: failure detection with foca, the roster, encrypted packets, and the rules
+//! for adding and removing members.
 //!
 //! Layer 1, without I/O: packets, time and seeds come in as values, and packets, events and data to
-//! persist go out as [`Output`]. Delivering alerts despite failures is the job of `dedup`; the calls
-//! that make up a join are in `rpc` and `member`.
+//! persist go out as [`Output`]. Delivering alerts despite failures is the job of `dedup`; the
+//! calls that make up a join are in `rpc` and `member`.
 //!
-//! Invariant: a packet reaches the failure detector only if it is for this cluster, is not a replay,
-//! and comes from a member of the roster. Start with [`Gossip`]; `GOSSIP.md` describes the protocol.
+//! Invariant: a packet reaches the failure detector only if it is for this cluster, is not a
+//! replay, and comes from a member of the roster. Start with [`Gossip`]; `GOSSIP.md` describes the
+//! protocol.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod broadcast;

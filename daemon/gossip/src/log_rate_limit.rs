@@ -17,8 +17,8 @@ impl<K: Ord> LogRateLimit<K> {
         Self { kinds: BTreeMap::new() }
     }
 
-    /// Counts an occurrence. If it should be logged now, returns the number of occurrences since the
-    /// last log line, including this one.
+    /// Counts an occurrence. If it should be logged now, returns the number of occurrences since
+    /// the last log line, including this one.
     pub fn note(&mut self, now: Duration, kind: K) -> Option<u64> {
         let (next, count) = self.kinds.entry(kind).or_default();
         *count += 1;

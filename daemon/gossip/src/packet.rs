@@ -1,11 +1,13 @@
-//! The envelope around every gossip message: a cleartext header, then a sealed (encrypted) or plain body.
+//! The envelope around every gossip message: a cleartext header, then a sealed (encrypted) or plain
+//! body.
 //!
 //! ```text
 //! version 1 | flags 1 | sender 16 | boot ≤ 10 | counter ≤ 10 | sealed: random 8, ciphertext, tag 16
 //!                                                            | plain:  cluster id 16, body
 //! ```
-//! The header is postcard. Boot generation, counter and random bytes form the nonce. The header and the cluster
-//! id are associated data, so a packet for another cluster fails to decrypt. One counter numbers all packets since the start.
+//! The header is postcard. Boot generation, counter and random bytes form the nonce. The header and
+//! the cluster id are associated data, so a packet for another cluster fails to decrypt. One
+//! counter numbers all packets since the start.
 
 mod keys;
 mod replay;
@@ -63,8 +65,8 @@ struct Header {
 }
 
 impl Header {
-    /// Never repeats under one key. Each sender counts its packets, and the random bytes separate senders
-    /// with the same boot generation and counter, such as copies of one virtual machine.
+    /// Never repeats under one key. Each sender counts its packets, and the random bytes separate
+    /// senders with the same boot generation and counter, such as copies of one virtual machine.
     fn nonce(&self, random: [u8; RANDOM_LEN]) -> XNonce {
         let parts = [self.boot.to_le_bytes(), self.counter.to_le_bytes(), random];
         let nonce: [u8; 24] = parts.as_flattened().try_into().expect("three times eight bytes");
@@ -105,8 +107,8 @@ pub(crate) struct Opened {
     pub(crate) body: Vec<u8>,
 }
 
-/// Counters received from one sender since its latest start. Streams have a separate window, because
-/// they can arrive much later than datagrams.
+/// Counters received from one sender since its latest start. Streams have a separate window,
+/// because they can arrive much later than datagrams.
 #[derive(Debug, Default)]
 struct Heard {
     boot: BootGeneration,
@@ -220,8 +222,8 @@ impl Envelope {
         [header, self.cluster.as_uuid().as_bytes()].concat()
     }
 
-    /// Accepts each packet of a sender once, and none from before its latest start. `known` is the sender's boot
-    /// generation according to the detector.
+    /// Accepts each packet of a sender once, and none from before its latest start. `known` is the
+    /// sender's boot generation according to the detector.
     pub(crate) fn accept(
         &mut self,
         opened: &Opened,

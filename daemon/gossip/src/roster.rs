@@ -70,7 +70,8 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// The fields that all releases know. It uses only tuples, because their encoding never changes.
+    /// The fields that all releases know. It uses only tuples, because their encoding never
+    /// changes.
     fn digest_input(&self) -> impl Serialize {
         let Self { stamp, addresses, protocols, .. } = self;
         (

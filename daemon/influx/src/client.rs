@@ -1,5 +1,5 @@
-//! The client: ping, query and write. Requests go to one of the configured servers until it fails, and then to the
-//! next.
+//! The client: ping, query and write. Requests go to one of the configured servers until it fails,
+//! and then to the next.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
@@ -102,8 +102,8 @@ impl From<ReadError> for Error {
 }
 
 impl Error {
-    /// True if a retry may succeed: the server is down or overloaded, or it rejects credentials that an admin can still
-    /// fix.
+    /// True if a retry may succeed: the server is down or overloaded, or it rejects credentials
+    /// that an admin can still fix.
     pub fn is_transient(&self) -> bool {
         match self {
             Self::Unreachable { .. } => true,
@@ -157,7 +157,8 @@ pub struct Destination<'a> {
     pub database: &'a str,
     /// Empty for the database's default.
     pub retention_policy: &'a str,
-    /// `any`, `one`, `quorum` or `all` nodes of an InfluxDB cluster. Empty for the server's default.
+    /// `any`, `one`, `quorum` or `all` nodes of an InfluxDB cluster. Empty for the server's
+    /// default.
     pub consistency: &'a str,
     /// Unit of the times: `ns`, `u`, `ms`, `s`, `m`, `h`.
     pub precision: &'a str,
@@ -218,7 +219,8 @@ impl Client {
         Ok(Version::parse(version.unwrap_or_default()))
     }
 
-    /// Runs one or more statements and returns the series of all results, in order. `database` may be empty.
+    /// Runs one or more statements and returns the series of all results, in order. `database` may
+    /// be empty.
     pub async fn query(&self, database: &str, statement: &str) -> Result<Vec<Series>, Error> {
         let mut query = vec![("q", statement)];
         if !database.is_empty() {
@@ -236,8 +238,8 @@ impl Client {
         Ok(rows.filter_map(|row| Some(row.first()?.as_str()?.to_owned())).collect())
     }
 
-    /// Runs one read-only statement. Returns its series decoded as `S`, and their memory reservation. Times are
-    /// nanoseconds since 1970.
+    /// Runs one read-only statement. Returns its series decoded as `S`, and their memory
+    /// reservation. Times are nanoseconds since 1970.
     pub async fn select<S>(&self, statement: &str) -> Result<(S, MemoryReservation), Error>
     where
         S: DeserializeOwned + Default + Send + 'static,
@@ -349,8 +351,8 @@ impl Parts {
         Self { max_bytes: max_bytes.min(LARGEST), ..self }
     }
 
-    /// Returns the next chunk of at most 10 000 rows, with its memory reservation, or `None` at the end. A series may
-    /// span several chunks.
+    /// Returns the next chunk of at most 10 000 rows, with its memory reservation, or `None` at the
+    /// end. A series may span several chunks.
     pub async fn next<S>(&mut self) -> Result<Option<(S, MemoryReservation)>, Error>
     where
         S: DeserializeOwned + Default + Send + 'static,

@@ -1,7 +1,9 @@
-//! The HTTP API of InfluxDB 1, which versions 2 and 3 serve, too: ping, query, write, quoting, and the subscriptions a member keeps.
+//! The HTTP API of InfluxDB 1, which versions 2 and 3 serve, too: ping, query, write, quoting, and
+//! the subscriptions a member keeps.
 //!
-//! This crate knows HTTP and TLS, but nothing about tasks or clusters. [`subscription::plan`] is pure: it compares the
-//! desired subscriptions with the existing ones and returns the changes. The daemon and the operator both use it.
+//! This crate knows HTTP and TLS, but nothing about tasks or clusters. [`subscription::plan`] is
+//! pure: it compares the desired subscriptions with the existing ones and returns the changes. The
+//! daemon and the operator both use it.
 
 mod client;
 mod quote;

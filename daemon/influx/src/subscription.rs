@@ -1,8 +1,8 @@
 //! Compares the subscriptions that a member needs with those in InfluxDB, and plans the changes.
 //!
-//! The rules follow Kapacitor's `services/influxdb`. A subscription with the member's name is dropped if it is wrong or
-//! not needed, a missing one is created, and all others are left alone. Subscriptions named by very old releases
-//! (`kapacitor`, or the bare cluster id) are replaced.
+//! The rules follow Kapacitor's `services/influxdb`. A subscription with the member's name is
+//! dropped if it is wrong or not needed, a missing one is created, and all others are left alone.
+//! Subscriptions named by very old releases (`kapacitor`, or the bare cluster id) are replaced.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,8 +28,9 @@ pub struct Subscription {
     pub source: Source,
     pub name: String,
     pub destinations: Vec<Url>,
-    /// InfluxDB still sends to a previous destination. It tracks subscriptions by name in the background, and can miss
-    /// that one was dropped and created again. Only [`observe`] detects this.
+    /// InfluxDB still sends to a previous destination. It tracks subscriptions by name in the
+    /// background, and can miss that one was dropped and created again. Only [`observe`] detects
+    /// this.
     pub is_stale: bool,
 }
 
@@ -70,10 +71,11 @@ pub struct DesiredSubscriptions {
     pub name: String,
     /// Names that old releases used for the same subscription.
     pub legacy_names: Vec<String>,
-    /// Where InfluxDB should send points: `http://host:port` and a path. Port 0 matches any port and leaves the check
-    /// to the caller.
+    /// Where InfluxDB should send points: `http://host:port` and a path. Port 0 matches any port
+    /// and leaves the check to the caller.
     pub destination: String,
-    /// `subscriptions`: retention policies by database. An empty list means all policies, an empty map all databases.
+    /// `subscriptions`: retention policies by database. An empty list means all policies, an empty
+    /// map all databases.
     pub only: BTreeMap<String, Vec<String>>,
     /// `excluded-subscriptions`.
     pub except: BTreeMap<String, Vec<String>>,
@@ -96,17 +98,20 @@ pub enum DropReason {
     WrongDestination,
     /// See [`Subscription::is_stale`].
     Stale,
-    /// The member would reject its writes: the credentials are wrong or missing, or the port is not open.
+    /// The member would reject its writes: the credentials are wrong or missing, or the port is not
+    /// open.
     Rejected,
     /// It has a name from an old release.
     LegacyName,
-    /// It sends the same points to this member, under the id of an earlier cluster or member at this address.
+    /// It sends the same points to this member, under the id of an earlier cluster or member at
+    /// this address.
     Duplicate,
 }
 
-/// Returns the changes in the order in which to apply them. Subscriptions that send here under another name are dropped
-/// last, so that no point is missed. `accepts` returns true if the member would accept a subscription's writes, judging
-/// by its credentials and, if the desired port is 0, by its port.
+/// Returns the changes in the order in which to apply them. Subscriptions that send here under
+/// another name are dropped last, so that no point is missed. `accepts` returns true if the member
+/// would accept a subscription's writes, judging by its credentials and, if the desired port is 0,
+/// by its port.
 pub fn plan(
     desired: &DesiredSubscriptions,
     sources: &BTreeSet<Source>,
@@ -167,8 +172,8 @@ impl DesiredSubscriptions {
         !self.disabled && (self.only.is_empty() || lists(&self.only)) && !lists(&self.except)
     }
 
-    /// The statement that subscribes to a source. If there is a `token`, the statement contains it and must not be
-    /// logged.
+    /// The statement that subscribes to a source. If there is a `token`, the statement contains it
+    /// and must not be logged.
     pub fn create_statement(&self, source: &Source, token: Option<&str>) -> String {
         let destination = match (token, self.destination.split_once("://")) {
             (Some(token), Some((scheme, rest))) => {
@@ -197,7 +202,8 @@ fn is_named_by_id(name: &str) -> bool {
     name.strip_prefix("kapacitor-").is_some_and(is_id)
 }
 
-/// True if the only destination has the same scheme, host and port. Port 0 matches any port. Paths are ignored.
+/// True if the only destination has the same scheme, host and port. Port 0 matches any port. Paths
+/// are ignored.
 fn same_destination(present: &[Url], needed: &str) -> bool {
     let ([present], Ok(needed)) = (present, Url::parse(needed)) else { return false };
     let host = |url: &Url| url.host_str().map(str::to_ascii_lowercase);

@@ -26,8 +26,8 @@ pub struct Config {
     pub gossip_sync_interval: Duration,
     /// `[cluster] keys`. If empty, the key that the cluster generated is used.
     pub keys: KeyRing,
-    /// True if `[cluster] seeds` is set. The member then stays passive until it joins their cluster or creates it
-    /// ([`crate::Input::BeginCluster`]).
+    /// True if `[cluster] seeds` is set. The member then stays passive until it joins their cluster
+    /// or creates it ([`crate::Input::BeginCluster`]).
     pub has_seeds: bool,
     /// `[cluster] task-members`; 0 means all members.
     pub task_members: usize,
@@ -74,7 +74,8 @@ impl Config {
     }
 }
 
-/// The member's ids at startup: the stored ones ([`crate::stored_member`] and similar), or new ones.
+/// The member's ids at startup: the stored ones ([`crate::stored_member`] and similar), or new
+/// ones.
 #[derive(Clone, Debug)]
 pub struct Identity {
     pub member: MemberId,
@@ -82,7 +83,8 @@ pub struct Identity {
     pub cluster: NewCluster,
     /// Used after the member is removed from its cluster.
     pub next_cluster: NewCluster,
-    /// `BootGeneration::next(stored, unix milliseconds)`. The member sends nothing until this is on disk.
+    /// `BootGeneration::next(stored, unix milliseconds)`. The member sends nothing until this is on
+    /// disk.
     pub boot: BootGeneration,
 }
 

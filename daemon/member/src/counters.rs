@@ -36,9 +36,11 @@ pub struct EventCounters {
     pub raised: u64,
     /// Events truncated to [`alert::MAX_EVENT_BYTES`].
     pub cut: u64,
-    /// Events dropped because their task was still starting or warming up here, but was ready on another member.
+    /// Events dropped because their task was still starting or warming up here, but was ready on
+    /// another member.
     pub warming_up: u64,
-    /// Pending events that were raised while this member was cut off, and dropped because it had missed points.
+    /// Pending events that were raised while this member was cut off, and dropped because it had
+    /// missed points.
     pub withdrawn: u64,
     /// Events that this member only got through another member's offer.
     pub offered: u64,

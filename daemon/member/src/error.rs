@@ -17,7 +17,8 @@ pub enum CommandError {
     Unauthenticated { address: Str, remedy: &'static str },
     #[error("failed to add the member at {address}: {why}")]
     CannotAdd { address: Str, why: AddError },
-    /// The new member refused or stopped responding. Nothing has changed here, and it is safe to retry.
+    /// The new member refused or stopped responding. Nothing has changed here, and it is safe to
+    /// retry.
     #[error("the member at {address} did not join: {reason}")]
     JoinFailed { address: Str, reason: String },
     #[error("failed to remove the member: {0}")]

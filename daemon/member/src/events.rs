@@ -1,7 +1,7 @@
 //! This member's alert events: topics and their states, handlers, tasks, turn-taking and delivery.
 //!
-//! [`Events`] is a state machine inside the member. After each change, call [`Events::pump`], then [`Events::poll`] for
-//! the effects. It knows nothing about gossip, calls or disks.
+//! [`Events`] is a state machine inside the member. After each change, call [`Events::pump`], then
+//! [`Events::poll`] for the effects. It knows nothing about gossip, calls or disks.
 
 mod corrections;
 mod deliver;
@@ -70,10 +70,11 @@ pub(crate) struct Events {
     pub(crate) handlers: Handlers,
     /// The local tasks, each with the topics of its inline handlers.
     tasks: BTreeMap<Str, Vec<Str>>,
-    /// Those that were stopped but still have pending events. Until these are done, other members see them as running.
+    /// Those that were stopped but still have pending events. Until these are done, other members
+    /// see them as running.
     stopped_tasks: BTreeSet<Str>,
-    /// The shared tasks of the cluster that this member has left, until the daemon has stopped them. Their events are
-    /// ignored, because that cluster sends them.
+    /// The shared tasks of the cluster that this member has left, until the daemon has stopped
+    /// them. Their events are ignored, because that cluster sends them.
     pub(crate) left_behind: BTreeSet<Str>,
     /// True with `[cluster] task-members`.
     spreads_tasks: bool,
@@ -98,7 +99,8 @@ pub(crate) struct Events {
     pub(crate) unrouted: BTreeSet<(Str, Str)>,
     shared_ids: SharedIds,
     delay_per_member: Duration,
-    /// Set if this is the only member. From that time on, no other member can have sent an event that is raised here.
+    /// Set if this is the only member. From that time on, no other member can have sent an event
+    /// that is raised here.
     alone_from: Option<Duration>,
     effects: VecDeque<Effect>,
     pub(crate) counters: EventCounters,
@@ -221,7 +223,8 @@ impl Events {
         self.cluster_changed();
     }
 
-    /// Sets the members that are up, including this one, and which of them are ready. Returns true if this is a change.
+    /// Sets the members that are up, including this one, and which of them are ready. Returns true
+    /// if this is a change.
     pub(crate) fn set_members(&mut self, members: BTreeMap<MemberId, bool>) -> bool {
         assert!(members.contains_key(&self.me), "a member is in its own delivery order");
         if members == self.order.members {
@@ -250,8 +253,8 @@ impl Events {
         self.order_changed(|_| false);
     }
 
-    /// The positions of `peer` are synced, so this member may send as soon as the others know its place in the order.
-    /// One of the two was away, so offers may have been lost.
+    /// The positions of `peer` are synced, so this member may send as soon as the others know its
+    /// place in the order. One of the two was away, so offers may have been lost.
     pub(crate) fn positions_synced(&mut self, peer: MemberId) {
         self.order.not_before = self.spread_at().min(self.order.not_before);
         self.order_changed(|id| id == peer);
@@ -261,7 +264,8 @@ impl Events {
         self.order_changed(|_| true);
     }
 
-    /// Starts all waits anew, and offers the waiting events again to the members that `may_lack` them.
+    /// Starts all waits anew, and offers the waiting events again to the members that `may_lack`
+    /// them.
     fn order_changed(&mut self, may_lack: impl Fn(MemberId) -> bool) {
         self.dedup.order_changed(self.now.elapsed, |_| true, may_lack, &self.order);
         self.placement_changed();
@@ -290,8 +294,9 @@ impl Events {
         self.dedup.is_idle() && self.delivery.running() == 0
     }
 
-    /// Drops the cluster's positions and pending events, except for the events that only this member can deliver, and
-    /// those that its local tasks have raised after the `cutoff` of the handover.
+    /// Drops the cluster's positions and pending events, except for the events that only this
+    /// member can deliver, and those that its local tasks have raised after the `cutoff` of the
+    /// handover.
     pub(crate) fn leave_cluster(&mut self, config: &Config, cutoff: Duration) {
         let old = std::mem::replace(&mut self.dedup, new_dedup(self.me, config));
         let is_local = |event: &Event| self.order.order(event).iter().all(|id| *id == self.me);

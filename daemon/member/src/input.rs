@@ -49,13 +49,16 @@ pub struct InboundId(pub u64);
 pub enum Input {
     /// A UDP packet on the gossip port.
     Datagram { from: SocketAddr, bytes: Vec<u8> },
-    /// A gossip push/pull over TCP. If no [`crate::Output::GossipSyncReply`] follows, close the stream.
+    /// A gossip push/pull over TCP. If no [`crate::Output::GossipSyncReply`] follows, close the
+    /// stream.
     GossipSync { id: InboundId, from: SocketAddr, bytes: Vec<u8> },
-    /// The result of [`crate::Output::GossipSync`]: the peer's address and response, or `None` on failure.
+    /// The result of [`crate::Output::GossipSync`]: the peer's address and response, or `None` on
+    /// failure.
     GossipSyncReply(Option<(SocketAddr, Vec<u8>)>),
     /// A call on the RPC port. The response is an [`crate::Output::Answer`].
     Request { id: InboundId, header: Header, request: Request },
-    /// The result of [`crate::Output::Call`]. Every call must get one, by its deadline at the latest.
+    /// The result of [`crate::Output::Call`]. Every call must get one, by its deadline at the
+    /// latest.
     Answer { id: CallId, result: Result<Answer, CallError> },
     /// The result of [`crate::Output::Probe`]. Every probe must get one, too.
     Probed { id: CallId, result: Result<(), Unanswered> },
@@ -73,8 +76,8 @@ pub enum Input {
     RestoreState { topic: Str, id: Str, state: alert::EventState },
     /// A local task started, or its handlers changed.
     TaskStarted(TaskStarted),
-    /// A task has another definition. This comes after the old one has stopped, if it ran here at all, and before the
-    /// new one starts.
+    /// A task has another definition. This comes after the old one has stopped, if it ran here at
+    /// all, and before the new one starts.
     TaskEdited(TaskEdit),
     /// Ends alerts with a recovery. However many members do this, it is sent once.
     EndAlerts(Ending),
@@ -96,11 +99,11 @@ pub enum Input {
     Attempted { token: notify::Token, outcome: Outcome },
     /// All writes up to this one are durable.
     Committed(WriteNumber),
-    /// Disk writes are failing for this reason, or work again (`None`). Meanwhile, commands fail with
-    /// [`crate::CommandError::Disk`] and the daemon keeps retrying the pending writes.
+    /// Disk writes are failing for this reason, or work again (`None`). Meanwhile, commands fail
+    /// with [`crate::CommandError::Disk`] and the daemon keeps retrying the pending writes.
     Disk(Option<String>),
-    /// Compacts the oldest journal segment: rewrites the records that are still needed, and completes once they are
-    /// durable.
+    /// Compacts the oldest journal segment: rewrites the records that are still needed, and
+    /// completes once they are durable.
     Rewrite { ticket: Ticket, records: Vec<Vec<u8>> },
     /// The response to [`crate::Output::NeedCluster`].
     NextCluster(NewCluster),
@@ -110,8 +113,8 @@ pub enum Input {
     Keys(KeyRing),
     /// None of the seeds has a cluster, so this member creates it.
     BeginCluster,
-    /// The daemon is shutting down. [`crate::Output::Stopped`] follows once nothing is in flight. The daemon limits how
-    /// long it waits for that.
+    /// The daemon is shutting down. [`crate::Output::Stopped`] follows once nothing is in flight.
+    /// The daemon limits how long it waits for that.
     Stop,
     /// Due at [`crate::Member::next_timeout`].
     Tick,
@@ -129,11 +132,13 @@ pub struct Slowness {
 /// What is known about the events that a task raises while its member is cut off from the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Confirmation {
-    /// From now on its events are unconfirmed: they may be due to points that only this member missed.
+    /// From now on its events are unconfirmed: they may be due to points that only this member
+    /// missed.
     Pending,
     /// No member has a better state, so its events stand.
     Confirmed,
-    /// It has copied a better state. Its unconfirmed events are withdrawn, unless they were delivered.
+    /// It has copied a better state. Its unconfirmed events are withdrawn, unless they were
+    /// delivered.
     Replaced,
 }
 
@@ -255,14 +260,16 @@ pub enum Command {
     AddMember { rpc_address: Str },
     /// Removes a member, possibly this one.
     RemoveMember { id: MemberId },
-    /// Creates or replaces a topic handler. With `create`, it fails if the handler exists. With `file`, it is skipped
-    /// if that file is already loaded, or if a later edit replaced it and the file has not changed since.
+    /// Creates or replaces a topic handler. With `create`, it fails if the handler exists. With
+    /// `file`, it is skipped if that file is already loaded, or if a later edit replaced it and the
+    /// file has not changed since.
     PutHandler { spec: Arc<HandlerSpec>, create: bool, file: Option<SpecFile> },
     /// Deletes a topic handler. Succeeds if it does not exist.
     DeleteHandler { topic: Str, id: Str },
     /// Deletes a topic's event states on all members, and keeps its handlers.
     DeleteTopic { topic: Str },
-    /// Shares tasks, templates, silences or settings with all members. Values are JSON; `None` deletes.
+    /// Shares tasks, templates, silences or settings with all members. Values are JSON; `None`
+    /// deletes.
     Share(Vec<(SpecKey, Option<Str>)>),
     /// Completes once all earlier writes are durable, so that a GET never shows unsaved data.
     Barrier,

@@ -1,12 +1,14 @@
-//! One cluster member: gossip, de-duplication, alerts and shared tables, combined in a deterministic state machine.
+//! One cluster member: gossip, de-duplication, alerts and shared tables, combined in a
+//! deterministic state machine.
 //!
-//! Layer 5. It uses no sockets, files, clocks, entropy or threads, so the daemon and the simulator run the same code.
+//! Layer 5. It uses no sockets, files, clocks, entropy or threads, so the daemon and the simulator
+//! run the same code.
 //!
-//! Start with [`Member`]: [`Member::handle`] accepts an [`Input`], [`Member::poll_output`] returns an [`Output`], and
-//! [`Member::next_timeout`] says when to call again.
+//! Start with [`Member`]: [`Member::handle`] accepts an [`Input`], [`Member::poll_output`] returns
+//! an [`Output`], and [`Member::next_timeout`] says when to call again.
 //!
-//! Invariant: an output that depends on a write appears only after that write was reported durable. The driver executes
-//! outputs in order and never has to hold one back.
+//! Invariant: an output that depends on a write appears only after that write was reported durable.
+//! The driver executes outputs in order and never has to hold one back.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod config;

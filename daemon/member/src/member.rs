@@ -42,9 +42,9 @@ use sync::Syncs;
 
 /// One member of a cluster. A standalone member is a cluster of one.
 ///
-/// The driver calls [`Member::handle`] for each pending input (packets before [`Input::Tick`]), then
-/// [`Member::poll_output`] until it returns `None`, and then waits for more input or for [`Member::next_timeout`]. Time
-/// must not go backwards.
+/// The driver calls [`Member::handle`] for each pending input (packets before [`Input::Tick`]),
+/// then [`Member::poll_output`] until it returns `None`, and then waits for more input or for
+/// [`Member::next_timeout`]. Time must not go backwards.
 ///
 /// Nothing is sent until the boot generation of this start is durable.
 pub struct Member {
@@ -56,7 +56,8 @@ pub struct Member {
     /// The digests that gossip currently carries.
     gossip_digests: Digests,
     membership: Membership,
-    /// True if a member has appeared, disappeared or become ready since the delivery order was last updated.
+    /// True if a member has appeared, disappeared or become ready since the delivery order was last
+    /// updated.
     view_changed: bool,
     specs: Specs,
     events: Events,
@@ -136,7 +137,8 @@ impl Member {
         self.pump();
     }
 
-    /// Returns the next effect. Messages that several inputs produced for one peer are batched into one call.
+    /// Returns the next effect. Messages that several inputs produced for one peer are batched into
+    /// one call.
     pub fn poll_output(&mut self) -> Option<Output> {
         if self.outputs.is_empty() {
             self.flush_peers();
@@ -177,7 +179,8 @@ impl Member {
         self.gate.hold(self.gate.written, output);
     }
 
-    /// Emits a packet or call. These name the boot generation, so they wait for the first write, but for no other.
+    /// Emits a packet or call. These name the boot generation, so they wait for the first write,
+    /// but for no other.
     fn send(&mut self, output: Output) {
         if self.gate.has_started() {
             self.outputs.push_back(output);

@@ -28,8 +28,9 @@ pub enum Output {
     Call { id: CallId, to: Str, header: Header, request: Box<Request>, deadline: Duration },
     /// Respond to a call.
     Answer { id: InboundId, answer: Answer },
-    /// Check an advertised address, and report the result with [`crate::Input::Probed`]. For the gossip port, connect.
-    /// For the RPC port, call `hello` and compare the id with `member`. For the API, `GET /kapacitor/v1/ping`.
+    /// Check an advertised address, and report the result with [`crate::Input::Probed`]. For the
+    /// gossip port, connect. For the RPC port, call `hello` and compare the id with `member`. For
+    /// the API, `GET /kapacitor/v1/ping`.
     Probe { id: CallId, service: Service, address: Str, member: MemberId, deadline: Duration },
     /// Try once to deliver an event, and report the result with [`crate::Input::Attempted`].
     Attempt { attempt: Attempt, handler: Arc<Handler> },
@@ -39,17 +40,21 @@ pub enum Output {
     ClusterKey(Key),
     /// This member's cluster changed: rewrite `cluster.id`, and recreate the subscriptions.
     ClusterChanged { cluster: ClusterId, state: ClusterState },
-    /// A shared task, template or setting was changed or deleted. Read it from [`crate::Member::specs`].
+    /// A shared task, template or setting was changed or deleted. Read it from
+    /// [`crate::Member::specs`].
     DefinitionChanged(SpecKey),
-    /// [`crate::Member::placement`] may have changed. It also changes with time, without this output.
+    /// [`crate::Member::placement`] may have changed. It also changes with time, without this
+    /// output.
     PlacementChanged,
     /// Let all local tasks compare their levels with these. They report a difference that lasts
     /// with [`crate::Input::Correct`].
     CompareLevels(Arc<alert::TopicLevels>),
     /// This member was removed: save the cluster's shared definitions in the data directory. Send
-    /// [`crate::Input::SharedTasksStopped`] once the earlier [`Output::DefinitionChanged`] have been applied.
+    /// [`crate::Input::SharedTasksStopped`] once the earlier [`Output::DefinitionChanged`] have
+    /// been applied.
     SaveSpecs(Vec<(SpecKey, Str)>),
-    /// This member has used up its spare cluster id. Supply another with [`crate::Input::NextCluster`].
+    /// This member has used up its spare cluster id. Supply another with
+    /// [`crate::Input::NextCluster`].
     NeedCluster,
     /// Follows [`crate::Input::Stop`] once nothing is in flight.
     Stopped,

@@ -1,7 +1,8 @@
 //! A member's data on disk: rows of the definitions store, and journal records.
 //!
-//! Writes are numbered in order. The daemon may commit many at once, and then reports the highest durable number
-//! ([`crate::Input::Committed`]). The member holds back dependent outputs until then.
+//! Writes are numbered in order. The daemon may commit many at once, and then reports the highest
+//! durable number ([`crate::Input::Committed`]). The member holds back dependent outputs until
+//! then.
 
 use std::sync::Arc;
 
@@ -100,9 +101,11 @@ pub(crate) enum Record {
     Done(dedup::QueueId, alert::Position),
     /// The topic was deleted, along with its states.
     Dropped(Str),
-    /// The member was removed from its cluster, which invalidates all earlier pending events and positions.
+    /// The member was removed from its cluster, which invalidates all earlier pending events and
+    /// positions.
     Forget,
-    /// The events of an id in a topic, from the first position to the second, are neither pending nor its state.
+    /// The events of an id in a topic, from the first position to the second, are neither pending
+    /// nor its state.
     Withdrawn(Str, Str, (alert::Position, alert::Position)),
     /// What a handler with `notify` has reported about a group.
     Report(alert::Report),

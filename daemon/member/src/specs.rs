@@ -1,12 +1,14 @@
-//! The shared table of specs: handlers, shared tasks and templates, silences, receiver settings and topic deletions.
-//! The last writer wins, ordered by version and member id, never by wall time.
+//! The shared table of specs: handlers, shared tasks and templates, silences, receiver settings and
+//! topic deletions. The last writer wins, ordered by version and member id, never by wall time.
 //!
-//! A write gets the highest version its writer has seen plus one, so it beats every write the writer knew. Of two
-//! concurrent writes, the higher stamp wins on all members, and the other is shown as a [`Conflict`] until the key is
-//! written again. Merging is commutative, associative and idempotent (see the property tests).
+//! A write gets the highest version its writer has seen plus one, so it beats every write the
+//! writer knew. Of two concurrent writes, the higher stamp wins on all members, and the other is
+//! shown as a [`Conflict`] until the key is written again. Merging is commutative, associative and
+//! idempotent (see the property tests).
 //!
-//! A deletion leaves a tombstone, which is kept for at least [`TOMBSTONE_AGE`] and until all members have it. Members
-//! drop it at different times, so an expired tombstone is left out of the digest. Otherwise syncs would bring it back.
+//! A deletion leaves a tombstone, which is kept for at least [`TOMBSTONE_AGE`] and until all
+//! members have it. Members drop it at different times, so an expired tombstone is left out of the
+//! digest. Otherwise syncs would bring it back.
 
 #[cfg(test)]
 mod tests;
@@ -181,7 +183,8 @@ impl Specs {
         Some(Conflict { key: key.clone(), winner, loser, lost: lost.clone() })
     }
 
-    /// The highest version seen. It is saved separately, because it may belong to a dropped tombstone.
+    /// The highest version seen. It is saved separately, because it may belong to a dropped
+    /// tombstone.
     pub(crate) fn highest(&self) -> u64 {
         self.highest
     }
@@ -190,8 +193,8 @@ impl Specs {
         self.digest
     }
 
-    /// Row keys and hashes for the sync procedure. Expired tombstones have the neutral hash 0: they cause no
-    /// difference, but still reach a peer that has the deleted spec.
+    /// Row keys and hashes for the sync procedure. Expired tombstones have the neutral hash 0: they
+    /// cause no difference, but still reach a peer that has the deleted spec.
     pub(crate) fn hashes_from(&self, from: RowKey) -> impl Iterator<Item = (RowKey, u64)> {
         self.row_keys.range(from..).map(|(row, key)| (*row, self.slots[key].hash.unwrap_or(0)))
     }
@@ -239,7 +242,8 @@ impl Specs {
             self.put(key.clone(), theirs, None);
             return Ok(Merged { changed: true, replaced: true, conflict: self.conflict(key) });
         };
-        // Equal stamps mean the same write. The other fields make members agree even if a damaged peer breaks that.
+        // Equal stamps mean the same write. The other fields make members agree even if a damaged
+        // peer breaks that.
         let replaced =
             (theirs.stamp, &theirs.value, theirs.written) > (ours.stamp, &ours.value, ours.written);
         let (winner, loser) = if replaced { (&theirs, ours) } else { (ours, &theirs) };
@@ -274,7 +278,8 @@ impl Specs {
     }
 
     fn put(&mut self, key: SpecKey, state: SpecState, lost: Option<Str>) {
-        // The digest returns to an earlier value when a tombstone expires, so earlier reports prove nothing.
+        // The digest returns to an earlier value when a tombstone expires, so earlier reports prove
+        // nothing.
         self.peer_digests.clear();
         self.highest = self.highest.max(state.stamp.version.min(MAX_VERSION));
         let hash = slot_hash(&key, &state, self.horizon);
@@ -293,8 +298,8 @@ impl Specs {
         }
     }
 
-    /// Decides if a file must be loaded. A file that was replaced by a later write stays replaced, unless this member
-    /// has seen a newer version of the file: then the user has reverted it.
+    /// Decides if a file must be loaded. A file that was replaced by a later write stays replaced,
+    /// unless this member has seen a newer version of the file: then the user has reverted it.
     pub(crate) fn file_verdict(&self, key: &SpecKey, file: SpecFile) -> FileVerdict {
         let Some(state) = self.state(key) else { return FileVerdict::Load };
         let latest_write = |seen: SeenFile| {
@@ -327,8 +332,8 @@ impl Specs {
         self.peer_digests.insert(peer, digest);
     }
 
-    /// Drops expired tombstones if all `peers` have the same specs, which proves that none of them still has a deleted
-    /// one. Returns the keys to delete from disk.
+    /// Drops expired tombstones if all `peers` have the same specs, which proves that none of them
+    /// still has a deleted one. Returns the keys to delete from disk.
     pub(crate) fn collect_tombstones(&mut self, wall: Time, peers: &[MemberId]) -> Vec<SpecKey> {
         self.expire(wall);
         let all_agree = peers.iter().all(|id| self.peer_digests.get(id) == Some(&self.digest));
@@ -350,7 +355,8 @@ fn size(key: &SpecKey, state: &SpecState) -> usize {
     key.to_string().len() + state.value.as_ref().map_or(0, |value| value.len())
 }
 
-/// Returns `None` for an expired tombstone. Tombstones of files never expire, or the file would be loaded again.
+/// Returns `None` for an expired tombstone. Tombstones of files never expire, or the file would be
+/// loaded again.
 fn slot_hash(key: &SpecKey, state: &SpecState, horizon: i64) -> Option<u64> {
     let is_expired = !matches!(key, SpecKey::Deletion { .. })
         && state.value.is_none()
@@ -359,7 +365,8 @@ fn slot_hash(key: &SpecKey, state: &SpecState, horizon: i64) -> Option<u64> {
     (!is_expired).then(|| state_hash(key, state))
 }
 
-/// Hashes the fields that all releases know. It encodes only tuples, because their bytes never change.
+/// Hashes the fields that all releases know. It encodes only tuples, because their bytes never
+/// change.
 fn state_hash(key: &SpecKey, state: &SpecState) -> u64 {
     let pair = |stamp: Stamp| (stamp.version, stamp.member);
     let history: Vec<_> =
@@ -372,7 +379,8 @@ fn value_hash(value: Option<&Str>) -> u64 {
     value.map_or(DELETION, |text| xxh3_64(text.as_bytes()).max(DELETION + 1))
 }
 
-/// Adds a write to a history. Keeping the newest [`HISTORY`] writes of a union makes merging associative.
+/// Adds a write to a history. Keeping the newest [`HISTORY`] writes of a union makes merging
+/// associative.
 fn remember(history: &mut Vec<PastWrite>, past: PastWrite) {
     if let Err(at) = history.binary_search_by(|other| past.cmp(other)) {
         // Most keys are written once.
@@ -397,8 +405,9 @@ fn normalize(state: &mut SpecState) {
     *lost = lost.filter(|lost| lost < stamp);
 }
 
-/// Adds the loser's history to the winner. A write that only the loser knows was concurrent, unless it is older than
-/// the winner's whole history. So the latest losing write does not depend on the order of merges.
+/// Adds the loser's history to the winner. A write that only the loser knows was concurrent, unless
+/// it is older than the winner's whole history. So the latest losing write does not depend on the
+/// order of merges.
 fn join(winner: &SpecState, loser: &SpecState) -> SpecState {
     let mut joined = winner.clone();
     if winner.stamp == loser.stamp {

@@ -8,7 +8,8 @@ use rpc::{ClusterState, Header};
 
 use crate::specs::Conflict;
 
-/// Two tasks have an alert with the same id, and send it to the same topic or the same kind of receiver.
+/// Two tasks have an alert with the same id, and send it to the same topic or the same kind of
+/// receiver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SharedId {
     /// Sorted.
@@ -48,7 +49,8 @@ pub struct MemberView {
     /// True if it has synced since its start.
     pub ready: bool,
     pub boot: Option<BootGeneration>,
-    /// True if others report it alive, but no gossip packet has come directly from it for a long time.
+    /// True if others report it alive, but no gossip packet has come directly from it for a long
+    /// time.
     pub unheard: bool,
     /// The last sync with it; `None` for this member.
     pub sync: Option<PeerSync>,

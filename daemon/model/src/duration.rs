@@ -62,7 +62,8 @@ impl Duration {
         }
     }
 
-    /// Parses InfluxQL's format: one or more integers with units (`ns u µ ms s m h d w`), as in `1h30m`.
+    /// Parses InfluxQL's format: one or more integers with units (`ns u µ ms s m h d w`), as in
+    /// `1h30m`.
     pub fn parse_influx(text: &str) -> Option<Self> {
         Self::parse_terms(text, |number, unit| {
             let unit = if matches!(unit, "µ" | "μ") { "u" } else { unit };
@@ -70,7 +71,8 @@ impl Duration {
         })
     }
 
-    /// Parses Go's format: a sign, then one or more decimal numbers with units (`ns us µs ms s m h`).
+    /// Parses Go's format: a sign, then one or more decimal numbers with units
+    /// (`ns us µs ms s m h`).
     pub fn parse_go(text: &str) -> Option<Self> {
         if matches!(text, "0" | "+0" | "-0") {
             return Some(Self(0));

@@ -14,8 +14,8 @@ pub struct Dimensions {
     pub tags: Vec<Str>,
 }
 
-/// The group a point or batch belongs to. Equality compares names and tags, not [`Group::id`]: the id
-/// does not escape tag values, so different groups can have the same id.
+/// The group a point or batch belongs to. Equality compares names and tags, not [`Group::id`]: the
+/// id does not escape tag values, so different groups can have the same id.
 ///
 /// A task may have a million groups, so a group stores nothing that can be shared or recomputed.
 #[derive(Clone, Debug)]
@@ -72,8 +72,8 @@ impl Group {
         Self(Arc::new(Key { shared, tags, hash }))
     }
 
-    /// Replaces the tags, but keeps the id and the dimensions. For nodes that set the tags of a whole
-    /// batch.
+    /// Replaces the tags, but keeps the id and the dimensions. For nodes that set the tags of a
+    /// whole batch.
     pub fn showing(&self, tags: Tags) -> Self {
         Self::from_parts(self.dimensions().clone(), self.name().cloned(), Some(self.id()), tags)
     }
@@ -141,8 +141,8 @@ impl Group {
         Arc::strong_count(&self.0)
     }
 
-    /// The bytes that all clones take together, without the tags. Dimensions count in equal parts for the groups
-    /// that share them.
+    /// The bytes that all clones take together, without the tags. Dimensions count in equal parts
+    /// for the groups that share them.
     pub fn key_bytes(&self) -> usize {
         let Shared { dimensions, id, .. } = &*self.0.shared;
         let shared = size_of::<Shared>()

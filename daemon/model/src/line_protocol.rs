@@ -1,9 +1,8 @@
 //! InfluxDB's line protocol: parses the body of a write into points, and renders points as lines.
 //!
-//! [`select`] keeps the valid lines of a body and lists the others with their reasons; [`parse`] accepts only a body
-//! without invalid lines.
-//! Plain lines of known series take a fast path, and the full parser
-//! handles everything else. A test checks that they agree.
+//! [`select`] keeps the valid lines of a body and lists the others with their reasons; [`parse`]
+//! accepts only a body without invalid lines. Plain lines of known series take a fast path, and the
+//! full parser handles everything else. A test checks that they agree.
 
 mod fast_path;
 mod intern;
@@ -46,7 +45,8 @@ pub enum Precision {
     Seconds = 1_000_000_000,
     Minutes = 60_000_000_000,
     Hours = 3_600_000_000_000,
-    /// The default of InfluxDB 3: the coarsest unit with which a timestamp lies before the year 2128.
+    /// The default of InfluxDB 3: the coarsest unit with which a timestamp lies before the
+    /// year 2128.
     Auto = 0,
 }
 
@@ -154,7 +154,8 @@ pub fn most_lines(body: &[u8]) -> usize {
     memchr::memchr_iter(b'\n', body).count() + 1
 }
 
-/// For a text that ends with a line feed: true if that ends a line, false if it is inside a quoted value.
+/// For a text that ends with a line feed: true if that ends a line, false if it is inside a quoted
+/// value.
 pub fn is_whole(text: &[u8]) -> bool {
     let mut at = 0;
     while at < text.len() {
@@ -187,8 +188,8 @@ pub fn parse(
     if errors.count() == 0 { Ok(points) } else { Err(errors) }
 }
 
-/// Like [`parse`], but lines that are not `wanted` are only checked and counted, and an invalid line does not affect
-/// the others.
+/// Like [`parse`], but lines that are not `wanted` are only checked and counted, and an invalid
+/// line does not affect the others.
 pub fn select(
     body: &[u8],
     default_time: Time,

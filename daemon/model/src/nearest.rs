@@ -1,6 +1,7 @@
 //! Suggests corrections for misspelled names.
 
-/// Returns the known name that is closest to `name`, if one is close. Ignores case, and treats `_` as `-`.
+/// Returns the known name that is closest to `name`, if one is close. Ignores case, and treats `_`
+/// as `-`.
 pub fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     if name.len() > 100 {
         return None;
@@ -15,7 +16,8 @@ pub fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&
         .map(|(_, candidate)| candidate)
 }
 
-/// Returns an error for the first key that is not `known`. Ignoring the key would silently drop a setting.
+/// Returns an error for the first key that is not `known`. Ignoring the key would silently drop a
+/// setting.
 pub fn unknown_key<'a>(keys: impl IntoIterator<Item = &'a str>, known: &[&str]) -> Option<String> {
     let key = keys.into_iter().find(|key| !known.contains(key))?;
     Some(match nearest(key, known.iter().copied()) {

@@ -2,8 +2,8 @@
 
 use crate::{Fields, Hashes, Str, Tags, Time};
 
-/// A point, with the database and retention policy it was written to. Nodes share points, and create
-/// new ones instead of changing them.
+/// A point, with the database and retention policy it was written to. Nodes share points, and
+/// create new ones instead of changing them.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Point {
     pub database: Str,

@@ -18,7 +18,8 @@ pub struct Time(pub i64);
 const ZERO_TO_EPOCH: i128 = 62_135_596_800 * 1_000_000_000;
 
 impl Time {
-    /// Rounds down to a multiple of `unit` counted from year 1; a zero or negative unit has no effect.
+    /// Rounds down to a multiple of `unit` counted from year 1; a zero or negative unit has no
+    /// effect.
     pub fn truncate(self, unit: Duration) -> Self {
         if unit.0 <= 0 {
             return self;

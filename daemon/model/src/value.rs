@@ -108,7 +108,8 @@ impl fmt::Display for ValueKind {
     }
 }
 
-/// Formats a float like Go's `FormatFloat(value, 'f', -1, 64)`: the shortest decimal, without an exponent.
+/// Formats a float like Go's `FormatFloat(value, 'f', -1, 64)`: the shortest decimal, without an
+/// exponent.
 pub fn format_float(value: f64) -> String {
     match value {
         f64::INFINITY => "+Inf".to_owned(),

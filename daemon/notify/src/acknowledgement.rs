@@ -26,7 +26,8 @@ pub struct Acknowledgement {
 }
 
 impl Acknowledgement {
-    /// Acknowledges an id in its current state, without an author. Returns `None` if no topic has it as on.
+    /// Acknowledges an id in its current state, without an author. Returns `None` if no topic has
+    /// it as on.
     pub fn of(topics: &Topics, alert: &Str, now: Time) -> Option<Self> {
         let states = topics.names().filter_map(|topic| topics.level_of(topic, alert));
         let on: Vec<(Level, Time)> = states.filter(|(level, _)| *level != Level::Ok).collect();
@@ -50,7 +51,8 @@ impl Acknowledgement {
     fn covers_level(&self, level: Level, time: Time, since: Time, level_since: Time) -> bool {
         let was_never_worse = level == Level::Critical || level_since <= self.event_time;
         let is_unchanged = level == self.level && was_never_worse;
-        // If the acknowledged event came from a clock that was ahead, the next alert may begin before its time.
+        // If the acknowledged event came from a clock that was ahead, the next alert may begin
+        // before its time.
         let is_same_alert =
             since <= self.event_time && (since <= self.at || time >= self.event_time);
         level != Level::Ok && is_same_alert && (level < self.level || is_unchanged)

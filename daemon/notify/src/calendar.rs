@@ -1,7 +1,7 @@
 //! Periods on weekdays or dates, such as `Mon-Fri 09:00-18:00 Europe/Berlin` or `2027-12-25 UTC`.
 //!
-//! The hours are those of the clocks in the time zone, so they follow daylight saving time. A time that a day skips
-//! means the moment of the change, and one that it has twice means the first.
+//! The hours are those of the clocks in the time zone, so they follow daylight saving time. A time
+//! that a day skips means the moment of the change, and one that it has twice means the first.
 
 use std::ops::{Range, RangeInclusive};
 
@@ -47,7 +47,8 @@ pub struct InvalidPeriod {
 }
 
 impl Calendar {
-    /// Each text is `[DAYS] [HH:MM-HH:MM] ZONE`. Hours that end before they begin run past midnight.
+    /// Each text is `[DAYS] [HH:MM-HH:MM] ZONE`. Hours that end before they begin run past
+    /// midnight.
     pub fn parse(texts: &[impl AsRef<str>]) -> Result<Self, InvalidPeriod> {
         let parse = |(index, text): (usize, &str)| {
             let too_many = || format!("is beyond the limit of {MAX_PERIODS} periods");

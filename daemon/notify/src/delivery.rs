@@ -34,8 +34,8 @@ pub struct DeliveryLimits {
     /// last start. So a hanging attempt barely delays the others, and concurrency grows for a slow
     /// receiver.
     pub stagger: Duration,
-    /// Replaces `stagger` while at most [`DeliveryLimits::SHORT_QUEUE`] events wait. A receiver that
-    /// responds within this time gets all events in the order of the topic.
+    /// Replaces `stagger` while at most [`DeliveryLimits::SHORT_QUEUE`] events wait. A receiver
+    /// that responds within this time gets all events in the order of the topic.
     pub ordered_stagger: Duration,
 }
 

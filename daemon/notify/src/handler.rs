@@ -106,7 +106,8 @@ impl Handler {
         self.policy.as_deref()
     }
 
-    /// True if it matches an alert in this state, whatever came before. The state of its `match` does not change.
+    /// True if it matches an alert in this state, whatever came before. The state of its `match`
+    /// does not change.
     pub fn takes(&self, event: &Event) -> bool {
         self.matching.as_ref().is_none_or(|matching| matching.takes(event))
     }

@@ -1,4 +1,5 @@
-//! The compiled handlers: topic handlers, which all members share, and inline handlers from local scripts.
+//! The compiled handlers: topic handlers, which all members share, and inline handlers from local
+//! scripts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,7 +17,8 @@ type ByTopic = BTreeMap<Str, BTreeMap<Str, Arc<Handler>>>;
 #[derive(Default)]
 pub struct Handlers {
     active: ByTopic,
-    /// Inline handlers of tasks that were stopped or changed. They are kept until their last pending event is done.
+    /// Inline handlers of tasks that were stopped or changed. They are kept until their last
+    /// pending event is done.
     retired: ByTopic,
     /// The handlers that come from scripts, whether active or retired.
     inline: BTreeSet<HandlerName>,
@@ -57,7 +59,8 @@ impl Handlers {
         self.active.get(topic).into_iter().flat_map(BTreeMap::values)
     }
 
-    /// The handlers that deliver a topic's events to receivers. Late events of a stopped task use its retired handlers.
+    /// The handlers that deliver a topic's events to receivers. Late events of a stopped task use
+    /// its retired handlers.
     pub fn external(&self, topic: &str) -> impl Iterator<Item = (&Str, &Arc<Handler>)> {
         let handlers = self.active.get(topic).or_else(|| self.retired.get(topic));
         handlers.into_iter().flatten().filter(|(_, handler)| !handler.action().is_internal())

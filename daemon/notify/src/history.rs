@@ -46,7 +46,8 @@ pub struct AlertRecord {
     /// The time of the data that raised it.
     #[serde(with = "time")]
     pub time: Time,
-    /// For a forced recovery: the time of the event that it ends, in nanoseconds. Its own time differs between members.
+    /// For a forced recovery: the time of the event that it ends, in nanoseconds. Its own time
+    /// differs between members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ends: Option<i64>,
     pub level: Level,
@@ -63,7 +64,8 @@ pub struct AlertRecord {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeliveryRecord {
     pub topic: Str,
-    /// The handler's id in the topic; empty for [`DeliveryState::Unhandled`] and [`DeliveryState::Inhibited`].
+    /// The handler's id in the topic; empty for [`DeliveryState::Unhandled`] and
+    /// [`DeliveryState::Inhibited`].
     #[serde(default, skip_serializing_if = "str::is_empty")]
     pub handler: Str,
     pub state: DeliveryState,
@@ -139,7 +141,8 @@ impl DeliveryRecord {
 impl AlertUpdate {
     pub fn record(&self) -> AlertRecord {
         let position = self.body.position;
-        // A state from another member does not say if it was forced. Only then is it later than its position.
+        // A state from another member does not say if it was forced. Only then is it later than its
+        // position.
         let is_forced = self.is_forced || (position.number > 0 && position.time < self.body.time);
         let ends = is_forced.then_some(position.time.0);
         AlertRecord { ends, ..AlertRecord::new(&self.body, self.deliveries.clone()) }
@@ -177,7 +180,8 @@ impl AlertRecord {
         }
     }
 
-    /// Appends the record as a line of JSON. Serializing it in the daemon, which is optimized for size, is much slower.
+    /// Appends the record as a line of JSON. Serializing it in the daemon, which is optimized for
+    /// size, is much slower.
     pub fn write_line(&self, lines: &mut Vec<u8>) {
         serde_json::to_writer(&mut *lines, self).expect("plain data");
         lines.push(b'\n');

@@ -31,7 +31,8 @@ pub struct Inhibitions {
 }
 
 impl Inhibitions {
-    /// Takes the new state of an alert, if it has one. Returns true if it changes what is inhibited.
+    /// Takes the new state of an alert, if it has one. Returns true if it changes what is
+    /// inhibited.
     pub fn observe(&mut self, topic: &Str, id: &Str, state: Option<&Event>) -> bool {
         let cause = (topic.clone(), id.clone());
         let new = state.map(rules_of).unwrap_or_default();

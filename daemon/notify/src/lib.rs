@@ -1,8 +1,9 @@
 //! Decides which events are sent to which receivers, and when.
 //!
-//! Layer 4; imports `model`, `tick`, `template`, `alert` and `receiver`. It does no I/O, and knows nothing about other
-//! members. An event arrives here once its alert node has raised it and its topic has stored it. It then passes these
-//! stages in order, and each of them names the reason for what it does:
+//! Layer 4; imports `model`, `tick`, `template`, `alert` and `receiver`. It does no I/O, and knows
+//! nothing about other members. An event arrives here once its alert node has raised it and its
+//! topic has stored it. It then passes these stages in order, and each of them names the reason for
+//! what it does:
 //!
 //! | | stage | decides | reason |
 //! |---|---|---|---|

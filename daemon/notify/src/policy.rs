@@ -35,8 +35,8 @@ pub struct Policy {
     pub interval: Duration,
     /// The time after which an alert that is on and not acknowledged is reported again.
     pub repeat: Option<Duration>,
-    /// The time after which the receiver gets the alerts that it has again, whatever holds back reminders. See
-    /// [`receiver::HandlerKind::refresh`].
+    /// The time after which the receiver gets the alerts that it has again, whatever holds back
+    /// reminders. See [`receiver::HandlerKind::refresh`].
     pub(crate) refresh: Option<Duration>,
     /// The time for which an alert must stay unacknowledged after it could first have been sent.
     pub after: Option<Duration>,

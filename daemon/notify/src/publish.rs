@@ -1,4 +1,5 @@
-//! Passes events on to other topics: `publish` at once, and `aggregate` as one summary per interval.
+//! Passes events on to other topics: `publish` at once, and `aggregate` as one summary per
+//! interval.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -9,10 +10,12 @@ use serde::{Deserialize, Serialize};
 use crate::aggregate::Aggregate;
 use crate::{Handlers, Verdict};
 
-/// Holds the events that `publish` and `aggregate` handlers produce. Each of them begins at the first stage again.
+/// Holds the events that `publish` and `aggregate` handlers produce. Each of them begins at the
+/// first stage again.
 ///
-/// Inputs: [`Publisher::publish`] and [`Publisher::handle_timeout`]. After each, call [`Publisher::poll_event`] until it
-/// returns `None`, then [`Publisher::poll_timeout`]. Times are those of the wall clock.
+/// Inputs: [`Publisher::publish`] and [`Publisher::handle_timeout`]. After each, call
+/// [`Publisher::poll_event`] until it returns `None`, then [`Publisher::poll_timeout`]. Times are
+/// those of the wall clock.
 #[derive(Default)]
 pub struct Publisher {
     events: VecDeque<Event>,
@@ -58,7 +61,8 @@ struct Visit {
 }
 
 impl Publisher {
-    /// Gives an event to the `publish` and `aggregate` handlers of its topic. Summaries leave out silenced events.
+    /// Gives an event to the `publish` and `aggregate` handlers of its topic. Summaries leave out
+    /// silenced events.
     pub fn publish(
         &mut self,
         handlers: &mut Handlers,

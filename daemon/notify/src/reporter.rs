@@ -1,8 +1,8 @@
-//! Handlers with `notify`: each compares the alerts that it should report with what it has reported, and sends the
-//! difference. `REPORTS.md` explains it.
+//! Handlers with `notify`: each compares the alerts that it should report with what it has
+//! reported, and sends the difference. `REPORTS.md` explains it.
 //!
-//! This file keeps the alerts of a topic in their groups. [`waits_and_reminders`] decides when a message is due, and
-//! [`message`] what it says.
+//! This file keeps the alerts of a topic in their groups. [`waits_and_reminders`] decides when a
+//! message is due, and [`message`] what it says.
 
 mod candidate;
 mod deleted;
@@ -27,27 +27,28 @@ use self::deleted::Deleted;
 use self::group::Group;
 use crate::{Acknowledgements, Handler, Handlers, Inhibitions, Policy, Silences};
 
-/// A change makes a group look at all of its alerts. A large group waits this long for each of them first, so that a
-/// flood takes a bounded share of the processor.
+/// A change makes a group look at all of its alerts. A large group waits this long for each of them
+/// first, so that a flood takes a bounded share of the processor.
 const PAUSE_PER_ALERT: Duration = Duration(10_000);
 const SMALL_GROUP: usize = 100;
 
 /// While a handler has more alerts than this, those that end before their message are forgotten.
 const MAX_REMEMBERED: usize = 200_000;
 
-/// A state machine without I/O. Times are those of the wall clock, so that timers survive a restart.
+/// A state machine without I/O. Times are those of the wall clock, so that timers survive a
+/// restart.
 ///
-/// Inputs: [`Reporter::observe`] for each new state of an alert, [`Reporter::merge`] for each report, and
-/// [`Reporter::handle_timeout`] at the time of [`Reporter::poll_timeout`]. After each, call [`Reporter::poll_output`]
-/// until it returns `None`.
+/// Inputs: [`Reporter::observe`] for each new state of an alert, [`Reporter::merge`] for each
+/// report, and [`Reporter::handle_timeout`] at the time of [`Reporter::poll_timeout`]. After each,
+/// call [`Reporter::poll_output`] until it returns `None`.
 #[derive(Default)]
 pub struct Reporter {
     /// The handlers with `notify`, by topic and id.
     handlers: BTreeMap<Str, BTreeMap<Str, Tracked>>,
     groups: BTreeMap<GroupKey, Group>,
     deleted: BTreeMap<HandlerName, Deleted>,
-    /// The groups to check when inhibitions change: they have an alert that is inhibited, or that has
-    /// a category and is not reported yet.
+    /// The groups to check when inhibitions change: they have an alert that is inhibited, or that
+    /// has a category and is not reported yet.
     inhibitable: BTreeSet<GroupKey>,
     timers: BTreeSet<(Time, GroupKey)>,
     /// XOR of the hashes of all reports.
@@ -75,8 +76,8 @@ pub struct Facts<'a> {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum ReporterOutput {
-    /// A message is due. Get it from [`Reporter::compose`] before each attempt, and pass its report to
-    /// [`Reporter::merge`] when the receiver has taken it.
+    /// A message is due. Get it from [`Reporter::compose`] before each attempt, and pass its report
+    /// to [`Reporter::merge`] when the receiver has taken it.
     Due { key: GroupKey, handler: HandlerName, group: Str },
     /// Save this, for [`Reporter::restore`].
     Save(SavedAlert),
@@ -85,7 +86,8 @@ pub enum ReporterOutput {
 }
 
 impl Reporter {
-    /// Follows a change of a topic's handlers. If this returns true, observe all alerts that are on in the topic again.
+    /// Follows a change of a topic's handlers. If this returns true, observe all alerts that are on
+    /// in the topic again.
     pub fn set_handlers(&mut self, now: Time, handlers: &Handlers, topic: &Str) -> bool {
         self.deleted.retain(|name, _| handlers.get(name).is_none());
         if handlers.iter().any(|handler| handler.action().targets().contains(&&**topic)) {
@@ -188,7 +190,8 @@ impl Reporter {
         }
     }
 
-    /// Restores the timers of an alert. Call it after the handlers are set, and before its state is observed.
+    /// Restores the timers of an alert. Call it after the handlers are set, and before its state is
+    /// observed.
     pub fn restore(&mut self, now: Time, saved: SavedAlert) {
         let name = HandlerName { topic: saved.topic.clone(), handler: saved.handler.clone() };
         let Some(handler) = self.tracked(&name).map(|it| Arc::clone(&it.handler)) else { return };
@@ -203,8 +206,8 @@ impl Reporter {
         SavedAlert { candidate: candidate.cloned(), ..SavedAlert::none(name, id.clone()) }
     }
 
-    /// Takes the report of a message that any member has sent. Returns false if it is outdated. Otherwise, a message
-    /// that was due for its group no longer is.
+    /// Takes the report of a message that any member has sent. Returns false if it is outdated.
+    /// Otherwise, a message that was due for its group no longer is.
     pub fn merge(&mut self, now: Time, report: Report) -> bool {
         let key = report.group_key();
         let report = self.report(key).map(|known| known.merged_with(&report)).unwrap_or(report);
@@ -225,7 +228,8 @@ impl Reporter {
         true
     }
 
-    /// The message that was due has not led to a report. It is due again at `at`, unless a report arrives first.
+    /// The message that was due has not led to a report. It is due again at `at`, unless a report
+    /// arrives first.
     pub fn postpone(&mut self, key: GroupKey, at: Time) {
         let Some(group) = self.groups.get_mut(&key) else { return };
         group.is_due = false;
@@ -271,7 +275,8 @@ impl Reporter {
         }
     }
 
-    /// Why a handler has not reported the current level of an alert. Returns `None` if it has, or need not.
+    /// Why a handler has not reported the current level of an alert. Returns `None` if it has, or
+    /// need not.
     pub fn wait_reason(
         &self,
         facts: &Facts<'_>,
@@ -282,14 +287,16 @@ impl Reporter {
         reason.filter(|reason| !matches!(reason, WaitReason::Taken(..)))
     }
 
-    /// True if this is the event that brought its alert to the level that the handler has to report.
+    /// True if this is the event that brought its alert to the level that the handler has to
+    /// report.
     pub fn is_cause(&self, name: &HandlerName, event: &Event) -> bool {
         let id = &event.body.id;
         let candidate = self.group_of(name, id).and_then(|group| group.candidates.get(id));
         candidate.is_some_and(|it| it.cause.body.position == event.body.position)
     }
 
-    /// True if the handler has last reported an alert as on. The alert must be on, or have just been observed to end.
+    /// True if the handler has last reported an alert as on. The alert must be on, or have just
+    /// been observed to end.
     pub fn has_reported(&self, name: &HandlerName, event: &Event) -> bool {
         let Some(policy) = self.policy(name) else { return false };
         let (group, _) = group_for(name, policy, event);
@@ -326,8 +333,8 @@ impl Reporter {
         self.digest
     }
 
-    /// True if a handler's `match` takes the alert. An alert that the handler has reported, or is about
-    /// to, also stays with it when it gets worse: its end there would look like a recovery.
+    /// True if a handler's `match` takes the alert. An alert that the handler has reported, or is
+    /// about to, also stays with it when it gets worse: its end there would look like a recovery.
     fn matches(&self, name: &HandlerName, event: &Event) -> bool {
         let Some(Tracked { handler, .. }) = self.tracked(name) else { return false };
         let is_known = || self.is_owed(name, &event.body.id) || self.has_reported(name, event);
@@ -504,8 +511,8 @@ fn pause_for(alerts: usize) -> Duration {
     Duration(PAUSE_PER_ALERT.0 * alerts.saturating_sub(SMALL_GROUP) as i64)
 }
 
-/// The id of an alert's group, such as `alerts/pager:switch=a`, and its values of the `group-by` tags. A missing tag
-/// counts as empty.
+/// The id of an alert's group, such as `alerts/pager:switch=a`, and its values of the `group-by`
+/// tags. A missing tag counts as empty.
 fn group_for(name: &HandlerName, policy: &Policy, event: &Event) -> (Str, Option<Tags>) {
     let Some(names) = &policy.group_by else { return (event.body.id.clone(), None) };
     let value = |name: &Str| event.body.data.alert_tags().get(name).cloned().unwrap_or_default();

@@ -30,7 +30,8 @@ pub struct Route {
 /// Judges an event for each handler that has a receiver. `publish` and `aggregate` have none: see
 /// [`Publisher`](crate::Publisher).
 pub fn route(handlers: &Handlers, event: &Event) -> Vec<Route> {
-    // A forced recovery carries its inline handlers. Those that are loaded may belong to another node.
+    // A forced recovery carries its inline handlers. Those that are loaded may belong to another
+    // node.
     let is_replaced = |id: &Str| event.forced.is_some() && handlers.is_inline(&event.topic, id);
     let loaded = handlers.external(&event.topic).filter(|(id, _)| !is_replaced(id));
     let loaded = loaded.map(|(id, handler)| (id.clone(), Arc::clone(handler)));
@@ -41,8 +42,8 @@ pub fn route(handlers: &Handlers, event: &Event) -> Vec<Route> {
     loaded.chain(carried_by(event)).map(judge).collect()
 }
 
-/// True if the alert is on, and no handler of its topic matches it. A topic may lack handlers if its alerts have
-/// inline ones, or are the member's own problems.
+/// True if the alert is on, and no handler of its topic matches it. A topic may lack handlers if
+/// its alerts have inline ones, or are the member's own problems.
 pub fn is_unrouted(handlers: &Handlers, event: &Event) -> bool {
     let mut all = handlers.of_topic(&event.topic).peekable();
     let Body { level, source, data, .. } = &*event.body;

@@ -5,7 +5,8 @@
 //!    its section of `kapacitor.conf`. `render` is a pure function.
 //! 2. Add the module and its static to the lists below.
 //! 3. Document it in `docs/handlers.md` and `docs/receivers.md`, and run `make generated`.
-//! 4. For a new protocol, add a [`HandlerRequest`](crate::HandlerRequest) and send it in `daemon/src/output/deliver`.
+//! 4. For a new protocol, add a [`HandlerRequest`](crate::HandlerRequest) and send it in
+//!    `daemon/src/output/deliver`.
 
 #![expect(clippy::unnecessary_wraps, reason = "all kinds share the type of `Work::Send`")]
 
@@ -97,8 +98,8 @@ pub struct HandlerKind {
     /// The options of its service test, with the original's names. The test is named after the
     /// section.
     pub(crate) test: &'static [Sample],
-    /// For a receiver that forgets alerts: how often to send those that it has again. Such a handler always has
-    /// `notify`.
+    /// For a receiver that forgets alerts: how often to send those that it has again. Such a
+    /// handler always has `notify`.
     pub refresh: Option<Duration>,
     pub work: Work,
 }

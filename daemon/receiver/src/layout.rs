@@ -1,4 +1,5 @@
-//! What a message of a handler with `notify` shows to people. Each receiver writes it in its own markup.
+//! What a message of a handler with `notify` shows to people. Each receiver writes it in its own
+//! markup.
 
 use alert::{AlertGroup, Body, GroupedAlert, Level, escape_html};
 use model::{Duration, Tags, Time};
@@ -8,7 +9,8 @@ use crate::{Context, fit};
 /// The number of alerts that a message of a group lists.
 const LISTED: usize = 10;
 
-/// Maximum characters of one text, and maximum numbers of tags and annotations. Together they keep a message within the limits of all chats.
+/// Maximum characters of one text, and maximum numbers of tags and annotations. Together they keep
+/// a message within the limits of all chats.
 const MAX_TEXT: usize = 200;
 const MAX_TAGS: usize = 8;
 const MAX_NOTES: usize = 4;
@@ -184,7 +186,8 @@ fn utc(time: Time) -> String {
     time.to_timestamp().strftime("%a %-d %b %H:%M UTC").to_string()
 }
 
-/// The number of shared tags that the link to a silence has besides those of the group, and their length in bytes.
+/// The number of shared tags that the link to a silence has besides those of the group, and their
+/// length in bytes.
 const MAX_LINKED_TAGS: usize = 5;
 const MAX_LINKED_TAG: usize = 64;
 

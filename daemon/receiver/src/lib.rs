@@ -1,8 +1,8 @@
-//! The receivers of alerts, such as Slack, PagerDuty or a log file: their options, their sections of
-//! `kapacitor.conf`, and the request that each makes of an event.
+//! The receivers of alerts, such as Slack, PagerDuty or a log file: their options, their sections
+//! of `kapacitor.conf`, and the request that each makes of an event.
 //!
-//! Layer 3; imports `model`, `tick`, `template` and `alert`. Each kind is one file in [`kind`]. This crate sends
-//! nothing, and does not decide whether an event is sent: `notify` does.
+//! Layer 3; imports `model`, `tick`, `template` and `alert`. Each kind is one file in [`kind`].
+//! This crate sends nothing, and does not decide whether an event is sent: `notify` does.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 #[macro_use]

@@ -73,7 +73,8 @@ impl Options {
         }
     }
 
-    /// Fails if the string is neither empty nor an HTTP or HTTPS URL. The error does not contain it.
+    /// Fails if the string is neither empty nor an HTTP or HTTPS URL. The error does not contain
+    /// it.
     pub(crate) fn check_url(&self, name: &str) -> Result<(), String> {
         // A value from a file often ends with a line break, which the HTTP client ignores.
         let url = self.text(name).trim().to_ascii_lowercase();

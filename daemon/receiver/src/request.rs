@@ -155,7 +155,8 @@ impl Http {
         Self::text(service, url, body).header("Content-Type", kind)
     }
 
-    /// Asks for an OAuth 2 access token with client credentials (RFC 6749, section 4.4). Empty fields are left out.
+    /// Asks for an OAuth 2 access token with client credentials (RFC 6749, section 4.4). Empty
+    /// fields are left out.
     pub(crate) fn token_request(url: &str, fields: &[(&str, &str)]) -> Box<Self> {
         let mut form = vec![("grant_type", "client_credentials")];
         form.extend(fields.iter().copied().filter(|(_, value)| !value.is_empty()));

@@ -8,8 +8,8 @@ use std::fmt;
 
 use crate::Options;
 
-/// A list of [`ConfigKey`]s. Shared keys come first, in brackets. Each further key is a doc comment,
-/// which `kapacitord config` prints, followed by `"name" = Type(default);` or
+/// A list of [`ConfigKey`]s. Shared keys come first, in brackets. Each further key is a doc
+/// comment, which `kapacitord config` prints, followed by `"name" = Type(default);` or
 /// `"name" = Type(default), Rule(…);`. See [`KeyType`] and [`KeyRule`].
 #[macro_export]
 macro_rules! keys {

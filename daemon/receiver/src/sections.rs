@@ -90,7 +90,8 @@ impl Sections {
         self.elements(section.name).iter().any(|element| is_on(element) && asked(element))
     }
 
-    /// Validates all enabled elements. Returns section name, element index and message of each error.
+    /// Validates all enabled elements. Returns section name, element index and message of each
+    /// error.
     pub fn errors(&self) -> Vec<(&'static str, usize, String)> {
         let mut errors = Vec::new();
         for section in super::sections() {

@@ -1,8 +1,8 @@
 //! Works out which receivers an event reaches, without delivering it.
 //!
 //! Inputs: [`Receivers::raise`] and [`Receivers::advance`]. Levels, matches, `publish`,
-//! `aggregate`, `notify` and silences are evaluated by the same code as in a member. The events that a member would
-//! send are returned instead.
+//! `aggregate`, `notify` and silences are evaluated by the same code as in a member. The events
+//! that a member would send are returned instead.
 
 mod held;
 
@@ -90,8 +90,8 @@ impl Receivers {
         sent
     }
 
-    /// Advances the time. Returns the notifications that are due: summaries of `aggregate`, messages of `notify`,
-    /// and events whose silence has ended.
+    /// Advances the time. Returns the notifications that are due: summaries of `aggregate`,
+    /// messages of `notify`, and events whose silence has ended.
     pub fn advance(&mut self, now: Time) -> Vec<Notification> {
         let mut sent = Vec::new();
         loop {
@@ -143,7 +143,8 @@ impl Receivers {
         input(&mut self.reporter, &facts)
     }
 
-    /// Sends the messages of handlers with `notify` that are due. Every receiver takes them at once.
+    /// Sends the messages of handlers with `notify` that are due. Every receiver takes them at
+    /// once.
     fn send_due_messages(&mut self, now: Time, sent: &mut Vec<Notification>) {
         self.report(now, Reporter::handle_timeout);
         while let Some(output) = self.reporter.poll_output() {

@@ -313,7 +313,8 @@ impl SimulatedHost {
         self.observed.log.push(LogLine { at, node: node.into(), level, text });
     }
 
-    /// Records deliveries. An alert that goes to a topic and to handlers in the script counts as one alert.
+    /// Records deliveries. An alert that goes to a topic and to handlers in the script counts as
+    /// one alert.
     fn record_deliveries(&mut self, told: Vec<Notification>) {
         for Notification { at, event, receiver } in told {
             let at = at.since(self.start);

@@ -9,8 +9,8 @@ use model::{Point, Time};
 
 use crate::Instant;
 
-/// Points of this age begin a backlog. Some sources always lag by ten minutes. InfluxDB 2 keeps points for a week, so
-/// older ones are an import or a test.
+/// Points of this age begin a backlog. Some sources always lag by ten minutes. InfluxDB 2 keeps
+/// points for a week, so older ones are an import or a test.
 const BEGINS: Range<Duration> = Duration::from_mins(15)..Duration::from_hours(7 * 24);
 
 /// A backlog continues with points of at least this age.
@@ -25,7 +25,8 @@ pub(crate) struct Backlog {
 }
 
 impl Backlog {
-    /// Tells if the first point belongs to a backlog, and counts the points at the start for which that is the same.
+    /// Tells if the first point belongs to a backlog, and counts the points at the start for which
+    /// that is the same.
     pub(crate) fn first_run(&mut self, now: Now, points: &[Arc<Point>]) -> (bool, usize) {
         let is_late = points.first().is_some_and(|first| self.includes(now, first.time));
         let times = self.times(now);

@@ -1,7 +1,8 @@
-//! Gives a task the past that it lacks, from InfluxDB: first the history of its new nodes, then the points of a gap.
+//! Gives a task the past that it lacks, from InfluxDB: first the history of its new nodes, then the
+//! points of a gap.
 //!
-//! Both run in virtual time, so that timers fire between the same points as they would have. A batch task reads no
-//! points, but makes the queries that fall due.
+//! Both run in virtual time, so that timers fire between the same points as they would have. A
+//! batch task reads no points, but makes the queries that fall due.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -21,8 +22,8 @@ const SKEW_MARGIN: Duration = Duration::from_secs(30);
 /// The most points that wait for later slices, which have those of fast clocks.
 const MAX_WAITING: usize = 50_000;
 
-/// A request for the points of the task between two times, in order of time. Each is answered by a [`Slice`], and the
-/// same request asks for the next one.
+/// A request for the points of the task between two times, in order of time. Each is answered by a
+/// [`Slice`], and the same request asks for the next one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Read {
     pub from: Time,
@@ -48,7 +49,8 @@ pub struct Gap {
 }
 
 enum Stage {
-    /// A second task gets the history, because nodes that have kept their state must not get those points again.
+    /// A second task gets the history, because nodes that have kept their state must not get those
+    /// points again.
     History {
         past: Box<Task>,
         /// The points that those nodes have had.
@@ -194,7 +196,8 @@ impl CatchUp {
         !self.is_reading || self.failure.is_some()
     }
 
-    /// Takes the points of a slice that the task lacks. `queued` are the live points that wait meanwhile.
+    /// Takes the points of a slice that the task lacks. `queued` are the live points that wait
+    /// meanwhile.
     pub(crate) fn handle_slice<'a>(
         &mut self,
         slice: Slice,
@@ -226,7 +229,8 @@ impl CatchUp {
             let live = live.get(&(series, point.time)).copied();
             let point = live.unwrap_or(point);
             let is_live = live.is_some();
-            // The history ends where the nodes with state are, so that all go on from the same point.
+            // The history ends where the nodes with state are, so that all go on from the same
+            // point.
             let is_wanted = match &self.stage {
                 Stage::History { had, .. } => {
                     !is_live && had.last(series).is_none_or(|last| point.time <= last)
@@ -340,7 +344,8 @@ impl CatchUp {
         let Self { stage, read, present, failure, .. } = self;
         let from = match stage {
             Stage::History { past, has_points, reports_wait, .. } => {
-                // Without points, InfluxDB may not be the source of the task, and a `deadman` must not count that time.
+                // Without points, InfluxDB may not be the source of the task, and a `deadman` must
+                // not count that time.
                 let past = (has_points && failure.is_none()).then_some(*past);
                 let is_unread = failure.is_some() || state.task.seen.is_fed_directly;
                 let since = match &past {

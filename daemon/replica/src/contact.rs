@@ -1,7 +1,8 @@
 //! When this member last compared writes with others, and so up to which time its tasks may go on.
 //!
-//! A member that has no network gets neither points nor word that others got some. So its tasks only go on while some
-//! other member answers, or after it has become clear that none does. Then the member is *cut off*.
+//! A member that has no network gets neither points nor word that others got some. So its tasks
+//! only go on while some other member answers, or after it has become clear that none does. Then
+//! the member is *cut off*.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -26,9 +27,9 @@ pub struct Peer {
 
 /// Says if a delivery may go on.
 ///
-/// The network of a member that is cut off may return at any moment, and its pending alerts may be false. So the member
-/// sends one only if the others still do not answer. Once it has reached a receiver in that way, it evidently has a
-/// network, and only its retries wait.
+/// The network of a member that is cut off may return at any moment, and its pending alerts may be
+/// false. So the member sends one only if the others still do not answer. Once it has reached a
+/// receiver in that way, it evidently has a network, and only its retries wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Clearance {
     Send,
@@ -97,7 +98,8 @@ pub struct Contact {
     /// Until then, this member asks the others to compare, too.
     writing_until: Instant,
     requested_until: Instant,
-    /// The start of the latest comparison that succeeded. While there is nothing to compare, the last tick.
+    /// The start of the latest comparison that succeeded. While there is nothing to compare, the
+    /// last tick.
     compared: Instant,
     /// A comparison that begins before this time clears only what came before it.
     strict_until: Instant,
@@ -232,8 +234,8 @@ impl Contact {
         self.peers.values().any(|peer| peer.is_up)
     }
 
-    /// The peers that answer comparisons. Gossip may take longer to find that they are up. A stall of this member does
-    /// not count against them.
+    /// The peers that answer comparisons. Gossip may take longer to find that they are up. A stall
+    /// of this member does not count against them.
     pub(crate) fn answering(&self) -> Vec<MemberId> {
         let answering = self.peers.iter().filter(|(_, peer)| peer.answers(self.stalls.last_run()));
         answering.map(|(id, _)| *id).collect()
@@ -379,7 +381,8 @@ impl Contact {
         if !self.has_peers() {
             return Instant::NEVER;
         }
-        // The network may return at any moment, so only what came before the last failed comparisons is clear.
+        // The network may return at any moment, so only what came before the last failed
+        // comparisons is clear.
         let tried = self.peers.values().map(|peer| peer.failed).min().flatten();
         let is_strict = self.compared <= self.strict_until;
         let valid_until = if is_strict { self.compared } else { self.compared + GRACE };

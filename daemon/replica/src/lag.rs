@@ -89,7 +89,8 @@ impl Lag {
         self.copy_after = now + self.copy_pause;
     }
 
-    /// The latest cause, if the task has kept falling behind for over a minute, or does so again and again.
+    /// The latest cause, if the task has kept falling behind for over a minute, or does so again
+    /// and again.
     pub fn lasting_cause(&self, now: Instant) -> Option<&Cause> {
         let Falls { episodes, last, cause } = self.falls.as_deref()?;
         let began = *episodes.back()?;

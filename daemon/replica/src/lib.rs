@@ -1,9 +1,10 @@
 //! A task on one member, from its start to its stop. `REPLICA.md` explains the rules.
 //!
-//! Layer 6. It uses no sockets, files, clocks or threads, so the simulator runs the same code as the daemon.
+//! Layer 6. It uses no sockets, files, clocks or threads, so the simulator runs the same code as
+//! the daemon.
 //!
-//! Invariant: a task that may have missed points computes nothing until it has copied the state of a member that has
-//! not, or has found that there is none.
+//! Invariant: a task that may have missed points computes nothing until it has copied the state of
+//! a member that has not, or has found that there is none.
 //!
 //! Start with [`Replica`]. The [`WriteLog`] of its member tells it if it has missed points.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]

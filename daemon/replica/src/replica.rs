@@ -34,9 +34,11 @@ use crate::{Instant, WriteLog};
 pub enum Stop {
     /// It handles its queued points, and its nodes emit their buffered data.
     Remove,
-    /// It handles its queued points, and its nodes keep their buffered data. For a move, or a restart of the member.
+    /// It handles its queued points, and its nodes keep their buffered data. For a move, or a
+    /// restart of the member.
     Suspend,
-    /// Its state and its queued points are left for the next start, which may be that of another version.
+    /// Its state and its queued points are left for the next start, which may be that of another
+    /// version.
     Restart,
 }
 
@@ -62,9 +64,10 @@ pub enum Output {
 
 /// A task on one member, as a state machine without I/O.
 ///
-/// After any input, and at [`Replica::poll_timeout`]: call [`Replica::check`], then [`Replica::step`] until it returns
-/// false, and carry out all of [`Replica::poll_output`] after each. Also do so whenever [`WriteLog::is_in_doubt`], and
-/// once after that. Unless the task is running, its points, timeouts and responses wait.
+/// After any input, and at [`Replica::poll_timeout`]: call [`Replica::check`], then
+/// [`Replica::step`] until it returns false, and carry out all of [`Replica::poll_output`] after
+/// each. Also do so whenever [`WriteLog::is_in_doubt`], and once after that. Unless the task is
+/// running, its points, timeouts and responses wait.
 pub struct Replica {
     spec: Arc<TaskSpec>,
     state: State,
@@ -93,7 +96,8 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// Starts a task that goes on at once, because no other member can have a better state than the `stored` one.
+    /// Starts a task that goes on at once, because no other member can have a better state than the
+    /// `stored` one.
     pub fn running(spec: Arc<TaskSpec>, task: Task, stored: Option<State>, now: Now) -> Self {
         let state = stored.unwrap_or_else(|| State::empty(task, now.wall));
         let mut replica = Self::new(spec, state, Phase::Loading, now);
@@ -105,7 +109,8 @@ impl Replica {
 
     /// Starts a task that first looks for its state. It must get all writes after those in `log`.
     pub fn starting(spec: Arc<TaskSpec>, task: Task, now: Now, log: &WriteLog) -> Self {
-        // A process that has just started has missed the writes that are still under way to the others.
+        // A process that has just started has missed the writes that are still under way to the
+        // others.
         let search = Search::new(
             Instant::from(now).max(Instant::START + HELD_UP),
             log.last_shared(&spec.settings.dbrps),
@@ -114,8 +119,9 @@ impl Replica {
         Self::new(spec, State::empty(task, now.wall), phase, now)
     }
 
-    /// Like [`Replica::starting`], for a task that has the state of its previous version. All members go on from
-    /// the state of one, because they have changed versions between different points.
+    /// Like [`Replica::starting`], for a task that has the state of its previous version. All
+    /// members go on from the state of one, because they have changed versions between different
+    /// points.
     pub fn succeeding(spec: Arc<TaskSpec>, state: State, now: Now, log: &WriteLog) -> Self {
         let search = Search::new(now.into(), log.last_shared(&spec.settings.dbrps));
         Self::new(spec, state, Phase::Starting { search: search.into(), has_inherited: true }, now)
@@ -205,7 +211,8 @@ impl Replica {
 
     pub fn progress(&self) -> TaskProgress {
         let is_warm = self.has_state() && !self.state.task.is_warming_up();
-        // A task that catches up raises events that no other member has, so it comes first in their delivery order.
+        // A task that catches up raises events that no other member has, so it comes first in their
+        // delivery order.
         let is_taking_over = self.is_quiet() && !self.is_catching_up();
         TaskProgress { is_warm, is_taking_over, ..TaskProgress::READY }
     }

@@ -1,6 +1,7 @@
 //! The search for a better state: asks the other members one after the other, in rounds.
 //!
-//! It ends with a copy from a member whose task is running, or when no member has a better state than this one.
+//! It ends with a copy from a member whose task is running, or when no member has a better state
+//! than this one.
 
 use std::time::Duration;
 
@@ -19,7 +20,8 @@ pub struct Ask {
     pub request: StateRequest,
     /// The members that were already asked in this round.
     pub asked: Vec<MemberId>,
-    /// The search has spent its budget then. An ask that is still open may end as [`Response::Unknown`].
+    /// The search has spent its budget then. An ask that is still open may end as
+    /// [`Response::Unknown`].
     pub deadline: Instant,
 }
 
@@ -35,7 +37,8 @@ pub enum Response {
     Failed(MemberId),
     /// The task is starting or behind there, too.
     Quiet(Standing),
-    /// The task is running there, but its state was not wanted, or lacks writes that are still under way.
+    /// The task is running there, but its state was not wanted, or lacks writes that are still
+    /// under way.
     Running,
     /// The state of a member whose task is running.
     Copied(Box<State>),
@@ -43,7 +46,8 @@ pub enum Response {
 
 #[derive(Debug)]
 pub(crate) struct Search {
-    /// The last write that this task has handled or dropped, or that came before the search. A copy must include it.
+    /// The last write that this task has handled or dropped, or that came before the search. A copy
+    /// must include it.
     pub(crate) needs: LogPosition,
     /// The time of the next ask; `None` while one is open.
     pub(crate) next: Option<Instant>,
@@ -101,8 +105,9 @@ impl Search {
         self.has_hope = true;
     }
 
-    /// Returns false if the search is over, and the task should go on with what it has. It waits for `patience` for
-    /// members that are not `answering` comparisons, and takes no copy before `copy_after`.
+    /// Returns false if the search is over, and the task should go on with what it has. It waits
+    /// for `patience` for members that are not `answering` comparisons, and takes no copy before
+    /// `copy_after`.
     pub(crate) fn goes_on(
         &mut self,
         now: Instant,

@@ -1,6 +1,7 @@
 //! Builds the state of a task: from another member's copy, from the disk, or from nothing.
 //!
-//! This takes long for a large state, so it is not part of [`crate::Replica`], and any thread can do it.
+//! This takes long for a large state, so it is not part of [`crate::Replica`], and any thread can
+//! do it.
 
 use std::time::Duration;
 
@@ -15,14 +16,16 @@ const TOGETHER: model::Duration = model::Duration::from_secs(300);
 /// Members that stop within this time of each other have about the same state.
 const ABOUT_EQUAL: model::Duration = model::Duration::from_secs(60);
 
-/// Points from longer before a task was enabled are not read, because it must not report what was over by then.
+/// Points from longer before a task was enabled are not read, because it must not report what was
+/// over by then.
 const USUAL_LATENESS: model::Duration = model::Duration::from_secs(60);
 
 /// A task as it is to run on this member.
 pub struct TaskSpec {
     pub plan: Plan,
     pub settings: Settings,
-    /// Hash of everything that the state depends on. Only members with the same key copy from each other.
+    /// Hash of everything that the state depends on. Only members with the same key copy from each
+    /// other.
     pub key: u64,
     pub member: MemberId,
     /// How long the task waits for a member that does not answer: `[alert] delay-per-member`.
@@ -124,7 +127,8 @@ impl State {
         Ok(state)
     }
 
-    /// The state of a task that crashed before its first snapshot. Returns `None` if InfluxDB cannot make up for that.
+    /// The state of a task that crashed before its first snapshot. Returns `None` if InfluxDB
+    /// cannot make up for that.
     pub fn recover(task: Task, spec: &TaskSpec, now: Time) -> Option<Self> {
         let since = Some(spec.enabled).filter(|at| (now.minus(spec.catch_up)..now).contains(at))?;
         let mut state = Self::new(task, (Time(0), now), now);
@@ -166,8 +170,9 @@ impl State {
 
     /// Continues a task that has just started from the state of another member.
     ///
-    /// Returns `None` if the snapshot on the disk, which was `taken` at that time, is better. Then the other member has
-    /// just started without that history: it is a stand-in, or it had been down for longer.
+    /// Returns `None` if the snapshot on the disk, which was `taken` at that time, is better. Then
+    /// the other member has just started without that history: it is a stand-in, or it had been
+    /// down for longer.
     pub fn adopt(
         task: Task,
         copy: &TaskState,

@@ -1,4 +1,5 @@
-//! A few replicas of one task, with calls that take no time. The simulator has a network with faults.
+//! A few replicas of one task, with calls that take no time. The simulator has a network with
+//! faults.
 
 mod catch_up;
 mod late;

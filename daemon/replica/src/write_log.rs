@@ -302,7 +302,8 @@ impl WriteLog {
         self.own.last
     }
 
-    /// True if tasks may have to wait or may be behind, so that each needs a [`crate::Replica::check`].
+    /// True if tasks may have to wait or may be behind, so that each needs a
+    /// [`crate::Replica::check`].
     pub fn is_in_doubt(&self, now: Instant) -> bool {
         let stalled = self.contact.stall.as_ref().map(|stall| stall.times.end);
         let latest = self.known.last_overdue.max(stalled).max(self.contact.returned);

@@ -8,7 +8,8 @@ const MIB: usize = 1024 * KIB;
 /// Maximum number of calls served at once. Further calls get [`crate::Refusal::Busy`].
 pub const MAX_INBOUND_CALLS: usize = 128;
 
-/// The kind of a [`crate::Request`]. The paths never change: the protocol version is the first byte of the body.
+/// The kind of a [`crate::Request`]. The paths never change: the protocol version is the first byte
+/// of the body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Call {
     Hello,

@@ -45,7 +45,8 @@ pub struct LogPage {
     /// The databases and retention policies of the writes.
     pub dbrps: Vec<(Str, Str)>,
     pub writes: Vec<LoggedWrite>,
-    /// For how long the callee has reached each of its InfluxDBs without a failure. Zero if it has none.
+    /// For how long the callee has reached each of its InfluxDBs without a failure. Zero if it has
+    /// none.
     pub influxdb_up_for: Duration,
     /// For how long the callee's process has run, and for how long without a stall.
     pub uptime: Duration,

@@ -1,7 +1,7 @@
 //! Messages between members on port 9091, and their wire format. `RPC.md` describes the protocol.
 //!
-//! Layer 4. This crate opens no sockets: it encodes and decodes messages, and defines the size limits and deadline of
-//! each [`Call`].
+//! Layer 4. This crate opens no sockets: it encodes and decodes messages, and defines the size
+//! limits and deadline of each [`Call`].
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod call;

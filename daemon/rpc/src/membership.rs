@@ -32,7 +32,8 @@ impl std::fmt::Display for ClusterState {
 pub struct HelloReply {
     pub hello: gossip::Hello,
     pub release: Str,
-    /// Its highest epoch in any roster. Its new entry must outrank tombstones that the caller has not seen yet.
+    /// Its highest epoch in any roster. Its new entry must outrank tombstones that the caller has
+    /// not seen yet.
     pub epoch: u32,
 }
 

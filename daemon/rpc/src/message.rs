@@ -1,6 +1,8 @@
-//! Requests and replies. Every call except `write` is idempotent, so a caller that gets no response can retry.
+//! Requests and replies. Every call except `write` is idempotent, so a caller that gets no response
+//! can retry.
 //!
-//! To add a call, extend the two enums at their end, [`Request::call`] and [`Call`]. See `docs/formats.md`.
+//! To add a call, extend the two enums at their end, [`Request::call`] and [`Call`]. See
+//! `docs/formats.md`.
 
 use dedup::Message;
 use gossip::Key;
@@ -38,11 +40,13 @@ pub enum Request {
     AddMe(Str),
     /// Roster entries to merge. If they include the callee's tombstone, it leaves the cluster.
     Roster(RosterEntries),
-    /// Asks the callee to stop sending alerts. It responds once it has handed over its pending events.
+    /// Asks the callee to stop sending alerts. It responds once it has handed over its pending
+    /// events.
     Drain,
     /// De-duplication messages.
     Frame(Frame),
-    /// Exchanges digests. With `pull_back`, the callee starts a sync in the other direction if they differ.
+    /// Exchanges digests. With `pull_back`, the callee starts a sync in the other direction if they
+    /// differ.
     Sync {
         digests: Digests,
         pull_back: bool,
@@ -68,7 +72,8 @@ pub enum Request {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Frame {
     pub messages: Vec<Message>,
-    /// True if the caller is leaving the cluster. Such frames are accepted even from removed members.
+    /// True if the caller is leaving the cluster. Such frames are accepted even from removed
+    /// members.
     pub is_handover: bool,
 }
 

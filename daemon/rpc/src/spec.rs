@@ -1,6 +1,8 @@
-//! The wire format of specs: handlers, shared tasks and templates, silences, settings and topic deletions.
+//! The wire format of specs: handlers, shared tasks and templates, silences, settings and topic
+//! deletions.
 //!
-//! `member::specs` has the rules for merging them, and `docs/formats.md` those for adding a kind or a field.
+//! `member::specs` has the rules for merging them, and `docs/formats.md` those for adding a kind or
+//! a field.
 
 use std::fmt;
 use std::sync::Arc;
@@ -16,7 +18,8 @@ pub struct Stamp {
     pub member: MemberId,
 }
 
-/// The kind and the name of a spec. Both are sent as text, so a member can keep a kind that it does not know.
+/// The kind and the name of a spec. Both are sent as text, so a member can keep a kind that it does
+/// not know.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "KindAndName", into = "KindAndName")]
 pub enum SpecKey {
@@ -30,7 +33,8 @@ pub enum SpecKey {
     Task { id: Str },
     /// A silence.
     Silence { id: Str },
-    /// Receiver settings that were changed through the API. The path is section and element: `slack/ops`.
+    /// Receiver settings that were changed through the API. The path is section and element:
+    /// `slack/ops`.
     Override { path: Str },
     /// The acknowledgement of an alert id.
     Acknowledgement { alert: Str },
@@ -92,7 +96,8 @@ impl SpecKey {
         if let Self::Task { id } = self { Some(id) } else { None }
     }
 
-    /// True for tasks and templates, which the member stores for the daemon without interpreting them.
+    /// True for tasks and templates, which the member stores for the daemon without interpreting
+    /// them.
     pub fn is_definition(&self) -> bool {
         matches!(self, Self::Template { .. } | Self::Task { .. })
     }
@@ -113,8 +118,8 @@ impl fmt::Display for SpecKey {
     }
 }
 
-/// An entry in the history of a key. The history detects concurrent edits, and keeps an old file from overwriting a
-/// later edit.
+/// An entry in the history of a key. The history detects concurrent edits, and keeps an old file
+/// from overwriting a later edit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PastWrite {
     pub stamp: Stamp,

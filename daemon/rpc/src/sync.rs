@@ -87,7 +87,8 @@ pub struct SharedRows {
 pub struct TopicState {
     pub topic: Str,
     pub id: Str,
-    /// The latest deletion of the topic that the sender knows. A newer deletion invalidates the state.
+    /// The latest deletion of the topic that the sender knows. A newer deletion invalidates the
+    /// state.
     pub after_deletion: Option<Stamp>,
     pub position: Position,
     pub state: EventState,

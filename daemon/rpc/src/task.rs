@@ -11,19 +11,22 @@ use crate::compare::{LogPage, LogPosition};
 /// All tasks that run on a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskList {
-    /// [`crate::Digests::boot`] and [`crate::Digests::tasks`]. The list with the higher version wins.
+    /// [`crate::Digests::boot`] and [`crate::Digests::tasks`]. The list with the higher version
+    /// wins.
     pub version: (BootGeneration, u64),
     pub tasks: Vec<AnnouncedTask>,
     /// The tasks that could not start there.
     pub failed: Vec<Str>,
-    /// True if the member is about to stop or to be removed, or its disk fails. It then wants others to take its tasks over.
+    /// True if the member is about to stop or to be removed, or its disk fails. It then wants
+    /// others to take its tasks over.
     pub is_leaving: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AnnouncedTask {
     pub id: Str,
-    /// Hash of the script and vars. Tasks with the same id but different versions are different tasks.
+    /// Hash of the script and vars. Tasks with the same id but different versions are different
+    /// tasks.
     pub version: u64,
     pub progress: TaskProgress,
 }
@@ -33,7 +36,8 @@ pub struct AnnouncedTask {
 pub struct TaskProgress {
     /// It has no windows, or they have filled.
     pub is_warm: bool,
-    /// It is starting or behind, and computes nothing until it has copied the state of another member.
+    /// It is starting or behind, and computes nothing until it has copied the state of another
+    /// member.
     pub is_taking_over: bool,
     /// It has stopped, and is listed only until its pending events are done.
     pub is_stopped: bool,
@@ -58,13 +62,16 @@ impl TaskProgress {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StateRequest {
     pub task: Str,
-    /// Hash of everything that the state depends on. The callee responds only if its task has the same.
+    /// Hash of everything that the state depends on. The callee responds only if its task has the
+    /// same.
     pub key: u64,
-    /// The state must include the caller's writes up to here. `None` only asks if the task is running.
+    /// The state must include the caller's writes up to here. `None` only asks if the task is
+    /// running.
     pub needs: Option<LogPosition>,
     /// How far the caller has read the callee's log.
     pub read: Option<LogPosition>,
-    /// Set if the caller lacks no write that it knows of: see [`Standing::since`]. It does not want a younger state.
+    /// Set if the caller lacks no write that it knows of: see [`Standing::since`]. It does not want
+    /// a younger state.
     pub since: Option<Time>,
 }
 
@@ -80,7 +87,8 @@ pub enum StateReply {
     State(Box<TaskState>),
 }
 
-/// Ranks the members on which a task is quiet. If it is running nowhere, the lowest goes on, and the others copy it.
+/// Ranks the members on which a task is quiet. If it is running nowhere, the lowest goes on, and
+/// the others copy it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Standing {
     pub is_starting: bool,
@@ -88,7 +96,8 @@ pub struct Standing {
     pub has_stalled: bool,
     /// The writes that it has not got.
     pub missed: u64,
-    /// The writes that it got while its member was cut off. After a minute, the logs no longer say who missed them.
+    /// The writes that it got while its member was cut off. After a minute, the logs no longer say
+    /// who missed them.
     pub got_apart: Reverse<u64>,
     /// When its state was last started from a disk, or from nothing. Copies inherit this time.
     pub since: Time,
@@ -101,8 +110,8 @@ pub struct TaskState {
     pub snapshot: Bytes,
     /// The snapshots of its user-defined functions, by node.
     pub agents: Vec<(Str, Bytes)>,
-    /// The events of the task that are still waiting, each an encoded [`dedup::Offer`]. The caller will not raise them,
-    /// and its next events would supersede them.
+    /// The events of the task that are still waiting, each an encoded [`dedup::Offer`]. The caller
+    /// will not raise them, and its next events would supersede them.
     pub offers: Vec<Bytes>,
     /// The snapshot includes the writes up to these positions, so the caller skips them.
     pub includes: Vec<LogPosition>,

@@ -1,4 +1,5 @@
-//! The wire format: the protocol version, then [`model::wire`], decoded within limits on size and memory.
+//! The wire format: the protocol version, then [`model::wire`], decoded within limits on size and
+//! memory.
 
 use model::wire::{self, DecodeError, PROTOCOL, PROTOCOLS};
 use serde::Serialize;

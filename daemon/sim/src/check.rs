@@ -51,7 +51,8 @@ pub(crate) enum Campaign {
     /// One fault at a time, and a minute to recover from it. All invariants are required.
     #[default]
     Single,
-    /// Faults overlap. No stored alert may be lost, and levels must be right a minute after the end.
+    /// Faults overlap. No stored alert may be lost, and levels must be right a minute after the
+    /// end.
     Several,
 }
 

@@ -1,7 +1,8 @@
-//! Simulated clusters: the production state machines of `member`, `replica` and `engine` run on a virtual network
-//! with virtual clocks, disks and InfluxDB, under faults, and are checked against the invariants in `check.rs`. Members compute
-//! their events from the writes of `fleet.rs`, by the TICKscript in `rules.rs`. They are judged by
-//! the events that follow from the data, which `truth.rs` computes.
+//! Simulated clusters: the production state machines of `member`, `replica` and `engine` run on a
+//! virtual network with virtual clocks, disks and InfluxDB, under faults, and are checked against
+//! the invariants in `check.rs`. Members compute their events from the writes of `fleet.rs`, by the
+//! TICKscript in `rules.rs`. They are judged by the events that follow from the data, which
+//! `truth.rs` computes.
 //!
 //! This is a library for tests and for the program `simulate`. Start with [`World`]. `chaos.rs`
 //! runs random faults from a seed, and `scenario.rs` plays the transcripts in `scenarios/`.

@@ -55,7 +55,8 @@ impl Network {
         } else if size > mtu {
             (0, "packet-too-long")
         } else {
-            // Always draw both numbers, so that changing one share does not change the rest of a run.
+            // Always draw both numbers, so that changing one share does not change the rest of a
+            // run.
             match (rng.random::<f64>() < loss, rng.random::<f64>() < duplicate) {
                 (true, _) => (0, "packet-lost"),
                 (false, true) => (2, "packet-twice"),

@@ -1,5 +1,5 @@
-//! The outside view of a run, which the checks read: raised events, arrivals at the receiver, faults,
-//! and the events that follow from the data.
+//! The outside view of a run, which the checks read: raised events, arrivals at the receiver,
+//! faults, and the events that follow from the data.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -52,7 +52,8 @@ impl From<&alert::Event> for EventName {
 }
 
 impl std::fmt::Display for EventName {
-    /// Ready-made events have times near 0. Others are shown with the time of the simulation, and their level.
+    /// Ready-made events have times near 0. Others are shown with the time of the simulation, and
+    /// their level.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { topic, id, at, occurrence, level } = self;
         if *at < EPOCH / 2 {
@@ -77,7 +78,8 @@ pub struct EventHistory {
     pub arrivals: BTreeMap<Str, Vec<(Duration, usize)>>,
     /// The only disk that held the event was lost.
     pub(crate) is_lost_with_disk: bool,
-    /// A member raised it while it was cut off, and then dropped it for the state of another member.
+    /// A member raised it while it was cut off, and then dropped it for the state of another
+    /// member.
     pub(crate) is_withdrawn: bool,
 }
 

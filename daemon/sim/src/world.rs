@@ -1,6 +1,7 @@
 //! The simulated world: hosts, network, disks, clocks and a receiver, all driven by one seed.
 //!
-//! Invariant: nothing here reads a clock or entropy; the same seed and commands give the same trace.
+//! Invariant: nothing here reads a clock or entropy; the same seed and commands give the same
+//! trace.
 
 mod decisions;
 mod edits;
@@ -152,7 +153,8 @@ pub struct World {
     pub(crate) story: Vec<(Duration, String)>,
     /// Results of commands, by ticket.
     pub(crate) results: BTreeMap<u64, Result<Done, CommandError>>,
-    /// `None` until tasks are defined. Scenarios and measurements have none, and raise events themselves.
+    /// `None` until tasks are defined. Scenarios and measurements have none, and raise events
+    /// themselves.
     pub(crate) data: Option<Data>,
     pub(crate) settings: Settings,
     agenda: Agenda<Happening>,

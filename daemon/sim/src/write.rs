@@ -7,8 +7,8 @@ use rpc::WriteKind;
 
 use crate::fleet::Batch;
 
-/// The values of [`crate::Settings::spread`]. With the second, members get their writes in different
-/// orders, and take many for late.
+/// The values of [`crate::Settings::spread`]. With the second, members get their writes in
+/// different orders, and take many for late.
 pub(crate) const SPREADS: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(900)];
 
 /// Where the writers send their points.

@@ -1,5 +1,5 @@
-//! Authentication and permissions for the HTTP API: users with passwords, and the tokens of InfluxDB
-//! subscriptions.
+//! Authentication and permissions for the HTTP API: users with passwords, and the tokens of
+//! InfluxDB subscriptions.
 //!
 //! All of it is local to the member. Headers and status codes belong to `api/login.rs`.
 
@@ -34,7 +34,8 @@ use crate::system::logging::Secret;
 use crate::system::watched::{POLL_INTERVAL, Watched};
 
 pub(crate) struct Auth {
-    /// `[http] auth-enabled`. Without it, a login that is not valid counts as none: clients of InfluxDB send theirs.
+    /// `[http] auth-enabled`. Without it, a login that is not valid counts as none: clients of
+    /// InfluxDB send theirs.
     pub(crate) required: bool,
     /// `[auth] anonymous`.
     pub(crate) anonymous: Arc<Permissions>,
@@ -90,7 +91,8 @@ impl Auth {
         Arc::new(User { name: name.to_owned(), kind, permissions, password: Password::None })
     }
 
-    /// Returns the user if the password is correct. An unknown name takes as long as a wrong password.
+    /// Returns the user if the password is correct. An unknown name takes as long as a wrong
+    /// password.
     pub(crate) async fn log_in(
         &self,
         name: &str,

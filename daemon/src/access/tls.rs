@@ -1,4 +1,5 @@
-//! TLS for the HTTP API, using the configured files, and for calls between members, using the cluster keys.
+//! TLS for the HTTP API, using the configured files, and for calls between members, using the
+//! cluster keys.
 
 pub(crate) mod certificate;
 mod keyed;
@@ -29,8 +30,8 @@ pub(crate) use keyed::keyed;
 /// Maximum size of a PEM file.
 const PEM_LIMIT: u64 = 4 << 20;
 
-/// The same error for every unusable TLS file, even in the log. API users can name any path and must not
-/// learn which files exist.
+/// The same error for every unusable TLS file, even in the log. API users can name any path and
+/// must not learn which files exist.
 pub(crate) const UNUSABLE: &str = "ssl-ca, ssl-cert and ssl-key must name PEM files that the daemon can read, with \
                                    certificates and the key of ssl-cert";
 
@@ -74,7 +75,8 @@ impl Acceptor {
         Ok((stream, ClientCertificates { chain, accepted_by: Mutex::default() }))
     }
 
-    /// True if a caller with these certificates may make this call now. Keys may have changed since the handshake.
+    /// True if a caller with these certificates may make this call now. Keys may have changed since
+    /// the handshake.
     pub(crate) fn permits(&self, call: Call, shown: &ClientCertificates) -> bool {
         let is_open = match self.invitation {
             Some(until) => call == Call::TakeKey && Instant::now() < until,
@@ -88,8 +90,8 @@ impl Acceptor {
 #[derive(Default)]
 pub(crate) struct ClientCertificates {
     chain: Vec<CertificateDer<'static>>,
-    /// Checking a signature takes longer than most calls. So it is repeated only when the keys, and with them the
-    /// verifier, have changed.
+    /// Checking a signature takes longer than most calls. So it is repeated only when the keys, and
+    /// with them the verifier, have changed.
     accepted_by: Mutex<Option<Arc<dyn ClientCertVerifier>>>,
 }
 

@@ -1,5 +1,5 @@
-//! `GET /cluster/check`: the health check of this member, or with `?member=ID` that of another one. This member asks it
-//! over the RPC port, so the caller needs no login there.
+//! `GET /cluster/check`: the health check of this member, or with `?member=ID` that of another one.
+//! This member asks it over the RPC port, so the caller needs no login there.
 
 use std::sync::Arc;
 

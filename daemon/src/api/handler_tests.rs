@@ -1,4 +1,5 @@
-//! `POST /alerts/topics/TOPIC/handler-tests/ID`: sends a test alert with the options of a topic handler.
+//! `POST /alerts/topics/TOPIC/handler-tests/ID`: sends a test alert with the options of a topic
+//! handler.
 
 use std::sync::Arc;
 

@@ -141,7 +141,8 @@ pub(super) fn require(app: &App, caller: &Caller, needs: Needs) -> ApiResult<()>
     caller.has(needs).then_some(()).ok_or_else(error)
 }
 
-/// Refuses a caller without the permission. Where the original has logins, the text begins as it does there.
+/// Refuses a caller without the permission. Where the original has logins, the text begins as it
+/// does there.
 fn refuse(app: &App, caller: &Caller, needs: Needs, method: &Method, path: &str) -> Option<Denied> {
     let error = require(app, caller, needs).err()?;
     let (reason, start) = match (&caller.identity, method) {
@@ -167,7 +168,8 @@ fn refuse(app: &App, caller: &Caller, needs: Needs, method: &Method, path: &str)
     Some(Denied(reason, ApiError::new(error.status, format!("{start}: {}", remedy(app, needs)))))
 }
 
-/// Says how to get a permission. It has no colon, because Chronograf shows only the text after the last one.
+/// Says how to get a permission. It has no colon, because Chronograf shows only the text after the
+/// last one.
 fn remedy(app: &App, needs: Needs) -> String {
     let token =
         format!("use the token in {} as the password", app.admin_access.token_file.display());

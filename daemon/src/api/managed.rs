@@ -1,4 +1,5 @@
-//! `/managed`: the definitions that a controller keeps up to date. [`client::managed`] describes the requests.
+//! `/managed`: the definitions that a controller keeps up to date. [`client::managed`] describes
+//! the requests.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,7 +49,8 @@ pub(super) async fn list(app: AppState, problems: Extension<Arc<Problems>>) -> A
     let sections = app.services.sections();
     managed.extend(handlers.iter().filter_map(|json| handler_state(json, &sections)));
     let mut by_subject = BTreeMap::<String, Vec<Problem>>::new();
-    // The list lags behind changes by up to a minute for this kind, so the states have checked the sections themselves.
+    // The list lags behind changes by up to a minute for this kind, so the states have checked the
+    // sections themselves.
     for problem in problems.own().into_iter().filter(|it| it.kind != SECTION) {
         let task = inline.get(&problem.subject).cloned();
         by_subject

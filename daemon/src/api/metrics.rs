@@ -1,4 +1,5 @@
-//! `GET /metrics` for Prometheus. Each part of the member keeps its counts, and a scrape reads them.
+//! `GET /metrics` for Prometheus. Each part of the member keeps its counts, and a scrape reads
+//! them.
 //!
 //! `make generated` copies the names, help texts and labels into `docs/metrics.md`.
 

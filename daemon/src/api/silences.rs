@@ -1,4 +1,5 @@
-//! `/silences`: a silence keeps matching alerts from all handlers for a time. All members share them.
+//! `/silences`: a silence keeps matching alerts from all handlers for a time. All members share
+//! them.
 
 use axum::body::Bytes;
 use axum::extract::{Extension, Path};
@@ -19,7 +20,8 @@ use crate::system::clock;
 
 /// Silences share their room with tasks and handlers, and by default anyone may create them.
 const MAX_SILENCE_BYTES: usize = 8 << 10;
-/// For callers without the permission `api`: the size of all silences, with those that have ended in the last day.
+/// For callers without the permission `api`: the size of all silences, with those that have ended
+/// in the last day.
 const MAX_TOTAL_BYTES: usize = 2 << 20;
 
 /// Without a login, a silence of all alerts ends within a day. The rest allows for a fast clock.

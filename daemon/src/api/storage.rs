@@ -1,4 +1,5 @@
-//! `/storage`: backing up and restoring a running member, and the list of stores that the original has.
+//! `/storage`: backing up and restoring a running member, and the list of stores that the original
+//! has.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -26,7 +27,8 @@ use crate::tasks::link::Link;
 
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// Limits for a backup that is uploaded. It goes to the disk, so those for other request bodies do not apply.
+/// Limits for a backup that is uploaded. It goes to the disk, so those for other request bodies do
+/// not apply.
 const MAX_BACKUP_BYTES: usize = 1 << 30;
 const UPLOAD_TIMEOUT: Duration = Duration::from_mins(10);
 
@@ -91,8 +93,8 @@ struct StorageAction {
     action: String,
 }
 
-/// `POST /storage/stores/NAME {"action": "rebuild"}`: rescans the directory of recordings. The other
-/// stores have no index to rebuild.
+/// `POST /storage/stores/NAME {"action": "rebuild"}`: rescans the directory of recordings. The
+/// other stores have no index to rebuild.
 pub(super) async fn change(app: AppState, Path(name): Path<String>, body: Bytes) -> ApiResult {
     if !STORES.contains(&name.as_str()) {
         return Err(ApiError::missing(format!("unknown storage {name:?}")));

@@ -1,6 +1,7 @@
 //! Accepts line protocol: `POST /write` for the tasks of this member, `POST /cluster/write` for the
 //! tasks of all members, and `POST /subscription/write` for InfluxDB, which sends the same to each
-//! member. `/api/v2/write` and `/api/v3/write_lp`, the routes of InfluxDB 2 and 3, are for all members.
+//! member. `/api/v2/write` and `/api/v3/write_lp`, the routes of InfluxDB 2 and 3, are for all
+//! members.
 
 use axum::Extension;
 use axum::body::Bytes;
@@ -23,8 +24,8 @@ use crate::input::ingest::Written;
 use crate::input::write_body::{WriteError, take};
 use crate::system::clock;
 
-/// Responds with 204 if all lines are valid. Otherwise it accepts the valid ones, and lists the others in the words
-/// of InfluxDB, after which Telegraf does not repeat the write.
+/// Responds with 204 if all lines are valid. Otherwise it accepts the valid ones, and lists the
+/// others in the words of InfluxDB, after which Telegraf does not repeat the write.
 pub(super) async fn write(
     app: AppState,
     caller: Extension<Caller>,
@@ -96,7 +97,8 @@ impl From<WriteError> for ApiError {
     }
 }
 
-/// Returns the database, retention policy and time precision of a write. `default_policy` is that of the configuration.
+/// Returns the database, retention policy and time precision of a write. `default_policy` is that
+/// of the configuration.
 fn target(uri: &Uri, default_policy: &str) -> ApiResult<(Str, Str, Precision)> {
     let params = Params::of(uri);
     let (name, default_precision) = match uri.path().trim_start_matches("/cluster") {
@@ -122,7 +124,8 @@ fn target(uri: &Uri, default_policy: &str) -> ApiResult<(Str, Str, Precision)> {
     Ok((database.into(), policy.unwrap_or("autogen").into(), precision))
 }
 
-/// The replication of InfluxDB 2 and 3 cannot add a prefix to a path, so their routes always reach all members.
+/// The replication of InfluxDB 2 and 3 cannot add a prefix to a path, so their routes always reach
+/// all members.
 fn kind(uri: &Uri) -> WriteKind {
     match uri.path().split('/').nth(1) {
         Some("cluster" | "api") => WriteKind::Cluster,

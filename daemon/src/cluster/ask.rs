@@ -1,5 +1,5 @@
-//! JSON queries that members send each other over the RPC port, for data that is not shared. `rpc_port.rs`
-//! handles them.
+//! JSON queries that members send each other over the RPC port, for data that is not shared.
+//! `rpc_port.rs` handles them.
 
 use std::time::Duration;
 
@@ -11,7 +11,8 @@ use tokio::task::JoinSet;
 use super::call::Caller;
 use super::member_handle::MemberHandle;
 
-/// The alert history: the request is an [`notify::HistoryQuery`], the response an [`notify::History`].
+/// The alert history: the request is an [`notify::HistoryQuery`], the response an
+/// [`notify::History`].
 pub(crate) const HISTORY: &str = "history";
 
 /// Queries one member. Returns its JSON response.

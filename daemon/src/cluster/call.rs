@@ -33,8 +33,9 @@ pub(super) struct Clients {
     /// For the reports and syncs of the member machine. A connection runs on the runtime that has
     /// opened it, and these have their own.
     reporting: reqwest::Client,
-    /// Comparisons tell if a member is cut off. So they have a connection that no large call holds up, and that is
-    /// replaced as soon as packets get lost, instead of waiting for TCP to resend them.
+    /// Comparisons tell if a member is cut off. So they have a connection that no large call holds
+    /// up, and that is replaced as soon as packets get lost, instead of waiting for TCP to resend
+    /// them.
     comparing: reqwest::Client,
 }
 
@@ -126,8 +127,8 @@ impl Caller {
             return Err(CallError::NotRpc("it does not speak TLS".to_owned()));
         }
         let text = connect::causes(&error.without_url());
-        // In TLS 1.3 the server verifies our certificate after our handshake has ended, and HTTP/2 keeps only
-        // the text of that error.
+        // In TLS 1.3 the server verifies our certificate after our handshake has ended, and HTTP/2
+        // keeps only the text of that error.
         if certificate || text.contains("received fatal alert") {
             self.rejections.note("certificate", &to, &text);
             return Ok(Err(Refusal::Unauthenticated));

@@ -1,7 +1,8 @@
 //! Authenticates calls between members with the current cluster keys.
 //!
-//! An invited member accepts only a caller that has the invitation code, and only the call that delivers the
-//! cluster key. The code grants nothing else. After that call the member authenticates like any other.
+//! An invited member accepts only a caller that has the invitation code, and only the call that
+//! delivers the cluster key. The code grants nothing else. After that call the member authenticates
+//! like any other.
 
 use std::time::{Duration, Instant};
 

@@ -21,13 +21,15 @@ pub(crate) async fn receive(socket: Arc<UdpSocket>, member: MemberHandle) {
     loop {
         match socket.recv_from(&mut buffer).await {
             Ok((n, from)) => member.packet(from, buffer[..n].to_vec()),
-            // Usually an ICMP "port unreachable" for an earlier packet. Failure detection handles that.
+            // Usually an ICMP "port unreachable" for an earlier packet. Failure detection handles
+            // that.
             Err(error) => tracing::debug!(service = "gossip", %error, "failed to receive"),
         }
     }
 }
 
-/// Maximum number of packets waiting for DNS or the socket. A hanging name server must not use up the blocking threads.
+/// Maximum number of packets waiting for DNS or the socket. A hanging name server must not use up
+/// the blocking threads.
 const WAITING: usize = 64;
 
 /// Sends packets on a best-effort basis. The protocol tolerates loss.

@@ -1,5 +1,5 @@
-//! Forwards cluster-wide writes to the other members. A member that is down or too slow misses the points, as
-//! it would with a subscription. Misses are counted, and logged at most once a minute.
+//! Forwards cluster-wide writes to the other members. A member that is down or too slow misses the
+//! points, as it would with a subscription. Misses are counted, and logged at most once a minute.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

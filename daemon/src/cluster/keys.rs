@@ -1,5 +1,5 @@
-//! The cluster keys and admin keys of a running member. Key files are reloaded when they change, so that keys
-//! can be rotated without a restart.
+//! The cluster keys and admin keys of a running member. Key files are reloaded when they change, so
+//! that keys can be rotated without a restart.
 
 use std::collections::BTreeSet;
 use std::path::Path;

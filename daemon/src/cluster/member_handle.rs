@@ -1,8 +1,9 @@
-//! Drives the member: one thread owns the [`Member`] state machine, feeds it all inputs and dispatches its outputs.
+//! Drives the member: one thread owns the [`Member`] state machine, feeds it all inputs and
+//! dispatches its outputs.
 //!
-//! Messages are handled in arrival order. After each round of messages, all outputs are dispatched in order,
-//! so a write starts before anything that follows it. The state machine holds back whatever depends on a
-//! write until an input reports the commit.
+//! Messages are handled in arrival order. After each round of messages, all outputs are dispatched
+//! in order, so a write starts before anything that follows it. The state machine holds back
+//! whatever depends on a write until an input reports the commit.
 
 mod commands;
 mod disk;
@@ -41,8 +42,8 @@ const RAISED_LIMIT: usize = 512;
 /// Maximum number of queued gossip packets. More are dropped, as by a full socket.
 const PACKETS: usize = 4_096;
 
-/// Frames from peers are rejected while this many bytes of writes are pending. The limit for local events is
-/// much lower, because messages from peers matter more.
+/// Frames from peers are rejected while this many bytes of writes are pending. The limit for local
+/// events is much lower, because messages from peers matter more.
 fn writes_for_peers() -> usize {
     Share::Requests.bytes().min(64 << 20)
 }
@@ -112,7 +113,8 @@ pub(crate) struct MemberHandle {
 pub(crate) struct Gone;
 
 impl MemberHandle {
-    /// Creates a handle and the mailbox for [`start`]. This is a separate step because the executor needs the handle.
+    /// Creates a handle and the mailbox for [`start`]. This is a separate step because the executor
+    /// needs the handle.
     pub(crate) fn mailbox() -> (Self, Mailbox) {
         let (mail, inbox) = channel();
         (Self { mail, load: Arc::default(), in_transit: Arc::default() }, Mailbox(inbox))
@@ -184,7 +186,8 @@ impl MemberHandle {
         self.post_look(look).await.map_err(|_| Gone)
     }
 
-    /// Like [`Self::look`], but also waits until the state that was read is durable. Fails if the disk rejects writes.
+    /// Like [`Self::look`], but also waits until the state that was read is durable. Fails if the
+    /// disk rejects writes.
     pub(crate) async fn look_durable<T: Send + 'static>(
         &self,
         look: impl FnOnce(&Member) -> T + Send + 'static,
@@ -204,8 +207,8 @@ impl MemberHandle {
         self.post_look(look).blocking_recv().map_err(|_| Gone)
     }
 
-    /// The state of an id in a topic, after all earlier messages. This waits for the member thread only if one of them
-    /// could change it.
+    /// The state of an id in a topic, after all earlier messages. This waits for the member thread
+    /// only if one of them could change it.
     pub(crate) fn topic_state(
         &self,
         topics: &TopicReader,

@@ -154,8 +154,8 @@ impl Overrides {
 
     /// Changes a section (`SECTION`) or one of its elements (`SECTION/ELEMENT`).
     ///
-    /// `prepare_influxdbs` checks the new `[[influxdb]]` elements, and returns the work that puts them into effect.
-    /// That work runs only if the change is stored.
+    /// `prepare_influxdbs` checks the new `[[influxdb]]` elements, and returns the work that puts
+    /// them into effect. That work runs only if the change is stored.
     pub(crate) async fn change<Work: Future<Output = ()>>(
         &self,
         member: &MemberHandle,

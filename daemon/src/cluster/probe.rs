@@ -1,4 +1,5 @@
-//! Probes a member's advertised address, before the member is added or when a user checks connectivity.
+//! Probes a member's advertised address, before the member is added or when a user checks
+//! connectivity.
 
 use std::io;
 use std::time::Duration;
@@ -74,7 +75,8 @@ impl Dialer {
     }
 }
 
-/// The client for probing other members' HTTP APIs. Like all traffic between members, it bypasses proxies.
+/// The client for probing other members' HTTP APIs. Like all traffic between members, it bypasses
+/// proxies.
 pub(crate) fn api_client() -> Result<reqwest::Client, connect::TlsError> {
     let client = http_client_builder(&Trust::All.into(), "kapacitord", &Guard::default())?;
     Ok(client.no_proxy().timeout(API_TIMEOUT).build()?)
@@ -86,7 +88,8 @@ async fn gossip(address: &str) -> Result<(), Unanswered> {
         _ => Unanswered::Failed(error.to_string()),
     };
     let address = resolve(address).await.map_err(unanswered)?;
-    // An exiting process closes its ports one by one, so retry if the connection is dropped immediately.
+    // An exiting process closes its ports one by one, so retry if the connection is dropped
+    // immediately.
     for _ in 0..DIALS {
         let mut stream = TcpStream::connect(address).await.map_err(unanswered)?;
         if timeout(HOLDS, stream.read_u8()).await.is_err() {

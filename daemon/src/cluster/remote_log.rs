@@ -1,6 +1,7 @@
 //! Follows the log of another member, for `kapacitor watch` of a task that runs there.
 //!
-//! The follower polls. The other member buffers its lines between two polls, and forgets it when it stops.
+//! The follower polls. The other member buffers its lines between two polls, and forgets it when it
+//! stops.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -41,7 +42,8 @@ impl LogPoll {
     }
 }
 
-/// The followers on other members: their waiting lines, and true if they have polled since the last check.
+/// The followers on other members: their waiting lines, and true if they have polled since the last
+/// check.
 #[derive(Default)]
 pub(crate) struct RemoteFollowers(Mutex<BTreeMap<uuid::Uuid, (Receiver<String>, bool)>>);
 

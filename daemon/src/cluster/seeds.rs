@@ -13,8 +13,8 @@ use super::probe::Dialer;
 /// Delay between rounds.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Asks the seeds in order. The first seed creates the cluster if no other seed has one. A removed member
-/// waits until a user adds it again.
+/// Asks the seeds in order. The first seed creates the cluster if no other seed has one. A removed
+/// member waits until a user adds it again.
 pub(crate) async fn join(member: MemberHandle, dialer: Dialer, own: Str, seeds: Vec<String>) {
     let Dialer { caller, header, .. } = dialer;
     let request = Request::AddMe(own.clone());

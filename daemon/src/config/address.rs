@@ -106,7 +106,8 @@ fn split(text: &str) -> Result<(Option<String>, Option<u16>), String> {
     Ok(((!host.is_empty()).then(|| host.to_owned()), port))
 }
 
-/// Accepts an HTTP or HTTPS URL, or nothing. The error does not quote it, because it may contain a token.
+/// Accepts an HTTP or HTTPS URL, or nothing. The error does not quote it, because it may contain a
+/// token.
 pub(super) fn parse_url(text: &str) -> Result<Option<String>, String> {
     match reqwest::Url::parse(text) {
         _ if text.is_empty() => Ok(None),

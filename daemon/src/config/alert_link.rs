@@ -1,7 +1,7 @@
 //! `[http] alert-link`: a template for the link from an alert to its dashboard.
 //!
-//! Anyone who can write points chooses the values of tags. So the template itself must begin with the
-//! scheme, and all values are percent-encoded before it sees them.
+//! Anyone who can write points chooses the values of tags. So the template itself must begin with
+//! the scheme, and all values are percent-encoded before it sees them.
 
 use std::sync::Arc;
 

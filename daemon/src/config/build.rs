@@ -1,4 +1,5 @@
-//! Builds the typed [`Config`] from a [`Draft`], and checks the rules that the schema cannot express.
+//! Builds the typed [`Config`] from a [`Draft`], and checks the rules that the schema cannot
+//! express.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -31,7 +31,8 @@ pub(super) fn check_udp(config: &Config) -> Option<String> {
     ))
 }
 
-/// Returns a warning for each InfluxDB that sends points by a protocol that the HTTP API does not serve.
+/// Returns a warning for each InfluxDB that sends points by a protocol that the HTTP API does not
+/// serve.
 pub(crate) fn check_protocols(config: &Config) -> Vec<String> {
     let https = config.http.https.is_some();
     let wrong = if https { Protocol::Http } else { Protocol::Https };

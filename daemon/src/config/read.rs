@@ -1,4 +1,5 @@
-//! Reads the TOML file into a [`Draft`], and reports unknown names and invalid values with their line.
+//! Reads the TOML file into a [`Draft`], and reports unknown names and invalid values with their
+//! line.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,4 +1,5 @@
-//! The file that `kapacitord config` prints: every section and key with its documentation and value.
+//! The file that `kapacitord config` prints: every section and key with its documentation and
+//! value.
 
 use receiver::schema::{ConfigKey, KeyType};
 use serde_json::{Map, Value as Json};

@@ -1,8 +1,9 @@
-//! Makes sure that only one member writes a task's points, although every member that runs the task produces them.
+//! Makes sure that only one member writes a task's points, although every member that runs the task
+//! produces them.
 //!
-//! [`member::Member::writes_points_of`] picks the writer. The others buffer the last minute of points and
-//! write them if they take over, because the previous writer may have failed before writing them. InfluxDB
-//! ignores duplicate points.
+//! [`member::Member::writes_points_of`] picks the writer. The others buffer the last minute of
+//! points and write them if they take over, because the previous writer may have failed before
+//! writing them. InfluxDB ignores duplicate points.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -17,8 +18,8 @@ use super::write::Writer;
 use crate::cluster::member_handle::MemberHandle;
 use crate::system::memory::Share;
 
-/// How long a standby member buffers points. To avoid loss, it must cover the time to detect a failed member
-/// plus the node's `flushInterval`.
+/// How long a standby member buffers points. To avoid loss, it must cover the time to detect a
+/// failed member plus the node's `flushInterval`.
 const BUFFER_TIME: Duration = Duration::from_mins(1);
 
 /// Buffer limit for all tasks together, in bytes. Beyond it the oldest points are dropped.
@@ -65,8 +66,8 @@ impl ClusterWriter {
         let _ = self.messages.send(Message::Write(task.clone(), write));
     }
 
-    /// Another member has copied the state of a task from here. It may be the writer, and will not produce the
-    /// points that led to that state.
+    /// Another member has copied the state of a task from here. It may be the writer, and will not
+    /// produce the points that led to that state.
     pub(crate) fn write_buffered(&self, task: &Str) {
         let _ = self.messages.send(Message::WriteBuffered(task.clone()));
     }

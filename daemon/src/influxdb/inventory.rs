@@ -36,7 +36,8 @@ pub(crate) struct Keys {
 }
 
 impl Database {
-    /// True if the measurement is known to be missing. A database without measurements is assumed to be new.
+    /// True if the measurement is known to be missing. A database without measurements is assumed
+    /// to be new.
     pub(crate) fn lacks(&self, measurement: &str) -> bool {
         (1..MAX_MEASUREMENTS).contains(&self.measurements.len())
             && !self.measurements.contains(measurement)
@@ -44,7 +45,8 @@ impl Database {
 }
 
 impl InfluxDbs {
-    /// Lists all databases, and the contents of `databases`. Returns `None` if an InfluxDB does not respond in time.
+    /// Lists all databases, and the contents of `databases`. Returns `None` if an InfluxDB does not
+    /// respond in time.
     pub(crate) async fn inventory(&self, databases: &BTreeSet<&str>) -> Option<Inventory> {
         let clients = self.now();
         let ask = async {
@@ -68,7 +70,8 @@ impl InfluxDbs {
         (time.elapsed() < RECENT).then_some(inventory)
     }
 
-    /// Adds the keys of these measurements, each with its database, as far as InfluxDB responds in time.
+    /// Adds the keys of these measurements, each with its database, as far as InfluxDB responds in
+    /// time.
     pub(crate) async fn add_keys(
         &self,
         all: &mut Inventory,

@@ -29,7 +29,8 @@ impl InfluxDbs {
         self.outages().values().find(|outage| lasts(outage, after)).cloned()
     }
 
-    /// Like [`Self::outage`], for the InfluxDBs with these names. An empty name means the default one.
+    /// Like [`Self::outage`], for the InfluxDBs with these names. An empty name means the default
+    /// one.
     pub(crate) fn outage_of(&self, names: &[Str], after: Time) -> Option<Outage> {
         let clients = self.now();
         let outages = self.outages();
@@ -42,8 +43,8 @@ impl InfluxDbs {
         self.subscribed.lock().insert(name.into(), sources);
     }
 
-    /// The InfluxDBs that have a subscription for these points, or have not been reached yet. If there is none, the
-    /// points may come from the replication of the one that has their database.
+    /// The InfluxDBs that have a subscription for these points, or have not been reached yet. If
+    /// there is none, the points may come from the replication of the one that has their database.
     pub(crate) fn senders_of(&self, (database, policy): &(Str, Str)) -> Vec<Str> {
         let source = Source { database: database.to_string(), policy: policy.to_string() };
         let clients = self.now();

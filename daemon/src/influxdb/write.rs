@@ -1,8 +1,8 @@
 //! Writes the points of `influxDBOut` nodes to InfluxDB.
 //!
-//! Each database has a queue that is written in order. After a transient failure, points stay queued and are
-//! retried. Beyond [`max_waiting()`] the oldest are dropped. Points that InfluxDB rejects permanently are
-//! dropped and logged.
+//! Each database has a queue that is written in order. After a transient failure, points stay
+//! queued and are retried. Beyond [`max_waiting()`] the oldest are dropped. Points that InfluxDB
+//! rejects permanently are dropped and logged.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -268,7 +268,8 @@ impl Writer {
                 "writing points again"
             );
         }
-        // InfluxDB does not say which points it dropped, so attribute them to the first tasks in the request.
+        // InfluxDB does not say which points it dropped, so attribute them to the first tasks in
+        // the request.
         let mut dropped = match &result {
             Ok(()) => 0,
             Err(failure) => failure.dropped.unwrap_or(u64::MAX),
@@ -298,7 +299,8 @@ impl Writer {
         state.queues.iter().map(|(of, queue)| (of.clone(), queue.status.clone())).collect()
     }
 
-    /// Flushes the queues. An unreachable InfluxDB gets one more attempt, after which its points are lost.
+    /// Flushes the queues. An unreachable InfluxDB gets one more attempt, after which its points
+    /// are lost.
     pub(crate) async fn stop(&self, deadline: Instant) {
         // `send_replace` also reaches tasks that have not subscribed yet.
         self.stopping.send_replace(true);
@@ -370,8 +372,9 @@ impl Queue {
     }
 }
 
-/// Creates the database with the retention policy as its default, or only the policy if the database exists.
-/// A rejection is not retried: a user who may write is not necessarily allowed to create.
+/// Creates the database with the retention policy as its default, or only the policy if the
+/// database exists. A rejection is not retried: a user who may write is not necessarily allowed to
+/// create.
 async fn create(client: &Client, to: &Destination) -> Result<(), Failure> {
     let (database, policy) = (ident(&to.database), ident(&to.retention_policy));
     let named =

@@ -27,10 +27,12 @@ use crate::system::clock;
 
 /// A round begins when no request has come for the first of these times, or else after the second.
 const GATHERING: (Duration, Duration) = (Duration::from_millis(300), Duration::from_secs(10));
-/// Reads up to this length have rounds of their own, so that a gap does not wait for the history of a new task.
+/// Reads up to this length have rounds of their own, so that a gap does not wait for the history of
+/// a new task.
 const SHORT: model::Duration = model::Duration::from_secs(900);
 
-/// One point of a slice for so many bytes of `[task] memory-limit`, within these bounds. A point takes about 600.
+/// One point of a slice for so many bytes of `[task] memory-limit`, within these bounds. A point
+/// takes about 600.
 const BYTES_PER_SLICE_POINT: usize = 10_000;
 const SLICE_POINTS: (usize, usize) = (5_000, 150_000);
 
@@ -43,7 +45,8 @@ pub(crate) struct Reader {
     long: Lane,
 }
 
-/// The requests for the next round, at most one for each task. A lane runs one round, and so one query, at a time.
+/// The requests for the next round, at most one for each task. A lane runs one round, and so one
+/// query, at a time.
 #[derive(Default)]
 struct Lane {
     waiting: Mutex<Vec<Request>>,

@@ -1,4 +1,5 @@
-//! Compares this member's writes with those of the others. [`replica::WriteLog`] decides when, and what follows.
+//! Compares this member's writes with those of the others. [`replica::WriteLog`] decides when, and
+//! what follows.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +29,8 @@ pub(crate) struct Comparison {
 }
 
 impl Comparison {
-    /// Runs until it is aborted. It never waits for the member thread, because tasks wait for the next comparison.
+    /// Runs until it is aborted. It never waits for the member thread, because tasks wait for the
+    /// next comparison.
     pub(crate) async fn run(self) {
         let mut ticks = interval(COMPARE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -74,7 +74,8 @@ pub(crate) struct Ingest {
     /// Databases for which the warning about a missing retention policy has been logged.
     logged: Mutex<BTreeSet<Str>>,
     pub(crate) write_log: Arc<SharedLog>,
-    /// Held while a write is logged and passed on, so that tasks get writes in the order of the log.
+    /// Held while a write is logged and passed on, so that tasks get writes in the order of the
+    /// log.
     order: Mutex<()>,
     /// Shared by the writes that are between parsing and the log: see [`Ingest::hold_writes`].
     under_way: RwLock<()>,
@@ -108,8 +109,8 @@ impl Ingest {
         Self { interner_bytes: Some(bytes / *INTERNERS), ..self }
     }
 
-    /// Waits until the writes that are under way are logged, and holds up new ones while the guard lives. A task that
-    /// is connected meanwhile gets all writes that are not in the log yet.
+    /// Waits until the writes that are under way are logged, and holds up new ones while the guard
+    /// lives. A task that is connected meanwhile gets all writes that are not in the log yet.
     pub(crate) fn hold_writes(&self) -> RwLockWriteGuard<'_, ()> {
         self.under_way.write()
     }
@@ -212,8 +213,8 @@ impl Ingest {
             || self.write_log.read().is_shared(std::slice::from_ref(dbrp))
     }
 
-    /// Returns a warning, once per database, if points without a retention policy reach no task because the
-    /// tasks use a different policy.
+    /// Returns a warning, once per database, if points without a retention policy reach no task
+    /// because the tasks use a different policy.
     fn missed(&self, database: &Str, policy: &Str) -> Option<String> {
         let routes = self.routes.read();
         if routes.index.matches(database, policy).is_some() {
@@ -320,8 +321,8 @@ impl Ingest {
     }
 
     /// Logs a write and passes its points to the tasks that want them. `bytes` is their
-    /// approximate size as line protocol, which is used to estimate their size in memory. Returns the feeds that
-    /// are full.
+    /// approximate size as line protocol, which is used to estimate their size in memory. Returns
+    /// the feeds that are full.
     fn distribute(
         &self,
         dbrp: &Dbrp,

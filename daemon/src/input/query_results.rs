@@ -15,7 +15,8 @@ use crate::system::clock;
 
 /// Time limit for a query that reads next to nothing.
 pub(crate) const QUICK_LIMIT: Duration = Duration::from_secs(5);
-/// After a reboot, InfluxDB may start later than this member. So the first query is retried for this long.
+/// After a reboot, InfluxDB may start later than this member. So the first query is retried for
+/// this long.
 const BOOT_TIME: Duration = Duration::from_secs(10);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// Time limit for each chunk of points.
@@ -135,7 +136,8 @@ impl Measurements {
         Ok(rows.filter_map(|row| row.iter().skip(1).filter_map(Json::as_u64).max()).sum())
     }
 
-    /// Appends the points of a range, series by series. Stops early once there are more than `limit`.
+    /// Appends the points of a range, series by series. Stops early once there are more than
+    /// `limit`.
     pub(crate) async fn read(
         &self,
         client: &Client,

@@ -1,10 +1,12 @@
 //! Maintains this member's subscriptions in every configured InfluxDB.
 //!
 //! Each `[[influxdb]]` has one task ([`syncs`]). It runs a pass at start-up, every
-//! `subscriptions-sync-interval`, on request, and when the cluster id changes. An unreachable InfluxDB blocks
-//! nothing: the pass is retried with backoff, and `/ready` and the metrics report the error.
+//! `subscriptions-sync-interval`, on request, and when the cluster id changes. An unreachable
+//! InfluxDB blocks nothing: the pass is retried with backoff, and `/ready` and the metrics report
+//! the error.
 //!
-//! With `disable-subscriptions`, and for InfluxDB 2 and 3, which have no subscriptions, a pass only pings.
+//! With `disable-subscriptions`, and for InfluxDB 2 and 3, which have no subscriptions, a pass only
+//! pings.
 //!
 //! With UDP, each source has a separate port ([`sockets`]).
 //!
@@ -57,7 +59,8 @@ pub(crate) struct SubscriptionHealth {
     pub(crate) failures: u64,
     /// Databases and retention policies whose points InfluxDB fails to send here.
     unheard: Vec<String>,
-    /// The subscriptions that this member should have, if their writes can be compared with those of others.
+    /// The subscriptions that this member should have, if their writes can be compared with those
+    /// of others.
     compared: Option<DesiredSubscriptions>,
 }
 
@@ -200,7 +203,8 @@ impl Subscriptions {
         *self.identity.read()
     }
 
-    /// True if some InfluxDB should send this member the writes to a database and retention policy over HTTP.
+    /// True if some InfluxDB should send this member the writes to a database and retention policy
+    /// over HTTP.
     pub(crate) fn includes(&self, dbrp: &(Str, Str)) -> bool {
         !self.sources(dbrp).is_empty()
     }

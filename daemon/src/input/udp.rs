@@ -1,7 +1,7 @@
 //! Line protocol over UDP: for `[[udp]]`, and for subscriptions whose protocol is `udp`.
 //!
-//! Each socket is read into a queue, so that overflow is counted here instead of being lost silently in the
-//! kernel. As with HTTP, an invalid line does not affect the others.
+//! Each socket is read into a queue, so that overflow is counted here instead of being lost
+//! silently in the kernel. As with HTTP, an invalid line does not affect the others.
 
 use std::collections::BTreeMap;
 use std::io;

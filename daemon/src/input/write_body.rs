@@ -1,4 +1,5 @@
-//! A body of line protocol, plain or in gzip: written to the HTTP API, or forwarded by another member.
+//! A body of line protocol, plain or in gzip: written to the HTTP API, or forwarded by another
+//! member.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! The member's [`WriteLog`], which writers, workers, deliveries and the comparison with other members share.
+//! The member's [`WriteLog`], which writers, workers, deliveries and the comparison with other
+//! members share.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -46,7 +46,8 @@ pub(crate) struct Deliverer {
 }
 
 impl Deliverer {
-    /// The request waits for `saved`, so that the event is not lost if the request crashes the member.
+    /// The request waits for `saved`, so that the event is not lost if the request crashes the
+    /// member.
     pub(crate) fn attempt(
         &self,
         attempt: Attempt,

@@ -1,6 +1,7 @@
 //! Alert history: each update becomes log lines and a record in `data_dir/history`.
 //!
-//! A thread writes the records in batches, without fsync. A full or slow disk loses records, never alerts.
+//! A thread writes the records in batches, without fsync. A full or slow disk loses records, never
+//! alerts.
 
 pub(crate) mod chronograf;
 mod files;
@@ -151,7 +152,8 @@ impl Writer {
     }
 }
 
-/// Builds one record per alert. Most alerts are raised and sent within one batch, so this halves the work and the space.
+/// Builds one record per alert. Most alerts are raised and sent within one batch, so this halves
+/// the work and the space.
 fn records(updates: &[AlertUpdate]) -> Vec<AlertRecord> {
     let mut records = Vec::<AlertRecord>::new();
     let mut index = BTreeMap::new();
@@ -165,7 +167,8 @@ fn records(updates: &[AlertUpdate]) -> Vec<AlertRecord> {
     records
 }
 
-/// Logs a new alert with the same fields as the original Kapacitor, and each delivery that has an outcome.
+/// Logs a new alert with the same fields as the original Kapacitor, and each delivery that has an
+/// outcome.
 fn log(update: &AlertUpdate) {
     let body = &*update.body;
     let task = &body.data.task;

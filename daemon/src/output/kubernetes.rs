@@ -1,6 +1,6 @@
 //! Reads and sets the replica count of a Kubernetes workload through the `scale` subresource, for
-//! `k8sAutoscale`. The token and the CA are read for every request, because they are rotated while the member
-//! runs.
+//! `k8sAutoscale`. The token and the CA are read for every request, because they are rotated while
+//! the member runs.
 
 use std::path::Path;
 use std::time::Duration;

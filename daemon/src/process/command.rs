@@ -1,6 +1,7 @@
 //! The command line of kapacitord: `run` (the default), `config`, `version`, `health`, `help`.
 //!
-//! Flags follow Go's syntax: `-name value` or `-name=value`, with one or two dashes, anywhere after the command.
+//! Flags follow Go's syntax: `-name value` or `-name=value`, with one or two dashes, anywhere after
+//! the command.
 
 mod arguments;
 mod health;
@@ -37,8 +38,9 @@ Flags for run:
 Every configuration option can also be set with an environment variable: KAPACITOR_SECTION_KEY.
 ";
 
-/// Runs the command in `args` (without the program name). `serve` runs a member until it is stopped. It is
-/// called with a validated configuration and an open log. `commit` is the Git commit that `version` shows.
+/// Runs the command in `args` (without the program name). `serve` runs a member until it is
+/// stopped. It is called with a validated configuration and an open log. `commit` is the Git commit
+/// that `version` shows.
 pub fn run(
     args: impl IntoIterator<Item = String>,
     commit: Option<&str>,
@@ -60,7 +62,8 @@ pub fn run(
     }
 }
 
-/// The original's format. The branch is always `HEAD`, so that a commit builds to the same bytes on any branch.
+/// The original's format. The branch is always `HEAD`, so that a commit builds to the same bytes on
+/// any branch.
 fn version(commit: Option<&str>) -> String {
     format!(
         "Kapacitor OSS version {} (git: HEAD {})\n",

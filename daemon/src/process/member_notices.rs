@@ -24,7 +24,8 @@ pub(crate) struct MemberNotices {
 }
 
 impl MemberNotices {
-    /// Runs until the member is gone. Signals `stopped` once a stopping member has nothing left in flight.
+    /// Runs until the member is gone. Signals `stopped` once a stopping member has nothing left in
+    /// flight.
     pub(crate) async fn run(
         self,
         mut notices: UnboundedReceiver<Notice>,
@@ -92,7 +93,8 @@ impl MemberNotices {
         subscriptions.set_cluster(cluster, state, readiness == Readiness::Joining);
     }
 
-    /// After removal from a cluster, saves the shared definitions as files that a user can define again.
+    /// After removal from a cluster, saves the shared definitions as files that a user can define
+    /// again.
     fn save(&self, specs: &[(SpecKey, Str)]) {
         let mut count = 0;
         for (key, text) in specs {

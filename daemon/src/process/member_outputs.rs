@@ -1,5 +1,5 @@
-//! Dispatches each output of the member to the part of the daemon that carries it out. Results come back as
-//! inputs. Nothing here blocks.
+//! Dispatches each output of the member to the part of the daemon that carries it out. Results come
+//! back as inputs. Nothing here blocks.
 
 use std::sync::{Arc, LazyLock};
 

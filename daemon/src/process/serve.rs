@@ -13,8 +13,8 @@ use crate::system::panics;
 /// Work that is cut off by the end of the runtime may panic, which is not a crash.
 static HAS_STOPPED: AtomicBool = AtomicBool::new(false);
 
-/// Runs a member until SIGTERM or SIGINT. A second signal ends it immediately. SIGHUP reloads the load
-/// directory and the key files, and reopens the log file.
+/// Runs a member until SIGTERM or SIGINT. A second signal ends it immediately. SIGHUP reloads the
+/// load directory and the key files, and reopens the log file.
 pub fn serve(config: Config, log: Log) -> anyhow::Result<()> {
     exit_on_panic(log.clone());
     let runtime =
@@ -25,7 +25,8 @@ pub fn serve(config: Config, log: Log) -> anyhow::Result<()> {
         let mut hup = signal(SignalKind::hangup())?;
         let pidfile = config.flags.pidfile.clone();
         let member = start(config, log).await?;
-        // Write it only now: until the data directory is locked, the file may belong to another process.
+        // Write it only now: until the data directory is locked, the file may belong to another
+        // process.
         let _pidfile = match pidfile.as_deref().map(Pidfile::write).transpose() {
             Ok(file) => file,
             Err(error) => {
@@ -54,7 +55,8 @@ pub fn serve(config: Config, log: Log) -> anyhow::Result<()> {
     served
 }
 
-/// Exits like a crash, without a planned stop: that would need the thread or loop that has just ended.
+/// Exits like a crash, without a planned stop: that would need the thread or loop that has just
+/// ended.
 fn exit_on_panic(log: Log) {
     panics::on_uncaught(move || {
         if !HAS_STOPPED.load(Ordering::Relaxed) {

@@ -1,7 +1,7 @@
 //! Starts and stops a member.
 //!
-//! The start order is: disk, sockets, member, subscriptions, tasks, and the HTTP API last, so that a client
-//! never sees a half-started member. Stopping goes in reverse.
+//! The start order is: disk, sockets, member, subscriptions, tasks, and the HTTP API last, so that
+//! a client never sees a half-started member. Stopping goes in reverse.
 
 mod assemble;
 mod restore;
@@ -54,7 +54,8 @@ pub struct Addrs {
     pub http: SocketAddr,
 }
 
-/// A running member. If it is dropped without [`Handle::stop`], its threads run until the process ends.
+/// A running member. If it is dropped without [`Handle::stop`], its threads run until the process
+/// ends.
 pub struct Handle {
     addrs: Addrs,
     app: Arc<App>,
@@ -191,7 +192,8 @@ async fn connect_influxdbs(app: &App) -> anyhow::Result<FirstPasses> {
     Ok(first_passes)
 }
 
-/// Starts the enabled tasks and reads the load directory. Returns the watchers that keep them up to date.
+/// Starts the enabled tasks and reads the load directory. Returns the watchers that keep them up to
+/// date.
 async fn start_tasks(app: &App) -> [JoinHandle<()>; 6] {
     let context = &app.tasks.runner.context;
     context.functions.wait(STARTUP_WAIT).await;
@@ -270,8 +272,8 @@ impl Handle {
         self.app.member_id
     }
 
-    /// Handles SIGHUP: reopens the log file, and reloads the log level, keys, users, the load directory and
-    /// sideload sources. Anything invalid is logged and keeps its previous value.
+    /// Handles SIGHUP: reopens the log file, and reloads the log level, keys, users, the load
+    /// directory and sideload sources. Anything invalid is logged and keeps its previous value.
     pub async fn reload(&self) {
         if let Err(error) = self.app.log.reopen() {
             tracing::error!(service = "run", %error, "failed to reopen the log file");
@@ -296,8 +298,9 @@ impl Handle {
         let _ = tokio::task::block_in_place(|| self.app.tasks.runner.context.sideloads.reload());
     }
 
-    /// Stops accepting requests, saves the tasks, hands over pending events and finishes deliveries, all within
-    /// `[http] shutdown-timeout`. Each step has a share of that time, so one that hangs cannot starve the rest.
+    /// Stops accepting requests, saves the tasks, hands over pending events and finishes
+    /// deliveries, all within `[http] shutdown-timeout`. Each step has a share of that time, so one
+    /// that hangs cannot starve the rest.
     pub async fn stop(self) {
         let timeout = self.app.config.http.shutdown_timeout;
         let began = tokio::time::Instant::now();
@@ -350,7 +353,8 @@ impl Handle {
     }
 }
 
-/// Closes the store once all other threads and connections have released it, so that it can be opened again.
+/// Closes the store once all other threads and connections have released it, so that it can be
+/// opened again.
 async fn close(mut store: Arc<Store>, deadline: tokio::time::Instant) {
     loop {
         match Arc::try_unwrap(store) {

@@ -1,5 +1,5 @@
-//! The health check for `kapacitorctl doctor`: probes every address of every other member, and reports the settings
-//! that must be the same on all members.
+//! The health check for `kapacitorctl doctor`: probes every address of every other member, and
+//! reports the settings that must be the same on all members.
 
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};

@@ -1,8 +1,8 @@
 //! The cluster's list of problems: everything that keeps alerts from being raised or delivered.
 //!
-//! Each member observes itself ([`observer`]), finds its problems ([`kinds`]) and sends them to the others ([`share`]). So
-//! every member can show the whole list without waiting for another one. One member turns the list into [`alerts`], and
-//! sends the [`heartbeat`].
+//! Each member observes itself ([`observer`]), finds its problems ([`kinds`]) and sends them to the
+//! others ([`share`]). So every member can show the whole list without waiting for another one. One
+//! member turns the list into [`alerts`], and sends the [`heartbeat`].
 
 pub(super) mod alerts;
 mod clocks;
@@ -34,7 +34,8 @@ pub(crate) use share::PROBLEMS;
 /// Maximum number of problems of one kind that a member lists. It counts the rest.
 const SHOWN: usize = 30;
 
-/// Maximum characters of a text. Together with [`SHOWN`], this keeps a report well below the size limit of a call.
+/// Maximum characters of a text. Together with [`SHOWN`], this keeps a report well below the size
+/// limit of a call.
 const MAX_TEXT: usize = 500;
 
 /// How long a member remembers a one-off event, such as an alert that was refused.
@@ -108,7 +109,8 @@ struct ProblemList {
     clocks: BTreeMap<MemberId, Comparison>,
 }
 
-/// Checks for problems once. The returned future keeps checking, and sharing the results, until the member stops.
+/// Checks for problems once. The returned future keeps checking, and sharing the results, until the
+/// member stops.
 pub(crate) async fn watch(app: Arc<App>, problems: Arc<Problems>) -> impl Future<Output = ()> {
     problems.lock().zone = Zone::of(&app.tasks.runner.context.zone, clock::now());
     let mut observer = Observer::new(app.clone(), problems.clone());
@@ -272,7 +274,8 @@ impl ProblemList {
         self.others.retain(|id, _| all.contains(id));
     }
 
-    /// The pairs of this member and another one whose clocks differ: the one that is ahead, the other, and the seconds.
+    /// The pairs of this member and another one whose clocks differ: the one that is ahead, the
+    /// other, and the seconds.
     fn skews(&self) -> Vec<(Str, Str, u64)> {
         let skews = self.compared().filter_map(|(me, other, clock)| {
             let ahead = clock.ahead?;
@@ -282,7 +285,8 @@ impl ProblemList {
         skews.collect()
     }
 
-    /// The pairs of this member and another one whose time zones differ: the member and the zone of each, sorted.
+    /// The pairs of this member and another one whose time zones differ: the member and the zone of
+    /// each, sorted.
     fn zones(&self) -> Vec<[(Str, String); 2]> {
         let differing = self.compared().filter(|(.., clock)| clock.zone.differs_from(&self.zone));
         let pairs = differing.map(|(me, other, Comparison { zone, .. })| {

@@ -1,4 +1,5 @@
-//! The redb file. It is verified when opened, committed durably on every write, and reopened after an I/O error.
+//! The redb file. It is verified when opened, committed durably on every write, and reopened after
+//! an I/O error.
 
 use std::fs::{OpenOptions, Permissions};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
@@ -21,8 +22,8 @@ use crate::system::panics;
 /// Every table has bytes as keys and values.
 type Bytes<'a> = TableDefinition<'a, &'static [u8], &'static [u8]>;
 
-/// The version of the data directory, stored under [`SCHEMA_KEY`] in [`META`]. It changes only if the
-/// previous release would misread the database or the journal: see `docs/formats.md`.
+/// The version of the data directory, stored under [`SCHEMA_KEY`] in [`META`]. It changes only if
+/// the previous release would misread the database or the journal: see `docs/formats.md`.
 pub(super) const SCHEMA: u64 = 3;
 
 const META: &str = "meta";
@@ -52,7 +53,8 @@ impl Database {
         let failed = |reason: String| OpenError::Database { path: path.to_owned(), reason };
         let existed = path.exists();
         if existed {
-            // A restored backup may be world-readable. This fails harmlessly if another user owns the file.
+            // A restored backup may be world-readable. This fails harmlessly if another user owns
+            // the file.
             let _ = std::fs::set_permissions(path, Permissions::from_mode(private::FILE_MODE));
         }
         let redb = if existed { open_checked(path) } else { create(path) }.map_err(failed)?;
@@ -195,7 +197,8 @@ impl Database {
         self.with(read).map_err(StoreError::Read)
     }
 
-    /// Runs `call` on the database. After an I/O error redb rejects everything, so the next call reopens the file.
+    /// Runs `call` on the database. After an I/O error redb rejects everything, so the next call
+    /// reopens the file.
     fn with<T>(&self, call: impl Fn(&Redb) -> Result<T, redb::Error>) -> Result<T, String> {
         let redb = match &mut *self.open.lock() {
             Some(redb) => redb.clone(),
@@ -256,9 +259,9 @@ fn create(path: &Path) -> Result<Redb, String> {
     open_file(path, false).map_err(|e| e.to_string())
 }
 
-/// Opens an existing file after verifying every page and row. Definitions are few, and a flipped bit must not
-/// silently change a task. redb may panic on corrupt data, so this runs on a separate thread whose panics are
-/// caught.
+/// Opens an existing file after verifying every page and row. Definitions are few, and a flipped
+/// bit must not silently change a task. redb may panic on corrupt data, so this runs on a separate
+/// thread whose panics are caught.
 fn open_checked(path: &Path) -> Result<Redb, String> {
     let owned = path.to_owned();
     let look = move || {

@@ -25,7 +25,8 @@ pub(crate) struct DiskHealth {
 struct State {
     /// The error of the last write.
     error: Option<String>,
-    /// The age of the write in progress. It is counted in ticks, so that a pause of the process adds nothing.
+    /// The age of the write in progress. It is counted in ticks, so that a pause of the process
+    /// adds nothing.
     age: Option<Duration>,
 }
 

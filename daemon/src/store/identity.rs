@@ -1,7 +1,8 @@
-//! `server.id`, `cluster.id`, `cluster.key` and `admin.token`: text files in the data directory, for people and tools.
+//! `server.id`, `cluster.id`, `cluster.key` and `admin.token`: text files in the data directory,
+//! for people and tools.
 //!
-//! The database is authoritative. The files are only read if it has no ids or key yet, and they are rewritten
-//! at every start and change. An invalid UUID aborts the start.
+//! The database is authoritative. The files are only read if it has no ids or key yet, and they are
+//! rewritten at every start and change. An invalid UUID aborts the start.
 
 use std::path::{Path, PathBuf};
 
@@ -71,7 +72,8 @@ impl IdentityFiles {
         Ok(())
     }
 
-    /// The token that authorizes membership changes. The first call creates it, in a file that only the owner can read.
+    /// The token that authorizes membership changes. The first call creates it, in a file that only
+    /// the owner can read.
     pub fn admin_token(&self) -> Result<Secret> {
         if let Some(text) = self.read_text(ADMIN_TOKEN)?
             && !text.trim().is_empty()

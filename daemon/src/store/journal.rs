@@ -1,10 +1,11 @@
-//! An append-only journal for per-event data. Records become durable in order, many per `fdatasync`.
+//! An append-only journal for per-event data. Records become durable in order, many per
+//! `fdatasync`.
 //!
-//! A record is a kind and opaque bytes. [`Journal::append`] returns once all its records are on disk. After
-//! an error none of them count, and the call can be repeated.
+//! A record is a kind and opaque bytes. [`Journal::append`] returns once all its records are on
+//! disk. After an error none of them count, and the call can be repeated.
 //!
-//! Segments are preallocated files named `NUMBER.segment`. They are deleted oldest first, after the caller
-//! has rewritten their live records ([`Journal::oldest`], [`Journal::drop_through`]).
+//! Segments are preallocated files named `NUMBER.segment`. They are deleted oldest first, after the
+//! caller has rewritten their live records ([`Journal::oldest`], [`Journal::drop_through`]).
 
 mod format;
 mod recover;
@@ -87,8 +88,8 @@ struct Segments {
 }
 
 impl Journal {
-    /// Opens or creates the journal in `dir` and passes every record to `replay`, in order. `segment_bytes`
-    /// is normally [`SEGMENT_BYTES`].
+    /// Opens or creates the journal in `dir` and passes every record to `replay`, in order.
+    /// `segment_bytes` is normally [`SEGMENT_BYTES`].
     pub fn open(
         dir: &Path,
         segment_bytes: u64,
@@ -121,8 +122,8 @@ impl Journal {
         self.append_and_notify(records, &|| {})
     }
 
-    /// Like [`Self::append`], but calls `written` before it waits for the disk. From then on the records survive
-    /// a crash of the process, but not one of the host.
+    /// Like [`Self::append`], but calls `written` before it waits for the disk. From then on the
+    /// records survive a crash of the process, but not one of the host.
     pub fn append_and_notify<'a>(
         &self,
         records: impl IntoIterator<Item = (u8, &'a [u8])>,
@@ -177,8 +178,8 @@ impl Journal {
         Ok(())
     }
 
-    /// Preallocates the next segment, so that no append has to wait for that. Errors are ignored here and
-    /// surface when the segment is needed.
+    /// Preallocates the next segment, so that no append has to wait for that. Errors are ignored
+    /// here and surface when the segment is needed.
     pub fn prepare(&self) {
         let is_half_full =
             self.lock().current.as_ref().is_none_or(|current| current.end * 2 > current.size);
@@ -215,7 +216,8 @@ impl Journal {
         Ok(Some((id, records)))
     }
 
-    /// Reads all records in order while writes continue. A record that is rewritten meanwhile may appear twice.
+    /// Reads all records in order while writes continue. A record that is rewritten meanwhile may
+    /// appear twice.
     pub fn read_all(&self, take: &mut dyn FnMut(u8, &[u8])) -> Result<(), JournalError> {
         let failed = |e: &dyn std::fmt::Display| JournalError::Read(e.to_string());
         let mut last = SegmentId(0);
@@ -251,7 +253,8 @@ impl Journal {
         }
     }
 
-    /// Deletes the sealed segments up to `id`. The newest segment on disk is kept, because it records the position.
+    /// Deletes the sealed segments up to `id`. The newest segment on disk is kept, because it
+    /// records the position.
     pub fn drop_through(&self, id: SegmentId) -> Result<(), JournalError> {
         let mut segments = self.lock();
         while let Some(first) = segments.droppable().filter(|first| *first <= id) {

@@ -70,8 +70,8 @@ pub enum OpenError {
 }
 
 impl Store {
-    /// Opens or creates the data directory (but not its parents), and passes every journal record to
-    /// `replay`, in order.
+    /// Opens or creates the data directory (but not its parents), and passes every journal record
+    /// to `replay`, in order.
     pub fn open(
         data_dir: &Path,
         database: &Path,
@@ -92,7 +92,8 @@ impl Store {
         let expected = database.journal_position().map_err(broken)?;
         let had_journal = dir.is_dir();
         if !had_journal && expected > 0 {
-            // Reset it before a new journal is created, or the next start would report missing records.
+            // Reset it before a new journal is created, or the next start would report missing
+            // records.
             database.forget_journal().map_err(broken)?;
         }
         let journal = Journal::open(&dir, SEGMENT_BYTES, replay)?;
@@ -165,8 +166,8 @@ impl Store {
         self.database.map_rows(table.name, read)?.into_iter().collect()
     }
 
-    /// Writes all definitions and the journal into one file while the member runs. Replacing the database
-    /// with this file restores both.
+    /// Writes all definitions and the journal into one file while the member runs. Replacing the
+    /// database with this file restores both.
     pub fn back_up(&self) -> Result<File, StoreError> {
         let failed = |error: &dyn Display| StoreError::Write(error.to_string());
         let _one = self.backup.lock();
@@ -204,7 +205,8 @@ impl Store {
     }
 }
 
-/// Records per append when unpacking a backup. A segment can hold this many records of the maximum size.
+/// Records per append when unpacking a backup. A segment can hold this many records of the maximum
+/// size.
 const TOGETHER: usize = 200;
 
 /// A backup carries the journal in a table. At the first start, that replaces any existing journal.

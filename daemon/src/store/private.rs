@@ -1,4 +1,5 @@
-//! File permissions. A member's data includes passwords, tokens and keys, so only its own user may access it.
+//! File permissions. A member's data includes passwords, tokens and keys, so only its own user may
+//! access it.
 
 use std::fs::DirBuilder;
 use std::io;

@@ -5,8 +5,8 @@ use std::marker::PhantomData;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// A table of `V` values, stored as JSON under text keys. Adding a field with a default to `V` is compatible.
-/// For other changes, see `docs/formats.md`.
+/// A table of `V` values, stored as JSON under text keys. Adding a field with a default to `V` is
+/// compatible. For other changes, see `docs/formats.md`.
 #[derive(Debug)]
 pub struct Table<V> {
     pub name: &'static str,

@@ -1,10 +1,11 @@
-//! Fault injection for tests: a crash, a panic or a hang at a named step, and a skewed wall clock. Only builds with debug
-//! assertions contain it. In release builds every function here is empty and the names are absent (checked by
-//! `e2e/tests/processes/faults/steps.rs`).
+//! Fault injection for tests: a crash, a panic or a hang at a named step, and a skewed wall clock.
+//! Only builds with debug assertions contain it. In release builds every function here is empty and
+//! the names are absent (checked by `e2e/tests/processes/faults/steps.rs`).
 //!
-//! `KAPACITOR_FAULT_POINT=FILE`: once the file contains `STEP` or `STEP@N`, the process sends itself SIGKILL
-//! the N-th time it reaches that step (by default the first time). With `panic STEP` it panics each time. With
-//! `hang STEP` it blocks there until the file changes; `hang write` blocks all steps that begin with `write:`. Steps:
+//! `KAPACITOR_FAULT_POINT=FILE`: once the file contains `STEP` or `STEP@N`, the process sends
+//! itself SIGKILL the N-th time it reaches that step (by default the first time). With `panic STEP`
+//! it panics each time. With `hang STEP` it blocks there until the file changes; `hang write`
+//! blocks all steps that begin with `write:`. Steps:
 //!
 //! | step | reached |
 //! |---|---|
@@ -20,8 +21,8 @@
 //! | `request` | a request to the HTTP API has arrived |
 //! | `observe` | before each check for problems |
 //!
-//! `KAPACITOR_FAULT_CLOCK=FILE`: the file contains a number of seconds to add to the wall clock. It is read
-//! every 50 ms. A missing file means no skew.
+//! `KAPACITOR_FAULT_CLOCK=FILE`: the file contains a number of seconds to add to the wall clock. It
+//! is read every 50 ms. A missing file means no skew.
 //!
 //! `KAPACITOR_FAULT_LATER_RELEASE=DIR`: see `process/later_release.rs`.
 

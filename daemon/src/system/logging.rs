@@ -1,9 +1,10 @@
 //! Log lines: logfmt or JSON to a file, STDERR or STDOUT, with a level that can change while the
 //! member runs.
 //!
-//! Code logs with the `tracing` macros: `tracing::info!(service = "http", "http request")`. Without a
-//! `service` field, the top-level module name is used. A [`Secret`] prints as `[REDACTED]`. Third-party
-//! crates are logged at level warn and above. A field such as `json.tag = %value` is a JSON list or object named `tag`.
+//! Code logs with the `tracing` macros: `tracing::info!(service = "http", "http request")`. Without
+//! a `service` field, the top-level module name is used. A [`Secret`] prints as `[REDACTED]`.
+//! Third-party crates are logged at level warn and above. A field such as `json.tag = %value` is a
+//! JSON list or object named `tag`.
 
 mod follow;
 mod line;
@@ -155,8 +156,8 @@ pub struct LogError {
     source: io::Error,
 }
 
-/// Opens the log and installs it for the whole process, including panics. A second call installs nothing, and
-/// its handle has no effect.
+/// Opens the log and installs it for the whole process, including panics. A second call installs
+/// nothing, and its handle has no effect.
 pub fn start(config: &Logging) -> Result<Log, LogError> {
     let (subscriber, log) = open(config)?;
     if tracing::subscriber::set_global_default(subscriber).is_ok() {
@@ -204,7 +205,8 @@ impl Log {
         Ok(())
     }
 
-    /// Streams the lines that match the filter, regardless of the log level, until the receiver is dropped.
+    /// Streams the lines that match the filter, regardless of the log level, until the receiver is
+    /// dropped.
     pub fn follow(&self, format: Format, filter: Filter) -> mpsc::Receiver<String> {
         let lines = self.shared.followers.add(format, filter);
         tracing::callsite::rebuild_interest_cache();

@@ -1,7 +1,7 @@
 //! Decides what a panic ends: the work that runs in [`catch`], or else the process.
 //!
-//! Tasks, replays, requests and delivery attempts run in `catch`. Any other thread or loop is needed, and a
-//! member without it would look healthy and do nothing.
+//! Tasks, replays, requests and delivery attempts run in `catch`. Any other thread or loop is
+//! needed, and a member without it would look healthy and do nothing.
 
 use std::cell::Cell;
 use std::future::poll_fn;
@@ -18,7 +18,8 @@ thread_local! {
 #[error("internal error: {0}")]
 pub(crate) struct Panic(String);
 
-/// Runs work whose panic must not end the process. The caller must discard whatever the work was changing.
+/// Runs work whose panic must not end the process. The caller must discard whatever the work was
+/// changing.
 pub(crate) fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Panic> {
     let outer = IS_CAUGHT.replace(true);
     let result = catch_unwind(AssertUnwindSafe(work));
@@ -39,7 +40,8 @@ pub(crate) async fn catch_async<T>(work: impl Future<Output = T>) -> Result<T, P
     .await
 }
 
-/// Calls `fatal` for each panic outside of [`catch`], on its thread, after the panic has been logged.
+/// Calls `fatal` for each panic outside of [`catch`], on its thread, after the panic has been
+/// logged.
 pub(crate) fn on_uncaught(fatal: impl Fn() + Send + Sync + 'static) {
     let log = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {

@@ -4,8 +4,8 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Polling interval. A change counts once two polls in a row see the same content, so that a partly written
-/// file is not used.
+/// Polling interval. A change counts once two polls in a row see the same content, so that a partly
+/// written file is not used.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A file, its content at the last poll, and the content that was last reported.
@@ -18,13 +18,14 @@ pub(crate) struct Watched {
 type Seen = Result<Vec<u8>, ErrorKind>;
 
 impl Watched {
-    /// The initial content counts as a change, because the file may have changed since the configuration was loaded.
+    /// The initial content counts as a change, because the file may have changed since the
+    /// configuration was loaded.
     pub(crate) fn new(path: Option<&PathBuf>) -> Self {
         Self { path: path.cloned(), taken: None, last: None }
     }
 
-    /// Returns the path if the content has changed and is stable. A file that has become unreadable also
-    /// counts as changed, so that the caller reports the error.
+    /// Returns the path if the content has changed and is stable. A file that has become unreadable
+    /// also counts as changed, so that the caller reports the error.
     pub(crate) fn changed(&mut self) -> Option<PathBuf> {
         let path = self.path.as_ref()?;
         let seen = Some(std::fs::read(path).map_err(|error| error.kind()));

@@ -1,5 +1,5 @@
-//! Applies a folder of definitions (`kapacitor apply`): parses the files, plans all changes, and makes them only if
-//! no file has an error. Definitions that are unchanged are not written.
+//! Applies a folder of definitions (`kapacitor apply`): parses the files, plans all changes, and
+//! makes them only if no file has an error. Definitions that are unchanged are not written.
 
 mod handlers;
 mod render;

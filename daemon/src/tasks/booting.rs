@@ -1,4 +1,5 @@
-//! Starts the enabled tasks when the member starts. The member is not ready before they have their state.
+//! Starts the enabled tasks when the member starts. The member is not ready before they have their
+//! state.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,7 +13,8 @@ use super::definition::TaskDefinition;
 use super::runner::Occasion;
 use super::{Tasks, log_failure};
 
-/// Each start waits for an answer of the member's thread, which takes about as long as the rest of it.
+/// Each start waits for an answer of the member's thread, which takes about as long as the rest of
+/// it.
 const PARALLEL_STARTS: usize = 64;
 
 /// Fewer tasks start too quickly to be worth another thread.

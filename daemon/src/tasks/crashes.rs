@@ -53,7 +53,8 @@ impl Tasks {
         }
     }
 
-    /// Records a crash, and removes what is left of the task. Returns the pause before its next start.
+    /// Records a crash, and removes what is left of the task. Returns the pause before its next
+    /// start.
     async fn stop_crashed(&self, task: CrashedTask) -> Duration {
         let CrashedTask { id, key, start, worker, panic } = task;
         let _changing = self.changing.lock().await;

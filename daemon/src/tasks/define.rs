@@ -31,8 +31,8 @@ impl Tasks {
         self.runner.check(&self.build(request, right)?)
     }
 
-    /// Refuses a definition that cannot start. A task that is disabled and has never run may still lack something in
-    /// the configuration, such as its InfluxDB.
+    /// Refuses a definition that cannot start. A task that is disabled and has never run may still
+    /// lack something in the configuration, such as its InfluxDB.
     pub(super) fn check_before_storing(&self, task: &TaskDefinition) -> TaskResult {
         if task.last_enabled.is_some() {
             return self.runner.check(task);
@@ -74,8 +74,8 @@ impl Tasks {
         })
     }
 
-    /// Changes the fields that the request sets, and returns the task's id. A running task uses a new
-    /// script from its next start.
+    /// Changes the fields that the request sets, and returns the task's id. A running task uses a
+    /// new script from its next start.
     pub(crate) async fn patch(
         &self,
         id: &str,

@@ -54,7 +54,8 @@ pub(crate) struct Management {
     pub(crate) revision: String,
     /// Put before the topics and categories in the script.
     pub(crate) prefix: String,
-    /// The only `[[influxdb]]` that a task with a prefix may use. `None` if it may use none, or needs none.
+    /// The only `[[influxdb]]` that a task with a prefix may use. `None` if it may use none, or
+    /// needs none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) influxdb: Option<String>,
 }

@@ -53,7 +53,8 @@ struct EndedAlert {
 }
 
 impl Tasks {
-    /// Ends the alerts of a task that has been deleted here and has stopped, unless another member keeps it.
+    /// Ends the alerts of a task that has been deleted here and has stopped, unless another member
+    /// keeps it.
     pub(super) async fn end_alerts_of_deleted(&self, id: &str, old: Option<TaskDefinition>) {
         let alerts = self.alerts_of(id).await;
         if !alerts.is_empty() {
@@ -70,8 +71,8 @@ impl Tasks {
         self.runner.member.tell(Input::TaskStopped { id: id.into(), deleted: true });
     }
 
-    /// Members delete first and ask afterwards, so the last one finds that no other has the task. A member that does
-    /// not respond may still have it.
+    /// Members delete first and ask afterwards, so the last one finds that no other has the task. A
+    /// member that does not respond may still have it.
     async fn is_kept_elsewhere(&self, id: &str) -> bool {
         let member = &self.runner.member;
         let key = SpecKey::task(id);

@@ -1,5 +1,5 @@
-//! Finds reasons why a running task gets no points, or why its alerts cannot be sent. They appear as
-//! notes of `define`, and in the list of problems.
+//! Finds reasons why a running task gets no points, or why its alerts cannot be sent. They appear
+//! as notes of `define`, and in the list of problems.
 
 use std::collections::BTreeSet;
 use std::slice;
@@ -16,7 +16,8 @@ use crate::influxdb::inventory::Inventory;
 /// Maximum number of existing names that a remedy lists.
 const SHOWN: usize = 5;
 
-/// The measurements that the rules in `library/` read. They are no typos, although `net` resembles `mem`.
+/// The measurements that the rules in `library/` read. They are no typos, although `net` resembles
+/// `mem`.
 const LIBRARY_MEASUREMENTS: [&str; 16] = [
     "cpu",
     "disk",
@@ -54,14 +55,16 @@ pub(crate) enum FindingKind {
     ExcludedData,
     /// No InfluxDB has the database, retention policy, measurement or field.
     MissingData,
-    /// The measurement is missing, but does not look like a typo: its first points may still arrive.
+    /// The measurement is missing, but does not look like a typo: its first points may still
+    /// arrive.
     NoDataYet,
     /// A handler needs a section of kapacitor.conf that is missing or disabled.
     MissingSection,
 }
 
 impl Tasks {
-    /// Returns hints for the user who changed a task. With `ask`, it checks the data in InfluxDB, too.
+    /// Returns hints for the user who changed a task. With `ask`, it checks the data in InfluxDB,
+    /// too.
     pub(crate) async fn notes(&self, id: &str, ask: bool) -> Vec<String> {
         let Some((task, _)) = self.task(id) else { return Vec::new() };
         if task.status == TaskStatus::Disabled && !ask {
@@ -83,8 +86,8 @@ impl Tasks {
         notes
     }
 
-    /// Tasks are often defined by the hundred, so a recent inventory may show that nothing is missing. A finding always
-    /// comes from a new one.
+    /// Tasks are often defined by the hundred, so a recent inventory may show that nothing is
+    /// missing. A finding always comes from a new one.
     async fn findings_with_influxdb(&self, task: &TaskDefinition) -> Vec<Finding> {
         let influxdbs = &self.runner.context.influxdbs;
         if let Some(recent) = influxdbs.recent_inventory()
@@ -195,7 +198,8 @@ impl Tasks {
         found
     }
 
-    /// True if such points arrive without InfluxDB: clients write them here, or this member creates them.
+    /// True if such points arrive without InfluxDB: clients write them here, or this member creates
+    /// them.
     fn has_own_source(&self, [database, policy, measurement]: [&str; 3]) -> bool {
         let came = self.runner.ingest.received().into_keys().any(|(db, rp, name)| {
             // Beyond a limit, measurements are counted under an empty name.
@@ -211,7 +215,8 @@ impl Tasks {
     }
 }
 
-/// Finds data that a task reads but no InfluxDB has, with its database, retention policy and measurement.
+/// Finds data that a task reads but no InfluxDB has, with its database, retention policy and
+/// measurement.
 fn missing<'a>(
     dbrps: &'a [Dbrp],
     reads: &'a [Filter],
@@ -248,7 +253,8 @@ fn missing<'a>(
     found
 }
 
-/// Finds the names that a script needs in a measurement, and that none of its points in InfluxDB has.
+/// Finds the names that a script needs in a measurement, and that none of its points in InfluxDB
+/// has.
 fn missing_keys(plan: &Plan, dbrps: &[Dbrp], all: &Inventory) -> Vec<Finding> {
     let mut found = Vec::new();
     for (read, names) in plan.needed_names() {

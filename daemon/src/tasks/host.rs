@@ -1,5 +1,5 @@
-//! Connects task workers to the rest of the daemon: the async runtime for requests, the member for events and
-//! topic states, and ingest for loopback points.
+//! Connects task workers to the rest of the daemon: the async runtime for requests, the member for
+//! events and topic states, and ingest for loopback points.
 
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, Weak};

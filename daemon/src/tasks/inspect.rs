@@ -1,4 +1,5 @@
-//! Everything that the status page reads from a running task, as one serializable request and result.
+//! Everything that the status page reads from a running task, as one serializable request and
+//! result.
 
 use client::task::{EventTime, Usage};
 use engine::{JudgedValues, NodeOutline, Plan};
@@ -124,7 +125,8 @@ impl Tasks {
         (!measurements.is_empty()).then_some(Unmatched { measurements, conditions })
     }
 
-    /// Plans a task without running it. The vars are the script's defaults and the task's own values.
+    /// Plans a task without running it. The vars are the script's defaults and the task's own
+    /// values.
     pub(crate) fn plan_with_vars(
         &self,
         task: &TaskDefinition,

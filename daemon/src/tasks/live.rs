@@ -1,4 +1,5 @@
-//! The data that only a running task has. If the task runs on other members, it comes from one of those.
+//! The data that only a running task has. If the task runs on other members, it comes from one of
+//! those.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -59,7 +60,8 @@ pub(super) struct LiveFields {
 }
 
 impl Tasks {
-    /// Returns the fields of those tasks that are running. A task whose members do not respond is left out.
+    /// Returns the fields of those tasks that are running. A task whose members do not respond is
+    /// left out.
     pub(super) async fn live_fields(
         &self,
         ids: &[String],

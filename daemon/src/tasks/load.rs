@@ -1,5 +1,5 @@
-//! The load directory: templates, tasks and topic handlers as files. It is read at start, on SIGHUP,
-//! and with `watch` whenever a file in it changes.
+//! The load directory: templates, tasks and topic handlers as files. It is read at start, on
+//! SIGHUP, and with `watch` whenever a file in it changes.
 //!
 //! The files are `templates/*.tick`, `tasks/*.tick`, `tasks/*.yaml|yml|json` (tasks from templates)
 //! and `handlers/*.yaml|yml|json`. A definition whose file has disappeared is deleted. An invalid
@@ -70,8 +70,8 @@ impl Loader {
     }
 }
 
-/// Reloads the directory whenever it changes, if `watch` is set. `seen` is its fingerprint from before
-/// the first load.
+/// Reloads the directory whenever it changes, if `watch` is set. `seen` is its fingerprint from
+/// before the first load.
 pub(crate) async fn watch(loader: Arc<Loader>, mut seen: u64) {
     if !loader.config.watch {
         return;

@@ -30,7 +30,8 @@ pub(super) fn keys(store: &Store) -> Result<BTreeSet<SpecKey>, StoreError> {
 }
 
 impl Tasks {
-    /// Returns the tasks and templates of the load directory that hide a shared definition with the same id.
+    /// Returns the tasks and templates of the load directory that hide a shared definition with the
+    /// same id.
     pub(crate) async fn loaded_and_shared(&self) -> Vec<SpecKey> {
         if self.shared.is_none() {
             return Vec::new();

@@ -1,4 +1,5 @@
-//! Tasks and templates that a controller manages (`/managed`). A batch of changes is stored in one transaction.
+//! Tasks and templates that a controller manages (`/managed`). A batch of changes is stored in one
+//! transaction.
 
 use client::managed::{
     DefinitionKey, DefinitionKind, Fault, ManagedChange, ManagedState, ManagedTask, Rejection,
@@ -87,7 +88,8 @@ impl Tasks {
             ManagedChange::Template { id, revision, script } => {
                 check_id("template", &id)?;
                 let mut new = self.build_template(&id, &script, right)?;
-                // Computed defaults must not take much more of the shared space than the controller has counted.
+                // Computed defaults must not take much more of the shared space than the controller
+                // has counted.
                 if serde_json::json!(new.vars).to_string().len() > 4 * script.len() + 4096 {
                     return Err(TaskError::Invalid(
                         "the default values of the vars are too large".into(),
@@ -147,8 +149,8 @@ impl Tasks {
     }
 }
 
-/// Keeps a task with a prefix within the topics and the InfluxDB of its namespace. InfluxDB then decides, by the login,
-/// what the task may read and write.
+/// Keeps a task with a prefix within the topics and the InfluxDB of its namespace. InfluxDB then
+/// decides, by the login, what the task may read and write.
 pub(super) fn confine(plan: Plan, task: &TaskDefinition) -> TaskResult<Plan> {
     if task.prefix().is_empty() {
         return Ok(plan);

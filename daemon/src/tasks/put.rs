@@ -25,8 +25,8 @@ impl Tasks {
         self.apply_unshared(Edit::PutTemplate(new)).await
     }
 
-    /// Defines a task, enabled by default, and starts it. An unchanged task keeps running, and keeps
-    /// its status. If the new definition is invalid, the old one stays in effect.
+    /// Defines a task, enabled by default, and starts it. An unchanged task keeps running, and
+    /// keeps its status. If the new definition is invalid, the old one stays in effect.
     pub(crate) async fn put(&self, request: TaskRequest, right: &HostRight) -> TaskResult {
         let _changing = self.begin_change().await;
         check_id("task", &request.id)?;

@@ -16,13 +16,15 @@ const MAX_WAIT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 impl Tasks {
-    /// Returns once the task has its state here and, if it is shared, on the other members that should run it.
+    /// Returns once the task has its state here and, if it is shared, on the other members that
+    /// should run it.
     pub(crate) async fn wait_until_ready(&self, id: &str) {
         let task = self
             .task(id)
             .filter(|(it, state)| it.status == TaskStatus::Enabled && state.is_started());
         let Some((task, _)) = task else { return };
-        // Tasks that start together share their history, so none must wait for it here. Its points are queued meanwhile.
+        // Tasks that start together share their history, so none must wait for it here. Its points
+        // are queued meanwhile.
         let reads_history = self.runner.reads_history(&task);
         let wait = async {
             let has_state = |running: &RunningTask| running.replica.has_state();

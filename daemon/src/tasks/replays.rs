@@ -1,8 +1,8 @@
 //! Replays: runs a separate copy of a task over recorded data.
 //!
-//! Its effects are real: alerts are sent, and points are written. Its state is separate from that of
-//! the live task, and is discarded at the end. Each replay has a thread, which runs the task in virtual
-//! time (see the crate `replay`), or at the pace of the recording.
+//! Its effects are real: alerts are sent, and points are written. Its state is separate from that
+//! of the live task, and is discarded at the end. Each replay has a thread, which runs the task in
+//! virtual time (see the crate `replay`), or at the pace of the recording.
 
 mod host;
 mod play;

@@ -1,7 +1,7 @@
 //! Adds the definitions of a backup to the running cluster.
 //!
-//! Nothing that exists is changed, so a restore can be repeated. Definitions from files and from a controller are left
-//! out: they come back from there, and may have been deleted there since.
+//! Nothing that exists is changed, so a restore can be repeated. Definitions from files and from a
+//! controller are left out: they come back from there, and may have been deleted there since.
 
 use alert::HandlerSpec;
 use client::backup::Restored;
@@ -62,8 +62,8 @@ fn is_restored(key: &SpecKey, state: &SpecState) -> bool {
             !is_from_file && spec.is_ok_and(|spec| spec.managed.is_none())
         }
         SpecKey::Silence { .. } | SpecKey::Override { .. } | SpecKey::Unknown { .. } => true,
-        // Tasks and templates are read from their tables, which also have those that are not shared. The other two
-        // belong to the states of alerts, which are not restored.
+        // Tasks and templates are read from their tables, which also have those that are not
+        // shared. The other two belong to the states of alerts, which are not restored.
         SpecKey::Task { .. }
         | SpecKey::Template { .. }
         | SpecKey::Deletion { .. }

@@ -211,8 +211,8 @@ impl Runner {
         key.0 as usize % self.workers.len()
     }
 
-    /// Starts or restarts a task. A restart loses neither state nor points, which wait in the task's queue. `replaced`
-    /// is the definition that it last ran with, if that was another one.
+    /// Starts or restarts a task. A restart loses neither state nor points, which wait in the
+    /// task's queue. `replaced` is the definition that it last ran with, if that was another one.
     pub(super) async fn run(
         self: &Arc<Self>,
         task: &TaskDefinition,
@@ -373,7 +373,8 @@ impl Runner {
         let inline = inline_handlers(&task, definition);
         let inherited = block_in_place(|| self.inherit((definition, &spec), paused, replaced));
         let has_inherited = inherited.is_some();
-        // A copy of its state need only include the writes that are logged now, so the task must get all later ones.
+        // A copy of its state need only include the writes that are logged now, so the task must
+        // get all later ones.
         let held_writes = (!is_alone).then(|| self.ingest.hold_writes());
         let replica = self.replica(&spec, (task, inherited), is_alone, &occasion);
         let has_state = has_inherited || is_alone;

@@ -39,7 +39,8 @@ impl CheckedScript {
     }
 }
 
-/// Returns the handlers of a script. Those with invalid options are skipped: they keep the task from starting.
+/// Returns the handlers of a script. Those with invalid options are skipped: they keep the task
+/// from starting.
 pub(super) fn actions(plan: &Plan) -> impl Iterator<Item = Action> {
     plan.handlers().filter_map(|(kind, json)| Action::parse(kind, json.as_object()?).ok())
 }

@@ -1,4 +1,5 @@
-//! What a running task knows about some series, for `kapacitor explain`. Reading it changes nothing.
+//! What a running task knows about some series, for `kapacitor explain`. Reading it changes
+//! nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -131,7 +131,8 @@ impl Tasks {
         }
     }
 
-    /// After this member has left its cluster: tells it once the tasks of that cluster have stopped.
+    /// After this member has left its cluster: tells it once the tasks of that cluster have
+    /// stopped.
     pub(crate) async fn stop_shared(self: Arc<Self>) {
         let _changing = self.begin_change().await;
         self.runner.member.tell(Input::SharedTasksStopped);

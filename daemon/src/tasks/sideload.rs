@@ -1,5 +1,6 @@
-//! The sources of `sideload` nodes: directories of YAML and JSON files, or HTTP endpoints. Sources are read
-//! when a task starts, on SIGHUP and on request. Directories are also read when they change.
+//! The sources of `sideload` nodes: directories of YAML and JSON files, or HTTP endpoints. Sources
+//! are read when a task starts, on SIGHUP and on request. Directories are also read when they
+//! change.
 //!
 //! A source that becomes unreadable keeps its previous values.
 

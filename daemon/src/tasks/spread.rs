@@ -1,4 +1,5 @@
-//! Starts and stops shared tasks as `[cluster] task-members` requires. [`member::Placement`] has the rules.
+//! Starts and stops shared tasks as `[cluster] task-members` requires. [`member::Placement`] has
+//! the rules.
 //!
 //! Tasks that depend on other tasks of the same member are not spread: they run on all members.
 
@@ -33,7 +34,8 @@ pub(super) struct LocalTies {
 }
 
 impl LocalTies {
-    /// True if the task is shared and has no ties. `aggregated` has the topics that lead to an `aggregate` handler.
+    /// True if the task is shared and has no ties. `aggregated` has the topics that lead to an
+    /// `aggregate` handler.
     fn allow_spreading(&self, id: &str, member: &Member, aggregated: &BTreeSet<Str>) -> bool {
         let is_its =
             |topic: &Str| self.topics.contains(topic) || AnonymousTopic::task_of(topic) == Some(id);
@@ -44,8 +46,8 @@ impl LocalTies {
 }
 
 impl Tasks {
-    /// True if this member should run a task that is being started. Ties that depend on other tasks are left to
-    /// [`Self::follow_placement`].
+    /// True if this member should run a task that is being started. Ties that depend on other tasks
+    /// are left to [`Self::follow_placement`].
     pub(super) async fn runs_here(&self, task: &TaskDefinition) -> bool {
         let Some(changes) = self.shared.as_ref().filter(|_| self.spreads) else { return true };
         let ties = self.runner.plan(task).map(|plan| LocalTies {
@@ -79,7 +81,8 @@ impl Tasks {
             for (id, _) in starts {
                 log_failure(&id, self.place(&id, true, Occasion::Change).await);
             }
-            // A stop waits for the task's queue. On an overloaded member, that is short only if all stop at once.
+            // A stop waits for the task's queue. On an overloaded member, that is short only if all
+            // stop at once.
             join_all(stops.iter().map(|(id, _)| self.leave_to_others(id))).await;
         }
     }

@@ -117,8 +117,8 @@ impl Tasks {
         Ok(new)
     }
 
-    /// Returns a task with the current script of its template. A disabled task may have vars that do
-    /// not fit: it then shows the error, and does not start until it is redefined.
+    /// Returns a task with the current script of its template. A disabled task may have vars that
+    /// do not fit: it then shows the error, and does not start until it is redefined.
     pub(super) fn with_template(
         &self,
         task: &TaskDefinition,

@@ -1,8 +1,8 @@
 //! User-defined functions: the programs and sockets of `[udf.functions]`, which use the protocol in
 //! `examples/udf.proto`, and the *agents* that serve the nodes of running tasks.
 //!
-//! Each function is asked once for its edge types and options. Until it responds, scripts that call it are
-//! rejected with the reason. Every `@name()` node of a running task has a separate agent.
+//! Each function is asked once for its edge types and options. Until it responds, scripts that call
+//! it are rejected with the reason. Every `@name()` node of a running task has a separate agent.
 
 mod agent;
 mod connection;
@@ -44,8 +44,8 @@ pub(crate) struct Functions {
 }
 
 impl Functions {
-    /// Queries each function's info in the background until it responds. If `runs_programs` is false, only
-    /// socket functions are allowed.
+    /// Queries each function's info in the background until it responds. If `runs_programs` is
+    /// false, only socket functions are allowed.
     pub(crate) fn open(
         configured: &BTreeMap<String, Function>,
         runs_programs: bool,

@@ -1,8 +1,8 @@
 //! Worker threads. The tasks of each share it by CPU time, one slice of points at a time.
 //!
-//! A worker never blocks on I/O for a task: requests go to the async runtime, and the results come back as
-//! jobs. A task with too much in flight leaves its points in its inbox while the worker runs the others. Idle
-//! tasks cost nothing.
+//! A worker never blocks on I/O for a task: requests go to the async runtime, and the results come
+//! back as jobs. A task with too much in flight leaves its points in its inbox while the worker
+//! runs the others. Idle tasks cost nothing.
 
 mod account;
 mod crash;
@@ -63,9 +63,11 @@ type Look = Box<dyn FnOnce(&RunningTasks) + Send>;
 pub(crate) enum Job {
     /// Start a task, with any points that were held for its key.
     Start(Box<RunningTask>),
-    /// The outcome of a task's [`Need`], with new agents if it is a state. See [`RunningTask::start`].
+    /// The outcome of a task's [`Need`], with new agents if it is a state. See
+    /// [`RunningTask::start`].
     Supply { key: TaskKey, start: u64, supply: Box<Supply>, agents: Option<Box<[Agent]>> },
-    /// Answer another member's request for the state of a task. All writes up to `last` were given before.
+    /// Answer another member's request for the state of a task. All writes up to `last` were given
+    /// before.
     Serve {
         key: TaskKey,
         from: MemberId,
@@ -266,7 +268,8 @@ impl Loop {
         }
     }
 
-    /// Tells the tasks if the wall clock was set. Call it after each wait, before they see the clock.
+    /// Tells the tasks if the wall clock was set. Call it after each wait, before they see the
+    /// clock.
     fn follow_clock(&mut self) {
         let Some(step) = self.steps.poll() else { return };
         for key in self.tasks.keys().copied().collect::<Vec<_>>() {
@@ -535,7 +538,8 @@ impl Loop {
 }
 
 impl RunningTask {
-    /// Carries out an output that concerns the task as a whole. Returns it if it is the effect of a node.
+    /// Carries out an output that concerns the task as a whole. Returns it if it is the effect of a
+    /// node.
     fn carry_out(&mut self, output: Output, host: &dyn Host) -> Option<Effect> {
         match output {
             Output::Ask(ask) => self.need(Need::Ask(ask)),

@@ -367,7 +367,8 @@ fn about(AlertFacts { alert, details, .. }: &AlertFacts, last: Option<&AlertReco
     }
 }
 
-/// The text of details, without their HTML tags. Empty for the default, which repeats the event as JSON.
+/// The text of details, without their HTML tags. Empty for the default, which repeats the event as
+/// JSON.
 fn plain_details(html: &str) -> String {
     const INLINE: [&str; 8] = ["a", "b", "code", "em", "font", "i", "span", "strong"];
     if html.starts_with("{&#34;Name&#34;:") {

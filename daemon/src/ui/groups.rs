@@ -75,8 +75,9 @@ impl<'a> Grouping<'a> {
         }
     }
 
-    /// The grouping that makes the largest group. Tags that come within a tenth of it count as equal,
-    /// and the most specific of them wins: 300 alerts of one switch say more than 303 of its site.
+    /// The grouping that makes the largest group. Tags that come within a tenth of it count as
+    /// equal, and the most specific of them wins: 300 alerts of one switch say more than 303 of its
+    /// site.
     pub(super) fn best(alerts: &[ListedAlert<'a>], tags: &TagCounts<'a>) -> Self {
         let by_task = Self::Task.apply(alerts).iter().map(|group| group.alerts.len()).max();
         let top = tags.most_frequent();
@@ -91,7 +92,8 @@ impl<'a> Grouping<'a> {
         self.apply_within(alerts, |_| "")
     }
 
-    /// Like [`Self::apply`], but keeps tasks apart: a shared tag does not make their alerts related.
+    /// Like [`Self::apply`], but keeps tasks apart: a shared tag does not make their alerts
+    /// related.
     pub(super) fn apply_to_each_task(self, alerts: &[ListedAlert<'a>]) -> Vec<ListedGroup<'a>> {
         self.apply_within(alerts, |alert| &alert.origin.task)
     }

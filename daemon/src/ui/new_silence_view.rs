@@ -1,6 +1,7 @@
 //! `/ui/new-silence`: shows what a silence would match, and creates it.
 //!
-//! The form that creates the silence has no editable patterns, so they are always those of the preview.
+//! The form that creates the silence has no editable patterns, so they are always those of the
+//! preview.
 
 use axum::Extension;
 use axum::body::Bytes;

@@ -1,4 +1,5 @@
-//! `/ui/task?id=…`: the graph of a task, beside its pending alerts, its last error, its vars and its script.
+//! `/ui/task?id=…`: the graph of a task, beside its pending alerts, its last error, its vars and
+//! its script.
 
 use std::sync::LazyLock;
 

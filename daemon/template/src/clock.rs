@@ -71,7 +71,8 @@ pub(crate) fn format(moment: &Zoned, layout: &str) -> String {
     out
 }
 
-/// Reads `.000` or `.999`. Returns the number of digits (at most 9), and true to trim trailing zeros.
+/// Reads `.000` or `.999`. Returns the number of digits (at most 9), and true to trim trailing
+/// zeros.
 fn fraction_part(rest: &str) -> Option<(usize, bool)> {
     let digits = rest.strip_prefix('.')?;
     let first = digits.chars().next().filter(|c| matches!(c, '0' | '9'))?;

@@ -19,7 +19,8 @@ const MAX_WALK_DEPTH: u32 = 250;
 
 const MAX_OUTPUT_BYTES: usize = 8 << 20;
 
-/// Maximum work of one render. Each node and function is a step, as is every 16 bytes read or written.
+/// Maximum work of one render. Each node and function is a step, as is every 16 bytes read or
+/// written.
 const MAX_STEPS: usize = 2 << 20;
 
 pub(crate) struct RenderError {

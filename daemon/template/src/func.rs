@@ -31,7 +31,8 @@ const fn function(name: &'static str, arity: Arity, call: Call) -> Function {
 }
 
 const FUNCTIONS: &[Function] = &[
-    // The evaluator short-circuits `and` and `or`. They are called only if the last argument decides.
+    // The evaluator short-circuits `and` and `or`. They are called only if the last argument
+    // decides.
     function("and", AtLeast(1), |args| Ok(args[args.len() - 1].clone())),
     function("or", AtLeast(1), |args| Ok(args[args.len() - 1].clone())),
     function("not", Exactly(1), |args| Ok(Datum::bool(!args[0].is_true()))),

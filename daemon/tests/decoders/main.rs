@@ -1,8 +1,8 @@
 //! No input makes a decoder panic or use more memory than its size justifies.
 //!
-//! These are the decoders that `make fuzz` feeds, each with its limit. This is a separate test binary,
-//! because it replaces the global allocator. It measures peak memory, including both buffers of a growing
-//! list.
+//! These are the decoders that `make fuzz` feeds, each with its limit. This is a separate test
+//! binary, because it replaces the global allocator. It measures peak memory, including both
+//! buffers of a growing list.
 
 #[path = "../../fuzz/targets/decoders.rs"]
 mod decoders;

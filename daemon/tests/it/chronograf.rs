@@ -1,7 +1,8 @@
 //! The requests of Chronograf 1.11.4, as read in its source. No real Chronograf takes part.
 //!
-//! Its server manages rules with the original's client library. All other requests come from its page, through a
-//! reverse proxy. The lines of its log view need a process of their own: see `e2e/tests/processes/chronograf.rs`.
+//! Its server manages rules with the original's client library. All other requests come from its
+//! page, through a reverse proxy. The lines of its log view need a process of their own: see
+//! `e2e/tests/processes/chronograf.rs`.
 
 mod forms;
 mod rules;
@@ -79,7 +80,8 @@ async fn from_server(member: &Daemon, method: &str, path: &str, body: &Json) -> 
     logged_in(member, method, path, &headers, body).await
 }
 
-/// A request of Chronograf's page. The proxy passes on all headers except cookies and the browser's own login.
+/// A request of Chronograf's page. The proxy passes on all headers except cookies and the browser's
+/// own login.
 async fn from_page(
     member: &Daemon,
     method: &str,

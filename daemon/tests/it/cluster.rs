@@ -1,4 +1,5 @@
-//! Several members in this process: adding and removing members, shared handlers and deduplicated alerts.
+//! Several members in this process: adding and removing members, shared handlers and deduplicated
+//! alerts.
 
 use serde_json::{Value as Json, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -65,8 +66,8 @@ pub(crate) async fn all_see(members: &[&Daemon], n: usize) {
     }
 }
 
-/// Waits until each member knows that the only task is ready on all of them. Until then, they may disagree on who comes
-/// first.
+/// Waits until each member knows that the only task is ready on all of them. Until then, they may
+/// disagree on who comes first.
 pub(crate) async fn all_run_the_task(members: &[Daemon]) {
     for member in members {
         until("the task is ready on all members", async || {

@@ -1,4 +1,5 @@
-//! A proxy in front of a member. It forwards and records incoming traffic, and can be made unresponsive.
+//! A proxy in front of a member. It forwards and records incoming traffic, and can be made
+//! unresponsive.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -24,8 +25,8 @@ pub(crate) struct Heard {
     pub(crate) streams: [Vec<Vec<u8>>; 3],
 }
 
-/// Proxies a member's three ports. While silent, it still accepts connections and keeps them open, but
-/// forwards only gossip packets.
+/// Proxies a member's three ports. While silent, it still accepts connections and keeps them open,
+/// but forwards only gossip packets.
 pub(crate) struct Front {
     silent: watch::Sender<bool>,
     behind: watch::Sender<Ports>,

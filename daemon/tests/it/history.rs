@@ -9,7 +9,8 @@ use crate::daemon::{Daemon, same, until};
 
 const SCRIPT: &str = "stream|from().groupBy('host')|alert().id('{{ index .Tags \"host\" }}').crit(lambda: \"v\" > 9).topic('hosts')";
 
-/// An alert's outcome at each handler according to one member, and the members that did not respond.
+/// An alert's outcome at each handler according to one member, and the members that did not
+/// respond.
 async fn history(of: &Daemon, alert: &str) -> (BTreeMap<String, String>, usize) {
     let answer =
         of.get(&format!("/history?since=1h&topic=ho*&tag=host={alert}&level=CRITICAL")).await;

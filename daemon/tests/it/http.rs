@@ -1,4 +1,5 @@
-//! A minimal HTTP client with one request per connection, so that tests see the raw status, headers and body.
+//! A minimal HTTP client with one request per connection, so that tests see the raw status, headers
+//! and body.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -83,7 +84,8 @@ pub(crate) async fn raw(to: SocketAddr, bytes: &[u8]) -> Vec<u8> {
     tokio::time::timeout(LIMIT, exchange).await.expect("an answer in time")
 }
 
-/// Makes calls like a member with this key, or like an outsider if there is none. Trusts any server.
+/// Makes calls like a member with this key, or like an outsider if there is none. Trusts any
+/// server.
 pub(crate) fn rpc_client(key: Option<[u8; 32]>) -> reqwest::Client {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider.clone())

@@ -11,7 +11,8 @@ use serde_json::{Value as Json, json};
 use crate::cluster::{all_run_the_task, cluster_with};
 use crate::daemon::{Daemon, alerts_in, same, task, until};
 
-/// An InfluxDB that has one measurement, and accepts all points except those for the database `nodb`.
+/// An InfluxDB that has one measurement, and accepts all points except those for the database
+/// `nodb`.
 #[derive(Clone, Default)]
 pub(crate) struct Influx {
     lines: Arc<Mutex<Vec<String>>>,

@@ -1,5 +1,6 @@
-//! InfluxDB 2 and 3, and Telegraf's outputs for them. No package has these programs, so their requests and responses
-//! follow their source code: InfluxDB 2.8 and 3.10, and the plugin `simple_data_replicator`.
+//! InfluxDB 2 and 3, and Telegraf's outputs for them. No package has these programs, so their
+//! requests and responses follow their source code: InfluxDB 2.8 and 3.10, and the plugin
+//! `simple_data_replicator`.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -18,7 +19,8 @@ use crate::write::packed;
 
 type Params = BTreeMap<String, String>;
 
-/// A server with the measurement `cpu` in the database `telegraf`. Returns its URL, and the lines that it gets.
+/// A server with the measurement `cpu` in the database `telegraf`. Returns its URL, and the lines
+/// that it gets.
 async fn serve(version: &'static str) -> (String, Arc<Mutex<Vec<String>>>) {
     let lines = Arc::<Mutex<Vec<String>>>::default();
     let written = lines.clone();

@@ -1,4 +1,5 @@
-//! Adding a member to a cluster requires its key or its invitation code. Other callers get nothing from it.
+//! Adding a member to a cluster requires its key or its invitation code. Other callers get nothing
+//! from it.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -54,7 +55,8 @@ async fn adding_a_member_needs_its_key_or_its_code() {
         ("it waits for another one", invited),
         ("it has keys in its configuration", Daemon::start().await),
     ] {
-        // Both directions: an outsider adds a member, or an outsider responds at the address being added.
+        // Both directions: an outsider adds a member, or an outsider responds at the address being
+        // added.
         for (adder, joiner) in [(&stranger, &member), (&member, &stranger)] {
             let answer = add(adder, &joiner.rpc().to_string()).await;
             assert_eq!(answer.status, 400, "{what}: {}", answer.text());

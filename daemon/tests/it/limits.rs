@@ -61,8 +61,8 @@ async fn an_unresponsive_member_does_not_stall_the_others() {
     let written = began.elapsed();
     assert!(written < usual + Duration::from_secs(2), "usually {usual:?}, writes took {written:?}");
     arrived(200).await;
-    // `delay-per-member` is 5 s. If the silent member is first in order, the next one waits that long, not
-    // for a response.
+    // `delay-per-member` is 5 s. If the silent member is first in order, the next one waits that
+    // long, not for a response.
     let took = began.elapsed();
     assert!(took < usual * 2 + Duration::from_secs(9), "usually {usual:?}, now {took:?}");
     let id = silent.handle().member().to_string();

@@ -1,5 +1,6 @@
-//! Tests of in-process members on free ports, through their HTTP API. They cover what the daemon adds to the
-//! state machines. Tests that need a separate process (signals, kill, a real InfluxDB) are in `e2e`.
+//! Tests of in-process members on free ports, through their HTTP API. They cover what the daemon
+//! adds to the state machines. Tests that need a separate process (signals, kill, a real InfluxDB)
+//! are in `e2e`.
 
 mod alert_tags;
 mod auth;

@@ -1,4 +1,5 @@
-//! Access to a member or its host must not allow running programs, writing files or reading other users' credentials.
+//! Access to a member or its host must not allow running programs, writing files or reading other
+//! users' credentials.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -91,7 +92,8 @@ async fn anonymous_users_cannot_run_programs() {
     let token = format!("Bearer {}", daemon.token());
     assert_all(&outcomes(&daemon, Some(&token)).await, 200, "");
     daemon.stop().await;
-    // Definitions from files on the host need no permission, and enabling a task does not define it.
+    // Definitions from files on the host need no permission, and enabling a task does not define
+    // it.
     daemon.put("load/tasks/loaded.tick", &format!("dbrp \"telegraf\".\"autogen\"\n{RUNS}"));
     daemon.set("[load]", "enabled", "true");
     let load = quoted(&daemon.path("load"));
@@ -236,7 +238,8 @@ async fn requests_for_an_endpoint_go_nowhere_else() {
     daemon.send("POST", handlers, &handler("post", both)).await;
     daemon.define("t", &format!("{ALERT}.post('{thief}').endpoint('pager')")).await;
     daemon.write("cpu,host=a value=99 1").await;
-    // There would be no retry if the other server had accepted the alert. The first request is the test.
+    // There would be no retry if the other server had accepted the alert. The first request is the
+    // test.
     for _ in 0..4 {
         let head = heard.recv().await.expect("it is asked").to_lowercase();
         assert!(head.contains("x-api-key: secret") && head.contains("authorization: basic"));

@@ -9,7 +9,8 @@ const SHARED: (&str, &str, &str) = ("[cluster]", "share-definitions", "true");
 const FIELDS: &str = "/tasks?fields=id&fields=status&fields=executing&fields=script&fields=vars&fields=dbrps\
                       &fields=template-id&fields=last-enabled";
 
-/// Waits until all members have the same tasks and templates as the first one, and returns the tasks.
+/// Waits until all members have the same tasks and templates as the first one, and returns the
+/// tasks.
 async fn all_have_the_same(members: &[&Daemon]) -> Json {
     let seen = async |member: &Daemon| {
         (member.get(FIELDS).await, member.get("/templates?fields=id&fields=script").await)

@@ -162,7 +162,8 @@ impl ExprKind {
 pub struct Call {
     pub name: Arc<str>,
     pub args: Box<[Expr]>,
-    /// True if a line break precedes the last argument. Each argument is then formatted on its own line.
+    /// True if a line break precedes the last argument. Each argument is then formatted on its own
+    /// line.
     pub multi_line: bool,
 }
 
@@ -233,7 +234,8 @@ pub enum BinaryOp {
     Modulo,
 }
 
-/// Each operator with its symbol and precedence, in declaration order. `<=` precedes its prefix `<`.
+/// Each operator with its symbol and precedence, in declaration order. `<=` precedes its prefix
+/// `<`.
 pub(crate) const OPERATORS: [(BinaryOp, &str, u8); 15] = [
     (BinaryOp::Or, "OR", 0),
     (BinaryOp::And, "AND", 1),
@@ -277,8 +279,8 @@ impl fmt::Display for BinaryOp {
     }
 }
 
-/// A lambda that is ready to be compiled. The evaluator has replaced each var by its value; a lambda
-/// var becomes a nested [`ExprKind::Lambda`].
+/// A lambda that is ready to be compiled. The evaluator has replaced each var by its value; a
+/// lambda var becomes a nested [`ExprKind::Lambda`].
 #[derive(Clone, Debug)]
 pub struct Lambda {
     /// The expression after `lambda:`.

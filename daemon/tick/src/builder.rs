@@ -1,7 +1,7 @@
 //! The interface through which the engine describes its nodes and builds them for a script.
 //!
-//! The evaluator checks names, operators and arguments against the engine's tables, so a [`Builder`]
-//! only gets arguments that match its [`Signature`]s.
+//! The evaluator checks names, operators and arguments against the engine's tables, so a
+//! [`Builder`] only gets arguments that match its [`Signature`]s.
 
 use crate::ast::Pos;
 use crate::program::TaskType;
@@ -87,8 +87,8 @@ pub enum CallError {
 
 /// Builds nodes while a script is evaluated. Implemented by the engine.
 ///
-/// Calls arrive in evaluation order: a node that is passed as an argument is created before the node
-/// of the call. Numbering the nodes in that order gives their ids.
+/// Calls arrive in evaluation order: a node that is passed as an argument is created before the
+/// node of the call. Numbering the nodes in that order gives their ids.
 pub trait Builder {
     /// Creates the root, node 0.
     fn root(&mut self, kind: TaskType) -> NodeRef;

@@ -1,6 +1,8 @@
-//! Runs a script once, from top to bottom: stores vars in a scope, and passes calls to a [`Builder`].
+//! Runs a script once, from top to bottom: stores vars in a scope, and passes calls to a
+//! [`Builder`].
 //!
-//! No points are involved. Lambdas are resolved, which replaces vars by their values, and passed on.
+//! No points are involved. Lambdas are resolved, which replaces vars by their values, and passed
+//! on.
 
 mod call;
 mod constant;
@@ -190,7 +192,8 @@ impl Evaluator<'_> {
         })
     }
 
-    /// Evaluates the arguments of a call. If the only argument is a list, its items are the arguments.
+    /// Evaluates the arguments of a call. If the only argument is a list, its items are the
+    /// arguments.
     fn args(&mut self, call: &Call) -> Result<Vec<Value>, Diagnostic> {
         let mut args: Vec<Value> =
             call.args.iter().map(|arg| self.argument(arg)).collect::<Result<_, _>>()?;

@@ -1,4 +1,5 @@
-//! Prints the tree in Kapacitor's style. Repeated formatting converges, and changes only line breaks.
+//! Prints the tree in Kapacitor's style. Repeated formatting converges, and changes only line
+//! breaks.
 
 mod file;
 
@@ -13,7 +14,8 @@ use crate::ast::{
 /// Spaces per level of indentation.
 const STEP: usize = 4;
 
-/// Approximate length of an [`excerpt`] in bytes. Each argument of nested calls repeats the inner ones.
+/// Approximate length of an [`excerpt`] in bytes. Each argument of nested calls repeats the inner
+/// ones.
 const EXCERPT_BYTES: usize = 1_000;
 
 /// Formats a script like `tickfmt`.
@@ -45,8 +47,8 @@ impl fmt::Display for Lambda {
     }
 }
 
-/// In each method, `indent` is the indentation of new lines, and `fresh` is true if the output is at
-/// the start of a line that is not yet indented.
+/// In each method, `indent` is the indentation of new lines, and `fresh` is true if the output is
+/// at the start of a line that is not yet indented.
 struct Printer {
     out: String,
     /// Output beyond this many bytes may be omitted.

@@ -1,10 +1,12 @@
 //! Lambda expressions: type checking and evaluation.
 //!
-//! A [`Lambda`] is compiled once into a [`Compiled`], and evaluated for each point against a [`Scope`],
-//! with the [`FunctionState`] of the point's group. Types are dynamic: a field may change its type
-//! between points. A mismatch is an [`EvalError`] for that point only, worded like Kapacitor's.
+//! A [`Lambda`] is compiled once into a [`Compiled`], and evaluated for each point against a
+//! [`Scope`], with the [`FunctionState`] of the point's group. Types are dynamic: a field may
+//! change its type between points. A mismatch is an [`EvalError`] for that point only, worded like
+//! Kapacitor's.
 //!
-//! Each family of functions has a file: `convert`, `math`, `text`, `clock`, `stateful`, `rate`, `choose`.
+//! Each family of functions has a file: `convert`, `math`, `text`, `clock`, `stateful`, `rate`,
+//! `choose`.
 
 mod check;
 mod choose;
@@ -82,8 +84,8 @@ pub(crate) fn check_call(call: &Call) -> Result<(), String> {
     function::resolve(call, &[]).map(drop)
 }
 
-/// The reason a lambda cannot be compiled. Nodes add a prefix, such as `Failed to compile expression
-/// in where clause: `.
+/// The reason a lambda cannot be compiled. Nodes add a prefix, such as
+/// `Failed to compile expression in where clause: `.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct CompileError(pub String);

@@ -1,9 +1,9 @@
 //! Splits a script into tokens.
 //!
-//! One rule needs context: after the end of a value (an identifier, keyword, number, duration, string,
-//! reference or `)`), the lexer first looks for a binary operator. Everywhere else, `/` starts a regex
-//! and `*` is a star. Comments are not tokens: they accumulate in [`Lexer::comment`] until the parser
-//! attaches them to an element.
+//! One rule needs context: after the end of a value (an identifier, keyword, number, duration,
+//! string, reference or `)`), the lexer first looks for a binary operator. Everywhere else, `/`
+//! starts a regex and `*` is a star. Comments are not tokens: they accumulate in [`Lexer::comment`]
+//! until the parser attaches them to an element.
 
 use crate::ast::{BinaryOp, Comment, OPERATORS, Pos};
 

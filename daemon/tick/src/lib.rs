@@ -1,11 +1,12 @@
 //! TICKscript: lex, parse, format, evaluate scripts into nodes, type-check and evaluate lambdas.
 //!
-//! Layer 1. Imports `model`. This crate does not know what nodes do: the engine describes them as data
-//! ([`Description`]) and creates them behind [`Builder`]. No input causes a panic or a stack overflow:
-//! [`ast::MAX_DEPTH`] bounds every tree.
+//! Layer 1. Imports `model`. This crate does not know what nodes do: the engine describes them as
+//! data ([`Description`]) and creates them behind [`Builder`]. No input causes a panic or a stack
+//! overflow: [`ast::MAX_DEPTH`] bounds every tree.
 //!
 //! The stages of a script:
-//! - [`parse`] returns the tree ([`ast`]) or a [`Diagnostic`]; [`format()`] prints it in Kapacitor's style;
+//! - [`parse`] returns the tree ([`ast`]) or a [`Diagnostic`]; [`format()`] prints it in
+//!   Kapacitor's style;
 //! - [`ast::Program`] reports `dbrps`, `task_type`, `declared_vars` and `udfs` without evaluating;
 //! - [`evaluate`] runs it once against a [`Builder`], with the user's [`Var`]s;
 //! - [`lambda`] compiles the lambdas of the nodes, and evaluates them for each point.

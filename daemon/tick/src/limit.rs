@@ -20,8 +20,8 @@ const MAX_LIST_DEPTH: usize = 10;
 /// one point.
 pub const MAX_TOGETHER: usize = 16 << 20;
 
-/// Maximum number of expressions in a lambda. An inlined lambda var counts at each use, and a string
-/// counts once for every [`PART`] bytes.
+/// Maximum number of expressions in a lambda. An inlined lambda var counts at each use, and a
+/// string counts once for every [`PART`] bytes.
 const MAX_LAMBDA_SIZE: usize = 20_000;
 
 /// Maximum bytes that one evaluation of a lambda may read. A regex reads each byte once per state.

@@ -25,7 +25,8 @@ struct Parsed {
 }
 
 impl Pattern {
-    /// Compiles `source`. Errors resemble Go's: ``error parsing regexp: missing closing ): `a(b` ``.
+    /// Compiles `source`. Errors resemble Go's: ``error parsing regexp: missing closing ): `a(b`
+    /// ``.
     pub fn parse(source: &str) -> Result<Self, String> {
         Self::parse_within(source, &mut { MAX_REGEXES })
     }

@@ -1,5 +1,5 @@
-//! Recorded cases for formatting, parser errors and evaluation errors. Each case is a block of a file
-//! in `testdata`: `== title`, the script, `--`, the expected result.
+//! Recorded cases for formatting, parser errors and evaluation errors. Each case is a block of a
+//! file in `testdata`: `== title`, the script, `--`, the expected result.
 
 pub(crate) mod mock;
 
@@ -271,8 +271,8 @@ fn expression() -> impl Strategy<Value = String> {
     })
 }
 
-/// Reformatting changes only line breaks, and converges. As in the original, a line break that moves
-/// after an operator also affects later operators.
+/// Reformatting changes only line breaks, and converges. As in the original, a line break that
+/// moves after an operator also affects later operators.
 fn formatting_settles(script: &str) -> Result<(), TestCaseError> {
     const MAX_PASSES: usize = 100;
     let Ok(mut text) = format(script) else { return Ok(()) };

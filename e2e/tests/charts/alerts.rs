@@ -1,5 +1,5 @@
-//! Alerts and dashboards: each alert fires and stays silent where it should, has a page, and all queries ask
-//! for metrics that there are.
+//! Alerts and dashboards: each alert fires and stays silent where it should, has a page, and all
+//! queries ask for metrics that there are.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

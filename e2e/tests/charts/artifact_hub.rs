@@ -1,4 +1,5 @@
-//! What Artifact Hub shows of the charts is true. The operator's tests check the examples in the annotations.
+//! What Artifact Hub shows of the charts is true. The operator's tests check the examples in the
+//! annotations.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,4 +1,5 @@
-//! Renders as Kubernetes' schemas and checkov's rules of security see them. `e2e/checkers.sh` installs both.
+//! Renders as Kubernetes' schemas and checkov's rules of security see them. `e2e/checkers.sh`
+//! installs both.
 
 use std::collections::BTreeSet;
 use std::process::Command;

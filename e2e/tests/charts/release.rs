@@ -1,5 +1,6 @@
-//! The scripts of `make release` and `make publish`, without the hour of compiling: the programs are only ELF headers.
-//! `make test-release` covers the real programs, the registry and the signatures.
+//! The scripts of `make release` and `make publish`, without the hour of compiling: the programs
+//! are only ELF headers. `make test-release` covers the real programs, the registry and the
+//! signatures.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;

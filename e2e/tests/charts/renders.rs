@@ -1,5 +1,5 @@
-//! Golden renders: `renders/CHART/NAME.values.yaml` becomes `NAME.out.yaml`. Values that a chart must refuse
-//! are `NAME.refused.yaml`, whose first line says what the refusal says.
+//! Golden renders: `renders/CHART/NAME.values.yaml` becomes `NAME.out.yaml`. Values that a chart
+//! must refuse are `NAME.refused.yaml`, whose first line says what the refusal says.
 
 use std::path::{Path, PathBuf};
 
@@ -29,7 +29,8 @@ fn render(chart: &str, values: &Path) -> Result<String, String> {
     )
 }
 
-/// A folder with a file for each chart and set of values. Its name has no dot: checkov skips hidden ones.
+/// A folder with a file for each chart and set of values. Its name has no dot: checkov skips hidden
+/// ones.
 pub(crate) fn render_all() -> tempfile::TempDir {
     let folder = tempfile::Builder::new().prefix("renders").tempdir().expect("a place for renders");
     for chart in CHARTS {

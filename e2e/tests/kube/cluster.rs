@@ -21,8 +21,8 @@ pub(crate) const LONG: Duration = Duration::from_mins(4);
 /// A cleanup policy with a short deadline.
 pub(crate) const BEST_EFFORT: &str = "{policy: BestEffort, deadline: 10s}";
 
-/// A spec of `n` members that subscribe to the InfluxDB of their space, `main`, with its `cleanup`, and
-/// `more` fields.
+/// A spec of `n` members that subscribe to the InfluxDB of their space, `main`, with its `cleanup`,
+/// and `more` fields.
 pub(crate) fn subscribing(n: usize, cleanup: &str, more: &str) -> String {
     format!(
         "{{replicas: {n}, storage: {{size: 64Mi}}, influxdb: [{{name: main, default: true, \
@@ -33,8 +33,8 @@ pub(crate) fn subscribing(n: usize, cleanup: &str, more: &str) -> String {
 /// Members keep their tasks to themselves.
 pub(crate) const UNSHARED: &str = r#"extraConfig: "[cluster]\nshare-definitions = false""#;
 
-/// A task that raises an alert of topic `hot` for each point of `smoke.autogen.m` with `v` over 9, with the tag `host`
-/// as id.
+/// A task that raises an alert of topic `hot` for each point of `smoke.autogen.m` with `v` over 9,
+/// with the tag `host` as id.
 pub(crate) fn hot() -> Json {
     let script = "stream|from().measurement('m')|alert().id('{{ index .Tags \"host\" }}')\
                   .crit(lambda: \"v\" > 9).topic('hot')";
@@ -199,7 +199,8 @@ impl<'a> Cluster<'a> {
         });
     }
 
-    /// Asks a member's HTTP API. It logs in as an admin, except to write points and to see the cluster.
+    /// Asks a member's HTTP API. It logs in as an admin, except to write points and to see the
+    /// cluster.
     pub(crate) fn http(
         &self,
         ordinal: usize,
@@ -345,7 +346,8 @@ impl<'a> Cluster<'a> {
         events.filter(|(object, ..)| *object == about).map(|(_, reason, _)| reason).collect()
     }
 
-    /// Waits until the InfluxDB's database `smoke` has subscriptions of exactly the first `n` members.
+    /// Waits until the InfluxDB's database `smoke` has subscriptions of exactly the first `n`
+    /// members.
     pub(crate) fn await_subscriptions(&self, influx: &Influx, n: usize, within: Duration) {
         let expected: BTreeSet<String> =
             (0..n).map(|o| format!("http://{}:9092/subscription", self.host(o))).collect();

@@ -1,5 +1,5 @@
-//! A real Prometheus in a space, which scrapes what the charts' monitors say, and the charts' dashboards
-//! asked as Grafana asks them.
+//! A real Prometheus in a space, which scrapes what the charts' monitors say, and the charts'
+//! dashboards asked as Grafana asks them.
 
 use std::net::SocketAddr;
 
@@ -42,7 +42,8 @@ pub(crate) fn one<'a>(objects: &'a [Yaml], kind: &str) -> &'a Yaml {
 pub(crate) struct Prometheus(SocketAddr);
 
 impl Prometheus {
-    /// Starts one that scrapes what these monitors (of kind PodMonitor or ServiceMonitor) choose by now.
+    /// Starts one that scrapes what these monitors (of kind PodMonitor or ServiceMonitor) choose by
+    /// now.
     pub(crate) fn start(space: &Space, monitors: &[&Yaml]) -> Self {
         let jobs: Vec<Json> = monitors.iter().map(|monitor| job(space, monitor)).collect();
         let configuration = json!({ "scrape_configs": jobs }).to_string();
@@ -80,8 +81,8 @@ impl Prometheus {
         Ok(self.query("up == 1")?.len())
     }
 
-    /// The dashboard's queries that answer nothing, or nothing but NaN, with every variable standing for all
-    /// that there is, as it does when a user opens the dashboard.
+    /// The dashboard's queries that answer nothing, or nothing but NaN, with every variable
+    /// standing for all that there is, as it does when a user opens the dashboard.
     pub(crate) fn empty(&self, dashboard: &Json) -> Result<Vec<String>, String> {
         let mut variables = vec![("$__rate_interval".to_owned(), RATE_INTERVAL.to_owned())];
         for variable in dashboard["templating"]["list"].as_array().into_iter().flatten() {
@@ -121,8 +122,8 @@ fn substituted(query: &str, variables: &[(String, String)]) -> String {
     variables.iter().fold(query.to_owned(), |query, (name, value)| query.replace(name, value))
 }
 
-/// The scrape configuration that Prometheus' operator makes of a monitor with one endpoint, for what it chooses
-/// now: Debian's Prometheus cannot ask Kubernetes itself.
+/// The scrape configuration that Prometheus' operator makes of a monitor with one endpoint, for
+/// what it chooses now: Debian's Prometheus cannot ask Kubernetes itself.
 fn job(space: &Space, monitor: &Yaml) -> Json {
     let of_pods = monitor["kind"] == "PodMonitor";
     let spec = &monitor["spec"];

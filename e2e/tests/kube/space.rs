@@ -195,7 +195,8 @@ impl Drop for Space {
                 return;
             }
         }
-        // Its InfluxDB goes at the same time, and perhaps its operator: nothing is to wait for them.
+        // Its InfluxDB goes at the same time, and perhaps its operator: nothing is to wait for
+        // them.
         let _ = self.try_kubectl(&["delete", "kc", "--all", "--wait=false"]);
         let held = self.try_kubectl(&["get", "kc", "-o", "name"]).unwrap_or_default();
         for cluster in held.lines() {

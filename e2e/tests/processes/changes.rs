@@ -21,8 +21,8 @@ use crate::state::{all_warm, shares};
 const SOON: Duration = Duration::from_secs(30);
 
 /// The minutes in which each host is busy. It then sends one point a minute, and otherwise two.
-/// `d` stays healthy, the alert of `c` ends with the change, that of `b` is not yet due, and that of
-/// `a` begins with the last point before it.
+/// `d` stays healthy, the alert of `c` ends with the change, that of `b` is not yet due, and that
+/// of `a` begins with the last point before it.
 const BUSY: [(&str, Range<u64>); 4] = [("d", 0..0), ("c", 12..30), ("b", 25..60), ("a", 19..60)];
 
 /// Alerts before this minute are ignored, because the first window is still filling.
@@ -257,14 +257,16 @@ struct Trial {
 }
 
 impl Trial {
-    /// Defines a task for each case and way, and waits until it has handled the points before the change.
+    /// Defines a task for each case and way, and waits until it has handled the points before the
+    /// change.
     fn begin(mut members: Vec<Member>, cases: &[(Case, Way)]) -> Self {
         let receiver = Receiver::start();
         members[0].define_post_handler("pages", "pager", &receiver.url("/")).expect("defined");
         let tasks = Task::define_all(&mut members[0], &receiver, cases);
         let trial = Self { members, receiver, tasks };
         trial.all_run(|task| &task.script);
-        // The delivery order changes as the windows fill, so that comes before the alerts that count.
+        // The delivery order changes as the windows fill, so that comes before the alerts that
+        // count.
         trial.write(0..FILLED);
         all_warm(&trial.members, trial.tasks.len(), trial.members.len());
         trial.write(FILLED..CHANGE);
@@ -281,7 +283,8 @@ impl Trial {
         self
     }
 
-    /// Writes the remaining points, and checks all alerts. The last points cause an alert in every task.
+    /// Writes the remaining points, and checks all alerts. The last points cause an alert in every
+    /// task.
     fn finish(&self, from: u64) {
         self.write(from..END);
         let compare = || {

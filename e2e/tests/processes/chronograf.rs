@@ -1,4 +1,5 @@
-//! The log view of Chronograf 1.11.4, as read in its source. Its other requests are in `daemon/tests/it/chronograf.rs`.
+//! The log view of Chronograf 1.11.4, as read in its source. Its other requests are in
+//! `daemon/tests/it/chronograf.rs`.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;

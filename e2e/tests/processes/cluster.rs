@@ -180,8 +180,8 @@ fn an_alert_outlives_the_member_that_was_delivering_it() {
     assert_eq!(alerts.len(), 3, "at least once, and one crash costs one copy");
 }
 
-/// Returns the member that handled the only event so far. All members know by now that it is done, so
-/// killing that member causes no duplicate.
+/// Returns the member that handled the only event so far. All members know by now that it is done,
+/// so killing that member causes no duplicate.
 fn acting(members: &[Member]) -> usize {
     until(SPREADS, "one member has handled the event and all know it", || {
         let counts = |name: &str| -> Result<Vec<f64>, String> {

@@ -73,8 +73,8 @@ fn the_original_command_line_works_against_us() {
     replay(&program.display().to_string(), cases, Some(cli), &[]);
 }
 
-/// Replays API cases against members started by this command. Known differences must be in one of the
-/// lists.
+/// Replays API cases against members started by this command. Known differences must be in one of
+/// the lists.
 fn replay(member: &str, cases_named: &str, cli: Option<PathBuf>, lists: &[&str]) {
     let Some(python) = need("python3") else { return };
     let Some(cli) = cli else { return };

@@ -330,8 +330,8 @@ fn sigterm_ends_within_the_shutdown_timeout_even_on_a_full_disk() {
     assert!(member.json("/tasks/every").is_ok());
 }
 
-/// Defines handlers until the disk refuses one, and raises an event. Returns the handler that could not be
-/// saved.
+/// Defines handlers until the disk refuses one, and raises an event. Returns the handler that could
+/// not be saved.
 fn define_while_full(member: &Member) -> String {
     let mut n = 0;
     let refused = until(SOON * 3, "a handler that is being saved is refused", || {

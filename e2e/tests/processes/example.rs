@@ -1,4 +1,5 @@
-//! `examples/company` on three members with a real InfluxDB. Only its addresses and times are changed.
+//! `examples/company` on three members with a real InfluxDB. Only its addresses and times are
+//! changed.
 
 use std::fs;
 use std::path::Path;

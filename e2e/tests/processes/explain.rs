@@ -11,9 +11,9 @@ use crate::problems::follow;
 
 const SOON: Duration = Duration::from_secs(30);
 
-/// A task, the nodes after its `from`, the values of `v` with their age in seconds, the cause, and a
-/// part of the last line. `ALERT` is critical above 90. The measurement and the topic are named like
-/// the task, and the series has `host=db1` and `team=db`.
+/// A task, the nodes after its `from`, the values of `v` with their age in seconds, the cause, and
+/// a part of the last line. `ALERT` is critical above 90. The measurement and the topic are named
+/// like the task, and the series has `host=db1` and `team=db`.
 type Case = (&'static str, &'static str, &'static [(u8, u64)], &'static str, &'static str);
 
 const HIGH: &[(u8, u64)] = &[(99, 1)];

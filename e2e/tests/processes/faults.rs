@@ -1,5 +1,6 @@
-//! Real faults: kill -9 at every step of the protocol, panics, pauses, wrong clocks, bad disks, lost packets and
-//! partitions, under load. Nothing may be lost, and there may be no avoidable duplicates.
+//! Real faults: kill -9 at every step of the protocol, panics, pauses, wrong clocks, bad disks,
+//! lost packets and partitions, under load. Nothing may be lost, and there may be no avoidable
+//! duplicates.
 //!
 //! These tests spend most of their time waiting, so they run in parallel.
 
@@ -66,8 +67,8 @@ fn lab_of(n: u8) -> Option<(Lab, Vec<Member>)> {
     Some((lab, members))
 }
 
-/// Defines the load's tasks on every member, and one handler per topic that posts to the receiver. Waits until the
-/// members agree on the delivery order.
+/// Defines the load's tasks on every member, and one handler per topic that posts to the receiver.
+/// Waits until the members agree on the delivery order.
 fn watch(members: &[Member], topics: u64, receiver: &Receiver) {
     for topic in 0..topics {
         let name = format!("t{topic}");

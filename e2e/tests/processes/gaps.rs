@@ -1,4 +1,5 @@
-//! Members read from a real InfluxDB what they lack: the history of a new task, and the points of a gap.
+//! Members read from a real InfluxDB what they lack: the history of a new task, and the points of a
+//! gap.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -166,7 +167,8 @@ fn a_point_from_the_future_does_not_hide_a_dropped_subscription() {
         if received() == before { Ok(()) } else { Err("one more") }
     });
     site.influxd.write("telegraf", "cpu,host=missed v=3,n=1i");
-    // Hosts that were busy in the minute before the task are found, too. The incident of `brief` was over by then.
+    // Hosts that were busy in the minute before the task are found, too. The incident of `brief`
+    // was over by then.
     let found = ["levels missed", "levels on", "levels due"].map(|id| (id, "CRITICAL"));
     site.sends(&[&found[..], &[("levels ahead", "INFO")]].concat());
 }
@@ -262,8 +264,8 @@ impl Site {
     }
 }
 
-/// The points of [`BUSY`] for these seconds before `end`, one every ten seconds. `n` adds up to 330 in
-/// any window of about an hour that ends there.
+/// The points of [`BUSY`] for these seconds before `end`, one every ten seconds. `n` adds up to 330
+/// in any window of about an hour that ends there.
 fn history(end: u64, ago: Range<u64>) -> String {
     let mut lines = String::new();
     for ago in ago.rev().filter(|ago| ago.is_multiple_of(10)) {
@@ -292,8 +294,9 @@ pub(crate) fn gets_points(member: &Member, influxd: &Influxd) {
     });
 }
 
-/// Waits until the receiver has exactly these levels for each alert id, and the member holds no more.
-/// Ids that end with a space have no host, and are ignored: a `deadman` raises one until its first point.
+/// Waits until the receiver has exactly these levels for each alert id, and the member holds no
+/// more. Ids that end with a space have no host, and are ignored: a `deadman` raises one until its
+/// first point.
 pub(crate) fn sends(member: &Member, receiver: &Receiver, expected: &[(impl AsRef<str>, &str)]) {
     let expected: BTreeMap<_, _> = expected.iter().map(|(id, all)| (id.as_ref(), *all)).collect();
     let compare = || {

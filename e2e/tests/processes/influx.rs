@@ -218,7 +218,8 @@ fn a_subscription_that_still_sends_to_its_previous_destination_is_replaced() {
     influxd.query(&format!("DROP {subscription}"));
     until(SOON, "InfluxDB has noticed its end", || sends(false));
 
-    // While InfluxDB waits for the certificates of the first destination, it misses the change to the second.
+    // While InfluxDB waits for the certificates of the first destination, it misses the change to
+    // the second.
     influxd.query(&format!("CREATE {subscription} DESTINATIONS ANY 'https://127.0.0.1:1'"));
     let pipe = until(SOON, "InfluxDB reads its certificates", || {
         open(&ca_certs, OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())

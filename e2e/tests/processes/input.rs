@@ -1,4 +1,5 @@
-//! Bad input from users and from the network is refused with a reason, and does not affect other clients.
+//! Bad input from users and from the network is refused with a reason, and does not affect other
+//! clients.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream, UdpSocket};

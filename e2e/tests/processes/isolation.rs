@@ -1,5 +1,5 @@
-//! A handler that hangs, refuses, returns 500 or never finishes does not delay the others. Its effect on the
-//! others is measured by `e2e/bench/isolation.py`.
+//! A handler that hangs, refuses, returns 500 or never finishes does not delay the others. Its
+//! effect on the others is measured by `e2e/bench/isolation.py`.
 
 use std::time::Duration;
 

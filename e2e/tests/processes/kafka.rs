@@ -1,4 +1,5 @@
-//! Alerts as Kafka records, with librdkafka's mock cluster in the consumer's process and with a real cluster.
+//! Alerts as Kafka records, with librdkafka's mock cluster in the consumer's process and with a
+//! real cluster.
 
 use std::path::Path;
 use std::process::Command;
@@ -31,7 +32,8 @@ fn an_alert_is_a_record_with_its_id_as_key() {
     });
     takes_an_alert(&brokers, &consumer);
 
-    // Chronograf's test button names only the cluster. It writes to the topic `test`, which does not exist yet.
+    // Chronograf's test button names only the cluster. It writes to the topic `test`, which does
+    // not exist yet.
     let Some(member) = Member::start() else { return };
     let form = json!({"set": {"enabled": true, "brokers": [brokers]}});
     member.send("POST", "/config/kafka/default", &form).expect("saved");

@@ -27,7 +27,8 @@ fn run_later_release(member: &mut Member) {
     member.set_variable("KAPACITOR_FAULT_LATER_RELEASE", &directory).run();
 }
 
-/// A member of the later release, one of this release, and another of the later one. Each adds the next.
+/// A member of the later release, one of this release, and another of the later one. Each adds the
+/// next.
 fn mixed_cluster(receiver: &Receiver) -> Option<[Member; 3]> {
     need("kapacitorctl")?;
     let mut members = [prepare()?, prepare()?, prepare()?];
@@ -135,7 +136,8 @@ fn alerts_arrive_once_whichever_release_raises_them() {
     have_arrived(&receiver, &members, &["all", "later", "old"]);
     digests_agree(&members);
 
-    // Each member copies the state of the task from the other release, so the alert is not sent again.
+    // Each member copies the state of the task from the other release, so the alert is not sent
+    // again.
     members[0].kill();
     members[2].kill();
     raise(&members[1..2], "while-alone");
@@ -172,7 +174,8 @@ fn an_old_member_keeps_and_passes_on_kinds_and_fields_that_it_does_not_know() {
         if specs == shared { Ok(()) } else { Err(format!("{specs:?}")) }
     });
 
-    // The task and the handler still work on the old member, and edits there do not drop the fields.
+    // The task and the handler still work on the old member, and edits there do not drop the
+    // fields.
     raise(std::slice::from_ref(old), "a");
     receiver.wait_for(1, SOON);
     let patch = json!([{"op": "replace", "path": "/match", "value": "changed()"}]);

@@ -14,7 +14,8 @@ fn blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
     page.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').expect("a line"))
 }
 
-/// Runs the blocks of `sh`. A block of `text` is part of their output, and one of `slack` is part of a message.
+/// Runs the blocks of `sh`. A block of `text` is part of their output, and one of `slack` is part
+/// of a message.
 #[test]
 fn the_tutorial_leads_to_messages_in_slack() {
     let (Some(kapacitor), Some(_)) = (need("kapacitor"), need("curl")) else { return };

@@ -1,4 +1,5 @@
-//! What a member with the default permissions allows, its audit trail, and single sign-on behind nginx.
+//! What a member with the default permissions allows, its audit trail, and single sign-on behind
+//! nginx.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -35,7 +36,8 @@ fn ask(to: SocketAddr, login: &str, line: &str, body: &str) -> Answer {
         .expect("it responds")
 }
 
-/// Defines a task and a handler with the token as a password, as Chronograf would. Returns that login.
+/// Defines a task and a handler with the token as a password, as Chronograf would. Returns that
+/// login.
 fn define(member: &Member) -> String {
     let token = std::fs::read_to_string(member.data_dir().join("admin.token")).expect("a token");
     let login = format!("chronograf:{}", token.trim());

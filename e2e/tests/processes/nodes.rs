@@ -1,4 +1,5 @@
-//! Each node in a cluster of three: all members run it on the same points, and the receiver gets its alert once.
+//! Each node in a cluster of three: all members run it on the same points, and the receiver gets
+//! its alert once.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -16,8 +17,8 @@ const LATENESS: Duration = Duration::from_secs(30);
 
 /// The start of every script; most nodes follow it directly.
 const CPU: &str = "stream|from().measurement('cpu').groupBy('host')";
-/// The input of nodes that count by the clock. A write may reach members on both sides of a tick, which repeats an
-/// alert: see DEDUP.md.
+/// The input of nodes that count by the clock. A write may reach members on both sides of a tick,
+/// which repeats an alert: see DEDUP.md.
 const SILENT: &str = "stream|from().measurement('none')";
 const WINDOW: &str = "|window().period(4s).every(4s)";
 
@@ -87,11 +88,13 @@ fn scripts() -> BTreeMap<String, String> {
     scripts
 }
 
-/// Writes the input of the task `kapacitorLoopback`, because a task must not write to its own database.
+/// Writes the input of the task `kapacitorLoopback`, because a task must not write to its own
+/// database.
 const LOOPS: &str = r#"dbrp "raw"."autogen"
 stream|from()|kapacitorLoopback().database('telegraf').retentionPolicy('autogen').measurement('looped')"#;
 
-/// Roots, nodes that every case uses, nodes that scripts cannot call, and nodes with separate cluster tests.
+/// Roots, nodes that every case uses, nodes that scripts cannot call, and nodes with separate
+/// cluster tests.
 const OTHERS: [&str; 6] = ["stream", "batch", "alert", "noop", "influxDBOut", "k8sAutoscale"];
 
 /// 20 seconds of points.

@@ -1,4 +1,5 @@
-//! Causes each kind of problem in a real cluster, and finds it on every member. Ordinary operation reports none.
+//! Causes each kind of problem in a real cluster, and finds it on every member. Ordinary operation
+//! reports none.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -58,7 +59,8 @@ pub(crate) fn problems(member: &Member) -> Result<Vec<Json>, String> {
     Ok(member.json("/problems")?["problems"].as_array().cloned().expect("a list"))
 }
 
-/// Waits until every member reports all `kinds`, each with its time, place, text and remedy. Calls `meanwhile` in between.
+/// Waits until every member reports all `kinds`, each with its time, place, text and remedy. Calls
+/// `meanwhile` in between.
 pub(crate) fn reported(members: &[Member], kinds: &[&str], mut meanwhile: impl FnMut()) {
     until(REPORTED, &format!("every member reports {kinds:?}"), || {
         meanwhile();
@@ -290,8 +292,8 @@ fn crashes_silence_and_a_full_disk_are_reported_by_every_member() {
     add(first, second);
     reported(&members, &HOST[..1], || ());
 
-    // An hour of points and then silence, in steps of two minutes. A finding about a new task shows that the member has
-    // seen a step.
+    // An hour of points and then silence, in steps of two minutes. A finding about a new task shows
+    // that the member has seen a step.
     let first = &members[0];
     for step in 0..36 {
         put(first, "clock", &(step * 120).to_string());
@@ -362,7 +364,8 @@ fn a_task_that_takes_all_of_its_thread_is_named_and_its_usage_is_shown() {
     }
 }
 
-/// Runs for `MINUTES` (60). `UPGRADE_FROM` names the `kapacitord` to begin with; members are upgraded halfway.
+/// Runs for `MINUTES` (60). `UPGRADE_FROM` names the `kapacitord` to begin with; members are
+/// upgraded halfway.
 #[test]
 #[ignore = "takes an hour"]
 fn ordinary_operation_with_restarts_and_an_upgrade_reports_no_problem() {

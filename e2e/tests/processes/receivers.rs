@@ -12,8 +12,8 @@ use e2e::{LineReceiver, Member, Process, Receiver, host, until};
 
 const SOON: Duration = Duration::from_secs(30);
 
-/// The section of `kapacitor.conf`, its address key, other required options, the secrets among them, and the handler in a
-/// script.
+/// The section of `kapacitor.conf`, its address key, other required options, the secrets among
+/// them, and the handler in a script.
 type Service =
     (&'static str, &'static str, &'static [&'static str], &'static [&'static str], &'static str);
 

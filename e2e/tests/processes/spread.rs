@@ -16,7 +16,8 @@ fn on(count: usize) -> impl Fn(&mut Member) {
     move |member| {
         shares(member);
         member.set("[cluster]", "task-members", &count.to_string());
-        // A member that stops gives up handing its tasks over after a fifth of this, and their state is lost.
+        // A member that stops gives up handing its tasks over after a fifth of this, and their
+        // state is lost.
         member.set("[http]", "shutdown-timeout", "\"50s\"");
     }
 }

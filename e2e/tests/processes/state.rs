@@ -122,8 +122,8 @@ pub(crate) fn shares(member: &mut Member) {
     member.set("[cluster]", "share-definitions", "true").set("[logging]", "level", "\"INFO\"");
 }
 
-/// A task for the load's measurement `topic` of `topics`. It raises an alert for each point, and a second one
-/// without a number if it has missed or repeated a point.
+/// A task for the load's measurement `topic` of `topics`. It raises an alert for each point, and a
+/// second one without a number if it has missed or repeated a point.
 pub(crate) fn counting_script(topic: u64, topics: u64, handler: &str) -> String {
     format!(
         "var points = stream|from().measurement('m{topic}')
@@ -133,8 +133,8 @@ pub(crate) fn counting_script(topic: u64, topics: u64, handler: &str) -> String 
     )
 }
 
-/// Writes events to a changing set of members. Unlike [`e2e::Load`], it waits for slow ones instead of
-/// dropping their writes, because these tests count every point.
+/// Writes events to a changing set of members. Unlike [`e2e::Load`], it waits for slow ones instead
+/// of dropping their writes, because these tests count every point.
 pub(crate) struct Writer {
     pub(crate) events: Events,
     targets: Arc<Mutex<Vec<SocketAddr>>>,

@@ -8,7 +8,8 @@ use serde_json::{Value as Json, json};
 const SOON: Duration = Duration::from_secs(15);
 const ADMIN: &str = "&u=admin&p=secret";
 
-/// Members take the text between the slashes for a regular expression. InfluxDB sees a division and a comment.
+/// Members take the text between the slashes for a regular expression. InfluxDB sees a division and
+/// a comment.
 const SPY: &str = r#"batch|query('SELECT eur, eur + 0. / 1 FROM hr.autogen.salary -- / FROM "lab"."autogen"."m"')
     .period(1h).every(1s)|httpOut('rows')"#;
 const READ: &str = "batch|query('SELECT v FROM lab.autogen.m').period(1h).every(1s)";

@@ -1,5 +1,5 @@
-//! Upgrades from the previous release, and back. `UPGRADE_FROM` names its `kapacitord`; `e2e/processes.sh`
-//! sets that from the last tag. Without it, the members only restart.
+//! Upgrades from the previous release, and back. `UPGRADE_FROM` names its `kapacitord`;
+//! `e2e/processes.sh` sets that from the last tag. Without it, the members only restart.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -46,7 +46,8 @@ fn upgrades_and_a_downgrade_keep_all_state_and_send_each_alert_once() {
     let silence = json!({"tags": {"host": "quiet"}, "end": "2100-01-01T00:00:00Z"});
     members[0].send("POST", "/silences", &silence).expect("defined");
 
-    // In each step one more host is critical. The earlier ones stay critical, so a lost state would send them again.
+    // In each step one more host is critical. The earlier ones stay critical, so a lost state would
+    // send them again.
     let mut hosts = Vec::new();
     let mut step = |members: &[Member]| {
         everyone_lists(&members.iter().collect::<Vec<_>>(), 3);

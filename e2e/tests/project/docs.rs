@@ -1,5 +1,6 @@
 //! The pages of `docs/` are short and listed, and every link resolves. Lists that a program keeps
-//! (options, nodes, handlers, functions, commands) are checked against the docs in that program's tests.
+//! (options, nodes, handlers, functions, commands) are checked against the docs in that program's
+//! tests.
 
 use std::path::{Path, PathBuf};
 

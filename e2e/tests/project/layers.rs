@@ -1,4 +1,5 @@
-//! Allowed imports: between crates (the table in ARCHITECTURE.md), and between the modules of the daemon.
+//! Allowed imports: between crates (the table in ARCHITECTURE.md), and between the modules of the
+//! daemon.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,6 @@
 //! Writes `docs/metrics.md` from the code that declares the metrics of a member, and checks the
-//! committed page. It reads the code because `/metrics` leaves out families that have no series yet.
+//! committed page. It reads the code because `/metrics` leaves out families that have no series
+//! yet.
 
 use std::collections::BTreeMap;
 

@@ -53,7 +53,8 @@ pub struct Children {
     pub set: StatefulSet,
 }
 
-/// Builds all objects. `admin_key` is the public half of the operator's key; `size` is the number of pods.
+/// Builds all objects. `admin_key` is the public half of the operator's key; `size` is the number
+/// of pods.
 pub fn children(
     desired: &Desired,
     admin_key: &str,
@@ -91,7 +92,8 @@ fn metadata(desired: &Desired, name: &str) -> Value {
     })
 }
 
-/// Converts JSON to a typed object. In tests, a field that the type would silently drop is an error.
+/// Converts JSON to a typed object. In tests, a field that the type would silently drop is an
+/// error.
 fn typed<K: DeserializeOwned + Serialize>(value: Value) -> K {
     let typed: K = serde_json::from_value(value.clone()).expect("the object is well formed");
     debug_assert_eq!(

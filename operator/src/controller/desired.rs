@@ -1,6 +1,7 @@
 //! The desired state of a cluster: its resource, validated.
 //!
-//! The API server has checked single values with CEL. This module checks the rest, such as the TOML in `extraConfig`.
+//! The API server has checked single values with CEL. This module checks the rest, such as the TOML
+//! in `extraConfig`.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::Resource as _;
@@ -63,7 +64,8 @@ pub struct Desired {
     pub image: String,
     /// `extraConfig`, parsed.
     pub extra: Table,
-    /// True if this Kubernetes is OpenShift. The resource does not say that, so the controller sets it.
+    /// True if this Kubernetes is OpenShift. The resource does not say that, so the controller sets
+    /// it.
     pub is_on_openshift: bool,
 }
 

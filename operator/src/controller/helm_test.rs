@@ -1,6 +1,7 @@
 //! Gives the pod of `helm test` the image of the members.
 //!
-//! The chart of a cluster cannot know the operator's default image, so its test pod waits at a scheduling gate.
+//! The chart of a cluster cannot know the operator's default image, so its test pod waits at a
+//! scheduling gate.
 
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Patch, PatchParams};

@@ -1,7 +1,8 @@
 //! Adds, removes and replaces members, one at a time.
 //!
-//! `spec.replicas` is the goal and the member list is the progress; nothing else is recorded. The StatefulSet shrinks
-//! only after the member in its highest pod has left the list and handed over its pending alerts.
+//! `spec.replicas` is the goal and the member list is the progress; nothing else is recorded. The
+//! StatefulSet shrinks only after the member in its highest pod has left the list and handed over
+//! its pending alerts.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +23,8 @@ pub(super) enum Change {
     /// New members join by themselves, but one that was removed and kept its volume does not.
     Add(i32),
     Remove(i32, MemberId),
-    /// Deletes pod and volume. The new member takes the place of the old one in the list when it joins.
+    /// Deletes pod and volume. The new member takes the place of the old one in the list when it
+    /// joins.
     Replace(i32),
 }
 
@@ -38,8 +40,8 @@ impl Snapshot {
         }
     }
 
-    /// The pod of a removed member that still holds alerts. It drops the cluster's ID when it has handed them over,
-    /// or after 10 minutes.
+    /// The pod of a removed member that still holds alerts. It drops the cluster's ID when it has
+    /// handed them over, or after 10 minutes.
     pub(super) fn handing_over(&self) -> Option<i32> {
         let (_, contact) = self.contact()?;
         let mut leaving = self.members.range(self.replicas..).rev();
@@ -78,8 +80,8 @@ impl Snapshot {
         Some(Change::Replace(*ordinal))
     }
 
-    /// The new `status.members`. A member in `recorded` that has left the cluster stays as `Removed`, so that its
-    /// subscriptions are dropped even if the operator restarts.
+    /// The new `status.members`. A member in `recorded` that has left the cluster stays as
+    /// `Removed`, so that its subscriptions are dropped even if the operator restarts.
     pub(super) fn member_statuses(&self, recorded: &[MemberStatus]) -> Vec<MemberStatus> {
         let leaves = |ordinal| self.replicas > 0 && ordinal >= self.replicas;
         let responding = self.members.iter().map(|(ordinal, member)| (*ordinal, member.id));
@@ -151,7 +153,8 @@ impl Reconciler<'_> {
             error = result.as_ref().err().map(ToString::to_string),
             "{action}"
         );
-        // Errors are common while members join by themselves, since a member makes one change at a time.
+        // Errors are common while members join by themselves, since a member makes one change at a
+        // time.
         let error = result.err().map(|error| format!(": {error}")).unwrap_or_default();
         Err(Reason::Scaling.because(format!("{action}{error}")))
     }
@@ -164,7 +167,8 @@ impl Reconciler<'_> {
             )));
         }
         self.check_tasks_remain(snapshot, ordinal).await?;
-        // The claim goes first: the pod carries the annotation, and so repeats this step after a crash.
+        // The claim goes first: the pod carries the annotation, and so repeats this step after a
+        // crash.
         self.delete::<PersistentVolumeClaim>(&self.names.claim(ordinal), None).await?;
         let old = &snapshot.pods[&ordinal];
         let mut params = DeleteParams::default();

@@ -1,4 +1,5 @@
-//! What the operator remembers of a cluster between reconciles. It works without, as after a restart.
+//! What the operator remembers of a cluster between reconciles. It works without, as after a
+//! restart.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,10 +16,11 @@ use crate::crd::KapacitorCluster;
 pub(super) struct Memory {
     /// By kind and name: a hash of what was last applied, and of the object that resulted.
     pub(super) applied: Mutex<BTreeMap<(String, String), u64>>,
-    /// The last settings that were read for each InfluxDB, by its URLs. When a namespace is deleted, its Secrets
-    /// usually go before the subscriptions are dropped.
+    /// The last settings that were read for each InfluxDB, by its URLs. When a namespace is
+    /// deleted, its Secrets usually go before the subscriptions are dropped.
     pub(super) logins: Mutex<BTreeMap<Vec<String>, Settings>>,
-    /// The data of the generated Secret with the keys of the cluster, to put it back if it is deleted.
+    /// The data of the generated Secret with the keys of the cluster, to put it back if it is
+    /// deleted.
     pub(super) cluster_keys: Mutex<Option<BTreeMap<String, ByteString>>>,
 }
 

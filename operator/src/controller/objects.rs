@@ -1,5 +1,5 @@
-//! Applies the objects of a cluster. An object is written only if it or the resource has changed, and never if it
-//! belongs to something else.
+//! Applies the objects of a cluster. An object is written only if it or the resource has changed,
+//! and never if it belongs to something else.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
@@ -17,7 +17,8 @@ use crate::key::AdminKey;
 use crate::reason::{Outcome, Reason, failed_to};
 use crate::{member, secret};
 
-/// A resource version that no object has. Applying with it creates an object, but cannot change one.
+/// A resource version that no object has. Applying with it creates an object, but cannot change
+/// one.
 const CREATE_ONLY: &str = "1";
 
 impl Reconciler<'_> {
@@ -54,7 +55,8 @@ impl Reconciler<'_> {
         Ok(children)
     }
 
-    /// Checks that the Secrets and ConfigMaps of the pods exist, so that no pod is replaced by one that cannot start.
+    /// Checks that the Secrets and ConfigMaps of the pods exist, so that no pod is replaced by one
+    /// that cannot start.
     async fn check_dependencies(&self, desired: &Desired) -> Result<(), Outcome> {
         let namespace = &self.names.namespace;
         for (name, key) in build::secret_keys(desired) {
@@ -92,7 +94,8 @@ impl Reconciler<'_> {
                 return recreating;
             }
             if volumes::template_size(live) != volumes::template_size(set) {
-                // Claim templates are immutable. The pods keep running, and the next StatefulSet adopts them.
+                // Claim templates are immutable. The pods keep running, and the next StatefulSet
+                // adopts them.
                 let params = DeleteParams::orphan().preconditions(same_uid(live.uid()));
                 let api = self.context.api::<StatefulSet>(&self.names.namespace);
                 let deleted = api.delete(&self.names.cluster, &params).await;
@@ -113,7 +116,8 @@ impl Reconciler<'_> {
         })
     }
 
-    /// Deletes stuck pods that have an outdated template. A rolling update would wait for them for ever.
+    /// Deletes stuck pods that have an outdated template. A rolling update would wait for them for
+    /// ever.
     pub(super) async fn restart_stuck_pods(&self, snapshot: &Snapshot) -> Result<(), Outcome> {
         let stuck = snapshot.outdated_pods().find(|(_, pod)| pod.stuck.is_some());
         let Some((ordinal, pod)) = stuck else { return Ok(()) };
@@ -148,8 +152,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Creates the keys of the cluster, unless they exist. Running members never get new ones: they would read them
-    /// at different times, and lose each other.
+    /// Creates the keys of the cluster, unless they exist. Running members never get new ones: they
+    /// would read them at different times, and lose each other.
     async fn provide_cluster_keys(
         &self,
         desired: &Desired,
@@ -189,7 +193,8 @@ impl Reconciler<'_> {
         self.sync(object, self.read(&self.names.cluster).await?).await
     }
 
-    /// Like [`Self::apply_or_delete`], for a kind that `project` defines and the chart value `rights.RIGHT` allows.
+    /// Like [`Self::apply_or_delete`], for a kind that `project` defines and the chart value
+    /// `rights.RIGHT` allows.
     pub(super) async fn apply_optional<K: Object>(
         &self,
         object: Option<K>,
@@ -231,8 +236,8 @@ impl Reconciler<'_> {
         live.map_err(failed_to(format!("read {} {name}", K::kind(&()))))
     }
 
-    /// Server-side apply, unless `live` is still the result of applying this object. Returns the generation. Fails
-    /// with a conflict if the object has changed since it was read as `live`.
+    /// Server-side apply, unless `live` is still the result of applying this object. Returns the
+    /// generation. Fails with a conflict if the object has changed since it was read as `live`.
     async fn write<K: Object>(&self, object: &K, live: Option<&K>) -> Result<Option<i64>, Outcome> {
         let kind = K::kind(&()).into_owned();
         let name = object.name_any();
@@ -257,8 +262,9 @@ impl Reconciler<'_> {
         Ok(written.meta().generation)
     }
 
-    /// Applying keeps the fields of others, and these can contradict ours, as a port with another number does.
-    /// Returns false if that changes nothing: the mistake is then our own, such as an invalid label.
+    /// Applying keeps the fields of others, and these can contradict ours, as a port with another
+    /// number does. Returns false if that changes nothing: the mistake is then our own, such as an
+    /// invalid label.
     async fn replace_spec<K: Object>(&self, object: &K) -> kube::Result<bool> {
         let operations = json!([
             {"op": "test", "path": "/metadata/resourceVersion", "value": object.resource_version()},

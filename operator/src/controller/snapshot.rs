@@ -1,4 +1,5 @@
-//! The live state of a cluster at the start of a reconcile: its StatefulSet, its pods, and the responses of its members.
+//! The live state of a cluster at the start of a reconcile: its StatefulSet, its pods, and the
+//! responses of its members.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -111,8 +112,9 @@ impl Snapshot {
         Ok(snapshot)
     }
 
-    /// The member that represents the cluster: its list counts, and it adds and removes the others. If members
-    /// disagree on their cluster, the largest group wins; within it, the ready member with the lowest ordinal.
+    /// The member that represents the cluster: its list counts, and it adds and removes the others.
+    /// If members disagree on their cluster, the largest group wins; within it, the ready member
+    /// with the lowest ordinal.
     pub(super) fn contact(&self) -> Option<(i32, &Member)> {
         let candidates = self.members.iter().filter(|(_, it)| it.is_initialized || it.is_ready);
         candidates.map(|(ordinal, member)| (*ordinal, member)).max_by_key(|(ordinal, member)| {

@@ -1,7 +1,8 @@
 //! The Secrets and ConfigMaps that pods read only when they start: variables, trusted CAs,
 //! and the certificates for InfluxDB.
 //!
-//! A hash of their values is part of the pod template, so a change rolls the pods. Members reload all other files.
+//! A hash of their values is part of the pod template, so a change rolls the pods. Members reload
+//! all other files.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -1,4 +1,5 @@
-//! Builds and writes the status, and publishes an event for each change that matters. At rest nothing is written.
+//! Builds and writes the status, and publishes an event for each change that matters. At rest
+//! nothing is written.
 
 use client::problem::Problem;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
@@ -120,8 +121,8 @@ pub(super) fn next(
     }
 }
 
-/// A headline with the count and the first subjects, then their texts. Texts contain counters and last errors, so the
-/// `old` message is kept as long as the headline is the same.
+/// A headline with the count and the first subjects, then their texts. Texts contain counters and
+/// last errors, so the `old` message is kept as long as the headline is the same.
 fn describe(problems: &[Problem], old: &str) -> String {
     let shown = &problems[..problems.len().min(SHOWN_PROBLEMS)];
     let line = |text: &str| shorten(&text.replace('\n', " "), MAX_PROBLEM);

@@ -1,8 +1,8 @@
-//! Drops the InfluxDB subscriptions that are no longer needed: those of removed members, all of a stopped or deleted
-//! cluster, and all in an InfluxDB that has left the spec.
+//! Drops the InfluxDB subscriptions that are no longer needed: those of removed members, all of a
+//! stopped or deleted cluster, and all in an InfluxDB that has left the spec.
 //!
-//! Subscriptions are matched by the member IDs in the status, never by host name: another Kubernetes cluster with the
-//! same InfluxDB can have the same host names.
+//! Subscriptions are matched by the member IDs in the status, never by host name: another
+//! Kubernetes cluster with the same InfluxDB can have the same host names.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,13 +22,15 @@ use crate::crd::{CleanupPolicy, InfluxdbStatus, KapacitorCluster, MemberState, M
 use crate::reason::{Outcome, Reason};
 use crate::{name, secret};
 
-/// Timeout of a request. An InfluxDB that hangs delays each reconcile by this much while there is work for it.
+/// Timeout of a request. An InfluxDB that hangs delays each reconcile by this much while there is
+/// work for it.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The most InfluxDBs that the status records.
 const MAX_INFLUXDBS: usize = 100;
 
-/// The members that may have subscriptions, and the InfluxDBs that may hold them. The status records both.
+/// The members that may have subscriptions, and the InfluxDBs that may hold them. The status
+/// records both.
 pub(super) struct Subscriptions {
     pub(super) members: Vec<MemberStatus>,
     pub(super) influxdbs: Vec<InfluxdbStatus>,
@@ -108,15 +110,16 @@ impl Reconciler<'_> {
         self.drop_members(snapshot, subscriptions).await;
     }
 
-    /// Drops the subscriptions of members that no longer run. On success, forgets removed members and marks the
-    /// others as stopped.
+    /// Drops the subscriptions of members that no longer run. On success, forgets removed members
+    /// and marks the others as stopped.
     async fn drop_members(&self, snapshot: &Snapshot, subscriptions: &mut Subscriptions) {
         let Subscriptions { members, influxdbs, failures } = subscriptions;
         let is_stopped = self.has_stopped(snapshot);
         let is_due = |member: &MemberStatus| match member.state {
             MemberState::Stopped => false,
             _ if is_stopped => true,
-            // A running member would subscribe again. In a pod that stays, another member has taken its place.
+            // A running member would subscribe again. In a pod that stays, another member has taken
+            // its place.
             MemberState::Removed => self.names.ordinal(&member.name).is_none_or(|ordinal| {
                 ordinal < snapshot.replicas || !snapshot.pods.contains_key(&ordinal)
             }),
@@ -134,8 +137,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Drops all subscriptions in the InfluxDBs that have left the spec, and forgets these unless they are still
-    /// worth waiting for.
+    /// Drops all subscriptions in the InfluxDBs that have left the spec, and forgets these unless
+    /// they are still worth waiting for.
     async fn leave_influxdbs(&self, snapshot: &Snapshot, subscriptions: &mut Subscriptions) {
         let Subscriptions { members, influxdbs, failures } = subscriptions;
         let mut subscribed = members.clone();
@@ -289,8 +292,8 @@ async fn drop_named(
 }
 
 impl Snapshot {
-    /// Has the members create their missing subscriptions now: an InfluxDB that seemed to leave may only have got
-    /// another address. A member that fails to do so tries again at its next sync.
+    /// Has the members create their missing subscriptions now: an InfluxDB that seemed to leave may
+    /// only have got another address. A member that fails to do so tries again at its next sync.
     async fn sync_subscriptions(&self) {
         let requests = self.members.iter().map(|(ordinal, member)| {
             let client = self.apis[ordinal].admin(&member.cluster_id);

@@ -1,4 +1,5 @@
-//! Decisions and status for given states of a cluster. The scenarios in e2e/tests/kube cover the requests.
+//! Decisions and status for given states of a cluster. The scenarios in e2e/tests/kube cover the
+//! requests.
 
 use std::time::Duration;
 

@@ -1,6 +1,7 @@
 //! Volume claims: deletes those of removed members, and expands those that are too small.
 //!
-//! The StatefulSet's `whenScaled: Delete` is not used, since stopping the cluster would then delete all volumes.
+//! The StatefulSet's `whenScaled: Delete` is not used, since stopping the cluster would then delete
+//! all volumes.
 
 use std::ops::Range;
 
@@ -18,7 +19,8 @@ use crate::quantity;
 use crate::reason::{Outcome, Reason, failed_to};
 
 impl Reconciler<'_> {
-    /// Runs only when exactly the desired members are in sync, so claims with higher ordinals are unused.
+    /// Runs only when exactly the desired members are in sync, so claims with higher ordinals are
+    /// unused.
     pub(super) async fn reconcile_claims(&self, snapshot: &Snapshot) -> Result<(), Outcome> {
         let storage = &self.cluster.spec.storage;
         let size = quantity::bytes(&storage.size);

@@ -12,11 +12,13 @@ use super::reference::{SecretKeyRef, SecretRef, UsersSecretRef};
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Cluster {
-    /// Number of members that run each task; 0 means all. With 2 or more, a task goes on without a pause when a member fails. If it is set, more replicas carry more tasks.
+    /// Number of members that run each task; 0 means all. With 2 or more, a task goes on without a
+    /// pause when a member fails. If it is set, more replicas carry more tasks.
     #[serde(default)]
     #[schemars(range(min = 0, max = 1000))]
     pub task_members: i32,
-    /// Number of members that receive each gossip message; 0 means 3. More converge faster and use more bandwidth.
+    /// Number of members that receive each gossip message; 0 means 3. More converge faster and use
+    /// more bandwidth.
     #[serde(default)]
     #[schemars(range(min = 0, max = 100))]
     pub gossip_members: i32,
@@ -34,9 +36,9 @@ pub struct Cluster {
             .message("cluster.gossipSyncInterval must be 0s, or from 1s to 1h")
     )]
     pub gossip_sync_interval: Duration,
-    /// Key of a Secret with the keys that encrypt traffic between members: one per line, each 32 bytes in base64
-    /// (`kapacitorctl keys generate`). The first encrypts, all decrypt. Changes need no restart. By default the
-    /// operator generates one key.
+    /// Key of a Secret with the keys that encrypt traffic between members: one per line, each 32
+    /// bytes in base64 (`kapacitorctl keys generate`). The first encrypts, all decrypt. Changes
+    /// need no restart. By default the operator generates one key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys_secret_ref: Option<SecretKeyRef>,
 }
@@ -79,8 +81,8 @@ pub struct Http {
     /// Secret with the users of all members. Changes need no restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub users_secret_ref: Option<UsersSecretRef>,
-    /// Secret with the Ed25519 key that signs changes of membership, as PEM in `private-key.pem`. By default the
-    /// operator generates one.
+    /// Secret with the Ed25519 key that signs changes of membership, as PEM in `private-key.pem`.
+    /// By default the operator generates one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admin_key_secret_ref: Option<SecretRef>,
 }

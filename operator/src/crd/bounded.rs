@@ -1,18 +1,20 @@
-//! Parses schemaless JSON with a limit on its size. A list of small values takes hundreds of times its bytes in
-//! memory, and the operator caches every resource.
+//! Parses schemaless JSON with a limit on its size. A list of small values takes hundreds of times
+//! its bytes in memory, and the operator caches every resource.
 
 use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
 
-/// Maximum number of values, including nested ones. A pod with ten extra containers has a few hundred.
+/// Maximum number of values, including nested ones. A pod with ten extra containers has a few
+/// hundred.
 pub const MAX_VALUES: usize = 5000;
 
 /// Maximum nesting. The parser fails at 128 levels, and Kubernetes accepts more.
 const MAX_DEPTH: usize = 32;
 
-/// Replaces JSON that is too large or too deep. The schema allows only objects, so this value is unambiguous.
+/// Replaces JSON that is too large or too deep. The schema allows only objects, so this value is
+/// unambiguous.
 pub const TOO_LARGE: Value = Value::Bool(false);
 
 /// Reads any JSON, or [`TOO_LARGE`]. An error would stop the watch of all resources.

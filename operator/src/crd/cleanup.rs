@@ -8,13 +8,14 @@ use serde::{Deserialize, Serialize};
 
 use super::duration::Duration;
 
-/// Cleanup of the subscriptions of removed members. Without it InfluxDB would go on sending to them.
+/// Cleanup of the subscriptions of removed members. Without it InfluxDB would go on sending to
+/// them.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Cleanup {
-    /// Applies if the InfluxDB does not respond when the resource is deleted, or when it has left the spec.
-    /// BestEffort: give up after `deadline`, with a warning that lists the statements to run. Required: wait until it responds. Skip: never
-    /// drop subscriptions in this InfluxDB.
+    /// Applies if the InfluxDB does not respond when the resource is deleted, or when it has left
+    /// the spec. BestEffort: give up after `deadline`, with a warning that lists the statements to
+    /// run. Required: wait until it responds. Skip: never drop subscriptions in this InfluxDB.
     #[serde(default)]
     pub policy: CleanupPolicy,
     /// How long BestEffort tries. More than 0s, at most 24h.

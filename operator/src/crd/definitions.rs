@@ -37,13 +37,15 @@ pub struct KapacitorTaskSpec {
     #[schemars(length(min = 1, max = 253))]
     pub template: Option<String>,
 
-    /// Values for the vars of the script or template, such as `warn: 80`, `period: 5m` or `groups: [host]`. The script
-    /// determines their types. Write lambdas and regular expressions as strings.
+    /// Values for the vars of the script or template, such as `warn: 80`, `period: 5m` or
+    /// `groups: [host]`. The script determines their types. Write lambdas and regular expressions
+    /// as strings.
     #[serde(default, deserialize_with = "bounded::value", skip_serializing_if = "Value::is_null")]
     #[schemars(schema_with = "any_object")]
     pub vars: Value,
 
-    /// The databases and retention policies that the task reads. Omit them if the script has `dbrp` statements.
+    /// The databases and retention policies that the task reads. Omit them if the script has `dbrp`
+    /// statements.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub dbrps: Vec<Dbrp>,
@@ -104,8 +106,8 @@ pub struct KapacitorHandlerSpec {
     #[schemars(length(min = 1, max = 64))]
     pub kind: String,
 
-    /// The options of this kind. Any string can be replaced by `{secretKeyRef: {name: NAME, key: KEY}}`, which reads
-    /// it from a Secret in this namespace.
+    /// The options of this kind. Any string can be replaced by
+    /// `{secretKeyRef: {name: NAME, key: KEY}}`, which reads it from a Secret in this namespace.
     #[serde(default, deserialize_with = "bounded::value", skip_serializing_if = "Value::is_null")]
     #[schemars(schema_with = "any_object")]
     pub options: Value,
@@ -115,8 +117,9 @@ pub struct KapacitorHandlerSpec {
     #[schemars(length(max = 4096))]
     pub matching: String,
 
-    /// Makes the handler group, remind and escalate, and send the end of each alert that it has sent. The options are
-    /// group-by, wait, interval, repeat, after, during, except, fallback and message; `{}` gives the defaults.
+    /// Makes the handler group, remind and escalate, and send the end of each alert that it has
+    /// sent. The options are group-by, wait, interval, repeat, after, during, except, fallback and
+    /// message; `{}` gives the defaults.
     #[serde(default, deserialize_with = "bounded::value", skip_serializing_if = "Value::is_null")]
     #[schemars(schema_with = "any_object")]
     pub notify: Value,
@@ -162,7 +165,8 @@ fn autogen() -> String {
     "autogen".to_owned()
 }
 
-/// Atomic, so that its nesting is not repeated in `metadata.managedFields`, which is parsed without a limit.
+/// Atomic, so that its nesting is not repeated in `metadata.managedFields`, which is parsed without
+/// a limit.
 fn any_object(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"type": "object", "x-kubernetes-preserve-unknown-fields": true, "x-kubernetes-map-type": "atomic"})
 }

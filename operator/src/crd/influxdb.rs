@@ -20,7 +20,8 @@ pub struct Influxdb {
     /// Name used in scripts.
     #[schemars(length(max = 100), regex(pattern = r"^[-._a-zA-Z0-9]+$"))]
     pub name: String,
-    /// URLs; the next is used when one fails. Each starts with http:// or https://. Do not include a user or password.
+    /// URLs; the next is used when one fails. Each starts with http:// or https://. Do not include
+    /// a user or password.
     #[schemars(
         length(min = 1, max = 16),
         inner(length(max = 500), regex(pattern = r"^https?://[!#-\[\]-~]+$"))
@@ -33,8 +34,9 @@ pub struct Influxdb {
     /// `influxdb-token`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credentials_secret_ref: Option<SecretRef>,
-    /// Other namespaces whose tasks query and write only through this entry, so that InfluxDB decides by its login
-    /// what they may do. `*` stands for all that no entry names. Members do not subscribe through such an entry.
+    /// Other namespaces whose tasks query and write only through this entry, so that InfluxDB
+    /// decides by its login what they may do. `*` stands for all that no entry names. Members do
+    /// not subscribe through such an entry.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 1000), inner(length(min = 1, max = 63)))]
     pub namespaces: Vec<String>,
@@ -89,14 +91,15 @@ pub struct InfluxdbTls {
     /// Secret with a client certificate, in `tls.crt` and `tls.key`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_secret_ref: Option<SecretRef>,
-    /// Skips verification of the server's certificate. Anyone on the path can then read and change the traffic.
+    /// Skips verification of the server's certificate. Anyone on the path can then read and change
+    /// the traffic.
     #[serde(default)]
     pub insecure_skip_verify: bool,
 }
 
-/// Protocol of the subscriptions: http, https or udp. The default is https if the HTTP API uses TLS, else http.
-/// udp is cheapest for InfluxDB, but silently loses points while a member is busy or down, and InfluxDB must
-/// reach the pods on any port.
+/// Protocol of the subscriptions: http, https or udp. The default is https if the HTTP API uses
+/// TLS, else http. udp is cheapest for InfluxDB, but silently loses points while a member is busy
+/// or down, and InfluxDB must reach the pods on any port.
 #[derive(JsonSchema, Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SubscriptionProtocol {

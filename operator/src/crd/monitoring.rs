@@ -37,8 +37,8 @@ pub struct PodMonitoring {
             .message("podMonitor.interval must be from 1s to 24h")
     )]
     pub interval: Duration,
-    /// Secret with the keys `username` and `password`: the login of Prometheus where `http.authEnabled` is
-    /// set. Its user needs the permission read.
+    /// Secret with the keys `username` and `password`: the login of Prometheus where
+    /// `http.authEnabled` is set. Its user needs the permission read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login_secret_ref: Option<SecretRef>,
 }

@@ -12,9 +12,9 @@ use crate::name::HTTP_PORT;
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct External {
-    /// Address to use in subscriptions instead of the pod's host name: `host` or `host:port`, such as
-    /// `kap-{ordinal}.example.com:{port}`. {ordinal} is the number of the pod, {name} its name, and {port} 9092. It
-    /// must differ between members.
+    /// Address to use in subscriptions instead of the pod's host name: `host` or `host:port`, such
+    /// as `kap-{ordinal}.example.com:{port}`. {ordinal} is the number of the pod, {name} its name,
+    /// and {port} 9092. It must differ between members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(max = 253),
@@ -30,7 +30,8 @@ pub struct External {
 }
 
 impl External {
-    /// Fills in the template, and returns host and port. The arguments may be references to environment variables.
+    /// Fills in the template, and returns host and port. The arguments may be references to
+    /// environment variables.
     pub fn address(&self, ordinal: &str, name: &str) -> Option<(String, Option<String>)> {
         let address = self
             .address_template
@@ -59,7 +60,8 @@ pub struct NetworkPolicy {
     /// Let only members reach ports 9090 and 9091, and only members, the operator and `peers` 9092.
     #[serde(default = "yes")]
     pub enabled: bool,
-    /// Other clients of port 9092, such as InfluxDB and your tools. Empty: every pod and address has access.
+    /// Other clients of port 9092, such as InfluxDB and your tools. Empty: every pod and address
+    /// has access.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 50))]
     pub peers: Vec<NetworkPolicyPeer>,

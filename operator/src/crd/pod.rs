@@ -50,8 +50,9 @@ pub enum PullPolicy {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Load {
-    /// ConfigMap whose keys are file names, such as `cpu.tick` or `pager.yaml`. Changes reach all members without a
-    /// restart. If several ConfigMaps of one kind have the same key, the last one wins.
+    /// ConfigMap whose keys are file names, such as `cpu.tick` or `pager.yaml`. Changes reach all
+    /// members without a restart. If several ConfigMaps of one kind have the same key, the last one
+    /// wins.
     pub config_map_ref: ConfigMapRef,
     /// Its content: tasks, templates or handlers.
     pub kind: LoadKind,
@@ -93,8 +94,8 @@ impl LoadKind {
         .message("storage.storageClassName is immutable")
 )]
 pub struct Storage {
-    /// Size of each member's volume. Volumes grow if the storage class has allowVolumeExpansion. They never shrink, so a
-    /// smaller size applies only to new ones.
+    /// Size of each member's volume. Volumes grow if the storage class has allowVolumeExpansion.
+    /// They never shrink, so a smaller size applies only to new ones.
     #[serde(default = "eight_gibibytes")]
     #[schemars(
         length(max = 20),
@@ -105,12 +106,12 @@ pub struct Storage {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253), regex(pattern = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"))]
     pub storage_class_name: Option<String>,
-    /// Policy for the volume of a member that is removed because `replicas` is lowered: Delete or Retain. Stopping
-    /// (`replicas: 0`) removes no member.
+    /// Policy for the volume of a member that is removed because `replicas` is lowered: Delete or
+    /// Retain. Stopping (`replicas: 0`) removes no member.
     #[serde(default)]
     pub when_scaled: ClaimPolicy,
-    /// Policy for all volumes when the resource is deleted: Delete, or Retain, so that a new resource with the same
-    /// name gets the same members.
+    /// Policy for all volumes when the resource is deleted: Delete, or Retain, so that a new
+    /// resource with the same name gets the same members.
     #[serde(default = "retain")]
     pub when_deleted: ClaimPolicy,
 }
@@ -131,10 +132,11 @@ pub struct PodTemplate {
     /// Labels and annotations to add.
     #[serde(default)]
     pub metadata: PodTemplateMetadata,
-    /// A PodSpec to merge. Lists whose entries have names (containers, volumes) are merged by name; other lists are
-    /// replaced. The member's container is `kapacitord`. Fields that the operator depends on (command, host name, its
-    /// volumes and variables) are rejected. So is access to the node (privileges, host paths and namespaces,
-    /// `nodeName`, other ServiceAccounts), unless the operator's chart allows it.
+    /// A PodSpec to merge. Lists whose entries have names (containers, volumes) are merged by name;
+    /// other lists are replaced. The member's container is `kapacitord`. Fields that the operator
+    /// depends on (command, host name, its volumes and variables) are rejected. So is access to the
+    /// node (privileges, host paths and namespaces, `nodeName`, other ServiceAccounts), unless the
+    /// operator's chart allows it.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     #[serde(deserialize_with = "bounded::value")]
     #[schemars(schema_with = "pod_spec_schema")]
@@ -154,7 +156,8 @@ pub struct PodTemplateMetadata {
     pub annotations: BTreeMap<String, String>,
 }
 
-/// Rolling updates go from the highest pod to the lowest, and stop at a pod that does not become ready.
+/// Rolling updates go from the highest pod to the lowest, and stop at a pod that does not become
+/// ready.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct UpdateStrategy {

@@ -30,8 +30,9 @@ pub struct UsersSecretRef {
     /// Name of the Secret.
     #[schemars(length(min = 1, max = 253), regex(pattern = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"))]
     pub name: String,
-    /// Key in it: a YAML list of users, each with `name`, `password` or `password-hash` (bcrypt), `type`
-    /// (normal or admin) and `permissions` (none, read, silence, api, config_api, write_points, all).
+    /// Key in it: a YAML list of users, each with `name`, `password` or `password-hash` (bcrypt),
+    /// `type` (normal or admin) and `permissions` (none, read, silence, api, config_api,
+    /// write_points, all).
     #[serde(default = "users_yaml")]
     #[schemars(length(min = 1, max = 253), regex(pattern = r"^[-._a-zA-Z0-9]+$"))]
     pub key: String,

@@ -1,4 +1,5 @@
-//! Writes `docs/kubernetes-reference.md` from the schemas of the resources, and checks the committed page.
+//! Writes `docs/kubernetes-reference.md` from the schemas of the resources, and checks the
+//! committed page.
 
 use std::fmt::Write as _;
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! The rules of validation, each with what it accepts and what it refuses: bounds and patterns of the
-//! schema first, then CEL, as the API server checks them.
+//! The rules of validation, each with what it accepts and what it refuses: bounds and patterns of
+//! the schema first, then CEL, as the API server checks them.
 
 use regex::Regex;
 use serde_json::{Value, json};
@@ -25,7 +25,8 @@ pub(super) fn refusal(name: &str, spec: &Value, old: Option<&Value>) -> Option<S
     checked.err().map(|errors| errors.to_string())
 }
 
-/// The constraint of the schema that a value violates. Covers only the keywords that our schema uses.
+/// The constraint of the schema that a value violates. Covers only the keywords that our schema
+/// uses.
 fn breach(schema: &Value, value: &Value, path: &str) -> Option<String> {
     let bad = |what: &str| Some(format!("{path}: {what} of {value}"));
     let bound = |word: &str| schema[word].as_f64();

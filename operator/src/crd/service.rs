@@ -18,7 +18,8 @@ use serde::{Deserialize, Serialize};
         .message("loadBalancerClass and loadBalancerSourceRanges need the type LoadBalancer")
 )]
 pub struct Service {
-    /// Its type. All but `ClusterIP` open the HTTP API to clients outside of the Kubernetes cluster.
+    /// Its type. All but `ClusterIP` open the HTTP API to clients outside of the Kubernetes
+    /// cluster.
     #[serde(default, rename = "type")]
     pub kind: ServiceType,
     /// Labels to add. The operator's own labels take precedence.
@@ -59,8 +60,8 @@ pub enum ServiceType {
     LoadBalancer,
 }
 
-/// The pods to which a node passes traffic from outside. `Local` keeps the addresses of clients, so that
-/// `networkPolicy.peers` can name them.
+/// The pods to which a node passes traffic from outside. `Local` keeps the addresses of clients, so
+/// that `networkPolicy.peers` can name them.
 #[derive(JsonSchema, Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TrafficPolicy {
     /// Those on all nodes.

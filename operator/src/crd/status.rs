@@ -39,13 +39,15 @@ pub struct KapacitorClusterStatus {
     /// The image that all pods last agreed on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
-    /// Number of problems that keep alerts from being raised or delivered; see the condition ProblemFree.
+    /// Number of problems that keep alerts from being raised or delivered; see the condition
+    /// ProblemFree.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problems: Option<i32>,
     /// The members, including removed ones whose subscriptions have not been dropped yet.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub members: Vec<MemberStatus>,
-    /// The InfluxDBs in which subscriptions are to be dropped, including those that have just left the spec.
+    /// The InfluxDBs in which subscriptions are to be dropped, including those that have just left
+    /// the spec.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100))]
     pub influxdb: Vec<InfluxdbStatus>,

@@ -1,4 +1,5 @@
-//! A cache of watched objects. Unlike a reflector, it keeps a converted form, and signals only the changes that matter.
+//! A cache of watched objects. Unlike a reflector, it keeps a converted form, and signals only the
+//! changes that matter.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Debug};
@@ -57,7 +58,8 @@ impl<T> Cache<T> {
         self.incomplete.load(Ordering::SeqCst) == 0
     }
 
-    /// Follows the objects of one namespace, or of all. `convert` gets the cached item, and returns `None` to keep it.
+    /// Follows the objects of one namespace, or of all. `convert` gets the cached item, and returns
+    /// `None` to keep it.
     pub(super) fn watch<'a, K>(
         &'a self,
         api: Api<K>,

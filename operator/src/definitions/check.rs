@@ -1,7 +1,8 @@
 //! Checks specs one at a time, each in a child process with limited memory and CPU time.
 //!
-//! A script of a hundred bytes can take a hundred megabytes to compile, and everybody who may create a task, even in a
-//! dry run, can make the operator compile one. Such a script ends only the child.
+//! A script of a hundred bytes can take a hundred megabytes to compile, and everybody who may
+//! create a task, even in a dry run, can make the operator compile one. Such a script ends only the
+//! child.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -51,7 +52,8 @@ pub(super) async fn keep_checking(shared: &Shared) {
     }
 }
 
-/// One unchecked resource of each namespace, so that the scripts of one team do not hold up the others.
+/// One unchecked resource of each namespace, so that the scripts of one team do not hold up the
+/// others.
 pub(super) fn next_round(definitions: Vec<Arc<Definition>>) -> Vec<Arc<Definition>> {
     let mut round = BTreeMap::new();
     for definition in definitions.into_iter().filter(|it| it.checked.get().is_none()) {

@@ -42,7 +42,8 @@ fn secrets_of(cluster: &KapacitorCluster) -> BTreeSet<String> {
     secrets
 }
 
-/// Goes by the names of fields, such as `secretName` and `usersSecretRef`, to cover `podTemplate` and future fields.
+/// Goes by the names of fields, such as `secretName` and `usersSecretRef`, to cover `podTemplate`
+/// and future fields.
 fn collect(field: &str, value: &Value, secrets: &mut BTreeSet<String>) {
     if field.to_lowercase().contains("secret") {
         secrets.extend(value.as_str().or(value["name"].as_str()).map(str::to_owned));

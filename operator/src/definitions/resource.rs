@@ -1,4 +1,5 @@
-//! A task, template or handler resource, and the checks that need no cluster. The webhook runs the same checks.
+//! A task, template or handler resource, and the checks that need no cluster. The webhook runs the
+//! same checks.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -61,7 +62,8 @@ pub(super) struct Definition {
     pub(super) bytes: usize,
     /// Empty until it has had its turn in [`super::check`].
     pub(super) checked: OnceLock<Result<Needs, String>>,
-    /// The status that was written last. All generations share it, since the watch lags behind the writes.
+    /// The status that was written last. All generations share it, since the watch lags behind the
+    /// writes.
     pub(super) status: Arc<Mutex<DefinitionStatus>>,
 }
 
@@ -116,8 +118,8 @@ impl DefinitionSpec {
         }
     }
 
-    /// Returns the first mistake, with the field that contains it. This can take much memory and time, so the operator
-    /// calls it only through [`super::check_in_child`].
+    /// Returns the first mistake, with the field that contains it. This can take much memory and
+    /// time, so the operator calls it only through [`super::check_in_child`].
     pub(crate) fn check(&self) -> Result<Needs, String> {
         if self.bytes() > MAX_BYTES {
             return Err(format!("spec is larger than {} KiB", MAX_BYTES >> 10));

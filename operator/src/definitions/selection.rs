@@ -1,4 +1,5 @@
-//! Decides which resources a cluster gets, and under which IDs. The rules that separate teams are here.
+//! Decides which resources a cluster gets, and under which IDs. The rules that separate teams are
+//! here.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,7 +21,8 @@ use crate::crd::{KapacitorCluster, SecretKeyRef};
 /// Maximum size of the definitions of one other namespace. Members share 12 MiB in all.
 const NAMESPACE_BYTES: usize = 1 << 20;
 
-/// The label that Kubernetes gives each namespace. An operator that watches only some namespaces knows no other.
+/// The label that Kubernetes gives each namespace. An operator that watches only some namespaces
+/// knows no other.
 pub(super) const NAME_LABEL: &str = "kubernetes.io/metadata.name";
 
 /// The fields of a cluster that select resources.
@@ -52,7 +54,8 @@ pub(super) struct Entry {
     pub(super) revision: String,
     /// The reason why it cannot be sent.
     pub(super) obstacle: Option<Verdict>,
-    /// False until the resource and its template are checked. Until then, its status stays as it is.
+    /// False until the resource and its template are checked. Until then, its status stays as it
+    /// is.
     pub(super) is_checked: bool,
 }
 
@@ -124,8 +127,8 @@ impl Selection {
         is_in_scope && self.labels.matches(&definition.labels)
     }
 
-    /// True if the stream tasks of a namespace may get the points of a database. These arrive through the cluster's
-    /// subscriptions, so InfluxDB cannot decide this.
+    /// True if the stream tasks of a namespace may get the points of a database. These arrive
+    /// through the cluster's subscriptions, so InfluxDB cannot decide this.
     pub(super) fn may_stream(&self, namespace: &str, database: &str) -> bool {
         let lists = [namespace, "*"].into_iter().filter_map(|key| self.databases.get(key));
         namespace == self.namespace || lists.flatten().any(|it| it == database || it == "*")
@@ -141,8 +144,8 @@ impl Selection {
         if namespace == self.namespace { String::new() } else { format!("{namespace}.") }
     }
 
-    /// Assigns IDs and finds obstacles. The cluster's namespace comes first, then the oldest resources, so that a new
-    /// resource never displaces one that runs.
+    /// Assigns IDs and finds obstacles. The cluster's namespace comes first, then the oldest
+    /// resources, so that a new resource never displaces one that runs.
     pub(super) fn plan(&self, mut selected: Vec<Arc<Definition>>) -> Vec<Entry> {
         selected.sort_by_key(|it| (it.namespace != self.namespace, it.created));
         let templates = selected.iter().filter(|it| matches!(it.spec, DefinitionSpec::Template(_)));
@@ -250,7 +253,8 @@ impl Entry {
         }
     }
 
-    /// The request that defines an entry without an obstacle. `read` returns the values from Secrets.
+    /// The request that defines an entry without an obstacle. `read` returns the values from
+    /// Secrets.
     pub(super) fn change(&self, read: impl Fn(&SecretKeyRef) -> String) -> ManagedChange {
         let id = self.key.id.clone();
         let revision = self.revision.clone();
@@ -296,7 +300,8 @@ impl Entry {
     }
 }
 
-/// Refuses what no label can be, as Kubernetes does. Such a selector would match nothing, and so delete all tasks.
+/// Refuses what no label can be, as Kubernetes does. Such a selector would match nothing, and so
+/// delete all tasks.
 fn parse_selector(selector: LabelSelector) -> Result<Selector, String> {
     let labels = selector.match_labels.iter().flatten();
     let expressions = selector.match_expressions.iter().flatten();

@@ -1,5 +1,5 @@
-//! Combines the verdicts of all clusters into the status of each resource, and writes those that changed.
-//! A resource that does not work also gets a warning event, and shows in a metric.
+//! Combines the verdicts of all clusters into the status of each resource, and writes those that
+//! changed. A resource that does not work also gets a warning event, and shows in a metric.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -135,7 +135,8 @@ fn ready_condition(status: &DefinitionStatus) -> Option<&Condition> {
     status.conditions.iter().find(|condition| condition.type_ == "Ready")
 }
 
-/// Returns the statuses to write. Namespaces take turns, so that a flood in one does not delay the others.
+/// Returns the statuses to write. Namespaces take turns, so that a flood in one does not delay the
+/// others.
 fn outdated(shared: &Shared) -> Vec<(Arc<Definition>, DefinitionStatus)> {
     let reports = shared.reports.lock().clone();
     let now = Timestamp::now();
@@ -176,7 +177,8 @@ pub(super) fn invalid(mistake: &str, verdicts: &[(&ObjectKey, &Verdict)]) -> Ver
     Verdict { running, members, firing, ..verdict }
 }
 
-/// The verdict on a resource that no cluster selects. A cluster that has lost the right to select it still runs it.
+/// The verdict on a resource that no cluster selects. A cluster that has lost the right to select
+/// it still runs it.
 pub(super) fn unselected(
     clusters: &[(ObjectKey, Selection)],
     definition: &Definition,
@@ -259,7 +261,8 @@ pub(super) fn next(
     }
 }
 
-/// The condition to warn about after a change of the status. `Pending` is normal whenever a cluster starts or stops.
+/// The condition to warn about after a change of the status. `Pending` is normal whenever a cluster
+/// starts or stops.
 pub(super) fn warning<'a>(
     old: &DefinitionStatus,
     new: &'a DefinitionStatus,

@@ -1,5 +1,6 @@
-//! The loop of one cluster: compares its members with the selected resources, sends the differences to one member, and
-//! reports a verdict for each resource. Members pass definitions on to each other.
+//! The loop of one cluster: compares its members with the selected resources, sends the differences
+//! to one member, and reports a verdict for each resource. Members pass definitions on to each
+//! other.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,8 +31,8 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// Time between passes while nothing changes: with resources, and without any.
 const POLL: Duration = Duration::from_secs(5);
 const IDLE: Duration = Duration::from_mins(1);
-/// Time for a change to reach all members, before the status reports the delay or the change is sent again. Also the
-/// time for which a cluster may fail to respond before the status reports it.
+/// Time for a change to reach all members, before the status reports the delay or the change is
+/// sent again. Also the time for which a cluster may fail to respond before the status reports it.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// Secrets are read again after this time. The operator has no right to watch them.
 const SECRET_TTL: Duration = Duration::from_secs(9);
@@ -209,8 +210,8 @@ impl ClusterSync {
         self.attempts.get(&entry.key).filter(|attempt| attempt.revision == entry.revision)
     }
 
-    /// Returns `None` while a change spreads: an intermediate status would double the writes. Until then, members may
-    /// also still report the fault of the previous version.
+    /// Returns `None` while a change spreads: an intermediate status would double the writes. Until
+    /// then, members may also still report the fault of the previous version.
     fn verdict(&mut self, entry: &Entry, inventories: &[Inventory]) -> Option<Verdict> {
         let verdict = judge(entry, inventories);
         if verdict.reason <= DefinitionReason::Disabled {
@@ -225,7 +226,8 @@ impl ClusterSync {
         }
     }
 
-    /// Adds the versions of their Secrets to the revisions of handlers. A missing Secret is an obstacle.
+    /// Adds the versions of their Secrets to the revisions of handlers. A missing Secret is an
+    /// obstacle.
     async fn read_secrets(&mut self, context: &Context, entries: &mut [Entry]) {
         let needed: BTreeSet<SecretKey> = entries.iter().flat_map(secret_keys).collect();
         self.secrets.retain(|key, (at, value)| {

@@ -1,4 +1,5 @@
-//! The current state of each alert across all topics, without the details, which are costly to render.
+//! The current state of each alert across all topics, without the details, which are costly to
+//! render.
 
 use model::{Str, Time};
 

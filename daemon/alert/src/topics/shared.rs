@@ -1,11 +1,13 @@
-//! Topics that one thread changes and other threads read, so that a task need not ask the member for a state.
+//! Topics that one thread changes and other threads read, so that a task need not ask the member
+//! for a state.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use super::{EventState, Topics};
 
-/// The only owner that may change the topics. So its reads, however long, never block a [`TopicReader`].
+/// The only owner that may change the topics. So its reads, however long, never block a
+/// [`TopicReader`].
 #[derive(Debug)]
 pub struct SharedTopics(Arc<RwLock<Topics>>);
 

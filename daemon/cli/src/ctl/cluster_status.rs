@@ -16,7 +16,8 @@ pub(crate) const COMMAND: Command = Command {
     run: |call| Box::pin(run(call)),
 };
 
-/// Maximum number of topics and of tasks in the text output. `-o json` shows all that the member sends.
+/// Maximum number of topics and of tasks in the text output. `-o json` shows all that the member
+/// sends.
 const MAX_ROWS: usize = 50;
 
 const MEMBERS: [Column; 8] = [

@@ -1,5 +1,5 @@
-//! `kapacitorctl doctor`: shows the problems that the members report, runs the health check on each member, and compares
-//! the results.
+//! `kapacitorctl doctor`: shows the problems that the members report, runs the health check on each
+//! member, and compares the results.
 
 use std::collections::BTreeMap;
 
@@ -36,7 +36,8 @@ pub(crate) const COMMAND: Command = Command {
 /// One member's health check.
 struct Checked {
     check: MemberCheck,
-    /// The member's clock minus ours. It reads its clock last, so this is measured at the end of the request.
+    /// The member's clock minus ours. It reads its clock last, so this is measured at the end of
+    /// the request.
     skew: Option<SignedDuration>,
     /// The duration of the request, which is the margin of error of `skew`.
     took: SignedDuration,
@@ -148,7 +149,8 @@ fn not_checked(Member { id, status, .. }: &Member, error: &client::Error) -> Fin
     Finding::new(format!("member {id} ({status}) cannot be checked: {error}"), remedy)
 }
 
-/// Findings about connections between members. If several members report the same error, it is one finding.
+/// Findings about connections between members. If several members report the same error, it is one
+/// finding.
 fn ports(cluster: &Cluster, checked: &[Checked]) -> Vec<Finding> {
     let checks = checked.iter().map(|checked| &checked.check);
     let all = checks.flat_map(|check| check.ports.iter().map(|port| (check.member_id, port)));

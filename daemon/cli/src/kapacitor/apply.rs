@@ -1,7 +1,8 @@
-//! `kapacitor apply DIR`: sends a folder of definitions to a member, and prints the changes as a diff.
+//! `kapacitor apply DIR`: sends a folder of definitions to a member, and prints the changes as a
+//! diff.
 //!
-//! The member parses and checks the files. The name of the set is in the folder, not in a flag, so that a wrong path
-//! cannot prune the definitions of another folder.
+//! The member parses and checks the files. The name of the set is in the folder, not in a flag, so
+//! that a wrong path cannot prune the definitions of another folder.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;

@@ -1,7 +1,8 @@
-//! `kapacitor check PATH…`: finds the errors in scripts, task files and handler files that no configuration can mend.
+//! `kapacitor check PATH…`: finds the errors in scripts, task files and handler files that no
+//! configuration can mend.
 //!
-//! The name of a file's folder says what the file is, as for `kapacitor apply`. A script in any other folder is a
-//! template if it has a var without a value, and otherwise a task.
+//! The name of a file's folder says what the file is, as for `kapacitor apply`. A script in any
+//! other folder is a template if it has a var without a value, and otherwise a task.
 
 pub(super) mod place;
 mod script;

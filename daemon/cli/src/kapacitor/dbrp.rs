@@ -1,4 +1,5 @@
-//! Parses and formats a database with its retention policy: `"telegraf"."autogen"` or `telegraf.autogen`.
+//! Parses and formats a database with its retention policy: `"telegraf"."autogen"` or
+//! `telegraf.autogen`.
 
 use client::task::DbRp;
 

@@ -1,4 +1,5 @@
-//! `kapacitor define`, `define-template` and `define-topic-handler`: create a definition, or update it if it exists.
+//! `kapacitor define`, `define-template` and `define-topic-handler`: create a definition, or update
+//! it if it exists.
 
 use std::collections::BTreeMap;
 
@@ -112,8 +113,8 @@ async fn handler(call: Call) -> CommandResult {
     Ok(Output::notes(notes))
 }
 
-/// Adds the line of `-tick` that a member's error is about. The API returns only a text, so the script is compiled
-/// here to find the same error with its position.
+/// Adds the line of `-tick` that a member's error is about. The API returns only a text, so the
+/// script is compiled here to find the same error with its position.
 fn refused(call: &Call, change: &DefinitionChange, error: client::Error) -> Failure {
     let Some((name, script)) = call.value("tick").zip(change.script.as_deref()) else {
         return error.into();

@@ -1,4 +1,5 @@
-//! `kapacitor enable`, `disable` and `reload`. Unlike in the original, a pattern that matches no task is an error.
+//! `kapacitor enable`, `disable` and `reload`. Unlike in the original, a pattern that matches no
+//! task is an error.
 
 use std::collections::BTreeSet;
 

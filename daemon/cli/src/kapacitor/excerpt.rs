@@ -6,7 +6,8 @@ use unicode_width::UnicodeWidthChar as _;
 /// Maximum number of characters shown on each side of the caret.
 const AROUND: usize = 60;
 
-/// Describes an error in the file `name`, whose content is `text`. The result does not end in a line break.
+/// Describes an error in the file `name`, whose content is `text`. The result does not end in a
+/// line break.
 pub(super) fn describe(name: &str, text: &str, error: &Diagnostic) -> String {
     match lines(text, error) {
         Some(lines) => format!("{}\n{lines}", headline(name, error)),
@@ -61,8 +62,8 @@ fn lines(text: &str, error: &Diagnostic) -> Option<String> {
     Some(format!("  {number} | {line}\n  {:digits$} | {:indent$}^{advice}", "", ""))
 }
 
-/// Returns advice for the `rest` of a line, which begins with an unexpected token. The parser gives none, because its
-/// errors are those of the original.
+/// Returns advice for the `rest` of a line, which begins with an unexpected token. The parser gives
+/// none, because its errors are those of the original.
 fn syntax_advice(rest: &str) -> Option<&'static str> {
     const ADVICE: [(&[&str], &str); 4] = [
         (&["= "], "to compare, write =="),

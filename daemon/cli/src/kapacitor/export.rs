@@ -1,4 +1,5 @@
-//! `kapacitor export`: writes templates, tasks and topic handlers to a folder, or prints them as resources for the operator.
+//! `kapacitor export`: writes templates, tasks and topic handlers to a folder, or prints them as
+//! resources for the operator.
 
 mod folder;
 
@@ -68,7 +69,8 @@ impl Definitions {
         for Task { id, .. } in client.tasks("", &["id"]).await? {
             let mut task: Task = client.get(&["tasks", &id], &raw).await?;
             if let Ok(program) = tick::parse(&task.script) {
-                // The original ignores values for undeclared vars, and lists the databases that the script declares.
+                // The original ignores values for undeclared vars, and lists the databases that the
+                // script declares.
                 let declared = program.declared_vars();
                 task.vars.retain(|name, _| declared.iter().any(|var| *var.name == **name));
                 if !program.dbrps().is_empty() {
@@ -206,7 +208,8 @@ impl Export {
     }
 }
 
-/// kubectl reads words such as `on` and `n` as booleans, and serde_yaml does not quote them. [`MARK`] makes it do so.
+/// kubectl reads words such as `on` and `n` as booleans, and serde_yaml does not quote them.
+/// [`MARK`] makes it do so.
 fn mark_booleans(value: Json) -> Json {
     let mark = |text: String| match &*text.to_ascii_lowercase() {
         "y" | "n" | "yes" | "no" | "on" | "off" => format!("{MARK}{text}"),

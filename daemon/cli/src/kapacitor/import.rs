@@ -1,8 +1,8 @@
 //! `kapacitor import URL`: copies the definitions of another running Kapacitor.
 //!
-//! The old server is only read, unless `-switch-over` is given. That moves the running tasks one by one: it copies a
-//! task's alert states, starts the task here, then stops it there. An interrupted import can be repeated, because tasks
-//! that already run here are left alone.
+//! The old server is only read, unless `-switch-over` is given. That moves the running tasks one by
+//! one: it copies a task's alert states, starts the task here, then stops it there. An interrupted
+//! import can be repeated, because tasks that already run here are left alone.
 
 mod config;
 #[cfg(test)]
@@ -55,7 +55,8 @@ async fn run(call: Call) -> CommandResult {
     let [url] = call.exactly("Must provide the URL of the old Kapacitor.")?;
     let old = call.connect(Options { url: url.to_owned(), ..Options::default() })?;
     let new = call.client()?;
-    // A member that took over a data directory has the same id as the old server, but a different version.
+    // A member that took over a data directory has the same id as the old server, but a different
+    // version.
     if old.ping().await? == new.ping().await? && has_same_id(&old, &new).await {
         // The switch-over would stop each task right after starting it.
         return Err("cannot import from the member itself: give the URL of the old Kapacitor"
@@ -140,8 +141,8 @@ impl Report {
         *self.counts.entry(kind).or_default() += more;
     }
 
-    /// Returns true if a request succeeded. If the server rejected it, the item is reported as skipped. Any other error,
-    /// or a failed login, ends the command.
+    /// Returns true if a request succeeded. If the server rejected it, the item is reported as
+    /// skipped. Any other error, or a failed login, ends the command.
     fn record<T>(
         &mut self,
         item: impl Display,
@@ -157,10 +158,11 @@ impl Report {
 }
 
 impl Import {
-    /// Checks a definition with a dry run. Returns the client to create it with, or `None` if it is skipped.
+    /// Checks a definition with a dry run. Returns the client to create it with, or `None` if it is
+    /// skipped.
     ///
-    /// Anyone who could reach the old server may have written the definition. So it gets the `exec` permission only if
-    /// it needs it and `-allow-exec` is given, and is then listed in the report.
+    /// Anyone who could reach the old server may have written the definition. So it gets the `exec`
+    /// permission only if it needs it and `-allow-exec` is given, and is then listed in the report.
     async fn check(
         &mut self,
         item: String,
@@ -194,7 +196,8 @@ impl Import {
                 let client = self.check(format!("template {id}"), &["templates"], &new).await?;
                 let Some(client) = client else { continue };
                 if !self.dry_run {
-                    // An update would also change the template's tasks, whose variables may not fit yet.
+                    // An update would also change the template's tasks, whose variables may not fit
+                    // yet.
                     if existing.is_some() {
                         client.delete(&["templates", &id]).await?;
                     }
@@ -267,7 +270,8 @@ impl Import {
                 let error = tick::unknown_var(&name, declared());
                 self.report.skipped.push(format!("task {id}: {error}"));
             }
-            // The API also lists the databases that the script declares, and rejects them if they are sent back.
+            // The API also lists the databases that the script declares, and rejects them if they
+            // are sent back.
             if program.statements.iter().any(|s| matches!(s.kind, StatementKind::Dbrp { .. })) {
                 dbrps.clear();
             }
@@ -281,7 +285,8 @@ impl Import {
 
     async fn report_the_rest(&mut self) {
         for (kind, advice) in NOT_IMPORTABLE {
-            // Errors are ignored: the old server may have no users, or we may not be allowed to list them.
+            // Errors are ignored: the old server may have no users, or we may not be allowed to
+            // list them.
             let items = self.old.get_list::<IgnoredAny>(&[&format!("{kind}s")], &[]).await;
             if let Ok(count @ 1..) = items.map(|items| items.len()) {
                 self.report.skipped.push(format!("{}: {advice}", counted(count, kind)));
@@ -289,14 +294,16 @@ impl Import {
         }
     }
 
-    /// Moves running tasks here and returns their number. Each task briefly runs on both servers, so no alert is missed.
+    /// Moves running tasks here and returns their number. Each task briefly runs on both servers,
+    /// so no alert is missed.
     async fn switch_over(&mut self, tasks: &[String]) -> Result<usize, Failure> {
         let mut moved = 0;
         for id in tasks {
             terminal::progress(&format!("moving task {id}"));
             if !self.new.task(id).await?.executing {
                 self.copy_alert_states(id).await?;
-                // Unlike a new task, one that is reloaded does not change levels for lack of history.
+                // Unlike a new task, one that is reloaded does not change levels for lack of
+                // history.
                 let started = self.new.reload_task(id).await;
                 if !self.report.record(format!("task {id} keeps running there"), started)? {
                     self.new.set_task_enabled(id, false).await?;
@@ -310,8 +317,8 @@ impl Import {
         Ok(moved)
     }
 
-    /// Drops the old server's subscriptions if it has no enabled task left. Otherwise a member that later takes its
-    /// address would receive every point twice.
+    /// Drops the old server's subscriptions if it has no enabled task left. Otherwise a member that
+    /// later takes its address would receive every point twice.
     async fn unsubscribe(&mut self) -> Result<(), Failure> {
         if self.old.tasks("", &["id", "status"]).await?.iter().any(|task| task.status == "enabled")
         {
@@ -338,12 +345,13 @@ impl Import {
         Ok(())
     }
 
-    /// Copies the states of active alerts in the task's anonymous topics and in all named topics. This sends no alerts,
-    /// and does not overwrite newer states.
+    /// Copies the states of active alerts in the task's anonymous topics and in all named topics.
+    /// This sends no alerts, and does not overwrite newer states.
     async fn copy_alert_states(&mut self, task: &str) -> Result<(), Failure> {
         let topics = self.old.topics("", Level::Info).await?.into_iter().map(|topic| topic.id);
         for topic in topics.filter(|id| AnonymousTopic::task_of(id).is_none_or(|of| of == task)) {
-            // Only summaries of `aggregate` handlers have no id. They are sent regardless of any previous state.
+            // Only summaries of `aggregate` handlers have no id. They are sent regardless of any
+            // previous state.
             for event in
                 self.old.events(&topic, Level::Info).await?.iter().filter(|e| !e.id.is_empty())
             {

@@ -1,4 +1,5 @@
-//! Code shared by `record`, `replay` and `replay-live`, which start a background job on the member and wait for it.
+//! Code shared by `record`, `replay` and `replay-live`, which start a background job on the member
+//! and wait for it.
 
 use std::time::{Duration, Instant};
 
@@ -30,7 +31,8 @@ pub(super) fn batch_request(call: &Call) -> Result<Json, Failure> {
     Ok(json!({"task": task, "start": start, "stop": call.value("stop").unwrap_or_default()}))
 }
 
-/// Starts a job and, unless `-no-wait` is given, waits for it and prints its id. `seconds` is its length, if known.
+/// Starts a job and, unless `-no-wait` is given, waits for it and prints its id. `seconds` is its
+/// length, if known.
 pub(super) async fn run(
     call: &Call,
     path: &[&str],

@@ -7,8 +7,8 @@ use client::folder;
 
 use crate::file;
 
-/// Returns the files among `paths`, and the wanted files in the folders and their subfolders. A folder without any is an
-/// error, which calls them `what`.
+/// Returns the files among `paths`, and the wanted files in the folders and their subfolders. A
+/// folder without any is an error, which calls them `what`.
 pub(super) fn find(
     paths: &[String],
     is_wanted: fn(&Path) -> bool,

@@ -1,4 +1,5 @@
-//! `kapacitor service-tests PATTERN…`. Unlike in the original, a failed test or an unknown service is an error.
+//! `kapacitor service-tests PATTERN…`. Unlike in the original, a failed test or an unknown service
+//! is an error.
 
 use client::service_test::ServiceTest;
 

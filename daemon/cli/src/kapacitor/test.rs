@@ -1,5 +1,5 @@
-//! `kapacitor test PATH…`: runs scripts on test data in virtual time, without a member, and reports differences from
-//! the expected results.
+//! `kapacitor test PATH…`: runs scripts on test data in virtual time, without a member, and reports
+//! differences from the expected results.
 
 mod answers;
 mod backtest;

@@ -21,7 +21,8 @@ fn error(text: &str) -> String {
     serde_json::json!({"error": text, "message": text}).to_string()
 }
 
-/// A member with a running task `oven` and a stopped one `saw`, template `tm`, handler `furnace/hh`.
+/// A member with a running task `oven` and a stopped one `saw`, template `tm`, handler
+/// `furnace/hh`.
 fn member(request: &ReceivedRequest) -> (u16, &'static str, String) {
     let path = request.line.replace("/kapacitor/v1/", "");
     let task = |id: &str, status: &str| {
@@ -265,7 +266,8 @@ fn a_topic_is_shown_with_its_events_oldest_first() {
     );
 }
 
-/// Runs a command with these files in a temporary directory. A word `@f` is replaced by the path of the file `f`.
+/// Runs a command with these files in a temporary directory. A word `@f` is replaced by the path of
+/// the file `f`.
 fn run_with(fake: &FakeMember, words: &str, files: &[(&str, &str)]) -> Outcome {
     let dir = tempfile::tempdir().expect("a directory");
     for (name, text) in files {
@@ -530,7 +532,8 @@ fn vars_are_printed_as_the_member_sent_them() {
     assert!(version.starts_with("Kapacitor OSS ") && version.contains("(git: "), "{version}");
 }
 
-/// Flags are parsed before the command is known, so a name must have the same syntax in all commands.
+/// Flags are parsed before the command is known, so a name must have the same syntax in all
+/// commands.
 #[test]
 fn a_flag_takes_a_value_in_every_command_or_in_none() {
     for tool in [&KAPACITOR, &crate::KAPACITORCTL] {

@@ -1,4 +1,5 @@
-//! One member and one queue, step by step: the rules of `DEDUP.md`, with their exact messages and times.
+//! One member and one queue, step by step: the rules of `DEDUP.md`, with their exact messages and
+//! times.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -10,8 +10,9 @@ use crate::queue::{Queue, QueueId};
 
 /// An event is offered to other members if it is not done after this time.
 pub const OFFER_AFTER: Duration = Duration::from_millis(250);
-/// A member that has heard of no worker for this long, or for half a delay, offers its events to all others. That is
-/// after a change of the delivery order has settled, and before gossip finds a member down.
+/// A member that has heard of no worker for this long, or for half a delay, offers its events to
+/// all others. That is after a change of the delivery order has settled, and before gossip finds a
+/// member down.
 const WIDEN_AFTER: Duration = Duration::from_millis(1_500);
 
 /// The members that are offered the events of a queue.
@@ -42,8 +43,9 @@ impl Dedup {
         widen_at
     }
 
-    /// A member that waits offers only to the worker, or at first only to the first in the order. If all offered to
-    /// all, members that are late because they are busy would make each other busier.
+    /// A member that waits offers only to the worker, or at first only to the first in the order.
+    /// If all offered to all, members that are late because they are busy would make each other
+    /// busier.
     fn recipients(&self, queue: &Queue, order: &[MemberId]) -> Recipients {
         let Config { me, delay_per_member, redundancy } = self.config;
         if let Some(worker) = queue.other_worker(me, order) {
@@ -59,8 +61,8 @@ impl Dedup {
         Recipients { members: others.take(limit).collect(), widen_at: None }
     }
 
-    /// Gives the events to the member that takes over from this one. If the others are waiting for this member, they
-    /// learn of its successor.
+    /// Gives the events to the member that takes over from this one. If the others are waiting for
+    /// this member, they learn of its successor.
     pub(super) fn hand_over(&mut self, id: QueueId, order: &[MemberId]) {
         let me = self.config.me;
         let Some(queue) = self.queues.get_mut(&id) else { return };

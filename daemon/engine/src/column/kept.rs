@@ -1,7 +1,7 @@
 //! The points of a column of which all fields are needed.
 //!
-//! A point is *packed* if an earlier point, its *pattern*, has numbers with the same names and types. It then takes 8
-//! bytes for each field, and no allocation.
+//! A point is *packed* if an earlier point, its *pattern*, has numbers with the same names and
+//! types. It then takes 8 bytes for each field, and no allocation.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -40,8 +40,8 @@ struct KeptPoint {
 codec!(KeptPoint { cell, kind, start, is_packed, fields });
 
 impl KeptPoints {
-    /// Finds the pattern for a new point: that of the previous point, or else the `shared` one of the window. If
-    /// neither fits, the point becomes the shared pattern.
+    /// Finds the pattern for a new point: that of the previous point, or else the `shared` one of
+    /// the window. If neither fits, the point becomes the shared pattern.
     pub(super) fn pattern_for(&self, fields: &Fields, shared: &mut Fields) -> Option<Fields> {
         let previous = self.points.back().map(|it| &it.fields);
         let pattern = previous.into_iter().chain([&*shared]).find(|it| fits(fields, it)).cloned();

@@ -219,7 +219,8 @@ impl Alert {
         }
     }
 
-    /// Equal for nodes that give the same data the same id. The default of a `deadman` names the watched node.
+    /// Equal for nodes that give the same data the same id. The default of a `deadman` names the
+    /// watched node.
     pub(crate) fn id_template(&self) -> (Option<&Str>, Option<&Str>, bool) {
         let watched = self.watched.as_ref().map(|(node, _)| node);
         (self.id.as_ref(), watched.filter(|_| self.id.is_none()), watched.is_some())
@@ -257,7 +258,8 @@ impl Alert {
         Self { history: DEFAULT_HISTORY, ..Self::default() }
     }
 
-    /// The alert of a `deadman`: CRITICAL while `dead`, by default with the templates of `[deadman]`.
+    /// The alert of a `deadman`: CRITICAL while `dead`, by default with the templates of
+    /// `[deadman]`.
     pub(super) fn deadman(dead: Lambda, node: &Str, interval: Duration) -> Self {
         let watched = Some((node.clone(), interval));
         Self { conditions: [None, None, Some(dead)], watched, ..Self::new() }
@@ -286,7 +288,8 @@ impl Alert {
             format_args!("{name} applies to all levels, so an alert has only one: {advice}");
         ensure(!is_repeated, error)?;
         property.set(self, args);
-        // As in the original, setting a field stays on the handler, and a method returns to the node.
+        // As in the original, setting a field stays on the handler, and a method returns to the
+        // node.
         Ok(if let Shape::Field(_) = property.signature().shape { part } else { AlertPart::Data })
     }
 

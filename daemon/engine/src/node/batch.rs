@@ -1,4 +1,5 @@
-//! `batch`: the root of a batch task. It receives no data: its `query` nodes run on their schedules.
+//! `batch`: the root of a batch task. It receives no data: its `query` nodes run on their
+//! schedules.
 
 use tick::Signature;
 

@@ -1,5 +1,6 @@
-//! `changeDetect`: keeps a point if one of the named fields differs, in value or type, from the last
-//! point kept in its group (or batch). A missing field is an error and does not count as a change.
+//! `changeDetect`: keeps a point if one of the named fields differs, in value or type, from the
+//! last point kept in its group (or batch). A missing field is an error and does not count as a
+//! change.
 
 use model::{Fields, Str};
 use tick::{ArgType, Signature};

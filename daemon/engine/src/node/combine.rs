@@ -1,9 +1,9 @@
 //! `combine`: emits combinations of the points of a group that share a time.
 //!
-//! In each combination, every lambda in turn picks the first remaining point that it matches. If all
-//! lambdas find one, a point with all their fields is emitted. This happens when a point with another
-//! (rounded) time arrives, or at the end of a batch. A lambda that fails counts an error and does not
-//! match.
+//! In each combination, every lambda in turn picks the first remaining point that it matches. If
+//! all lambdas find one, a point with all their fields is emitted. This happens when a point with
+//! another (rounded) time arrives, or at the end of a batch. A lambda that fails counts an error
+//! and does not match.
 
 use model::{Batch, BatchPoint, Duration, Fields, Group, Point, Str, Tags, Time};
 use tick::{ArgType, Lambda, Signature};

@@ -1,7 +1,8 @@
 //! `deadman`: alerts for each group in which a node emits too few points.
 //!
-//! It expands to `stats(interval).align()|derivative('emitted').unit(interval).nonNegative()|alert()`.
-//! Properties that follow it apply to the alert.
+//! It expands to
+//! `stats(interval).align()|derivative('emitted').unit(interval).nonNegative()|alert()`. Properties
+//! that follow it apply to the alert.
 
 use model::Str;
 use tick::{ArgType, Signature};

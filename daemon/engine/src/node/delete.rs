@@ -1,5 +1,5 @@
-//! `delete`: removes fields and tags. Removing a dimension moves points to the group without it. A point
-//! may end up without fields.
+//! `delete`: removes fields and tags. Removing a dimension moves points to the group without it. A
+//! point may end up without fields.
 
 use model::{Batch, BatchPoint, Group, Str, Time};
 use tick::{ArgType, Signature};

@@ -2,8 +2,8 @@
 //!
 //! Each expression sees the point's fields, tags and time, and the results of earlier expressions.
 //! Fields and tags take precedence over results of the same name. An error drops the point. Without
-//! `keep`, only the results remain; `keep()` also keeps all old fields, and `keep(names…)` keeps exactly
-//! the named values. New tags do not change the group.
+//! `keep`, only the results remain; `keep()` also keeps all old fields, and `keep(names…)` keeps
+//! exactly the named values. New tags do not change the group.
 
 use model::{Batch, BatchPoint, Fields, Str, Tags, Time, Value};
 use tick::limit::{MAX_TOGETHER, Work};

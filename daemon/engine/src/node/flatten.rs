@@ -1,8 +1,9 @@
-//! `flatten`: merges the points of a group that share a time into one point, with fields named after tag
-//! values.
+//! `flatten`: merges the points of a group that share a time into one point, with fields named
+//! after tag values.
 //!
-//! The merged point is emitted when a point with another (rounded) time or a later barrier arrives. If
-//! two fields get the same name, the later one wins. On a batch edge, the merged points form a batch.
+//! The merged point is emitted when a point with another (rounded) time or a later barrier arrives.
+//! If two fields get the same name, the later one wins. On a batch edge, the merged points form a
+//! batch.
 
 use std::collections::BTreeMap;
 

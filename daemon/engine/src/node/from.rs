@@ -1,5 +1,5 @@
-//! `from`: selects points by database, retention policy, measurement and condition, groups them, and
-//! truncates or rounds their times.
+//! `from`: selects points by database, retention policy, measurement and condition, groups them,
+//! and truncates or rounds their times.
 //!
 //! Several `.where` calls are combined with AND. The condition is evaluated before grouping, so all
 //! groups share its state. `truncate` is applied before `round`. `from('cpu')` is short for

@@ -1,8 +1,10 @@
-//! `groupBy`: regroups data by the named tags, by all tags (`*`, minus `exclude`), or into one group.
+//! `groupBy`: regroups data by the named tags, by all tags (`*`, minus `exclude`), or into one
+//! group.
 //!
-//! Stream points are only relabelled. Batches are split: their points are buffered by new group until a
-//! barrier or a batch with another time arrives. Each group is then emitted as one batch sorted by time,
-//! in order of group id. Points that are still buffered when the task stops are dropped.
+//! Stream points are only relabelled. Batches are split: their points are buffered by new group
+//! until a barrier or a batch with another time arrives. Each group is then emitted as one batch
+//! sorted by time, in order of group id. Points that are still buffered when the task stops are
+//! dropped.
 
 use model::{Batch, BatchPoint, Group, Str, Time};
 use tick::{ArgType, Signature, Value};

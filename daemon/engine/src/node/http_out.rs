@@ -1,4 +1,5 @@
-//! `httpOut`: serves the last point or batch of each group at `GET …/tasks/ID/NAME`, and passes data on.
+//! `httpOut`: serves the last point or batch of each group at `GET …/tasks/ID/NAME`, and passes
+//! data on.
 //!
 //! Groups are listed in order of appearance. Before any data arrives, `series` is `null`.
 

@@ -1,7 +1,7 @@
 //! `httpPost`: posts each point or batch, and passes it on when the response has arrived.
 //!
-//! Requests are sent one at a time. A failure or a status other than 2xx is an error, but the data is
-//! still passed on. `codeField` adds the status, or 0 if there was no response.
+//! Requests are sent one at a time. A failure or a status other than 2xx is an error, but the data
+//! is still passed on. `codeField` adds the status, or 0 if there was no response.
 
 use alert::RowTemplate;
 use model::{Batch, Duration, Group, Str, Value};

@@ -1,8 +1,8 @@
 //! The InfluxQL functions. As in the original, they are all one type of node.
 //!
 //! An [`Aggregate`] reduces a batch, or the stream points that share a time, to one result. A
-//! [`Running`] function produces a result for each point. The first point determines the type of the
-//! field. Points with another type or without the field are skipped with an error.
+//! [`Running`] function produces a result for each point. The first point determines the type of
+//! the field. Points with another type or without the field are skipped with an error.
 
 mod aggregate;
 mod forecast;
@@ -236,7 +236,8 @@ impl Call {
         self.accepts(value.kind(), expected, out).then_some(value)
     }
 
-    /// Reports an error unless a value has the `expected` type of the earlier ones. The first value sets it.
+    /// Reports an error unless a value has the `expected` type of the earlier ones. The first value
+    /// sets it.
     #[inline]
     fn accepts(
         &self,

@@ -1,9 +1,10 @@
 //! `join`: merges data from several inputs with the same time into one point with all their fields.
 //!
-//! Within a group, messages with the same (rounded) time form *sets* with one slot per input. A set is
-//! emitted when it is complete, or when every input has moved past its time. In that case the missing
-//! fields are filled, or the set is dropped. A silent input therefore holds the others back, up to a
-//! limit. With `on`, inputs grouped by more tags are matched with inputs grouped by exactly those tags.
+//! Within a group, messages with the same (rounded) time form *sets* with one slot per input. A set
+//! is emitted when it is complete, or when every input has moved past its time. In that case the
+//! missing fields are filled, or the set is dropped. A silent input therefore holds the others
+//! back, up to a limit. With `on`, inputs grouped by more tags are matched with inputs grouped by
+//! exactly those tags.
 
 mod matching;
 mod merge;
@@ -26,8 +27,8 @@ use crate::size::Measurement;
 use crate::snapshot::SavedFields;
 use crate::snapshot::codec::{Codec as _, Decoded, Decoder, codec};
 
-/// Messages held back for a silent input. Beyond this, the group that grows emits its incomplete sets,
-/// and an error is counted.
+/// Messages held back for a silent input. Beyond this, the group that grows emits its incomplete
+/// sets, and an error is counted.
 const MAX_HELD: usize = 1_000_000;
 
 pub(super) static KIND: NodeKind = NodeKind {
@@ -155,8 +156,8 @@ impl Pending {
         self.heads[input] = Some(time);
     }
 
-    /// Takes the oldest set if it is complete, if every input has moved past its time, or if `force`.
-    /// The flag is true if the caller should go on to the next set.
+    /// Takes the oldest set if it is complete, if every input has moved past its time, or if
+    /// `force`. The flag is true if the caller should go on to the next set.
     fn pop(&mut self, force: bool) -> Option<(Time, Set, bool)> {
         let mut oldest = self.times.first_entry()?;
         let time = *oldest.key();

@@ -1,8 +1,8 @@
 //! `k8sAutoscale`: sets the replica count of a Kubernetes resource from a lambda over each point.
 //!
-//! The count is read from the cluster, and read again after a while because others may change it. Each
-//! change emits a point. Data from a window that has not filled yet changes nothing.
-//! A replay makes no requests, and its count starts at `min`.
+//! The count is read from the cluster, and read again after a while because others may change it.
+//! Each change emits a point. Data from a window that has not filled yet changes nothing. A replay
+//! makes no requests, and its count starts at `min`.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -293,7 +293,8 @@ impl RunningNode for K8sAutoscaleNode {
     saves!(state.groups, state.resources);
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
-        // A partial window would scale the resource for a fraction of the load, and an old point for a past one.
+        // A partial window would scale the resource for a fraction of the load, and an old point
+        // for a past one.
         if !out.is_partial() && out.sending() == Sending::All {
             self.state.queue.push_back(point.clone());
             self.run_queue(out);

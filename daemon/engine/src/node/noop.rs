@@ -1,5 +1,5 @@
-//! `noop`: passes on all data. Scripts cannot call it. As in the original, `stats` adds one to a node
-//! without children, so that there is an edge to count on.
+//! `noop`: passes on all data. Scripts cannot call it. As in the original, `stats` adds one to a
+//! node without children, so that there is an edge to count on.
 
 use tick::Signature;
 

@@ -7,8 +7,8 @@ use super::ensure;
 /// Maximum length of a prefix with its delimiter, in bytes. Every field of every result has a copy.
 pub(super) const MAX_PREFIX: usize = 1_000;
 
-/// Checks the arguments of `.as()`, with the original's messages. There must be `count` of them, one for
-/// each of `what`, and none may contain the `delimiter`, which errors show as `shown`.
+/// Checks the arguments of `.as()`, with the original's messages. There must be `count` of them,
+/// one for each of `what`, and none may contain the `delimiter`, which errors show as `shown`.
 pub(super) fn check(
     node: &str,
     names: &[Str],

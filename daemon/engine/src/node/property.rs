@@ -90,8 +90,8 @@ impl<T: Any> Properties for &[Property<T>] {
     }
 }
 
-/// Arguments that match the signature of their call. For an index or type that the signature does not
-/// guarantee, the accessors return a zero value.
+/// Arguments that match the signature of their call. For an index or type that the signature does
+/// not guarantee, the accessors return a zero value.
 #[derive(Clone, Copy)]
 pub(crate) struct Args<'a>(pub(crate) &'a [Value]);
 

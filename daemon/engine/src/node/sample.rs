@@ -1,5 +1,5 @@
-//! `sample`: keeps every n-th point of a group, starting with the first, or the points whose time is a
-//! multiple of a duration. Counting restarts with each batch.
+//! `sample`: keeps every n-th point of a group, starting with the first, or the points whose time
+//! is a multiple of a duration. Counting restarts with each batch.
 
 use model::Duration;
 use tick::{ArgType, Signature, Value};

@@ -1,8 +1,8 @@
 //! `sideload`: sets fields and tags to values from files, which the host reads and watches.
 //!
-//! Each item of `order` is a path template over the point's tags; the first file that has the key wins.
-//! Values are converted to the type of their default. The default applies if no file has the key or the
-//! conversion fails.
+//! Each item of `order` is a path template over the point's tags; the first file that has the key
+//! wins. Values are converted to the type of their default. The default applies if no file has the
+//! key or the conversion fails.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

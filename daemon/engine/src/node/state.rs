@@ -82,7 +82,8 @@ struct GroupState {
     functions: FunctionState,
     /// While the condition is true: since when, and for how many points.
     streak: Option<(Time, i64)>,
-    /// True if the streak may have begun before the first point that the node has seen; `None` before the first point.
+    /// True if the streak may have begun before the first point that the node has seen; `None`
+    /// before the first point.
     is_cut_short: Option<bool>,
     is_batch: bool,
 }

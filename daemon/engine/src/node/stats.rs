@@ -1,8 +1,9 @@
-//! `stats`: emits, at each interval of the wall clock, how many points a node has emitted per group.
+//! `stats`: emits, at each interval of the wall clock, how many points a node has emitted per
+//! group.
 //!
 //! It is a separate root that watches the node it is called on. Until that node emits something, it
-//! reports a single count of zero without tags. When data arrives, that count is reported once more with
-//! the total, so that an alert on it can recover.
+//! reports a single count of zero without tags. When data arrives, that count is reported once more
+//! with the total, so that an alert on it can recover.
 //!
 //! Points count when they arrive, except for those of an import, which would revive a dead host.
 
@@ -203,7 +204,8 @@ impl RunningNode for StatsNode {
 
     fn clock_stepped(&mut self, step: ClockStep) {
         let Stats { interval, align } = self.definition;
-        // Rounds up, because a count over a short time looks like silence. Only a tenth may be cut off.
+        // Rounds up, because a count over a short time looks like silence. Only a tenth may be cut
+        // off.
         let aligned = |time: Time| time.minus(Duration(interval.0 / 10)).truncate(interval);
         let next = self.next.map(|next| step.moved(next, interval));
         self.next = next.map(|next| if align { aligned(next).plus(interval) } else { next });

@@ -1,7 +1,8 @@
 //! `@name()`: a user-defined function. The node sends its input to an agent, and emits the agent's
 //! output whenever it arrives.
 //!
-//! Barriers and group deletions are not forwarded: they do not cover data that the agent still holds.
+//! Barriers and group deletions are not forwarded: they do not cover data that the agent still
+//! holds.
 
 use model::{Batch, Duration, Group, Str, Time};
 use tick::Signature;

@@ -1,10 +1,10 @@
 //! `union`: merges several inputs in order of time.
 //!
-//! A message is emitted once every input has sent something and none can send anything older. That is,
-//! its time is no later than each input's next queued message, or its last one if none is queued. A
-//! silent input therefore holds the others back, up to a limit. At equal times, the arguments of the call
-//! come first, then the node before the `|`. Late points are emitted at once, and so are points too far
-//! ahead of the clock.
+//! A message is emitted once every input has sent something and none can send anything older. That
+//! is, its time is no later than each input's next queued message, or its last one if none is
+//! queued. A silent input therefore holds the others back, up to a limit. At equal times, the
+//! arguments of the call come first, then the node before the `|`. Late points are emitted at once,
+//! and so are points too far ahead of the clock.
 
 use std::collections::VecDeque;
 
@@ -19,7 +19,8 @@ use crate::plan::Ordering;
 use crate::snapshot::codec::codec;
 use crate::snapshot::saves;
 
-/// Messages held back for a silent input. Beyond this, the oldest is emitted and an error is counted.
+/// Messages held back for a silent input. Beyond this, the oldest is emitted and an error is
+/// counted.
 const MAX_HELD: usize = 1_000_000;
 
 pub(super) static KIND: NodeKind = NodeKind {

@@ -1,4 +1,5 @@
-//! Nodes of the original that are not planned. A script that uses one is rejected with an alternative.
+//! Nodes of the original that are not planned. A script that uses one is rejected with an
+//! alternative.
 
 use tick::{ArgType, Signature};
 

@@ -1,7 +1,7 @@
 //! `where`: keeps the points for which a condition is true.
 //!
-//! If the condition fails, the point is dropped and an error is counted. Stateful functions keep one
-//! state per group, across batches.
+//! If the condition fails, the point is dropped and an error is counted. Stateful functions keep
+//! one state per group, across batches.
 
 use model::Batch;
 use model::Str;

@@ -1,9 +1,9 @@
 //! `window`: turns a stream into batches, by time or by count.
 //!
-//! A window by time is driven by event time. A point at or after the next emission time triggers the
-//! emission and belongs to the next window. One point triggers at most one emission, so gaps produce no
-//! empty windows. If `every` is 0, every point triggers one. In a cluster, windows are aligned even
-//! without `align`, so that all members emit at the same times.
+//! A window by time is driven by event time. A point at or after the next emission time triggers
+//! the emission and belongs to the next window. One point triggers at most one emission, so gaps
+//! produce no empty windows. If `every` is 0, every point triggers one. In a cluster, windows are
+//! aligned even without `align`, so that all members emit at the same times.
 //!
 //! A point that comes too late for a batch counts only in the later batches that cover its time.
 //!
@@ -87,8 +87,8 @@ impl NodeDefinition for Window {
 
     fn lookback(&self) -> Lookback {
         match self.period_count {
-            // Its last batch was emitted up to `every` ago, the point that triggers one may come as late again,
-            // and the newest points may not have reached InfluxDB yet.
+            // Its last batch was emitted up to `every` ago, the point that triggers one may come as
+            // late again, and the newest points may not have reached InfluxDB yet.
             0 => Lookback::Time(Duration(
                 [self.period, self.every, self.every, Duration::from_secs(60)]
                     .iter()
@@ -182,8 +182,8 @@ struct TimeWindow<H> {
     is_full: bool,
     /// [`crate::Settings::has_run`] when it began to fill.
     has_run: bool,
-    /// The time between the last snapshot and the restart after a crash. A window that ended then may have
-    /// been emitted with more points than the snapshot has, so it is not emitted again.
+    /// The time between the last snapshot and the restart after a crash. A window that ended then
+    /// may have been emitted with more points than the snapshot has, so it is not emitted again.
     lost: Range<Time>,
 }
 

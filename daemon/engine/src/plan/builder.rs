@@ -1,7 +1,7 @@
 //! Creates nodes from the chain and property calls of a script.
 //!
-//! The script evaluator calls it through [`tick::Builder`], after checking the names, number and types of
-//! arguments against the signatures in [`crate::node`].
+//! The script evaluator calls it through [`tick::Builder`], after checking the names, number and
+//! types of arguments against the signatures in [`crate::node`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
@@ -22,14 +22,15 @@ use crate::node::{
 };
 use crate::udf::Functions;
 
-/// The column of each selector may hold all fields. More of them can take more memory than whole points.
+/// The column of each selector may hold all fields. More of them can take more memory than whole
+/// points.
 const MAX_SELECTORS: usize = 2;
 
 /// Maximum number of nodes in a script.
 const MAX_NODES: usize = 1_000;
 
-/// Maximum number of arguments of a chain call, and of a node's properties together. Each point may be
-/// compared with all of them.
+/// Maximum number of arguments of a chain call, and of a node's properties together. Each point may
+/// be compared with all of them.
 const MAX_ARGUMENTS: usize = 1_000;
 
 /// Maximum number of paths on which a point can reach one node.
@@ -87,7 +88,8 @@ impl<'a> PlanBuilder<'a> {
         };
         let inputs = parents.as_slice().into();
         let watched = parents.pop_if(|_| kind.placement == Placement::Watching);
-        // As in the original, each input uses up a number: the join of `from1` and `from2` is `join4`.
+        // As in the original, each input uses up a number: the join of `from1` and `from2` is
+        // `join4`.
         self.numbers += parents.len().max(1);
         let inherited = parents.iter().map(|parent| self.nodes[*parent].lead.0).max().unwrap_or(0);
         for (input, parent) in parents.iter().enumerate() {
@@ -356,8 +358,8 @@ impl tick::Builder for PlanBuilder<'_> {
     }
 }
 
-/// Node ids in the original's topological order: the reverse postorder of a depth-first walk that starts
-/// with the last root.
+/// Node ids in the original's topological order: the reverse postorder of a depth-first walk that
+/// starts with the last root.
 fn order(nodes: &[PlannedNode]) -> Vec<usize> {
     /// Recurses at most [`MAX_NODES`] deep.
     fn visit(id: usize, nodes: &[PlannedNode], seen: &mut [bool], done: &mut Vec<usize>) {

@@ -1,4 +1,5 @@
-//! The fields and tags that a script expects in the points of a measurement, so that a wrong name is found early.
+//! The fields and tags that a script expects in the points of a measurement, so that a wrong name
+//! is found early.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +14,8 @@ use crate::task_index::Filter;
 const KEEP_NAMES: [&str; 7] = ["from", "where", "window", "groupby", "sample", "barrier", "log"];
 
 impl Plan {
-    /// For each `from` on the root: the names that are needed in its points, with the line of the first node that
-    /// needs each. It omits those that are read after a node may have added them.
+    /// For each `from` on the root: the names that are needed in its points, with the line of the
+    /// first node that needs each. It omits those that are read after a node may have added them.
     pub fn needed_names(&self) -> Vec<(Filter, BTreeMap<Str, u32>)> {
         let of_source = |node| {
             let mut names = BTreeMap::new();

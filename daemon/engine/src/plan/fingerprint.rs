@@ -1,4 +1,5 @@
-//! Fingerprints of what nodes compute. They find the nodes of an edited script that can keep their state.
+//! Fingerprints of what nodes compute. They find the nodes of an edited script that can keep their
+//! state.
 //!
 //! Comments, layout, the order of properties and the names of vars make no difference.
 
@@ -14,7 +15,8 @@ use super::{Plan, PlannedNode};
 use crate::node::alert::{Alert, AlertOutline};
 use crate::node::query::QueryDefinition;
 
-/// Hashes of the calls that have defined a node. They are short, because each node of each task keeps them.
+/// Hashes of the calls that have defined a node. They are short, because each node of each task
+/// keeps them.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Calls {
     all: u32,
@@ -79,7 +81,8 @@ impl Fingerprints {
         };
         let grouping = node.calls.grouping.unwrap_or(first.grouping);
         let state = match label {
-            // The counts by which a `deadman` knows its hosts depend only on which points there are.
+            // The counts by which a `deadman` knows its hosts depend only on which points there
+            // are.
             "stats" => hash((first.selection, grouping)),
             _ => chain(own, |it| it.output),
         };
@@ -109,8 +112,8 @@ impl Plan {
 
     /// For each node, the node of the `old` plan whose state it takes over.
     ///
-    /// An alert continues one that raises the same alert ids. Any other node continues one that computes the same,
-    /// which requires that both plans read the same databases.
+    /// An alert continues one that raises the same alert ids. Any other node continues one that
+    /// computes the same, which requires that both plans read the same databases.
     pub(crate) fn predecessors(&self, old: &Self, is_same_input: bool) -> Vec<Option<usize>> {
         let new_keys = self.keys(is_same_input);
         let old_keys = old.keys(is_same_input);
@@ -173,7 +176,8 @@ impl Plan {
 struct Key {
     /// It continues only a node with the same.
     identity: u64,
-    /// Several alerts of a script may have the same ids. These decide between them, the most telling one first.
+    /// Several alerts of a script may have the same ids. These decide between them, the most
+    /// telling one first.
     traits: [u64; 5],
 }
 
@@ -225,7 +229,8 @@ fn of_expression(expr: &Expr) -> u64 {
     hash(expr.walk().filter_map(part).collect::<Vec<_>>())
 }
 
-/// Equal for lambdas that call the same functions with the same arguments, so that their states mean the same.
+/// Equal for lambdas that call the same functions with the same arguments, so that their states
+/// mean the same.
 pub(crate) fn of_calls(lambda: &Lambda) -> u64 {
     let calls = lambda.expr.walk().filter(|expr| matches!(expr.kind, ExprKind::Call(_)));
     hash(calls.map(of_expression).collect::<Vec<_>>())

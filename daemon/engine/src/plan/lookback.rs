@@ -7,7 +7,8 @@ use crate::node::Edge;
 use crate::node::alert::Alert;
 use crate::node::query::QueryDefinition;
 
-/// The time between two points of a series, if no node before sets it. Most sources write more often.
+/// The time between two points of a series, if no node before sets it. Most sources write more
+/// often.
 const ASSUMED_INTERVAL: Duration = Duration::from_secs(60);
 
 /// No history is longer, because timers run through all of it even if it has no points.
@@ -23,8 +24,8 @@ pub(crate) enum Lookback {
     Points(i64),
     /// A condition has to hold for this long.
     Condition(Duration),
-    /// The node counts in this field for how long a condition has held, in this unit or else in points. The
-    /// thresholds of alerts tell how far that matters.
+    /// The node counts in this field for how long a condition has held, in this unit or else in
+    /// points. The thresholds of alerts tell how far that matters.
     Streak {
         field: Str,
         unit: Option<Duration>,
@@ -32,7 +33,8 @@ pub(crate) enum Lookback {
 }
 
 impl Plan {
-    /// The history that each node needs to build its own state. It is huge if the script does not tell.
+    /// The history that each node needs to build its own state. It is huge if the script does not
+    /// tell.
     pub(crate) fn lookbacks(&self) -> Vec<Duration> {
         // For each node: the history that it needs, and the time between two of its results.
         let mut all: Vec<(i64, Duration)> = Vec::with_capacity(self.nodes.len());

@@ -1,4 +1,5 @@
-//! Finds what is probably a mistake in a script. The original accepts these scripts, so they are not rejected.
+//! Finds what is probably a mistake in a script. The original accepts these scripts, so they are
+//! not rejected.
 
 use tick::ast::{BinaryOp, Expr, ExprKind, Program};
 

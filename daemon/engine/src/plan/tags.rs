@@ -125,8 +125,9 @@ impl Plan {
         is_out[id]
     }
 
-    /// Returns a test for the alerts of the `old` plan, by their node and tags. It is true for those
-    /// that this plan cannot reach: their node is gone, or a changed filter excludes their points.
+    /// Returns a test for the alerts of the `old` plan, by their node and tags. It is true for
+    /// those that this plan cannot reach: their node is gone, or a changed filter excludes their
+    /// points.
     pub fn out_of_reach(&self, old: &Self) -> impl Fn(&str, &Tags) -> bool + Send + Sync + use<> {
         let predecessors = self.predecessors(old, false);
         let (new, old) = (self.clone(), old.clone());

@@ -1,8 +1,8 @@
 //! The encoding of snapshots: plain values as postcard, and shared values once.
 //!
-//! Millions of points share a few names, tags and groups, and several nodes may hold the same point. With serde alone,
-//! each would be saved as a copy, and would take many times the memory after a restart. So the first occurrence is
-//! written in full, and later ones as its number.
+//! Millions of points share a few names, tags and groups, and several nodes may hold the same
+//! point. With serde alone, each would be saved as a copy, and would take many times the memory
+//! after a restart. So the first occurrence is written in full, and later ones as its number.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::Hash;
@@ -188,8 +188,8 @@ macro_rules! codec {
 }
 pub(crate) use codec;
 
-/// Implements [`Codec`] through serde, for types without shared values. A type that owns memory is followed by `=>`
-/// and a function that returns its bytes.
+/// Implements [`Codec`] through serde, for types without shared values. A type that owns memory is
+/// followed by `=>` and a function that returns its bytes.
 macro_rules! plain_codec {
     ($($name:ty),+) => {$(
         $crate::snapshot::codec::plain_codec!($name => |_| 0);
@@ -337,7 +337,8 @@ impl<K: Codec + Ord, V: Codec> Codec for BTreeMap<K, V> {
     }
 
     fn heap_bytes(&self) -> usize {
-        // A node of the tree has room for 11 entries and holds about 6. The root stays when the map is emptied.
+        // A node of the tree has room for 11 entries and holds about 6. The root stays when the map
+        // is emptied.
         let capacity = (self.len() / 6).max(1) * 11;
         capacity * size_of::<(K, V)>()
             + size::sum(self.iter(), |(key, value)| key.heap_bytes() + value.heap_bytes())

@@ -1,4 +1,5 @@
-//! The encoding of points, groups and messages. A shared value is either its number, or 0 and its content.
+//! The encoding of points, groups and messages. A shared value is either its number, or 0 and its
+//! content.
 
 use std::sync::Arc;
 
@@ -29,8 +30,8 @@ fn known<T: Clone>(all: &[T], number: usize) -> Decoded<T> {
     all.get(number - 1).cloned().ok_or(SnapshotError::Damaged)
 }
 
-/// Numbers the shared values of one type by their address. All values of a snapshot existed at the same time, so no two
-/// have the same address.
+/// Numbers the shared values of one type by their address. All values of a snapshot existed at the
+/// same time, so no two have the same address.
 #[derive(Default)]
 pub(super) struct Addresses {
     numbers: FxHashMap<usize, usize>,

@@ -8,8 +8,8 @@ use tick::TaskType;
 use super::{NodeStats, Task};
 
 impl Task {
-    /// Renders the graph with statistics as attributes or, with `labels`, as text on nodes and edges
-    /// (`dot-view=labels`).
+    /// Renders the graph with statistics as attributes or, with `labels`, as text on nodes and
+    /// edges (`dot-view=labels`).
     pub fn dot_running(&self, id: &str, labels: bool, now: Time) -> String {
         let stats = self.stats(now);
         let unit = if self.plan.task_type() == TaskType::Batch { "batches" } else { "points" };

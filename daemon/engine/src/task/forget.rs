@@ -18,8 +18,9 @@ impl Task {
         }
     }
 
-    /// Drops the state of a group in the `alert` and `stats` nodes up to this one. Its level is then read from the topics
-    /// again, and a `deadman` says nothing about the group until it sends points again.
+    /// Drops the state of a group in the `alert` and `stats` nodes up to this one. Its level is
+    /// then read from the topics again, and a `deadman` says nothing about the group until it sends
+    /// points again.
     pub fn forget_group(&mut self, now: Time, node: &str, group: &str, world: &dyn World) {
         let Some(alert) = self.plan.nodes.iter().position(|it| *it.name == *node) else { return };
         let mut path = vec![alert];

@@ -7,8 +7,8 @@ use crate::snapshot::{self, Resumption, Snapshot, SnapshotError, SnapshotOrigin,
 use crate::split::SplitPoints;
 
 impl Task {
-    /// Copies the state of all nodes. Statistics, and messages that are queued behind an open request,
-    /// are left out.
+    /// Copies the state of all nodes. Statistics, and messages that are queued behind an open
+    /// request, are left out.
     pub fn snapshot(&self, times: SnapshotTimes) -> Snapshot {
         let nodes = self.graph.slots.iter().map(|slot| (slot.info.name.clone(), slot.save()));
         let parts = self.graph.context.split.parts();
@@ -53,7 +53,8 @@ impl Task {
         Ok(self)
     }
 
-    /// Adapts the state to a time in which the task has missed all points. The state is from `taken`.
+    /// Adapts the state to a time in which the task has missed all points. The state is from
+    /// `taken`.
     pub fn skip(&mut self, origin: SnapshotOrigin, taken: Time, now: Time) {
         let resumption = Resumption { origin, taken, now, groups: &[] };
         self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));

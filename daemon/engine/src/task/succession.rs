@@ -13,10 +13,11 @@ use crate::split::SplitPoints;
 use crate::{World, snapshot};
 
 impl Task {
-    /// Gives a task that has just started the state of those nodes of an `old` version that it continues.
+    /// Gives a task that has just started the state of those nodes of an `old` version that it
+    /// continues.
     ///
-    /// A node continues another if it and all nodes before it compute the same. An alert keeps its levels as long as
-    /// it has the same ids.
+    /// A node continues another if it and all nodes before it compute the same. An alert keeps its
+    /// levels as long as it has the same ids.
     pub fn inherit(&mut self, old: &Self, now: Time) {
         let is_same_input = self.dbrps == old.dbrps;
         let predecessors = self.plan.predecessors(&old.plan, is_same_input);
@@ -70,8 +71,8 @@ impl Task {
         self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));
     }
 
-    /// Takes the nodes that have no state from `past`: a task of the same plan that has had the history.
-    /// With `None`, they go on without.
+    /// Takes the nodes that have no state from `past`: a task of the same plan that has had the
+    /// history. With `None`, they go on without.
     pub fn take_history(&mut self, past: Option<Self>) {
         for (slot, past) in
             self.graph.slots.iter_mut().zip(past.into_iter().flat_map(|it| it.graph.slots))
@@ -88,8 +89,8 @@ impl Task {
         }
     }
 
-    /// Sets what the task sends for its next input. After [`Sending::Nothing`], each alert sends its level if that
-    /// differs from the one in its topic.
+    /// Sets what the task sends for its next input. After [`Sending::Nothing`], each alert sends
+    /// its level if that differs from the one in its topic.
     pub fn set_sending(&mut self, sending: Sending, now: Time, world: &dyn World) {
         self.graph.begin_call(now);
         self.graph.context.sending = sending;

@@ -25,8 +25,8 @@ fn start(script: &str) -> Bench {
     bench
 }
 
-/// Lets a second pass for each entry, which says how far the clock is off then, and whether a point arrives with the
-/// clock's time. Returns the seconds in which the output contains `text`.
+/// Lets a second pass for each entry, which says how far the clock is off then, and whether a point
+/// arrives with the clock's time. Returns the seconds in which the output contains `text`.
 fn play(bench: &mut Bench, seconds: impl IntoIterator<Item = (i64, bool)>, text: &str) -> Vec<i64> {
     let mut found = Vec::new();
     for (second, (off, has_point)) in (1..).zip(seconds) {
@@ -52,7 +52,8 @@ fn play(bench: &mut Bench, seconds: impl IntoIterator<Item = (i64, bool)>, text:
     found
 }
 
-/// 40 seconds, in which the clock is off from the 11th to the 20th, and points arrive until `last_point`.
+/// 40 seconds, in which the clock is off from the 11th to the 20th, and points arrive until
+/// `last_point`.
 fn jump(off: i64, last_point: i64) -> impl Iterator<Item = (i64, bool)> {
     (1..=40).map(move |s| (if (11..=20).contains(&s) { off } else { 0 }, s <= last_point))
 }

@@ -1,4 +1,5 @@
-//! A window that holds columns gives the same results as one that holds whole points, in less memory.
+//! A window that holds columns gives the same results as one that holds whole points, in less
+//! memory.
 
 use model::Duration;
 use proptest::prelude::*;
@@ -34,7 +35,8 @@ const WINDOWS: &[&str] = &[
     "periodCount(2).everyCount(5)",
 ];
 
-/// Floats or integers with few or many ties, or mostly floats among other types and points without the field.
+/// Floats or integers with few or many ties, or mostly floats among other types and points without
+/// the field.
 fn lines() -> impl Strategy<Value = Vec<String>> {
     let odd = vec!["v=1i", "v=2i", "v=t", "v=f", "v=\"a\"", "v=NaN", "v=-0", "u=1"];
     let mixed = prop_oneof![

@@ -8,7 +8,8 @@ fn started(nodes: &str, has_run: bool) -> Bench {
     Bench::start(&format!("{FROM}{nodes}"), &Settings { has_run, ..settings() }).expect(nodes)
 }
 
-/// Writes a value each second, from this second on. Returns the first letter of each level that was sent.
+/// Writes a value each second, from this second on. Returns the first letter of each level that was
+/// sent.
 fn levels(bench: &mut Bench, first: usize, values: &str) -> String {
     for (second, value) in (first..).zip(values.chars()) {
         bench.write(&[&format!("m,host=a v={value} {second}000000000")]);
@@ -35,7 +36,8 @@ fn an_edit_changes_a_level_only_on_evidence() {
     };
     let counted = |limit: u8| format!("|alert().crit(lambda: count() >= {limit})");
     let regrouped = "|groupBy('host')";
-    // The scripts before and after, each with its values, and the levels that are sent after the edit.
+    // The scripts before and after, each with its values, and the levels that are sent after the
+    // edit.
     for (old, before, new, after, expected) in [
         (streak("", 3), "11", streak("", 3), "1", "C"),
         (streak("", 3), "11", streak("\n// a comment\n|log()", 3), "1", "C"),

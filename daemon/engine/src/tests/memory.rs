@@ -1,4 +1,5 @@
-//! The memory of tasks: its estimate against the allocator's count, snapshots of shared values, and large results.
+//! The memory of tasks: its estimate against the allocator's count, snapshots of shared values, and
+//! large results.
 
 use allocation_counter::measure;
 use model::line_protocol::{self, Interner, Precision};
@@ -23,7 +24,8 @@ const TEXTS: Line = |n| format!("m,host=a v=1,text=\"{n:0500}\"");
 const ONE_LARGE_GROUP: Line =
     |n| if n % 2 == 0 { NEW_HOSTS(n) } else { format!("m,host=a text=\"{n:05000}\"") };
 
-/// Writes one point every 10 ms, through the real parser, which shares names and tags. `drain` takes the effects.
+/// Writes one point every 10 ms, through the real parser, which shares names and tags. `drain`
+/// takes the effects.
 fn write(bench: &mut Bench, line: Line, drain: fn(&mut Bench)) {
     let lines: Vec<_> = (0..POINTS).map(|n| format!("{} {}", line(n), n * 10_000_000)).collect();
     let body = lines.join("\n");

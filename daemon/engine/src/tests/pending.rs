@@ -11,8 +11,8 @@ fn started(before: &str, properties: &str) -> Bench {
     Bench::start(&script, &settings()).expect("a valid script")
 }
 
-/// Writes one digit each second, from this second on. `?` lacks the field, and a blank is no point at all.
-/// Returns for each second the first letter of the level that was sent, or `.`.
+/// Writes one digit each second, from this second on. `?` lacks the field, and a blank is no point
+/// at all. Returns for each second the first letter of the level that was sent, or `.`.
 fn play(bench: &mut Bench, first: usize, values: &str) -> String {
     let step = |(second, value): (usize, char)| {
         let field = if value == '?' { "other=1".to_owned() } else { format!("v={value}") };

@@ -1,7 +1,8 @@
 //! The recorded cases of a real Kapacitor that the engine alone can answer.
 //!
 //! They are the corpus of `e2e/conformance`; the daemon is tested with all of it there. Here each
-//! case runs in memory. `KNOWN` lists what differs, with the reason; a listed case that passes fails.
+//! case runs in memory. `KNOWN` lists what differs, with the reason; a listed case that passes
+//! fails.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -2,7 +2,8 @@
 
 use super::*;
 
-/// Writes points such as `k=a v=1 10`, whose times are seconds. Returns the field `x` of each result, and the errors.
+/// Writes points such as `k=a v=1 10`, whose times are seconds. Returns the field `x` of each
+/// result, and the errors.
 fn results(nodes: &str, points: &[&str]) -> String {
     let script = format!("stream|from(){nodes}|alert().crit(lambda: TRUE).topic('t')");
     let mut bench = Bench::start(&script, &settings()).expect(nodes);

@@ -95,8 +95,8 @@ impl Gossip {
         self.broadcasts.note_backlog(self.detector.custom_broadcast_backlog());
         let mut result = call(&mut self.detector, &mut effects);
         if *self.detector.identity() != before {
-            // A renewal stops the detector's timers until it hears from another member. Without this
-            // call, a member that was paused would never find out that all others are down.
+            // A renewal stops the detector's timers until it hears from another member. Without
+            // this call, a member that was paused would never find out that all others are down.
             result = result.and(self.detector.apply_many(std::iter::empty(), false, &mut effects));
         }
         if let Err(error) = result {

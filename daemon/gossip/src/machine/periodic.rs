@@ -65,8 +65,8 @@ impl Gossip {
         ids.filter(|id| *id != self.config.member).partition(|id| self.is_active(id))
     }
 
-    /// Announces this member to `count` random members that are not active. The detector does not do
-    /// this reliably: without active members it cancels all its timers, and it never looks for a
+    /// Announces this member to `count` random members that are not active. The detector does not
+    /// do this reliably: without active members it cancels all its timers, and it never looks for a
     /// member that it has not heard from.
     pub(super) fn reconnect(&mut self, now: Duration, count: usize) {
         let (_, mut missing) = self.peers();

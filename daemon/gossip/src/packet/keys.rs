@@ -30,8 +30,8 @@ impl fmt::Debug for Key {
     }
 }
 
-/// The first key encrypts, and all keys decrypt. To roll a key, add the new one last on all members,
-/// then move it first on all members, then drop the old one.
+/// The first key encrypts, and all keys decrypt. To roll a key, add the new one last on all
+/// members, then move it first on all members, then drop the old one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyRing(Vec<Key>);
 
@@ -51,8 +51,8 @@ impl KeyRing {
     }
 }
 
-/// Supplies the random part of nonces. The daemon uses the system's entropy, because both the counter
-/// and a generator in memory would repeat after a virtual machine resumes from a snapshot.
+/// Supplies the random part of nonces. The daemon uses the system's entropy, because both the
+/// counter and a generator in memory would repeat after a virtual machine resumes from a snapshot.
 pub trait NonceSource: Send {
     fn random(&mut self) -> [u8; RANDOM_LEN];
 }

@@ -89,7 +89,8 @@ fn stopped_member_shows_leaving_and_then_failed_and_stays_in_the_roster() {
     assert_eq!(world.status(0, 2), Some(Status::Alive));
 }
 
-/// Pauses a member while the response to its probe is in flight. Returns the number of failed probes.
+/// Pauses a member while the response to its probe is in flight. Returns the number of failed
+/// probes.
 fn false_suspicions_after_a_pause(packets_first: bool) -> u64 {
     let mut failed = 0;
     for seed in 0..10 {

@@ -1,4 +1,5 @@
-//! The bodies inside the envelope: they survive damage, and those of earlier releases are still read.
+//! The bodies inside the envelope: they survive damage, and those of earlier releases are still
+//! read.
 
 use expect_test::expect_file;
 use foca::{Codec as _, Member, PostcardCodec, State};

@@ -1,4 +1,5 @@
-//! Connects de-duplication, which decides which member sends, with delivery, which decides when to retry.
+//! Connects de-duplication, which decides which member sends, with delivery, which decides when to
+//! retry.
 
 use std::sync::Arc;
 

@@ -19,7 +19,8 @@ pub(crate) struct DeliveryOrder {
     me: MemberId,
     /// The members that are up, including this one. The value is true if the member is ready.
     pub(super) members: BTreeMap<MemberId, bool>,
-    /// The members that run each task, sorted by id. A map for each task would take ten times the memory.
+    /// The members that run each task, sorted by id. A map for each task would take ten times the
+    /// memory.
     pub(crate) tasks: BTreeMap<Str, Vec<(MemberId, TaskInstance)>>,
     pub(crate) slow: SlowMembers,
     /// By task.
@@ -45,12 +46,14 @@ pub(crate) struct TaskInstance {
     pub(super) not_before: Duration,
 }
 
-/// A task has just stopped or fallen behind on `peer`. The events that it may have sent wait for its reports.
+/// A task has just stopped or fallen behind on `peer`. The events that it may have sent wait for
+/// its reports.
 #[derive(Debug)]
 pub(super) struct AwaitedReports {
     pub(super) peer: MemberId,
     pub(super) until: Duration,
-    /// True if it was sending events of the task, which it can also do from a later place in the order.
+    /// True if it was sending events of the task, which it can also do from a later place in the
+    /// order.
     pub(super) was_worker: bool,
 }
 
@@ -117,7 +120,8 @@ impl DeliveryOrder {
             && !self.unconfirmed.awaits_verdict()
     }
 
-    /// True if the event's task is ready on another member but not here, so that the event may be false.
+    /// True if the event's task is ready on another member but not here, so that the event may be
+    /// false.
     pub(super) fn is_ready_only_elsewhere(&self, event: &Event) -> bool {
         let is_ready = |member: MemberId| {
             let task = self.task(member, &event.body.data.task)?;
@@ -134,8 +138,8 @@ impl DeliveryOrder {
         self.silences.active_until(event, self.now.wall)
     }
 
-    /// The end of the silence that holds or has held a waiting event back. For the message of a group, the
-    /// reporter has dealt with silences.
+    /// The end of the silence that holds or has held a waiting event back. For the message of a
+    /// group, the reporter has dealt with silences.
     fn silence_end(&self, Waiting { event, since }: &Waiting) -> Option<Duration> {
         let waited = self.now.elapsed.saturating_sub(*since);
         let since = self.now.wall.minus(model::Duration(waited.as_nanos() as i64));
@@ -143,7 +147,8 @@ impl DeliveryOrder {
         silences.end_for(event, since, self.now.wall).map(|end| self.now.at(end))
     }
 
-    /// The earliest start of this member's wait for its turn. By then, all members agree on the order.
+    /// The earliest start of this member's wait for its turn. By then, all members agree on the
+    /// order.
     fn may_send_from(&self, event: &Event) -> Duration {
         if self.unconfirmed.holds(event)
             || (event.group.is_some() && self.unconfirmed.awaits_verdict())
@@ -181,7 +186,8 @@ impl DeliveryOrder {
         !is_replayed && (self.deduplicate_inline || !AnonymousTopic::is(&event.topic))
     }
 
-    /// The member that writes a task's output points, which are the same on all members that run it.
+    /// The member that writes a task's output points, which are the same on all members that run
+    /// it.
     pub(crate) fn writer_of(&self, task: &str) -> Option<MemberId> {
         let up = self.tasks.get(task)?.iter().filter(|(id, _)| self.members.contains_key(id));
         let best = up.clone().map(|(_, instance)| instance.progress.rank()).min()?;
@@ -195,14 +201,15 @@ fn instance_on(member: MemberId, instances: &[(MemberId, TaskInstance)]) -> Opti
 }
 
 impl Cluster for DeliveryOrder {
-    /// First come the members on which the task is ready, then those on which it is starting or warming up, then the
-    /// rest. The rest cannot deliver for inline handlers.
+    /// First come the members on which the task is ready, then those on which it is starting or
+    /// warming up, then the rest. The rest cannot deliver for inline handlers.
     fn order(&self, event: &Event) -> Vec<MemberId> {
         if !self.is_deduplicated(event) {
             return vec![self.me];
         }
         if event.forced.is_some() || event.group.is_some() {
-            // Its task is changing, so members would not agree on who runs it, or it comes from many tasks.
+            // Its task is changing, so members would not agree on who runs it, or it comes from
+            // many tasks.
             let mut order = self.of_topic(&event.topic);
             order.sort_by_key(|id| !self.members[id]);
             return order;

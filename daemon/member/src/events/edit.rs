@@ -1,7 +1,9 @@
-//! Carries the alerts of a task over to its new definition, and ends those that it can no longer raise.
+//! Carries the alerts of a task over to its new definition, and ends those that it can no longer
+//! raise.
 //!
-//! Every member does this by itself, possibly much later than the others. A state that is carried over gets the new
-//! version and the next position. So it wins a sync against the old state, and no member carries it over twice.
+//! Every member does this by itself, possibly much later than the others. A state that is carried
+//! over gets the new version and the next position. So it wins a sync against the old state, and no
+//! member carries it over twice.
 
 use alert::{CurrentAlert, EventOrigin, EventState, Position};
 use model::Str;
@@ -17,7 +19,8 @@ enum Fate {
     Ends,
     /// It goes on in this topic, which may be the same.
     GoesOn(Str),
-    /// The node no longer has inline handlers. As with any handler that is removed, they are told nothing.
+    /// The node no longer has inline handlers. As with any handler that is removed, they are told
+    /// nothing.
     Dropped,
 }
 
@@ -57,7 +60,8 @@ impl Events {
         }
     }
 
-    /// The state of an alert as one of the node `new`, unless the new version already has a state in that topic.
+    /// The state of an alert as one of the node `new`, unless the new version already has a state
+    /// in that topic.
     fn carried_over(
         &self,
         alert: &CurrentAlert,
@@ -74,7 +78,8 @@ impl Events {
             return None;
         }
         let state = self.topics.read().stored(&alert.topic, &alert.id)?;
-        // An imported state stays without a node, so that the node still claims it and adds its tags.
+        // An imported state stays without a node, so that the node still claims it and adds its
+        // tags.
         let is_imported = state.origin.task.is_empty();
         let source = if is_imported { state.origin.source.clone() } else { new.source.clone() };
         let state = EventState { origin: EventOrigin { source, version, ..state.origin }, ..state };
@@ -93,8 +98,8 @@ impl Events {
     }
 }
 
-/// A topic that is neither the anonymous nor the named one has got the alert from a `publish` handler, and follows the
-/// named one.
+/// A topic that is neither the anonymous nor the named one has got the alert from a `publish`
+/// handler, and follows the named one.
 fn fate(topic: &Str, old: &AlertTopics, new: &AlertTopics) -> Fate {
     if *topic == *old.source.name() {
         return if new.is_anonymous {

@@ -1,7 +1,8 @@
 //! Ends alerts that no task will end.
 //!
-//! The position and the queue of such a recovery follow from the state that it ends. So all members may raise it, at
-//! any time, and it is still sent once. It comes before any event of a later point.
+//! The position and the queue of such a recovery follow from the state that it ends. So all members
+//! may raise it, at any time, and it is still sent once. It comes before any event of a later
+//! point.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,8 +24,8 @@ pub(super) fn ended_at(alert: &CurrentAlert) -> Option<Time> {
 }
 
 impl Events {
-    /// The alerts that are on and match, ordered by topic and id. An imported alert in an anonymous topic belongs to
-    /// the node of that topic.
+    /// The alerts that are on and match, ordered by topic and id. An imported alert in an anonymous
+    /// topic belongs to the node of that topic.
     pub(crate) fn alerts_on(&self, matches: impl Fn(&CurrentAlert) -> bool) -> Vec<CurrentAlert> {
         let with_origin = |mut alert: CurrentAlert| {
             if let Some(task) =
@@ -46,8 +47,8 @@ impl Events {
         self.end_alerts(&alerts, inline, reason);
     }
 
-    /// Raises a recovery for each alert. `inline` has the handlers of their anonymous topics, and `reason` completes
-    /// the sentence "ID has ended: …".
+    /// Raises a recovery for each alert. `inline` has the handlers of their anonymous topics, and
+    /// `reason` completes the sentence "ID has ended: …".
     pub(super) fn end_alerts(
         &mut self,
         alerts: &[CurrentAlert],

@@ -1,7 +1,7 @@
 //! Restores events from the journal, and compacts it.
 //!
-//! Compaction may reorder records. That is safe: the latest state of each event id wins, and positions only move
-//! forward.
+//! Compaction may reorder records. That is safe: the latest state of each event id wins, and
+//! positions only move forward.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,8 @@ use super::states::row_key;
 use crate::persist::{Damaged, Record};
 
 impl Events {
-    /// Restores states and positions, and resumes the pending events. The handlers must be loaded first.
+    /// Restores states and positions, and resumes the pending events. The handlers must be loaded
+    /// first.
     pub(crate) fn restore(&mut self, journal: &[Vec<u8>]) -> Result<(), Damaged> {
         let mut states: BTreeMap<RowKey, TopicState> = BTreeMap::new();
         let mut pending = Vec::new();
@@ -127,8 +128,8 @@ impl Events {
         is_needed.then(|| bytes.to_vec())
     }
 
-    /// True for the current state of an event id, unless it is OK. An OK state needs no record once all older records
-    /// are gone.
+    /// True for the current state of an event id, unless it is OK. An OK state needs no record once
+    /// all older records are gone.
     fn is_current(&self, topic: &str, id: &str, version: StateVersion) -> bool {
         version.1 != Level::Ok && self.states.version(topic, id) == Some(version)
     }

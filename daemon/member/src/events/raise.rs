@@ -1,5 +1,5 @@
-//! The path of an event: it is raised here or offered by another member, stored in its topic, queued for its handlers,
-//! and published to other topics.
+//! The path of an event: it is raised here or offered by another member, stored in its topic,
+//! queued for its handlers, and published to other topics.
 
 use std::sync::Arc;
 
@@ -47,7 +47,8 @@ impl Events {
         }
     }
 
-    /// Queues an event for these handlers, and writes it to the journal. Returns the number of queues it was new to.
+    /// Queues an event for these handlers, and writes it to the journal. Returns the number of
+    /// queues it was new to.
     pub(super) fn enqueue(
         &mut self,
         event: &Arc<Event>,
@@ -65,8 +66,9 @@ impl Events {
         count
     }
 
-    /// Puts an event into the current round of its id. Its timestamp may belong to an event that is already done, after
-    /// a restart or when data is written again. Only in a cluster does that mean that another member has sent it.
+    /// Puts an event into the current round of its id. Its timestamp may belong to an event that is
+    /// already done, after a restart or when data is written again. Only in a cluster does that
+    /// mean that another member has sent it.
     fn place(&self, event: &mut Event) {
         let last = self.last_position(event);
         let mut position = event.body.position.in_round(last, self.now.wall);
@@ -116,7 +118,8 @@ impl Events {
         }
     }
 
-    /// Stores an event as the state of its id, unless a later state, or another one of the same time, is already there.
+    /// Stores an event as the state of its id, unless a later state, or another one of the same
+    /// time, is already there.
     fn collect(&mut self, mut event: Event) -> Arc<Event> {
         let version = (event.body.position, event.body.level);
         let (topic, id) = (&event.topic, &event.body.id);

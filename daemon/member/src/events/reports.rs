@@ -1,7 +1,9 @@
-//! Connects the handlers with `notify` to the rest of the member. `daemon/notify/REPORTS.md` explains the design.
+//! Connects the handlers with `notify` to the rest of the member. `daemon/notify/REPORTS.md`
+//! explains the design.
 //!
-//! When a message is due, each member queues a placeholder for it, and de-duplication picks the sender as for any
-//! event. The sender composes the message anew for each attempt, and then shares its report.
+//! When a message is due, each member queues a placeholder for it, and de-duplication picks the
+//! sender as for any event. The sender composes the message anew for each attempt, and then shares
+//! its report.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +23,8 @@ use crate::persist::Record;
 /// An acknowledgement whose alert no topic has is deleted after this time.
 const ORPHAN_AGE: Duration = Duration::from_secs(24 * 3600);
 
-/// A message that the receiver has refused is sent again after this time, or when its handler is edited.
+/// A message that the receiver has refused is sent again after this time, or when its handler is
+/// edited.
 const REFUSAL_PAUSE: Duration = Duration::from_secs(60);
 
 /// Maximum number of alerts that are remembered for having matched no handler.
@@ -214,7 +217,8 @@ impl Events {
     /// Replaces a placeholder by its message. Returns `None` if there is nothing to say any more.
     pub(super) fn compose(&mut self, queue: QueueId) -> Option<Arc<Event>> {
         let Some(&key) = self.due_messages.queued.get(&queue) else {
-            // It was queued while the previous message was under way, and the report of that one has settled it.
+            // It was queued while the previous message was under way, and the report of that one
+            // has settled it.
             self.dedup.withdraw_queue(self.now.elapsed, queue, &self.order);
             return None;
         };
@@ -277,7 +281,8 @@ impl Events {
             let merged = self.reporter.report(key).expect("it was just merged").clone();
             self.effects.push_back(Effect::Write(Record::Report(merged)));
             self.due_messages.refused.remove(&queue);
-            // The sender's progress may come later. It must not be taken for that of the next message.
+            // The sender's progress may come later. It must not be taken for that of the next
+            // message.
             let sent = self.dedup.waiting_in(queue).last().map(|it| it.event.body.position);
             if let Some(sent) = sent.filter(|_| self.due_messages.queued.contains_key(&queue)) {
                 self.dedup.merge(self.now.elapsed, queue, sent, &self.order);
@@ -286,7 +291,8 @@ impl Events {
         }
     }
 
-    /// The placeholder in this queue is gone. If another member has sent the message, its report is on the way.
+    /// The placeholder in this queue is gone. If another member has sent the message, its report is
+    /// on the way.
     pub(super) fn queue_is_done(&mut self, queue: QueueId) {
         if self.dedup.waiting_in(queue).next().is_none()
             && let Some(key) = self.due_messages.queued.remove(&queue)
@@ -296,7 +302,8 @@ impl Events {
         }
     }
 
-    /// No member is sending a message that is due here. In place of an offer, `to` gets the states that make it due.
+    /// No member is sending a message that is due here. In place of an offer, `to` gets the states
+    /// that make it due.
     pub(super) fn offer_states(&mut self, to: MemberId, event: &Event, handler: &str) {
         let key = GroupKey::of(&event.topic, handler, &event.body.id);
         let keys = self.reporter.differences(key).into_iter().map(|id| row_key(&event.topic, &id));

@@ -1,5 +1,5 @@
-//! Notices tasks that use the same alert id. The default id has only the measurement and the group, so two rules about
-//! one disk share it, and the recovery of one ends the incident of the other.
+//! Notices tasks that use the same alert id. The default id has only the measurement and the group,
+//! so two rules about one disk share it, and the recovery of one ends the incident of the other.
 
 use std::collections::BTreeMap;
 

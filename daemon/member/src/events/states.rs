@@ -1,10 +1,12 @@
-//! The shared tables of event states: an index over the states of all topics. The texts stay in [`alert::Topics`].
+//! The shared tables of event states: an index over the states of all topics. The texts stay in
+//! [`alert::Topics`].
 //!
-//! OK states have a separate digest, because their number is unbounded. Above a limit the older ones are dropped, and
-//! from then on this member compares only the states that are not OK.
+//! OK states have a separate digest, because their number is unbounded. Above a limit the older
+//! ones are dropped, and from then on this member compares only the states that are not OK.
 //!
-//! After a restart, a member knows when an event id became OK, but not the message. Such a state is left out of the
-//! digests. It still outranks a peer's older state, and a sync fetches the message from a peer that has it.
+//! After a restart, a member knows when an event id became OK, but not the message. Such a state is
+//! left out of the digests. It still outranks a peer's older state, and a sync fetches the message
+//! from a peer that has it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -158,7 +160,8 @@ impl States {
 }
 
 impl Events {
-    /// Returns the last confirmed state with its texts. Those of an OK state are empty if they are no longer known.
+    /// Returns the last confirmed state with its texts. Those of an OK state are empty if they are
+    /// no longer known.
     pub(crate) fn state_row(&self, key: RowKey) -> Option<TopicState> {
         let Slot { topic, id, version, .. } = self.states.slots.get(&(key as u64))?;
         let (position, level) = *version;

@@ -12,8 +12,8 @@ use super::{Effect, Events};
 use crate::input::TaskStarted;
 use crate::output::{Output, Severity};
 
-/// A member that moves up in the delivery order sends nothing for this long. By then the others know its new place,
-/// and it has their reports of the alerts that they were sending.
+/// A member that moves up in the delivery order sends nothing for this long. By then the others
+/// know its new place, and it has their reports of the alerts that they were sending.
 pub(super) const SPREAD_TIME: Duration = Duration::from_secs(1);
 
 impl Events {
@@ -130,8 +130,8 @@ impl Events {
         if self.alone_from.is_some() { Duration::ZERO } else { self.now.elapsed + SPREAD_TIME }
     }
 
-    /// An anonymous topic is listed only while its task runs here, even if other members send its states or events.
-    /// If tasks are spread, it is enough that the task runs anywhere.
+    /// An anonymous topic is listed only while its task runs here, even if other members send its
+    /// states or events. If tasks are spread, it is enough that the task runs anywhere.
     pub(super) fn hide_unless_running(&mut self, topic: &Str) {
         let is_running = |task: &str| match self.tasks.get(task).filter(|_| self.is_running(task)) {
             Some(inline) => inline.contains(topic),
@@ -168,8 +168,9 @@ impl Events {
         self.effects.push_back(Effect::TasksChanged);
     }
 
-    /// Starts the waits for the events of these tasks anew, and offers them again to the member on which they have
-    /// changed. Those of other tasks go on: a deployment of many tasks would otherwise hold them up.
+    /// Starts the waits for the events of these tasks anew, and offers them again to the member on
+    /// which they have changed. Those of other tasks go on: a deployment of many tasks would
+    /// otherwise hold them up.
     fn reorder(&mut self, member: MemberId, tasks: &BTreeSet<Str>) {
         let is_affected = |event: &Event| tasks.contains(&event.body.data.task);
         self.dedup.order_changed(self.now.elapsed, is_affected, |id| id == member, &self.order);

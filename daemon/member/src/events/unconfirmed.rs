@@ -1,8 +1,8 @@
 //! The events that tasks raise while this member is cut off from the others.
 //!
-//! The others may have failed, so these events are sent. But this member may also be the one without a network, and
-//! then they are false. So they stay on this member. When contact returns, they wait until their task has compared its
-//! writes, and are then confirmed or withdrawn.
+//! The others may have failed, so these events are sent. But this member may also be the one
+//! without a network, and then they are false. So they stay on this member. When contact returns,
+//! they wait until their task has compared its writes, and are then confirmed or withdrawn.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,8 @@ use super::states::row_key;
 use super::{Effect, Events};
 use crate::persist::Record;
 
-/// Maximum number of event ids with unconfirmed events, per task. Further events count as confirmed.
+/// Maximum number of event ids with unconfirmed events, per task. Further events count as
+/// confirmed.
 const MAX_IDS: usize = 100_000;
 
 #[derive(Debug, Default)]
@@ -132,7 +133,8 @@ impl Events {
         }
     }
 
-    /// An attempt may succeed after its event was withdrawn. Only a level in the topic is corrected.
+    /// An attempt may succeed after its event was withdrawn. Only a level in the topic is
+    /// corrected.
     pub(super) fn restore_if_withdrawn(&mut self, event: &Event, handler: &str) {
         if !self.dedup.is_waiting(event, handler) {
             let body = &event.body;

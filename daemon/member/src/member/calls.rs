@@ -61,7 +61,8 @@ impl Calls {
 }
 
 impl Member {
-    /// Calls a current or removed member. If its address is unknown, the call fails before this returns.
+    /// Calls a current or removed member. If its address is unknown, the call fails before this
+    /// returns.
     pub(super) fn call(&mut self, to: MemberId, request: Request, purpose: Purpose) {
         if let Some(entry) = self.gossip.roster().get(&to) {
             return self.call_address(entry.addresses.rpc.clone(), Some(to), request, purpose);
@@ -97,7 +98,8 @@ impl Member {
         self.counters.calls_failed += u64::from(result.is_err());
         let succeeded = matches!(result, Ok(Ok(_)));
         let is_gone = to.is_some_and(|peer| self.note_result(peer, purpose, &result));
-        // A member that is being removed chooses another successor only when this one is known to be down.
+        // A member that is being removed chooses another successor only when this one is known to
+        // be down.
         let gives_up = is_gone && !self.membership.is_handing_over();
         match (purpose, to) {
             (Purpose::Frame, Some(peer)) if gives_up || !self.is_up(peer) => {
@@ -118,7 +120,8 @@ impl Member {
         }
     }
 
-    /// Learns from a result whether the peer is up. Returns true if it is certainly not at that address.
+    /// Learns from a result whether the peer is up. Returns true if it is certainly not at that
+    /// address.
     fn note_result(&mut self, peer: MemberId, purpose: Purpose, result: &CallResult) -> bool {
         use Refusal::{OtherCluster, OtherMember, Unauthenticated, Version};
         let refusal = result.as_ref().ok().and_then(|answer| answer.as_ref().err());

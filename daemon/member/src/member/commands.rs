@@ -1,6 +1,7 @@
 //! Commands from users and from the daemon.
 //!
-//! An edit completes once all members that are up have saved it, so an event raised afterwards on any member sees it.
+//! An edit completes once all members that are up have saved it, so an event raised afterwards on
+//! any member sees it.
 
 use std::time::Duration;
 

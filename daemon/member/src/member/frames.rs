@@ -1,4 +1,5 @@
-//! Sends de-duplication messages to a peer in batches (frames), one frame at a time, and resends lost frames.
+//! Sends de-duplication messages to a peer in batches (frames), one frame at a time, and resends
+//! lost frames.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,7 +16,8 @@ use super::peers::Peer;
 const MAX_QUEUED: usize = 100_000;
 /// Maximum size of a frame. A larger message is sent alone.
 const FRAME_BYTES: usize = 256 << 10;
-/// Minimum time between frames, because a call costs more than its content. The first frame is sent at once.
+/// Minimum time between frames, because a call costs more than its content. The first frame is sent
+/// at once.
 const GAP: Duration = Duration::from_millis(100);
 /// Time before a lost or refused frame is sent again.
 const RETRY: Duration = Duration::from_millis(200);

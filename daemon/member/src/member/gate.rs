@@ -1,4 +1,5 @@
-//! Numbers the writes, and holds outputs back until the writes they depend on are durable. Held outputs stay in order.
+//! Numbers the writes, and holds outputs back until the writes they depend on are durable. Held
+//! outputs stay in order.
 
 use std::collections::VecDeque;
 

@@ -8,10 +8,12 @@ use crate::output::Output;
 
 impl Member {
     pub(super) fn handle_request(&mut self, id: InboundId, header: &Header, request: Request) {
-        // These responses promise nothing about the disk. The sender of a frame keeps its events until they are done.
+        // These responses promise nothing about the disk. The sender of a frame keeps its events
+        // until they are done.
         let is_immediate = match &request {
             Request::Frame(frame) => !frame.is_handover,
-            // A slow disk must not delay the next push. A sync restores states and tasks after a crash.
+            // A slow disk must not delay the next push. A sync restores states and tasks after a
+            // crash.
             Request::Push(rows) => rows.specs.is_empty(),
             // A disk that hangs must not look like a closed port.
             Request::Hello => self.gate.has_started(),

@@ -1,4 +1,5 @@
-//! This member's role in its cluster, and the adding and removing of members, one at a time. See `MEMBERSHIP.md`.
+//! This member's role in its cluster, and the adding and removing of members, one at a time. See
+//! `MEMBERSHIP.md`.
 //!
 //! | file | content |
 //! |---|---|
@@ -41,9 +42,11 @@ pub(super) struct Membership {
     phase: Phase,
     /// Set once a leaving member has finished its own work.
     cutoff: Option<Cutoff>,
-    /// The command in progress. Each step ends with a call's result or a phase's timeout, so it needs no timer.
+    /// The command in progress. Each step ends with a call's result or a phase's timeout, so it
+    /// needs no timer.
     change: Option<(Ticket, Change)>,
-    /// After a start, the roster may be outdated. Changes wait until a peer has sent the current one, or until this time.
+    /// After a start, the roster may be outdated. Changes wait until a peer has sent the current
+    /// one, or until this time.
     roster_wait: Option<Duration>,
     postponed: Vec<(Ticket, Command)>,
     /// When this member started in its cluster, or joined it.
@@ -116,7 +119,8 @@ impl Membership {
         matches!(self.phase, Phase::Stopping | Phase::Stopped)
     }
 
-    /// True if other members should count on this one. A leaving member keeps its turn until its requests have ended.
+    /// True if other members should count on this one. A leaving member keeps its turn until its
+    /// requests have ended.
     pub(super) fn takes_part(&self) -> bool {
         match self.phase {
             Phase::Joining | Phase::Syncing { .. } => false,
@@ -129,7 +133,8 @@ impl Membership {
         matches!(self.phase, Phase::Draining { .. } | Phase::Removed { .. })
     }
 
-    /// Makes a leaving member also wait for the messages and writes that it has queued since the cutoff.
+    /// Makes a leaving member also wait for the messages and writes that it has queued since the
+    /// cutoff.
     pub(super) fn extend_handover(&mut self) {
         self.cutoff = None;
     }

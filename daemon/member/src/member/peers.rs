@@ -1,4 +1,5 @@
-//! This member's knowledge about each other member: its queues, its digests, and if it is up and ready.
+//! This member's knowledge about each other member: its queues, its digests, and if it is up and
+//! ready.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,7 +15,8 @@ use super::frames::Outbox;
 use super::sync::{Changes, SyncStatus};
 use crate::Slowness;
 
-/// A peer counts as up for this long after responding to a call, even if gossip does not hear it. UDP may be blocked.
+/// A peer counts as up for this long after responding to a call, even if gossip does not hear it.
+/// UDP may be blocked.
 const RESPONSE_TTL: Duration = Duration::from_secs(12);
 /// Maximum number of silent peers pinged in one round.
 const MAX_PINGS: usize = 8;
@@ -194,7 +196,8 @@ impl Member {
             peer.digests = None;
             peer.positions_synced = false;
         }
-        // Gossip may be wrong, and a peer that is still up would not know that it has missed messages.
+        // Gossip may be wrong, and a peer that is still up would not know that it has missed
+        // messages.
         if !self.is_up(id) {
             self.drop_messages(id);
         }

@@ -19,8 +19,8 @@ pub(super) struct Periodic {
     remind: Duration,
     /// `None` only during startup.
     full_sync: Option<Duration>,
-    /// True if the ready broadcast must be repeated. One broadcast in a thousand misses a member, which would otherwise
-    /// learn of it minutes later.
+    /// True if the ready broadcast must be repeated. One broadcast in a thousand misses a member,
+    /// which would otherwise learn of it minutes later.
     pub(super) repeat_ready: bool,
 }
 

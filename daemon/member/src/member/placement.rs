@@ -1,8 +1,10 @@
-//! Which members run a task with `[cluster] task-members`, and where a starting task finds its state.
+//! Which members run a task with `[cluster] task-members`, and where a starting task finds its
+//! state.
 //!
-//! A task is *assigned* to the first members in its hash order that are in different zones (`zones.rs`).
-//! Each member decides only for itself:
-//! - it starts the task if it is assigned, or if no assigned member is up and it is the first one that is;
+//! A task is *assigned* to the first members in its hash order that are in different zones
+//! (`zones.rs`). Each member decides only for itself:
+//! - it starts the task if it is assigned, or if no assigned member is up and it is the first one
+//!   that is;
 //! - it stops the task once all assigned members have taken it over.
 //!
 //! So members that disagree for a moment run a task too often, rather than not at all.
@@ -21,7 +23,8 @@ use zones::Zones;
 
 /// A member that is down keeps its tasks for this long, so that an upgrade moves nothing.
 const GRACE: Duration = Duration::from_mins(5);
-/// The previous member runs a task for this long after its successor, to report the alerts that both raised.
+/// The previous member runs a task for this long after its successor, to report the alerts that
+/// both raised.
 const OVERLAP: Duration = Duration::from_secs(2);
 /// After a start, a member that has not been heard for this long is probably down.
 const FIRST_CONTACT: Duration = Duration::from_secs(2);
@@ -113,8 +116,8 @@ impl Member {
         Placement { member: self, available: available.copied().collect(), eligible, zones }
     }
 
-    /// The other members that are up and run a task, the best source of its state first: the one that has
-    /// come furthest, then the one that has been up longest.
+    /// The other members that are up and run a task, the best source of its state first: the one
+    /// that has come furthest, then the one that has been up longest.
     pub fn others_running(&self, task: &str) -> Vec<Callee> {
         let progress = |other: &Callee| Some(self.events.order.task(other.member, task)?.progress);
         let mut others = self.others();

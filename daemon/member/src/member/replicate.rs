@@ -157,8 +157,8 @@ impl Member {
         put.unwrap_or(Ok(()))
     }
 
-    /// Removes the silence if it was deleted or cannot be read. Ignoring a field of a later release could
-    /// silence more than its author meant.
+    /// Removes the silence if it was deleted or cannot be read. Ignoring a field of a later release
+    /// could silence more than its author meant.
     fn apply_silence(&mut self, id: &Str, json: Option<Str>) -> Result<(), String> {
         let read = json.map(|json| serde_json::from_str(&json).map_err(|e| e.to_string()));
         self.events.set_silence(id, read.clone().and_then(Result::ok));
@@ -171,8 +171,8 @@ impl Member {
         read.transpose().map(drop)
     }
 
-    /// Adopts the specs of the cluster that this member joins, and returns the ones that it contributes. Those are
-    /// written again, so that their versions are above all of the cluster's.
+    /// Adopts the specs of the cluster that this member joins, and returns the ones that it
+    /// contributes. Those are written again, so that their versions are above all of the cluster's.
     pub(super) fn join_specs(
         &mut self,
         theirs: Vec<(SpecKey, SpecState)>,
@@ -209,7 +209,8 @@ impl Member {
         let old = std::mem::replace(&mut self.specs, Specs::new(self.id, 0));
         for (key, state) in old.iter() {
             if let SpecKey::Task { id } = key {
-                // Nothing will confirm the events that the task raised while this member was cut off.
+                // Nothing will confirm the events that the task raised while this member was cut
+                // off.
                 self.events.withdraw(id);
                 self.events.left_behind.extend(state.value.is_some().then(|| id.clone()));
             }

@@ -18,8 +18,8 @@ use crate::specs::Specs;
 use crate::view::Readiness;
 
 impl Member {
-    /// Starts a member. Its first output saves the boot generation. `nonces` are for encrypting packets, and must come
-    /// from the system's entropy in production.
+    /// Starts a member. Its first output saves the boot generation. `nonces` are for encrypting
+    /// packets, and must come from the system's entropy in production.
     pub fn new(
         config: Config,
         identity: Identity,

@@ -1,8 +1,8 @@
-//! The sync procedure, which is the same for all shared tables: compare digests, then pull the tables that differ.
-//! `SYNC.md` explains it.
+//! The sync procedure, which is the same for all shared tables: compare digests, then pull the
+//! tables that differ. `SYNC.md` explains it.
 //!
-//! This file runs syncs, one at a time. `pull.rs` finds the rows that differ, `push.rs` spreads changes as they happen,
-//! and `tables.rs` is the only part that knows what the rows are.
+//! This file runs syncs, one at a time. `pull.rs` finds the rows that differ, `push.rs` spreads
+//! changes as they happen, and `tables.rs` is the only part that knows what the rows are.
 
 mod pull;
 mod push;
@@ -26,7 +26,8 @@ const PAGE_BYTES: usize = 1 << 20;
 const PAUSE: Duration = Duration::from_secs(5);
 /// The wait after a failed sync.
 const RETRY: Duration = Duration::from_secs(2);
-/// The wait while this member is not ready. A new member may call before its roster entry has spread.
+/// The wait while this member is not ready. A new member may call before its roster entry has
+/// spread.
 const FIRST_RETRY: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Default)]
@@ -57,8 +58,8 @@ pub(super) struct SyncStatus {
     pub(super) ended: Option<Duration>,
     /// The difference that this sync started with.
     difference: [u64; 4],
-    /// True if the last sync failed, or found the same difference as the one before. Incoming events also cause
-    /// differences, but a new one each time.
+    /// True if the last sync failed, or found the same difference as the one before. Incoming
+    /// events also cause differences, but a new one each time.
     is_stuck: bool,
 }
 
@@ -75,7 +76,8 @@ impl SyncStatus {
 }
 
 impl Member {
-    /// Queues a sync that pulls from `peer`. With `pull_back`, the peer also pulls from this member.
+    /// Queues a sync that pulls from `peer`. With `pull_back`, the peer also pulls from this
+    /// member.
     pub(super) fn queue_sync(&mut self, peer: MemberId, pull_back: bool) {
         match self.syncs.queue.iter_mut().find(|(id, _)| *id == peer) {
             Some((_, queued)) => *queued |= pull_back,

@@ -57,8 +57,8 @@ impl Member {
         }
     }
 
-    /// Deletes the states of a task's anonymous topics. While the task runs elsewhere, the next sync brings them back.
-    /// The last member to delete the task deletes them everywhere.
+    /// Deletes the states of a task's anonymous topics. While the task runs elsewhere, the next
+    /// sync brings them back. The last member to delete the task deletes them everywhere.
     fn delete_topics_of(&mut self, id: &str) {
         let peers = self.peer_ids();
         let runs_elsewhere =

@@ -36,7 +36,8 @@ impl Member {
         self.membership.identity.cluster
     }
 
-    /// The time of the last event with this id in a topic. Unlike its topic, this remembers an OK over a restart.
+    /// The time of the last event with this id in a topic. Unlike its topic, this remembers an OK
+    /// over a restart.
     pub fn last_event(&self, topic: &str, id: &str) -> Option<model::Time> {
         self.events.states.version(topic, id).map(|(position, _)| position.time)
     }
@@ -60,7 +61,8 @@ impl Member {
         self.membership.identity.state
     }
 
-    /// True if others may join it. False while it waits to join a cluster itself, and after a removal.
+    /// True if others may join it. False while it waits to join a cluster itself, and after a
+    /// removal.
     pub fn has_cluster(&self) -> bool {
         self.state() == ClusterState::Initialized
             || !(self.readiness() == Readiness::Joining || self.was_removed())
@@ -122,7 +124,8 @@ impl Member {
         self.events.dedup.waiting()
     }
 
-    /// The pending events of a task, for a member that copies its state. Those of each queue are in order.
+    /// The pending events of a task, for a member that copies its state. Those of each queue are in
+    /// order.
     pub fn waiting_offers(&self, task: &str) -> impl Iterator<Item = Offer> {
         let of_task = self.pending().filter(move |it| *it.event.body.data.task == *task);
         of_task.map(|PendingEvent { event, handler, worker, .. }| Offer {
@@ -175,7 +178,8 @@ impl Member {
         self.events.wait_reason(handler, id)
     }
 
-    /// The alerts that are on, and that none of the handlers of their topic matched: the topic and the id of each.
+    /// The alerts that are on, and that none of the handlers of their topic matched: the topic and
+    /// the id of each.
     pub fn unrouted_alerts(&self) -> impl Iterator<Item = &(Str, Str)> {
         self.events.unrouted.iter()
     }
@@ -206,7 +210,8 @@ impl Member {
         others.map(callee).collect()
     }
 
-    /// The alerts that are not OK and match, one for each of their topics, also if their task is stopped.
+    /// The alerts that are not OK and match, one for each of their topics, also if their task is
+    /// stopped.
     pub fn alerts_on(&self, matches: impl Fn(&CurrentAlert) -> bool) -> Vec<CurrentAlert> {
         self.events.alerts_on(matches)
     }
@@ -288,7 +293,8 @@ impl Member {
         }
     }
 
-    /// Returns up to `limit` topics: first those with pending events, then the rest, each group ordered by name.
+    /// Returns up to `limit` topics: first those with pending events, then the rest, each group
+    /// ordered by name.
     pub fn topics_view(&self, limit: usize) -> Cut<TopicView> {
         let mut pending: BTreeMap<Str, usize> = BTreeMap::new();
         for waiting in self.pending() {

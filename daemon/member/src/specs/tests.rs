@@ -1,4 +1,5 @@
-//! Properties of the table, checked against a naive model, and the rules for files, conflicts and tombstones.
+//! Properties of the table, checked against a naive model, and the rules for files, conflicts and
+//! tombstones.
 
 use std::collections::BTreeSet;
 

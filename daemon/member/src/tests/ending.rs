@@ -13,7 +13,8 @@ use crate::{AlertTopics, Input, OutOfReach, TaskEdit, TaskStarted};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// An alert node of the task `t`: its number, then `i` if it has an inline handler, then its named topic.
+/// An alert node of the task `t`: its number, then `i` if it has an inline handler, then its named
+/// topic.
 fn node(text: &str) -> AlertTopics {
     let (number, rest) = text.split_at(1);
     let named = rest.trim_start_matches('i').trim();

@@ -11,8 +11,9 @@ use crate::Input;
 const SECOND: Duration = Duration::from_secs(1);
 const YEAR: i64 = 365 * 86_400;
 
-/// Raises an event on one member after the other, so that the later ones may have heard of it. Its time is `ahead`
-/// seconds from now, and is returned. The task remembers no earlier event, as after a reload.
+/// Raises an event on one member after the other, so that the later ones may have heard of it. Its
+/// time is `ahead` seconds from now, and is returned. The task remembers no earlier event, as after
+/// a reload.
 fn raise(world: &mut World, on: &[usize], ahead: i64, level: Level) -> i64 {
     let time = EPOCH + world.now.as_nanos() as i64 + ahead * 1_000_000_000;
     let mut event = event("cpu", "a", time);

@@ -1,9 +1,10 @@
-//! Checks complete members with stateright. Users change the membership concurrently, and the resulting calls arrive
-//! in every order, are lost, or reach a dead member. Time passes only while no such call is in flight; packets, disks
-//! and syncs are instant. From each final state, the members run on for a few minutes, and must then agree.
+//! Checks complete members with stateright. Users change the membership concurrently, and the
+//! resulting calls arrive in every order, are lost, or reach a dead member. Time passes only while
+//! no such call is in flight; packets, disks and syncs are instant. From each final state, the
+//! members run on for a few minutes, and must then agree.
 //!
-//! `make model` checks all configurations and prints their numbers of states. The quick ones run with the unit tests.
-//! `MODEL=WORDS` selects the configurations with those words in their title.
+//! `make model` checks all configurations and prints their numbers of states. The quick ones run
+//! with the unit tests. `MODEL=WORDS` selects the configurations with those words in their title.
 
 #![expect(
     clippy::disallowed_types,
@@ -30,7 +31,8 @@ const LIMIT: Duration = Duration::from_mins(5);
 
 const AGREED: &str = "in the end all agree";
 
-/// A state is the path that leads to it. Two paths are the same state if they have the same fingerprint.
+/// A state is the path that leads to it. Two paths are the same state if they have the same
+/// fingerprint.
 #[derive(Clone, Debug)]
 struct State {
     way: Vec<Step>,

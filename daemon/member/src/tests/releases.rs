@@ -1,4 +1,5 @@
-//! Data of other releases: that of earlier ones means the same, and that of later ones does no harm.
+//! Data of other releases: that of earlier ones means the same, and that of later ones does no
+//! harm.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! A small deterministic world for complete members: a network with latency, disks that commit late, and receivers that
-//! count. The `sim` crate has a larger one with faults.
+//! A small deterministic world for complete members: a network with latency, disks that commit
+//! late, and receivers that count. The `sim` crate has a larger one with faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

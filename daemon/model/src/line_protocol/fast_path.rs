@@ -21,7 +21,8 @@ pub(super) fn read<'a>(
     selection: &mut Selection,
 ) -> Option<&'a [u8]> {
     let furthest = text.len().min(MAX_KEY_BYTES + 1);
-    // Stop at the end of the line; otherwise each line without a space would scan the lines after it.
+    // Stop at the end of the line; otherwise each line without a space would scan the lines after
+    // it.
     let space = memchr::memchr2(b' ', b'\n', &text[..furthest])?;
     if text[space] == b'\n' {
         return None;
@@ -102,7 +103,8 @@ fn field_name(text: &[u8]) -> Option<(&str, &[u8])> {
     Some((std::str::from_utf8(&text[..length]).ok()?, &text[length + 1..]))
 }
 
-/// Returns the value that `text` starts with, and the rest. An unwanted string is checked but not copied.
+/// Returns the value that `text` starts with, and the rest. An unwanted string is checked but not
+/// copied.
 fn field_value(text: &[u8], is_wanted: bool) -> Option<(Value, &[u8])> {
     match text {
         [b'0'..=b'9' | b'-', ..] => number::common(text),
@@ -141,7 +143,8 @@ fn end_of_line<'a>(
     }
 }
 
-/// Returns the time that `text` starts with, and the rest. It often equals that of the previous line.
+/// Returns the time that `text` starts with, and the rest. It often equals that of the previous
+/// line.
 fn timestamp<'a>(
     text: &'a [u8],
     precision: Precision,

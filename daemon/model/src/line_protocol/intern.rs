@@ -1,7 +1,8 @@
 //! Caches names and series, so that points can share them.
 //!
-//! The cache has two generations. When the young one is full, it replaces the old one. An entry that is
-//! found in the old generation is copied to the young one, so only unused entries are evicted.
+//! The cache has two generations. When the young one is full, it replaces the old one. An entry
+//! that is found in the old generation is copied to the young one, so only unused entries are
+//! evicted.
 
 use std::hash::Hasher as _;
 use std::mem;
@@ -20,7 +21,8 @@ const MAX_BYTES: usize = 16 << 20;
 /// A generation has at most one entry for this many of its bytes.
 const BYTES_PER_ENTRY: usize = 256;
 
-/// An interner takes up to this many times the bytes of one generation: it has four, and their entries have overhead.
+/// An interner takes up to this many times the bytes of one generation: it has four, and their
+/// entries have overhead.
 const GENERATIONS_WITH_OVERHEAD: usize = 6;
 
 /// Bytes of a name in a [`Layout`].
@@ -29,14 +31,16 @@ const NAME_BYTES: usize = size_of::<Str>() + size_of::<u32>();
 /// Longer names and series keys are not cached.
 pub(super) const MAX_KEY_BYTES: usize = 1_024;
 
-/// Shares names and series among points. One per writer thread; see [`crate::line_protocol::parse`].
+/// Shares names and series among points. One per writer thread; see
+/// [`crate::line_protocol::parse`].
 #[derive(Default)]
 pub struct Interner {
     pub(super) names: Generations<Str>,
     pub(super) series: Generations<Series>,
     /// Field values of the line being read; kept for its capacity.
     pub(super) values: Vec<Value>,
-    /// The most recently changed layout. New series start with it, because they usually have the same fields.
+    /// The most recently changed layout. New series start with it, because they usually have the
+    /// same fields.
     pub(super) layout: Arc<Layout>,
 }
 

@@ -22,8 +22,8 @@ const LONG_DIGITS: usize = 19;
 /// Any number with this many digits fits in an i64.
 const INT_DIGITS: usize = 18;
 
-/// Reads the plain number (sign, digits, fraction, exponent, `i` or `u`) that `text` starts with. Returns the
-/// value and the rest, or `None` if the parser must decide.
+/// Reads the plain number (sign, digits, fraction, exponent, `i` or `u`) that `text` starts with.
+/// Returns the value and the rest, or `None` if the parser must decide.
 pub(super) fn common(text: &[u8]) -> Option<(Value, &[u8])> {
     let unsigned = text.strip_prefix(b"-");
     let negative = unsigned.is_some();
@@ -88,8 +88,8 @@ impl Power {
     }
 }
 
-/// The correctly rounded quotient of a positive integer and a power of ten. Most of Telegraf's floats have too many
-/// digits for a division of doubles, and a division of integers is slow.
+/// The correctly rounded quotient of a positive integer and a power of ten. Most of Telegraf's
+/// floats have too many digits for a division of doubles, and a division of integers is slow.
 fn divide(dividend: u64, power: &Power) -> f64 {
     let shift = dividend.leading_zeros();
     let dividend = u128::from(dividend << shift);
@@ -99,7 +99,8 @@ fn divide(dividend: u64, power: &Power) -> f64 {
     let remainder = (dividend << 62) - estimate * divisor;
     let quotient = estimate as i64 + i64::from(remainder >= divisor);
     let is_exact = remainder == 0 || remainder == divisor;
-    // The quotient has 62 or 63 bits, of which 53 are kept. The lowest one decides what would otherwise be a tie.
+    // The quotient has 62 or 63 bits, of which 53 are kept. The lowest one decides what would
+    // otherwise be a tie.
     let rounded = (quotient | i64::from(!is_exact)) as f64;
     let biased_exponent = 1023 + power.shift - shift - 62;
     rounded * f64::from_bits(u64::from(biased_exponent) << 52)

@@ -1,7 +1,7 @@
 //! Reads any line exactly like InfluxDB 1.x, with the same errors.
 //!
-//! There are three differences: a carriage return before the line feed is removed, text must be UTF-8, and unsigned
-//! integers are accepted, as by InfluxDB 2 and 3.
+//! There are three differences: a carriage return before the line feed is removed, text must be
+//! UTF-8, and unsigned integers are accepted, as by InfluxDB 2 and 3.
 
 use std::borrow::Cow;
 

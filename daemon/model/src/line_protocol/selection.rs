@@ -16,7 +16,8 @@ pub trait Wanted {
     /// True if the lines of this series are wanted. Called only if that depends on the tags.
     fn series(&self, name: &Str, tags: &Tags) -> bool;
 
-    /// Starts at 1, and must change when the results change: an [`super::Interner`] caches them by version.
+    /// Starts at 1, and must change when the results change: an [`super::Interner`] caches them by
+    /// version.
     fn version(&self) -> u64;
 }
 
@@ -137,7 +138,8 @@ mod tests {
 
     const DEFAULT: Time = Time(7);
 
-    /// A line and its point. There are few series; their fields come and go, are repeated and change places.
+    /// A line and its point. There are few series; their fields come and go, are repeated and
+    /// change places.
     fn lines() -> impl Strategy<Value = (String, Point)> {
         let name = prop::sample::select(vec!["m", "cpu", "measurement"]);
         let host = prop::sample::select(vec!["a", "b"]);

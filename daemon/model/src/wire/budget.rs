@@ -1,10 +1,11 @@
 //! The memory that decoding one message may use.
 //!
-//! An element of one byte can occupy a hundred in memory, so every list and string is charged before it
-//! is allocated. Valid messages stay far below the budget; one that exceeds it counts as damaged.
+//! An element of one byte can occupy a hundred in memory, so every list and string is charged
+//! before it is allocated. Valid messages stay far below the budget; one that exceeds it counts as
+//! damaged.
 //!
-//! A list is charged for its peak memory: the old and the new buffer while it grows, or the list and
-//! the `Arc` while it is copied into one.
+//! A list is charged for its peak memory: the old and the new buffer while it grows, or the list
+//! and the `Arc` while it is copied into one.
 
 use super::{ALLOWANCE, DecodeError, FACTOR};
 

@@ -1,5 +1,5 @@
-//! Makes a process write as a later release would, for tests of mixed clusters. Only builds with debug
-//! assertions contain it.
+//! Makes a process write as a later release would, for tests of mixed clusters. Only builds with
+//! debug assertions contain it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -4,10 +4,12 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The version in which this release writes. It is the first byte of every packet, call and response.
+/// The version in which this release writes. It is the first byte of every packet, call and
+/// response.
 pub const PROTOCOL: u8 = 1;
 
-/// The versions that this release reads. Members announce them in `hello` and in their roster entry.
+/// The versions that this release reads. Members announce them in `hello` and in their roster
+/// entry.
 pub const PROTOCOLS: Protocols = Protocols { oldest: 1, newest: 1 };
 
 /// A range of protocol versions, including both ends.

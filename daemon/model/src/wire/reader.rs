@@ -1,4 +1,5 @@
-//! The deserializer. It skips what a later release has added, and charges lists and strings to a budget.
+//! The deserializer. It skips what a later release has added, and charges lists and strings to a
+//! budget.
 
 use std::fmt::Display;
 

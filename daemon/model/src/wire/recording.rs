@@ -13,7 +13,8 @@ const ADVICE: &str = "This change would split a cluster during an upgrade, or lo
 /// The text of a file with one line per sample: a name and hexadecimal digits.
 ///
 /// A recorded line never changes, and a sample without a line gets one. The test compares
-/// [`Recording::text`] with the file, so `UPDATE_EXPECT=1` records new samples but hides no failure.
+/// [`Recording::text`] with the file, so `UPDATE_EXPECT=1` records new samples but hides no
+/// failure.
 pub struct Recording(String);
 
 impl Recording {

@@ -1,4 +1,5 @@
-//! The serializer. It writes postcard, and puts a length before each struct and each variant's content.
+//! The serializer. It writes postcard, and puts a length before each struct and each variant's
+//! content.
 
 use postcard::Error;
 use postcard::ser_flavors::Flavor;

@@ -130,8 +130,8 @@ impl Candidate {
             && old.data.category == new.data.category
     }
 
-    /// The same alert in another state, or in another group. Its timers go on. `is_owed` is true if a message about it is
-    /// overdue.
+    /// The same alert in another state, or in another group. Its timers go on. `is_owed` is true if
+    /// a message about it is overdue.
     pub(super) fn changed_to(self, event: &Arc<Event>, is_owed: bool) -> Self {
         let is_same_level = !self.has_ended && self.event.body.level == event.body.level;
         let peak =
@@ -154,7 +154,8 @@ impl Candidate {
         self.peak.as_ref().unwrap_or(&self.cause)
     }
 
-    /// True if a report with this entry for its id has told the receiver of it, and of its worst level.
+    /// True if a report with this entry for its id has told the receiver of it, and of its worst
+    /// level.
     pub(super) fn is_listed_as(&self, reported: Option<&ReportedAlert>) -> bool {
         let worst = &self.worst().body;
         reported.is_some_and(|it| it.level >= worst.level || it.position >= worst.position)
@@ -193,8 +194,8 @@ impl Candidate {
 
     /// Starts or pauses its timers, and sets or clears [`Self::due`]. Returns true after a change.
     ///
-    /// Escalation begins when the alert can first be sent. The end of an inhibition starts all timers
-    /// anew, because a symptom usually ends a moment after its cause.
+    /// Escalation begins when the alert can first be sent. The end of an inhibition starts all
+    /// timers anew, because a symptom usually ends a moment after its cause.
     pub(super) fn advance(&mut self, situation: &Situation<'_>, reported: Level) -> bool {
         let Situation { facts, policy, .. } = situation;
         if self.has_ended {
@@ -217,8 +218,9 @@ impl Candidate {
         before != (self.is_paused, self.due)
     }
 
-    /// Makes it due if it has outlasted `wait` by the time of the event that improves it. An incident
-    /// that is caught up takes no time by the clock. It does not escalate: no one could have taken it.
+    /// Makes it due if it has outlasted `wait` by the time of the event that improves it. An
+    /// incident that is caught up takes no time by the clock. It does not escalate: no one could
+    /// have taken it.
     pub(super) fn count_own_duration(
         &mut self,
         situation: &Situation<'_>,

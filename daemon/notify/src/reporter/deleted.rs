@@ -65,8 +65,8 @@ impl Reporter {
         Some(last)
     }
 
-    /// The deleted handler that has to resolve the incident of a group. It must not if another handler
-    /// has opened the same incident, as after a change of its name.
+    /// The deleted handler that has to resolve the incident of a group. It must not if another
+    /// handler has opened the same incident, as after a change of its name.
     fn resolver(&self, group: &Group) -> Option<&Deleted> {
         let deleted = self.deleted.get(&group.handler).filter(|_| group.level != Level::Ok)?;
         let has_incident = |other: &Handler| {

@@ -8,10 +8,12 @@ use model::{Duration, Str, Tags, Time};
 
 use super::candidate::Candidate;
 
-/// A report may be ahead of this member's states. They are believed once they have had this long to arrive.
+/// A report may be ahead of this member's states. They are believed once they have had this long to
+/// arrive.
 pub(super) const MAX_LAG: Duration = Duration::from_secs(5 * 60);
 
-/// A message that was delivered this long after an alert became due was composed after that, and had it.
+/// A message that was delivered this long after an alert became due was composed after that, and
+/// had it.
 const MAX_ATTEMPT: Duration = Duration::from_secs(60);
 
 pub(super) struct Group {
@@ -29,8 +31,9 @@ pub(super) struct Group {
     pub(super) heard_at: Time,
     /// When this member first found that a reported alert has ended or dropped to a lower level.
     pub(super) improved_at: Option<Time>,
-    /// True from [`super::ReporterOutput::Due`] until the next report. A message stays due even if the difference vanishes,
-    /// because an attempt that seemed to fail may have told the receiver of it.
+    /// True from [`super::ReporterOutput::Due`] until the next report. A message stays due even if
+    /// the difference vanishes, because an attempt that seemed to fail may have told the receiver
+    /// of it.
     pub(super) is_due: bool,
     pub(super) not_before: Time,
     pub(super) timer: Option<Time>,

@@ -132,7 +132,8 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
         let state = state.unwrap_or_else(|| unknown(facts.now, group, alert));
         lines.extend(if is_ahead { as_reported(group, &state) } else { Some(end(&state, false)) });
     }
-    // An alert that came and went is shown as on if nothing else is as bad. Otherwise it would page no one.
+    // An alert that came and went is shown as on if nothing else is as bad. Otherwise it would page
+    // no one.
     let level = lines.iter().map(|line| line.event.body.level).max().unwrap_or_default();
     for alert in missed {
         let news = Some(Arc::clone(&alert.cause));
@@ -240,7 +241,8 @@ fn summary(now: Time, id: &Str, key: &Tags, content: &AlertGroup) -> Body {
     body
 }
 
-/// `CRITICAL: 40 alerts for switch=a: ping:host=h1, … and 35 more`, or the message of its only alert.
+/// `CRITICAL: 40 alerts for switch=a: ping:host=h1, … and 35 more`, or the message of its only
+/// alert.
 fn headline(level: Level, content: &AlertGroup) -> String {
     if let Some(message) = content.only_message() {
         return message.to_owned();

@@ -1,4 +1,5 @@
-//! One handler with a receiver that takes every message at once. `member` and `sim` test it in a cluster.
+//! One handler with a receiver that takes every message at once. `member` and `sim` test it in a
+//! cluster.
 
 mod random;
 
@@ -64,8 +65,8 @@ impl World {
         }
     }
 
-    /// The first letter of an id is its gained tag `rack`. If it has an `S`, it is a switch that inhibits
-    /// the hosts of its rack. With an `M`, it does so although it is a host itself.
+    /// The first letter of an id is its gained tag `rack`. If it has an `S`, it is a switch that
+    /// inhibits the hosts of its rack. With an `M`, it does so although it is a host itself.
     fn raise(&mut self, id: &str, level: Level) {
         let time = self.now.minus(self.lag);
         let last = self.states.get(id).map(|it| &it.body);
@@ -132,7 +133,8 @@ impl World {
         self.now = end;
     }
 
-    /// Notes the time, and each alert with the first letter of its level. `!` marks one that was missed.
+    /// Notes the time, and each alert with the first letter of its level. `!` marks one that was
+    /// missed.
     fn send(&mut self, key: GroupKey) {
         let Some(message) = self.with(|reporter, facts| reporter.compose(facts, key)) else {
             return self.reporter.postpone(key, self.now);

@@ -10,7 +10,8 @@ use super::group::{Group, MAX_LAG};
 use super::{Facts, ReporterOutput};
 use crate::Policy;
 
-/// After a split, the states of the other side have this long to arrive before a message is repeated.
+/// After a split, the states of the other side have this long to arrive before a message is
+/// repeated.
 const SYNC_TIME: Duration = Duration::from_secs(10);
 
 /// The result of looking at one alert of a group.
@@ -57,7 +58,8 @@ impl Group {
         if is_due {
             self.become_due(key, outputs);
         }
-        // Each new alert must be seen when it has outlasted `wait`, but a flood needs no look for each.
+        // Each new alert must be seen when it has outlasted `wait`, but a flood needs no look for
+        // each.
         let waiting = self.candidates.values().filter(|it| it.due.is_none() && !it.is_paused);
         let waited =
             waiting.map(|it| it.eligible(policy).plus(policy.wait)).filter(|at| *at > facts.now);
@@ -118,8 +120,9 @@ impl Group {
         self.reported_at.plus(policy.interval)
     }
 
-    /// The earliest time of a message about better levels. The hosts of a flood come back together, but not at once, and
-    /// a message about the first would delay that about the rest by a whole interval.
+    /// The earliest time of a message about better levels. The hosts of a flood come back together,
+    /// but not at once, and a message about the first would delay that about the rest by a whole
+    /// interval.
     fn next_improvement(&self, policy: &Policy) -> Time {
         let waited = self.improved_at.unwrap_or_default().plus(policy.wait.min(policy.interval));
         waited.max(self.next_message(policy))

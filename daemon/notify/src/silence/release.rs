@@ -1,4 +1,5 @@
-//! Chooses what is sent next of the events of one alert that wait for one handler, some of them under a silence.
+//! Chooses what is sent next of the events of one alert that wait for one handler, some of them
+//! under a silence.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,11 +28,12 @@ pub enum ReleaseReason {
     LevelUnchanged(Duration),
 }
 
-/// Chooses the oldest event, but silenced events collapse into the newest of them. That one then changes the level that
-/// the receiver saw last. An event that is not silenced overtakes those that still are.
+/// Chooses the oldest event, but silenced events collapse into the newest of them. That one then
+/// changes the level that the receiver saw last. An event that is not silenced overtakes those that
+/// still are.
 ///
-/// `events` are oldest first, each with the end of its silence (see [`Silences::end_for`](crate::Silences::end_for)).
-/// Returns `None` if there are none.
+/// `events` are oldest first, each with the end of its silence (see
+/// [`Silences::end_for`](crate::Silences::end_for)). Returns `None` if there are none.
 pub fn release<'a>(
     now: Duration,
     events: impl Iterator<Item = (&'a Arc<Event>, Option<Duration>)>,
@@ -82,8 +84,8 @@ mod tests {
     const PAST: Duration = Duration::from_secs(90);
     const LATER: Duration = Duration::from_secs(110);
 
-    /// The receiver has the level `sent`. Events are numbered from 1. Returns the number and the previous level of the
-    /// released one, the reason, and the numbers of the superseded ones.
+    /// The receiver has the level `sent`. Events are numbered from 1. Returns the number and the
+    /// previous level of the released one, the reason, and the numbers of the superseded ones.
     fn check(
         sent: Level,
         waiting: &[(Level, Option<Duration>)],

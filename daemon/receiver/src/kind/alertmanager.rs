@@ -1,7 +1,8 @@
 //! `alertmanager`: alerts for version 2 of the API of Prometheus' Alertmanager.
 //!
-//! Alertmanager identifies an alert by its labels, keeps it only in memory, and ends it after its `resolve_timeout`
-//! unless it is sent again. So this kind always has `notify`, and exists only as a topic handler.
+//! Alertmanager identifies an alert by its labels, keeps it only in memory, and ends it after its
+//! `resolve_timeout` unless it is sent again. So this kind always has `notify`, and exists only as
+//! a topic handler.
 
 use std::sync::Arc;
 
@@ -61,7 +62,8 @@ fn alerts_of(c: &Context<'_>) -> Result<Vec<Value>, String> {
     let current = labels(c, body.level)?;
     let previous = labels(c, c.event.previous)?.filter(|it| Some(it) != current.as_ref());
     let alert = |labels, key: &str, time: Time| {
-        // Alertmanager refuses an alert that starts after its timeout, and waits for an end in the future.
+        // Alertmanager refuses an alert that starts after its timeout, and waits for an end in the
+        // future.
         let time = time.min(c.now).to_string();
         let mut alert = json!({"labels": labels, "annotations": annotations(body), key: time});
         if let Some(url) = Page::of(c).alert(&body.id) {

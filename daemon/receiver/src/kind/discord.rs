@@ -21,8 +21,8 @@ pub(super) static DISCORD: HandlerKind = HandlerKind {
         may_be_table: true,
         keys: keys! {
             [ENABLED, GLOBAL, STATE_CHANGES_ONLY, SSL_CA, SSL_CERT, SSL_KEY, INSECURE_SKIP_VERIFY]
-            /// Use this element when a handler does not select one. At most one enabled element may set
-            /// this.
+            /// Use this element when a handler does not select one. At most one enabled element may
+            /// set this.
             "default" = Bool(true);
             /// Name of this element, used in scripts and handlers.
             "workspace" = Text("");
@@ -79,7 +79,8 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     Ok(Http::json("Discord", &waiting(c.section.text("url")), &body).into())
 }
 
-/// Without `wait`, Discord responds before it saves the message, and does not report a failure to do so.
+/// Without `wait`, Discord responds before it saves the message, and does not report a failure to
+/// do so.
 fn waiting(url: &str) -> String {
     let url = url.trim();
     if !url.contains("/webhooks/") || url.contains("wait=") {

@@ -50,7 +50,8 @@ pub(super) static KAFKA: HandlerKind = HandlerKind {
             /// A fixed access token for OAUTHBEARER. Without one, tokens are fetched with client
             /// credentials.
             "sasl-access-token" = Secret("");
-            /// Who issues the tokens: custom, auth0 or azuread. Only azuread needs no sasl-oauth-token-url.
+            /// Who issues the tokens: custom, auth0 or azuread. Only azuread needs no
+            /// sasl-oauth-token-url.
             "sasl-oauth-service" = Text("");
             /// URL to fetch tokens from.
             "sasl-oauth-token-url" = Text("");

@@ -1,7 +1,9 @@
-//! `opsgenie2`: an alert through version 2 of the Opsgenie API, which Jira Service Management has, too.
+//! `opsgenie2`: an alert through version 2 of the Opsgenie API, which Jira Service Management has,
+//! too.
 //!
-//! While an alert is open, another one with its alias only increases its count. So a new level needs requests of its
-//! own, and a recovery must close the alert, or else the next incident pages no one.
+//! While an alert is open, another one with its alias only increases its count. So a new level
+//! needs requests of its own, and a recovery must close the alert, or else the next incident pages
+//! no one.
 
 use alert::Level;
 use base64::Engine as _;
@@ -31,8 +33,8 @@ pub(super) static OPSGENIE2: HandlerKind = HandlerKind {
             /// API endpoint. For Jira Service Management:
             /// `https://api.atlassian.com/jsm/ops/integration/v2/alerts`.
             "url" = Text("https://api.opsgenie.com/v2/alerts"), RequiredUrl("url cannot be empty");
-            /// Action on recovery: close or notes. With notes, the alert stays open, and pages no one
-            /// again until someone closes it.
+            /// Action on recovery: close or notes. With notes, the alert stays open, and pages no
+            /// one again until someone closes it.
             "recovery_action" = Text("close"), Required("recovery_action cannot be empty");
             /// API key.
             "api-key" = Secret(""), Required("api-key cannot be empty");

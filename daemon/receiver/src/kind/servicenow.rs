@@ -91,7 +91,8 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     Ok(http.login(c.text("username"), c.text("password")).into())
 }
 
-/// `em_event.do?JSONv2` reports failures in the body, and an instance that hibernates responds with a web page.
+/// `em_event.do?JSONv2` reports failures in the body, and an instance that hibernates responds with
+/// a web page.
 fn check(body: &str) -> Option<Rejection> {
     let rejection = |why: &str, is_temporary| Rejection {
         text: format!("ServiceNow did not add the event: {why}"),

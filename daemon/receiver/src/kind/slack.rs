@@ -26,8 +26,8 @@ pub(super) static SLACK: HandlerKind = HandlerKind {
         may_be_table: true,
         keys: keys! {
             [ENABLED, GLOBAL, STATE_CHANGES_ONLY, SSL_CA, SSL_CERT, SSL_KEY, INSECURE_SKIP_VERIFY]
-            /// Use this element when a handler does not select one. At most one enabled element may set
-            /// this.
+            /// Use this element when a handler does not select one. At most one enabled element may
+            /// set this.
             "default" = Bool(true);
             /// Name of this element, used in scripts and handlers.
             "workspace" = Text("");

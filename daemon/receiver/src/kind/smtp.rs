@@ -37,8 +37,8 @@ pub(super) static SMTP: HandlerKind = HandlerKind {
             "username" = Text("");
             /// Password, or with oauth-token-url the client secret.
             "password" = Secret("");
-            /// Log in with OAuth 2 (XOAUTH2), and get the access token from this URL with the client
-            /// credentials grant. Microsoft 365 needs this.
+            /// Log in with OAuth 2 (XOAUTH2), and get the access token from this URL with the
+            /// client credentials grant. Microsoft 365 needs this.
             "oauth-token-url" = Text("");
             /// Client ID for oauth-token-url.
             "oauth-client-id" = Text("");
@@ -146,7 +146,8 @@ fn login(server: &Options) -> Option<MailLogin> {
     (!user.is_empty()).then_some(login)
 }
 
-/// The mail of a handler with `notify`. Mail programs ignore style sheets, so each element has its own style.
+/// The mail of a handler with `notify`. Mail programs ignore style sheets, so each element has its
+/// own style.
 fn page(c: &Context<'_>, layout: &Layout) -> String {
     let color = c.by_level(["#2b7a3d", "#1864ab", "#9a5b00", "#c92a2a"]);
     let title = escape_html(&layout.title);

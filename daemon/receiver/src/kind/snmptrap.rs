@@ -28,8 +28,8 @@ pub(super) static SNMPTRAP: HandlerKind = HandlerKind {
             "addr" = Text("localhost:162"), Required("must specify addr");
             /// SNMP community.
             "community" = Secret("kapacitor");
-            /// Has no effect: traps are not acknowledged. A trap that cannot be sent is retried like
-            /// any other alert.
+            /// Has no effect: traps are not acknowledged. A trap that cannot be sent is retried
+            /// like any other alert.
             "retries" = Int(1);
         },
         ..ConfigSection::table("snmptrap", "Alerts as SNMP traps.")

@@ -1,4 +1,5 @@
-//! The events that silences hold back from handlers without `notify`. [`notify::release`] decides, as in a member.
+//! The events that silences hold back from handlers without `notify`. [`notify::release`] decides,
+//! as in a member.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

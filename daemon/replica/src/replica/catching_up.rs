@@ -1,4 +1,5 @@
-//! The phase in which a task that has no member to copy from reads what it lacks. [`CatchUp`] has the details.
+//! The phase in which a task that has no member to copy from reads what it lacks. [`CatchUp`] has
+//! the details.
 
 use engine::{Shed, SnapshotOrigin, Task, World};
 use member::Now;
@@ -47,7 +48,8 @@ impl Replica {
         }
         let times = self.lacking(log).map(|write| write.since).chain(gap_began);
         let since = times.fold(self.clock.into(), Instant::min).with_wall(now).wall;
-        // A task that was too slow for its queue would be no faster with the same points from InfluxDB.
+        // A task that was too slow for its queue would be no faster with the same points from
+        // InfluxDB.
         let is_too_slow = self.inbox.reached_overflow().is_some()
             && Instant::from(self.clock) + MAX_WAIT < Instant::from(now);
         if is_too_slow || !self.state.miss(&self.spec, since, self.clock.wall, SnapshotOrigin::Peer)

@@ -147,7 +147,8 @@ impl Replica {
         let are_writes_held_up = matches!(cause, Cause::Stall | Cause::CutOff);
         let begin = if are_writes_held_up { now + HELD_UP } else { now };
         let extra = if matches!(cause, Cause::Stall) { STALL_PATIENCE } else { Duration::ZERO };
-        // Members start a task at different moments, so the first one may lack a write that another one has.
+        // Members start a task at different moments, so the first one may lack a write that another
+        // one has.
         let is_part_of_start = matches!(cause, Cause::MissedWrite(_))
             && self.loaded.is_some_and(|at| now <= at + GRACE + NO_ANSWER);
         if !is_part_of_start {
@@ -163,7 +164,8 @@ impl Replica {
     /// Holds whatever came after a write that is overdue, or after the last comparison has expired.
     fn wait_for_comparison(&mut self, log: &WriteLog) {
         if self.has_gap(log) {
-            // The write that has ended a gap may seem older than it, if another member got it first.
+            // The write that has ended a gap may seem older than it, if another member got it
+            // first.
             self.cleared_until = Instant::START;
             return;
         }
@@ -172,8 +174,9 @@ impl Replica {
         self.cleared_until = overdue.fold(log.contact.cleared_until(), Instant::min);
     }
 
-    /// True if the events that the task raises now may be false, should its member be cut off. Those from a gap come
-    /// from its own state and the points in InfluxDB, and no other member may ever raise them.
+    /// True if the events that the task raises now may be false, should its member be cut off.
+    /// Those from a gap come from its own state and the points in InfluxDB, and no other member may
+    /// ever raise them.
     fn needs_confirmation(&self) -> bool {
         match self.phase {
             Phase::Running => true,

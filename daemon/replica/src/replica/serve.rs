@@ -9,7 +9,8 @@ use super::{Phase, Replica};
 use crate::timing::{GRACE, NO_ANSWER};
 use crate::{Instant, WriteLog};
 
-/// Maximum number of logs that a state names besides that of its own member. Only those of the last minute matter.
+/// Maximum number of logs that a state names besides that of its own member. Only those of the last
+/// minute matter.
 const MAX_INHERITED: usize = 8;
 
 /// A state for another member. Any thread can encode it.
@@ -20,7 +21,8 @@ pub struct StateOffer {
 }
 
 impl StateOffer {
-    /// `agents` are the snapshots of the task's user-defined functions. See also [`TaskState::offers`].
+    /// `agents` are the snapshots of the task's user-defined functions. See also
+    /// [`TaskState::offers`].
     pub fn encode(self, agents: Vec<(Str, bytes::Bytes)>, offers: Vec<bytes::Bytes>) -> StateReply {
         let Self { snapshot, includes, page } = self;
         let snapshot = snapshot.encode().into();
@@ -72,8 +74,8 @@ impl Replica {
             || self.lacking(log).any(|write| write.since + GRACE < now)
     }
 
-    /// True if the state is a copy that includes writes which are still on their way to this task. The caller may not
-    /// have heard from the source of that copy, and would handle them again.
+    /// True if the state is a copy that includes writes which are still on their way to this task.
+    /// The caller may not have heard from the source of that copy, and would handle them again.
     fn is_ahead_of_log(&self, now: Instant, last: LogPosition, log: &WriteLog) -> bool {
         let under_way = self.dbrps().iter().flat_map(|dbrp| log.overdue(dbrp, now - GRACE));
         under_way

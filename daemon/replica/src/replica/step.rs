@@ -22,7 +22,8 @@ struct Timer {
 }
 
 impl Replica {
-    /// Handles the oldest response, timeout or points, but at most `limit` points. Returns false if none may be handled.
+    /// Handles the oldest response, timeout or points, but at most `limit` points. Returns false if
+    /// none may be handled.
     pub fn step(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
         if self.is_catching_up() {
             return self.catch_up(now, limit, world);

@@ -1,4 +1,5 @@
-//! A single member whose InfluxDB has all points. Whatever happens to it, it must send what an undisturbed one sends.
+//! A single member whose InfluxDB has all points. Whatever happens to it, it must send what an
+//! undisturbed one sends.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -1,4 +1,5 @@
-//! Messages of other releases: those of earlier ones mean the same, and those of later ones do no harm.
+//! Messages of other releases: those of earlier ones mean the same, and those of later ones do no
+//! harm.
 
 use alert::{Details, Forced, RowValues, Series, SeriesRow, ServerInfo};
 use expect_test::expect_file;

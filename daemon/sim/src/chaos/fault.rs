@@ -182,7 +182,8 @@ impl ChaosRun<'_> {
                 return Some(Undo::Start(vec![n]));
             }
             FaultKind::LostDisk => {
-                // One at a time, and two members stay: a cluster that lost most disks cannot recover.
+                // One at a time, and two members stay: a cluster that lost most disks cannot
+                // recover.
                 let members = world.hosts(World::is_in_cluster);
                 if !self.lost.is_empty() || members.len() <= 2 || !members.contains(&n) {
                     return None;

@@ -1,4 +1,5 @@
-//! The time that a broadcast needs to reach the last member, measured on bare gossip state machines.
+//! The time that a broadcast needs to reach the last member, measured on bare gossip state
+//! machines.
 //!
 //! The network has no faults and no latency: the time is set by the gossip interval, which is
 //! hundreds of times the latency of a LAN.
@@ -44,7 +45,8 @@ impl Mesh {
         Self { now: Duration::ZERO, machines: (0..members).map(machine).collect() }
     }
 
-    /// Runs for `limit`, or until a broadcast was received `wanted` times. Returns the elapsed time.
+    /// Runs for `limit`, or until a broadcast was received `wanted` times. Returns the elapsed
+    /// time.
     fn run(&mut self, limit: Duration, wanted: usize) -> Duration {
         let began = self.now;
         let mut received = 0;

@@ -17,7 +17,8 @@ use crate::node::Backup;
 use crate::observed::EventName;
 use crate::runner::Runner;
 
-/// A handler that is defined and deleted while its topic has events. Its deliveries are not checked.
+/// A handler that is defined and deleted while its topic has events. Its deliveries are not
+/// checked.
 pub(crate) const COMES_AND_GOES: &str = "j";
 /// `[http] shutdown-timeout`.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -57,7 +58,8 @@ impl World {
         self.hang_up(n);
     }
 
-    /// The kernel closes the connections of a process that exits. Hosts that are cut off do not notice.
+    /// The kernel closes the connections of a process that exits. Hosts that are cut off do not
+    /// notice.
     fn hang_up(&mut self, n: usize) {
         let links: Vec<_> =
             self.links.extract_if(.., |(from, to)| *from == n || *to == n).collect();
@@ -95,8 +97,8 @@ impl World {
         }
     }
 
-    /// Resumes a paused process. Its member reads the waiting inputs before it runs its timers. Writes and other
-    /// jobs are on many connections and threads, so they come in any order.
+    /// Resumes a paused process. Its member reads the waiting inputs before it runs its timers.
+    /// Writes and other jobs are on many connections and threads, so they come in any order.
     pub(crate) fn resume(&mut self, n: usize) {
         let Some(waiting) = self.nodes[n].paused.take() else { return };
         self.say(|| format!("m{n} resumes"));

@@ -1,8 +1,9 @@
-//! The permission `exec`: to run programs on this host as the daemon's user, and to read and write any file.
+//! The permission `exec`: to run programs on this host as the daemon's user, and to read and write
+//! any file.
 //!
-//! It comes from a login, from `admin.token`, or from `[alert] allow-exec`, which gives it to everybody. Each task and
-//! topic handler stores whether its authors had it. Definitions in the configuration and in the load directory have it,
-//! and the members of a cluster trust each other.
+//! It comes from a login, from `admin.token`, or from `[alert] allow-exec`, which gives it to
+//! everybody. Each task and topic handler stores whether its authors had it. Definitions in the
+//! configuration and in the load directory have it, and the members of a cluster trust each other.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,7 +16,8 @@ use crate::config::Config;
 /// The permissions of a definition on this host.
 #[derive(Clone, Debug)]
 pub(crate) struct HostRight {
-    /// True with the permission `exec`. Without it, handlers can only append to log files: see [`is_log_file`].
+    /// True with the permission `exec`. Without it, handlers can only append to log files: see
+    /// [`is_log_file`].
     pub(crate) is_full: bool,
     /// The caller, or empty for definitions in files.
     pub(crate) author: String,

@@ -1,5 +1,5 @@
-//! Parses JSON Web Tokens, and verifies those that `[http] shared-secret` signs for users. The errors
-//! are those of the original where it has one.
+//! Parses JSON Web Tokens, and verifies those that `[http] shared-secret` signs for users. The
+//! errors are those of the original where it has one.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -1,12 +1,13 @@
-//! Protects against requests from web pages. Any page can make a browser send requests to a member, and
-//! the browser names the page in `Origin`. Programs send no `Origin`, and are not affected.
+//! Protects against requests from web pages. Any page can make a browser send requests to a member,
+//! and the browser names the page in `Origin`. Programs send no `Origin`, and are not affected.
 //!
-//! Chronograf's server passes on the `Origin` of its own page. Its requests are JSON, which a browser sends to another
-//! address only with permission (a preflight request). A foreign page does not get that permission.
-//! Before 1.11.1, its test button sends plain text. Then only `Sec-Fetch-Site` tells it from a foreign page.
+//! Chronograf's server passes on the `Origin` of its own page. Its requests are JSON, which a
+//! browser sends to another address only with permission (a preflight request). A foreign page does
+//! not get that permission. Before 1.11.1, its test button sends plain text. Then only
+//! `Sec-Fetch-Site` tells it from a foreign page.
 //!
-//! A page from the member's own address may do everything. The address must be an IP address or a name
-//! of the member: an attacker can point another name here for a while (DNS rebinding).
+//! A page from the member's own address may do everything. The address must be an IP address or a
+//! name of the member: an attacker can point another name here for a while (DNS rebinding).
 
 use std::net::IpAddr;
 

@@ -1,5 +1,6 @@
-//! Checks and hashes passwords. bcrypt is slow on purpose, so it runs for one password at a time, on
-//! a blocking thread: a flood of wrong passwords occupies one core, and delays only other logins.
+//! Checks and hashes passwords. bcrypt is slow on purpose, so it runs for one password at a time,
+//! on a blocking thread: a flood of wrong passwords occupies one core, and delays only other
+//! logins.
 //!
 //! Behind a load balancer all clients have one address. So the limits count different passwords,
 //! not requests: any number of hosts with the same password cost one check, be it right or wrong.

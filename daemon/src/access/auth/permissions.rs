@@ -1,4 +1,5 @@
-//! The callers of the API, and what each of them may do. `api/routes.rs` says what each route needs.
+//! The callers of the API, and what each of them may do. `api/routes.rs` says what each route
+//! needs.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -91,7 +92,8 @@ impl Caller {
         self.author_claiming("")
     }
 
-    /// Like [`Self::author`], for a request that names its author. Without a login, anyone can claim any name.
+    /// Like [`Self::author`], for a request that names its author. Without a login, anyone can
+    /// claim any name.
     pub(crate) fn author_claiming(&self, name: &str) -> String {
         if !self.name().is_empty() {
             return self.name().to_owned();

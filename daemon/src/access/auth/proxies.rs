@@ -22,7 +22,8 @@ impl Proxies {
         self.trusted.iter().any(|network| network.contains(&address))
     }
 
-    /// The user that a trusted proxy has named. If there are two names, the client has sent one, so neither counts.
+    /// The user that a trusted proxy has named. If there are two names, the client has sent one, so
+    /// neither counts.
     pub(crate) fn user<'a>(&self, peer: IpAddr, headers: &'a HeaderMap) -> Option<&'a str> {
         let mut names = headers.get_all(self.user_header.as_ref()?).iter();
         let name = names.next()?.to_str().ok()?;

@@ -232,7 +232,8 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let at = listener.local_addr().expect("bound");
         let served = tokio::spawn(async move { axum::serve(listener, router).await });
-        // Two hold nine bytes each and never go on: a third is one too many, until they are given up.
+        // Two hold nine bytes each and never go on: a third is one too many, until they are given
+        // up.
         let slow = [begin(at, "123456789").await, begin(at, "123456789").await];
         while bodies.held.load(Ordering::Relaxed) < 18 {
             tokio::task::yield_now().await;

@@ -1,8 +1,8 @@
 //! Limits the connections of one port, so that one client cannot lock others out.
 //!
 //! One address gets at most half of the permits. If none is free, a new connection replaces the one
-//! that has been idle longest: one from the same address, if that address has its half. A connection
-//! with a request in flight is never replaced.
+//! that has been idle longest: one from the same address, if that address has its half. A
+//! connection with a request in flight is never replaced.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -109,7 +109,8 @@ fn now() -> u64 {
     clock::elapsed().as_nanos() as u64
 }
 
-/// Identifies a client: by its IPv4 address, or by its IPv6 /64, because one client has a whole /64.
+/// Identifies a client: by its IPv4 address, or by its IPv6 /64, because one client has a whole
+/// /64.
 pub(crate) fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),

@@ -1,5 +1,5 @@
-//! Counts connections and calls that a port rejects. Each reason is logged at once, and then at most
-//! once a minute.
+//! Counts connections and calls that a port rejects. Each reason is logged at once, and then at
+//! most once a minute.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;

@@ -1,7 +1,8 @@
 //! Timeouts of a connection: for the first byte, for the headers of a request, and for idleness.
 //!
 //! hyper's header timeout also runs between requests. That would close the connection of a client
-//! that writes every ten seconds just as its next request arrives, so ours starts at the first byte.
+//! that writes every ten seconds just as its next request arrives, so ours starts at the first
+//! byte.
 
 use std::io;
 use std::pin::Pin;

@@ -15,8 +15,9 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::system::text_file;
 
-/// Checks the files for changes on every handshake, which is cheap by comparison. If the new files are
-/// invalid (for example, only one has been replaced so far), the previous certificate stays in use.
+/// Checks the files for changes on every handshake, which is cheap by comparison. If the new files
+/// are invalid (for example, only one has been replaced so far), the previous certificate stays in
+/// use.
 #[derive(Debug)]
 pub(crate) struct Certificate {
     chain: PathBuf,

@@ -1,6 +1,7 @@
-//! Member certificates. Every member derives the same certificate authority from each cluster key, and issues
-//! itself a certificate at start-up. The certificate proves possession of the key, regardless of host name,
-//! for as long as the key is in use. All keys are trusted, and the first one signs.
+//! Member certificates. Every member derives the same certificate authority from each cluster key,
+//! and issues itself a certificate at start-up. The certificate proves possession of the key,
+//! regardless of host name, for as long as the key is in use. All keys are trusted, and the first
+//! one signs.
 
 use std::sync::Arc;
 

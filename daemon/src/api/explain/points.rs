@@ -164,7 +164,8 @@ fn measurements(inquiry: &Inquiry<'_>) -> BTreeSet<Measurements> {
     all
 }
 
-/// Where it is stored. Without a subscription, Telegraf usually writes to the default InfluxDB, too.
+/// Where it is stored. Without a subscription, Telegraf usually writes to the default InfluxDB,
+/// too.
 fn sources(inquiry: &Inquiry<'_>) -> Vec<(Measurements, Arc<Client>)> {
     let clients = inquiry.app.tasks.runner.context.influxdbs.now();
     let mut sources = Vec::new();

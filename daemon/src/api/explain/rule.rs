@@ -245,7 +245,8 @@ impl<'a, 'b> Walk<'a, 'b> {
     fn error(&mut self, node: &PathNode) {
         let trace = self.trace.of(node);
         let own = trace.and_then(|trace| trace.error.as_deref());
-        // An error of the running task may come from other series. It counts if nothing else is known.
+        // An error of the running task may come from other series. It counts if nothing else is
+        // known.
         let is_unknown = !self.is_computed || matches!(self.sample.data, Data::Unknown(_));
         let live = self.state.failure.as_ref().filter(|(name, _)| is_unknown && *name == node.name);
         let live = live.map(|(_, error)| {

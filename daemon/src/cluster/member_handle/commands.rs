@@ -1,5 +1,5 @@
-//! Runs commands, and records their changes in the audit trail. This happens on the member's thread,
-//! so a client cannot avoid the record by hanging up.
+//! Runs commands, and records their changes in the audit trail. This happens on the member's
+//! thread, so a client cannot avoid the record by hanging up.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
-//! Makes the member's writes durable, in order and in batches. One thread takes all pending writes, stores
-//! the rows and journal records, waits for the disk and reports the commit.
+//! Makes the member's writes durable, in order and in batches. One thread takes all pending writes,
+//! stores the rows and journal records, waits for the disk and reports the commit.
 //!
-//! A failed write is retried forever. While writes fail or hang, the member and `/ready` report that, and the
-//! member accepts events only until [`MAX_PENDING`] is reached.
+//! A failed write is retried forever. While writes fail or hang, the member and `/ready` report
+//! that, and the member accepts events only until [`MAX_PENDING`] is reached.
 
 mod compaction;
 
@@ -73,7 +73,8 @@ impl Disk {
         (Self { waiting: Vec::new(), batches, member, sent_until, written_until }, writer, inbox)
     }
 
-    /// Logs when writes begin to fail or hang and when they recover, and tells the member. Runs forever.
+    /// Logs when writes begin to fail or hang and when they recover, and tells the member. Runs
+    /// forever.
     pub(crate) async fn report_trouble(health: Arc<DiskHealth>, member: MemberHandle) {
         let report = |trouble: Option<String>| {
             if let Some(error) = &trouble {
@@ -100,8 +101,8 @@ impl Disk {
         }
     }
 
-    /// Waits until the writes that the member had made at `time` survive a crash of the process, but no longer
-    /// than [`DISK_WAIT`] after that time. Call it after [`Self::flush`].
+    /// Waits until the writes that the member had made at `time` survive a crash of the process,
+    /// but no longer than [`DISK_WAIT`] after that time. Call it after [`Self::flush`].
     pub(crate) fn written(&self, time: Duration) -> impl Future<Output = ()> + use<> {
         let needed = time.min(self.sent_until);
         let mut written_until = self.written_until.clone();
@@ -157,8 +158,8 @@ impl Writer {
         }
     }
 
-    /// Writes a batch in order and returns when all of it is durable. Calls `written` as soon as all of it
-    /// survives a crash of the process.
+    /// Writes a batch in order and returns when all of it is durable. Calls `written` as soon as
+    /// all of it survives a crash of the process.
     fn persist(&self, batch: Vec<(WriteNumber, Write)>, written: &dyn Fn()) {
         let mut changes = Vec::new();
         let mut records = Vec::new();
@@ -193,7 +194,8 @@ impl Writer {
         }
     }
 
-    /// Counts and logs a record that is too large for the journal. Retrying it would block all later writes.
+    /// Counts and logs a record that is too large for the journal. Retrying it would block all
+    /// later writes.
     fn refuse(&self, record: &[u8]) {
         if let Err(error) = self.store.journal().append([(RECORD_KIND, record)]) {
             tracing::error!(service = "storage", %error, "a record was not saved and will be lost at the next restart");

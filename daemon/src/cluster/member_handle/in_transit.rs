@@ -1,7 +1,7 @@
 //! The changes to event states that were sent to the member, and that it has not handled yet.
 //!
-//! Tasks read states directly, without the member thread. A task must still see its own earlier changes, so a read that
-//! one of them could affect goes through the mailbox, behind it.
+//! Tasks read states directly, without the member thread. A task must still see its own earlier
+//! changes, so a read that one of them could affect goes through the mailbox, behind it.
 
 use std::collections::hash_map::Entry;
 

@@ -6,7 +6,8 @@ use receiver::{self, Options, origin};
 use crate::config::kubernetes::Account;
 use crate::config::{Config, InfluxDb};
 
-/// Options that determine where the secrets and data of a section go, or who can read them in transit.
+/// Options that determine where the secrets and data of a section go, or who can read them in
+/// transit.
 pub(super) const ADDRESSES: [&str; 19] = [
     "addr",
     "api-servers",

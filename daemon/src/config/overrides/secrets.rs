@@ -1,5 +1,5 @@
-//! Protects secrets from users who may change the configuration: an existing secret is never sent to
-//! a new address.
+//! Protects secrets from users who may change the configuration: an existing secret is never sent
+//! to a new address.
 
 use receiver::Options;
 use receiver::post::check_header_for_endpoint;
@@ -39,7 +39,8 @@ pub(super) fn check(
     Err(format!("changing {address} requires setting {secret} again"))
 }
 
-/// The API shows a secret that is not set as `false`, and Chronograf's form for mail sends that back as the password.
+/// The API shows a secret that is not set as `false`, and Chronograf's form for mail sends that
+/// back as the password.
 pub(super) fn drop_placeholders(
     section: &ConfigSection,
     options: &mut Map<String, Json>,

@@ -47,8 +47,8 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// `task-members`, the members of a task are in different zones. Members without a zone
         /// count as one zone.
         "zone" = Text("");
-        /// Name of the machine that this member runs on, if members may share one. Members of a task
-        /// that have to be in the same zone are on different nodes.
+        /// Name of the machine that this member runs on, if members may share one. Members of a
+        /// task that have to be in the same zone are on different nodes.
         "node" = Text("");
         /// Ed25519 public keys (32 bytes in base64) whose tokens may add and remove members. The
         /// Kubernetes operator uses one.

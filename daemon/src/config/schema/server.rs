@@ -33,9 +33,9 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// .ID, .TaskName, .Topic and .Tags, which are already URL-encoded, and .From, an hour
         /// before the alert began in Unix milliseconds. Empty: no link.
         "alert-link" = Text("");
-        /// The address at which people reach the status page, such as https://kapacitor.example.com.
-        /// Messages of handlers with `notify` link to it, and its pages may make changes. Empty: no
-        /// links.
+        /// The address at which people reach the status page, such as
+        /// https://kapacitor.example.com. Messages of handlers with `notify` link to it, and its
+        /// pages may make changes. Empty: no links.
         "external-url" = Text("");
         /// Log one line per request.
         "log-enabled" = Bool(true);

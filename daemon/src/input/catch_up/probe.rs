@@ -1,4 +1,5 @@
-//! Asks InfluxDB for newer points while a database is silent. [`replica::WriteLog`] decides when, and what follows.
+//! Asks InfluxDB for newer points while a database is silent. [`replica::WriteLog`] decides when,
+//! and what follows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,7 +27,8 @@ const IN_BUFFER: Duration = Duration::from_secs(12);
 const BACKLOG_PAUSE: Duration = Duration::from_secs(3);
 /// The timers of tasks wait for a probe, so it ends after this time.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
-/// The pause after a probe is this many times as long as its queries took, which spares a large InfluxDB.
+/// The pause after a probe is this many times as long as its queries took, which spares a large
+/// InfluxDB.
 const PAUSE_FACTOR: u32 = 10;
 /// Maximum number of points that came early that a probe looks past.
 const MAX_EARLY: usize = 16;
@@ -89,8 +91,8 @@ impl Prober {
         dbrp
     }
 
-    /// Returns the measurements that have newer points than those that came here, with the newest time. Returns `None`
-    /// if a query fails.
+    /// Returns the measurements that have newer points than those that came here, with the newest
+    /// time. Returns `None` if a query fails.
     async fn find_newer(&self, dbrp: &Dbrp, since: Time) -> Option<Vec<(Option<Str>, Time)>> {
         let mut found = Vec::new();
         let names = self.ingest.wanted_measurements(dbrp).into_iter();

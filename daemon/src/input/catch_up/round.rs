@@ -1,4 +1,5 @@
-//! One pass over the past for many tasks: reads it in slices of time, and gives each task its share of each slice.
+//! One pass over the past for many tasks: reads it in slices of time, and gives each task its share
+//! of each slice.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,8 +25,9 @@ const MAX_LENGTH: Duration = Duration::from_secs(6 * 3600);
 const MAX_EARLY: Duration = Duration::from_secs(900);
 /// A slice with this many times the points that it should have is read again in a shorter form.
 const MAX_EXCESS: usize = 3;
-/// The end of a read is one slice of at least this length, unless that has too many points. If late points were
-/// written between two queries, the task would get only the newer ones, and then skip the others.
+/// The end of a read is one slice of at least this length, unless that has too many points. If late
+/// points were written between two queries, the task would get only the newer ones, and then skip
+/// the others.
 const LAST_LENGTH: Duration = Duration::from_secs(120);
 /// A task that takes longer over a slice is left behind, because it holds up the others.
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);

@@ -1,4 +1,5 @@
-//! Remembers invalid lines for the list of problems, because the error in a response often reaches nobody.
+//! Remembers invalid lines for the list of problems, because the error in a response often reaches
+//! nobody.
 
 use model::Time;
 use model::line_protocol::LineErrors;

@@ -59,7 +59,8 @@ impl Table {
 struct Newest {
     /// Of those that were not in the future when they came.
     time: Option<Time>,
-    /// The others, from a host whose clock is ahead. They must not hide the points of all other hosts.
+    /// The others, from a host whose clock is ahead. They must not hide the points of all other
+    /// hosts.
     ahead: BTreeSet<Time>,
     /// False if only probes have found its points.
     has_come: bool,

@@ -1,5 +1,5 @@
-//! Limits the memory of `kapacitorLoopback` points in transit. A task that reads its own output would
-//! otherwise produce points without bound.
+//! Limits the memory of `kapacitorLoopback` points in transit. A task that reads its own output
+//! would otherwise produce points without bound.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 use crate::system::clock;
 use crate::system::memory::Share;
 
-/// Limit for points in transit, in bytes. Further points are dropped: a worker cannot wait, because it might
-/// be waiting for itself.
+/// Limit for points in transit, in bytes. Further points are dropped: a worker cannot wait, because
+/// it might be waiting for itself.
 fn max_bytes() -> usize {
     Share::WaitingPoints.bytes().min(256 << 20)
 }

@@ -30,8 +30,8 @@ impl Sockets {
         }
     }
 
-    /// Listens on the ports of existing subscriptions, which a previous process created. If a port is
-    /// unavailable, that subscription is recreated later.
+    /// Listens on the ports of existing subscriptions, which a previous process created. If a port
+    /// is unavailable, that subscription is recreated later.
     pub(super) fn follow(&mut self, ours: &[&Subscription]) {
         for subscription in ours {
             if let Some(port) = subscription.port()

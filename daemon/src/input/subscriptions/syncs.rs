@@ -1,4 +1,5 @@
-//! Runs a sync task for each enabled InfluxDB, and starts and stops them as the configuration changes.
+//! Runs a sync task for each enabled InfluxDB, and starts and stops them as the configuration
+//! changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -59,8 +60,8 @@ pub(crate) struct Change {
 pub(crate) struct FirstPasses(Vec<oneshot::Receiver<Result<(), String>>>);
 
 impl FirstPasses {
-    /// Waits up to `limit` for the passes, so that the subscriptions exist when a client gets its response.
-    /// An unreachable InfluxDB causes no delay, because its pass fails immediately.
+    /// Waits up to `limit` for the passes, so that the subscriptions exist when a client gets its
+    /// response. An unreachable InfluxDB causes no delay, because its pass fails immediately.
     pub(crate) async fn done(self, limit: Duration) {
         let all = async {
             for answered in self.0 {

@@ -1,4 +1,5 @@
-//! Detects subscriptions whose points do not reach this member. Only InfluxDB's statistics show that.
+//! Detects subscriptions whose points do not reach this member. Only InfluxDB's statistics show
+//! that.
 
 use std::collections::BTreeMap;
 

@@ -25,8 +25,8 @@ use crate::system::{clock, os};
 /// Bytes of a response to keep for the log, or for the point of an `httpPost` node.
 pub(crate) const CAPTURE_LIMIT: usize = 4096;
 
-/// A connection is closed if the receiver's host acknowledges nothing for this long. Otherwise a request that is stuck
-/// in the network would still arrive minutes later, after newer ones.
+/// A connection is closed if the receiver's host acknowledges nothing for this long. Otherwise a
+/// request that is stuck in the network would still arrive minutes later, after newer ones.
 const UNACKNOWLEDGED: Duration = Duration::from_secs(5);
 
 const USER_AGENT: &str = concat!("Kapacitor/", env!("CARGO_PKG_VERSION"));
@@ -34,7 +34,8 @@ const USER_AGENT: &str = concat!("Kapacitor/", env!("CARGO_PKG_VERSION"));
 /// Maximum number of clients that are kept. Old ones accumulate when the InfluxDBs change.
 const MAX_CLIENTS: usize = 32;
 
-/// The HTTP clients for outgoing requests. Requests share connections only if they have the same guard.
+/// The HTTP clients for outgoing requests. Requests share connections only if they have the same
+/// guard.
 pub(crate) struct Clients {
     kept: Mutex<Vec<(ClientKey, reqwest::Client)>>,
     log: Arc<SharedLog>,
@@ -95,7 +96,8 @@ fn open(
     Ok(os::with_tcp_user_timeout(builder, UNACKNOWLEDGED).connector_layer(check).build()?)
 }
 
-/// A new connection may be the first sign that the network is back, so it is checked before a request is sent.
+/// A new connection may be the first sign that the network is back, so it is checked before a
+/// request is sent.
 async fn connect<T>(
     connecting: impl Future<Output = Result<T, BoxError>>,
     log: Arc<SharedLog>,
@@ -129,7 +131,8 @@ pub(super) fn tls_config(section: &Options) -> Result<Arc<rustls::ClientConfig>,
     connect::client_config(&tls).map(Arc::new).map_err(|_| UNUSABLE.to_owned())
 }
 
-/// A 2xx status is success, unless the body reports a failure. A 4xx status other than 408, 425 and 429 is a permanent failure.
+/// A 2xx status is success, unless the body reports a failure. A 4xx status other than 408, 425 and
+/// 429 is a permanent failure.
 pub(super) async fn attempt(client: &reqwest::Client, mut http: Http, secrets: Secrets) -> Outcome {
     let then = std::mem::take(&mut http.then);
     for request in [http].into_iter().chain(then) {
@@ -174,7 +177,8 @@ async fn send(client: &reqwest::Client, http: Http, secrets: Secrets) -> Result<
         let body = head(&mut response, CAPTURE_LIMIT).await;
         let body = String::from_utf8_lossy(&body);
         let Some(rejection) = check(&body) else { return Ok(()) };
-        // The text also has words of ours, such as the name of the service, which may be in the URL.
+        // The text also has words of ours, such as the name of the service, which may be in the
+        // URL.
         let is_safe = secrets.screen(&body) == body;
         let text = if is_safe { rejection.text } else { secrets.screen(&rejection.text) };
         return Err(Outcome::Failed { retryable: rejection.is_temporary, text });

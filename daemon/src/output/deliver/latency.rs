@@ -6,8 +6,8 @@ use prometheus::core::Collector as _;
 use prometheus::proto::MetricFamily;
 use prometheus::{HistogramOpts, HistogramVec};
 
-/// Upper bounds in seconds: from a receiver on the same host, over a takeover by another member, to the default of
-/// `[alert] delivery-timeout`.
+/// Upper bounds in seconds: from a receiver on the same host, over a takeover by another member, to
+/// the default of `[alert] delivery-timeout`.
 const BUCKETS: [f64; 14] =
     [0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0, 30.0, 60.0, 300.0, 900.0, 3600.0];
 

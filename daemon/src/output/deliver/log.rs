@@ -17,7 +17,8 @@ use super::{ATTEMPT_LIMIT, retryable, within};
 use crate::access::auth::host::is_log_file;
 use crate::system::os;
 
-/// An attempt fails if earlier writes to its file take this long, so that the next member can take over.
+/// An attempt fails if earlier writes to its file take this long, so that the next member can take
+/// over.
 const LOCK_WAIT: Duration = Duration::from_secs(1);
 
 /// The path of a file, and true if the author of the handler had the permission `exec`.

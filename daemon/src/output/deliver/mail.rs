@@ -21,10 +21,12 @@ use session::{Failure, Refused, Server};
 /// words.
 const MAX_WORD: usize = 900;
 
-/// Seconds before each retry for recipients that the server has deferred. Greylisting lasts a few minutes.
+/// Seconds before each retry for recipients that the server has deferred. Greylisting lasts a few
+/// minutes.
 const PAUSES: [u64; 9] = [1, 2, 5, 30, 60, 120, 240, 480, 840];
 
-/// How long an attempt waits for those retries. Later events of the alert wait as long, for all recipients.
+/// How long an attempt waits for those retries. Later events of the alert wait as long, for all
+/// recipients.
 const DEFERRED_WAIT: Duration = Duration::from_secs(10);
 
 /// Limits the number of mails with deferred recipients.
@@ -37,7 +39,8 @@ struct Outgoing {
     text: Vec<u8>,
 }
 
-/// `name` is the host name of this member, and `token` the OAuth access token, if the login needs one.
+/// `name` is the host name of this member, and `token` the OAuth access token, if the login needs
+/// one.
 pub(super) async fn attempt(
     name: &str,
     mail: Mail,
@@ -81,7 +84,8 @@ async fn deliver(
     Err(permanent(format!("the mail was sent, but not to all recipients: {}", left_out.join("; "))))
 }
 
-/// Returns the reasons of the recipients that do not have the mail soon. Their retries go on in the background.
+/// Returns the reasons of the recipients that do not have the mail soon. Their retries go on in the
+/// background.
 async fn wait_for_retries(outgoing: Outgoing, deferred: Vec<Refused>) -> Vec<String> {
     let reasons = |refused: &[Refused]| refused.iter().map(Refused::to_string).collect::<Vec<_>>();
     let first_reasons = reasons(&deferred);
@@ -105,7 +109,8 @@ impl Outgoing {
         sent.await.unwrap_or(Err(Failure { is_temporary: true, text }))
     }
 
-    /// Sends the mail to the deferred recipients until all have it. Returns those that never got it.
+    /// Sends the mail to the deferred recipients until all have it. Returns those that never got
+    /// it.
     async fn retry(self, mut refused: Vec<Refused>) -> Vec<Refused> {
         for pause in PAUSES {
             let deferred = refused.iter().filter(|it| it.is_temporary);

@@ -1,7 +1,8 @@
-//! Keeps the secrets of a request out of error messages, which everyone who may read alerts can see.
+//! Keeps the secrets of a request out of error messages, which everyone who may read alerts can
+//! see.
 //!
-//! Servers quote requests in many ways: in part, escaped, or in another case. Replacing exact copies
-//! would miss those, so a text that shares a piece with a secret is withheld as a whole.
+//! Servers quote requests in many ways: in part, escaped, or in another case. Replacing exact
+//! copies would miss those, so a text that shares a piece with a secret is withheld as a whole.
 
 use alert::{HandlerSpec, REDACTED};
 use receiver::{HandlerKind, Options, origin};
@@ -35,7 +36,8 @@ impl Secrets {
         secrets
     }
 
-    /// The arguments of a program. One with spaces is a command line for a shell, and quotes its own messages.
+    /// The arguments of a program. One with spaces is a command line for a shell, and quotes its
+    /// own messages.
     pub(super) fn of_arguments(arguments: &[String]) -> Self {
         let mut secrets = Self::default();
         arguments.iter().filter(|it| !it.contains(' ')).for_each(|it| secrets.add(it));

@@ -147,8 +147,9 @@ impl Services {
         self.tokens.get(&client, *request, secrets).await.map(Some)
     }
 
-    /// A member that may be offline first connects to the receiver, to find out: see [`replica::Clearance`]. HTTP
-    /// clients check their own connections, because those may go through a proxy.
+    /// A member that may be offline first connects to the receiver, to find out: see
+    /// [`replica::Clearance`]. HTTP clients check their own connections, because those may go
+    /// through a proxy.
     async fn check_network(
         &self,
         request: &HandlerRequest,
@@ -185,7 +186,8 @@ impl Services {
     async fn client(&self, http: &Http, element: &Options) -> Result<reqwest::Client, String> {
         let guard = self.overrides.guard_for(element, Some(&http.url));
         guard.check_url(&http.url).await?;
-        // Members may share a trusted address with their proxy, so this header could log in as anyone.
+        // Members may share a trusted address with their proxy, so this header could log in as
+        // anyone.
         if let Some(name) = &self.overrides.in_effect().auth.user_header
             && !guard.is_open()
             && http.headers.iter().any(|(other, _)| other.eq_ignore_ascii_case(name))

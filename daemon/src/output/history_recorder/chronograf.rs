@@ -1,7 +1,8 @@
 //! Alerts as points for Chronograf's alert history (`[alert] history-influxdb`).
 //!
-//! Chronograf reads `SELECT host, value, level, alertName FROM alerts` in the database `chronograf`. Tags and fields have
-//! the names and types that its own rules write, so that both can share the measurement.
+//! Chronograf reads `SELECT host, value, level, alertName FROM alerts` in the database
+//! `chronograf`. Tags and fields have the names and types that its own rules write, so that both
+//! can share the measurement.
 
 use std::sync::{Arc, LazyLock};
 

@@ -234,7 +234,8 @@ impl Base {
         Ok(Arc::new(Tasks::open(store.clone(), runner, self.shared.clone(), spreads)?))
     }
 
-    /// Adds tasks, recordings, authentication and subscriptions. `port` is the port of the HTTP API.
+    /// Adds tasks, recordings, authentication and subscriptions. `port` is the port of the HTTP
+    /// API.
     pub(super) fn into_app(
         self,
         port: u16,

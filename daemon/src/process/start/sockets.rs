@@ -72,7 +72,8 @@ impl Sockets {
     }
 }
 
-/// Binds the same port for TCP and UDP. With port 0, retries if the chosen TCP port is in use for UDP.
+/// Binds the same port for TCP and UDP. With port 0, retries if the chosen TCP port is in use for
+/// UDP.
 async fn bind_both(listen: &Listen) -> anyhow::Result<(TcpListener, UdpSocket)> {
     let mut tries = if listen.port == 0 { PORT_TRIES } else { 1 };
     loop {

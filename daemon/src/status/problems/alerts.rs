@@ -72,8 +72,8 @@ impl ProblemAlerts {
     }
 }
 
-/// An alert about a handler of this topic would be sent by that handler, and could keep making it fail. The heartbeat
-/// stops instead.
+/// An alert about a handler of this topic would be sent by that handler, and could keep making it
+/// fail. The heartbeat stops instead.
 fn would_loop(ClusterProblem { problem, .. }: &ClusterProblem) -> bool {
     let is_own = problem.subject.strip_suffix(TOPIC).is_some_and(|it| it.ends_with("topic "));
     is_own && (problem.kind == RECEIVER || problem.kind == "no-handler")

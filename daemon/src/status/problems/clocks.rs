@@ -1,5 +1,5 @@
-//! Compares the clock and the time zone of this member with those of the others. A member sends both in its response to a
-//! report of problems, so equal clocks cause no traffic.
+//! Compares the clock and the time zone of this member with those of the others. A member sends
+//! both in its response to a report of problems, so equal clocks cause no traffic.
 
 use std::time::Duration;
 
@@ -8,7 +8,8 @@ use jiff::tz::TimeZone;
 use model::Time;
 use serde::{Deserialize, Serialize};
 
-/// The largest acceptable difference between clocks, and the longest call that can show that they agree.
+/// The largest acceptable difference between clocks, and the longest call that can show that they
+/// agree.
 const MAX_SKEW: Duration = Duration::from_secs(1);
 
 /// A look at a member's clock.
@@ -46,7 +47,8 @@ impl Zone {
 #[derive(Clone, Debug)]
 pub(super) struct Comparison {
     pub(super) zone: Zone,
-    /// Whole seconds by which it is ahead of this member's, or behind if negative. `None` if no difference was found.
+    /// Whole seconds by which it is ahead of this member's, or behind if negative. `None` if no
+    /// difference was found.
     pub(super) ahead: Option<i64>,
     /// True if the clocks are known to agree.
     pub(super) agrees: bool,

@@ -1,6 +1,8 @@
-//! `[alert] heartbeat-url`: one request a minute for as long as the cluster can raise and deliver alerts.
+//! `[alert] heartbeat-url`: one request a minute for as long as the cluster can raise and deliver
+//! alerts.
 //!
-//! It is sent at the end of a check for problems, so it also stops when the member thread or a worker hangs.
+//! It is sent at the end of a check for problems, so it also stops when the member thread or a
+//! worker hangs.
 
 use std::sync::Arc;
 use std::time::Duration;

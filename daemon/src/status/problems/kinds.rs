@@ -1,5 +1,5 @@
-//! The kinds of problems. A new kind needs a function here, a line in [`KINDS`], a row in `docs/troubleshooting.md`, and a cause
-//! in `e2e/tests/processes/problems.rs`.
+//! The kinds of problems. A new kind needs a function here, a line in [`KINDS`], a row in
+//! `docs/troubleshooting.md`, and a cause in `e2e/tests/processes/problems.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Collects the facts in which [`KINDS`] look for problems: a quick check every second, and an audit of all definitions
-//! every minute or after a task has changed.
+//! Collects the facts in which [`KINDS`] look for problems: a quick check every second, and an
+//! audit of all definitions every minute or after a task has changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -34,7 +34,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const AUDIT_INTERVAL: Duration = Duration::from_mins(1);
 
-/// A pause lasts this many times as long as the work before it, which caps the work at 2 % of the time.
+/// A pause lasts this many times as long as the work before it, which caps the work at 2 % of the
+/// time.
 const PAUSE_FACTOR: u32 = 50;
 
 /// A task that failed on fewer inputs is reported only if no input succeeds for [`AUDIT_INTERVAL`].

@@ -34,7 +34,8 @@ impl Problems {
         Ok(Reply::Text(serde_json::to_string(&reading).expect("texts and numbers").into()))
     }
 
-    /// Compares this member's clock with the responses to a report that was sent at `asked`. Returns true if all agree.
+    /// Compares this member's clock with the responses to a report that was sent at `asked`.
+    /// Returns true if all agree.
     fn compare_clocks(&self, asked: Time, answers: &[(MemberId, Result<Str, String>)]) -> bool {
         let answered = clock::now();
         let clocks = answers.iter().filter_map(|(id, answer)| {
@@ -47,8 +48,8 @@ impl Problems {
     }
 }
 
-/// Sends the report to the other members whenever it changes, one of them starts or comes back, or the clocks need
-/// to be compared.
+/// Sends the report to the other members whenever it changes, one of them starts or comes back, or
+/// the clocks need to be compared.
 pub(super) async fn share(app: Arc<App>, problems: Arc<Problems>) {
     // The last report that arrived, and the members that received it.
     let mut sent = (Vec::new(), Str::default());

@@ -1,4 +1,5 @@
-//! How the list changes over time. `e2e/tests/processes/problems.rs` causes each kind in a real cluster.
+//! How the list changes over time. `e2e/tests/processes/problems.rs` causes each kind in a real
+//! cluster.
 
 use super::*;
 

@@ -13,7 +13,8 @@ const STEADY: Duration = Duration::from_hours(1);
 /// The longest time without points in that hour. Must exceed the interval between audits.
 const GAP: Duration = Duration::from_secs(150);
 
-/// A flow has stopped after this long without points, which leaves time to restart InfluxDB or Telegraf.
+/// A flow has stopped after this long without points, which leaves time to restart InfluxDB or
+/// Telegraf.
 const STOPPED: Duration = Duration::from_mins(5);
 
 /// The points of each database that tasks read.
@@ -29,7 +30,8 @@ struct Stream {
 }
 
 impl Traffic {
-    /// Returns the databases whose flow has stopped, and when. Call it once a minute with the totals of their points.
+    /// Returns the databases whose flow has stopped, and when. Call it once a minute with the
+    /// totals of their points.
     pub(super) fn stopped(&mut self, now: Time, totals: BTreeMap<Str, u64>) -> Vec<(Str, Time)> {
         self.0.retain(|database, _| totals.contains_key(database));
         for (database, total) in totals {

@@ -1,7 +1,7 @@
 //! Encodes, decodes and validates journal segments. No I/O.
 //!
-//! A segment is a header and frames. A frame holds the records of one commit (or a part of them) and
-//! starts at a multiple of 8 bytes:
+//! A segment is a header and frames. A frame holds the records of one commit (or a part of them)
+//! and starts at a multiple of 8 bytes:
 //!
 //! | bytes | segment header | frame header |
 //! |---|---|---|
@@ -11,15 +11,15 @@
 //! | 24 | size of the file u32, CRC32 of the 28 bytes u32 | position of the first record of its commit u64 |
 //! | 32 | frames | body: per record length u32, kind u8, bytes |
 //!
-//! A file is allocated at full size before it is written to. The next start truncates the unused space, after
-//! writing an end mark: `KJEND001`, segment number u64, position after the last record u64, 0 u32, CRC32 of
-//! the 28 bytes u32. A short file without an end mark is therefore damaged.
+//! A file is allocated at full size before it is written to. The next start truncates the unused
+//! space, after writing an end mark: `KJEND001`, segment number u64, position after the last record
+//! u64, 0 u32, CRC32 of the 28 bytes u32. A short file without an end mark is therefore damaged.
 //!
-//! All numbers are little-endian. A frame's CRC covers the segment number, the header without the CRC, and
-//! the body, so data from another segment never validates. A commit starts only after the previous one is on
-//! disk. An invalid frame is therefore a torn write if the only valid frames after it belong to the same
-//! commit. A valid frame of a later commit proves that the invalid one was once durable, so the segment is
-//! damaged.
+//! All numbers are little-endian. A frame's CRC covers the segment number, the header without the
+//! CRC, and the body, so data from another segment never validates. A commit starts only after the
+//! previous one is on disk. An invalid frame is therefore a torn write if the only valid frames
+//! after it belong to the same commit. A valid frame of a later commit proves that the invalid one
+//! was once durable, so the segment is damaged.
 
 use super::Position;
 
@@ -166,8 +166,8 @@ fn frame_at(bytes: &[u8], at: usize, segment: u64) -> Option<Frame<'_>> {
     whole.then_some(frame)
 }
 
-/// Reads a segment; `visit` gets every valid record in order, with its position. A torn tail ends the
-/// scan without an error.
+/// Reads a segment; `visit` gets every valid record in order, with its position. A torn tail ends
+/// the scan without an error.
 pub(super) fn scan(
     bytes: &[u8],
     visit: &mut dyn FnMut(Position, u8, &[u8]),
@@ -228,8 +228,8 @@ mod tests {
 
     const NUMBER: u64 = 7;
 
-    /// A segment of three commits: records 10, then 11 and 12 in two frames, then 13; and where each
-    /// commit ends.
+    /// A segment of three commits: records 10, then 11 and 12 in two frames, then 13; and where
+    /// each commit ends.
     fn segment() -> (Vec<u8>, Vec<usize>) {
         let mut bytes = vec![0; HEADER];
         let mut ends = vec![bytes.len()];
@@ -287,7 +287,8 @@ mod tests {
 
     #[test]
     fn a_file_cut_anywhere_is_damage() {
-        // The space was allocated before the frames were written, so a crash cannot shorten the file.
+        // The space was allocated before the frames were written, so a crash cannot shorten the
+        // file.
         let (bytes, ends) = segment();
         for length in HEADER..bytes.len() {
             let found = positions(&bytes[..length]);
@@ -309,8 +310,8 @@ mod tests {
 
     #[test]
     fn a_commit_torn_anywhere_inside_is_no_damage() {
-        // The last commit's pages may reach the disk in any order: any part of it may be missing while
-        // later ones are there.
+        // The last commit's pages may reach the disk in any order: any part of it may be missing
+        // while later ones are there.
         let (mut bytes, ends) = segment();
         bytes[ends[2]..].fill(0);
         for at in (ends[1]..ends[2]).step_by(ALIGN) {

@@ -52,9 +52,9 @@ pub(super) struct Segment {
 }
 
 impl Segment {
-    /// Turns the prepared file into segment `id`, starting at `first`. The header is synced before the
-    /// rename, so a segment without a valid header is damaged. The name becomes durable with the first
-    /// [`Self::sync`].
+    /// Turns the prepared file into segment `id`, starting at `first`. The header is synced before
+    /// the rename, so a segment without a valid header is damaged. The name becomes durable with
+    /// the first [`Self::sync`].
     pub(super) fn start(dir: &Path, id: SegmentId, first: Position, size: u64) -> io::Result<Self> {
         let prepared = dir.join(PREPARED);
         let fits = std::fs::metadata(&prepared).is_ok_and(|m| m.len() >= size);
@@ -71,7 +71,8 @@ impl Segment {
         Ok(Self { id, size, file, end: HEADER as u64, named: false })
     }
 
-    /// Writes frames at `end` without advancing it, so that the write can be repeated after an error.
+    /// Writes frames at `end` without advancing it, so that the write can be repeated after an
+    /// error.
     pub(super) fn write(&self, frames: &[u8]) -> io::Result<()> {
         self.file.write_all_at(frames, self.end)
     }

@@ -19,7 +19,8 @@ const WAITING: usize = 1_000;
 pub struct Filter(Vec<(String, String)>);
 
 impl Filter {
-    /// Takes field names and values. `msg` is the message. A `lvl` that ends with `+` also matches higher levels.
+    /// Takes field names and values. `msg` is the message. A `lvl` that ends with `+` also matches
+    /// higher levels.
     pub fn new(fields: Vec<(String, String)>) -> Self {
         Self(fields)
     }

@@ -1,5 +1,5 @@
-//! Writes the log on a thread, so that logging never blocks: the reader of a pipe may stall, and the disk of a
-//! file may hang. Lines that are not written in time are dropped and counted.
+//! Writes the log on a thread, so that logging never blocks: the reader of a pipe may stall, and
+//! the disk of a file may hang. Lines that are not written in time are dropped and counted.
 
 use std::io::{self, Write};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -46,8 +46,8 @@ impl Pipe {
         Ok(())
     }
 
-    /// Returns a function that waits, up to a time limit, until all lines are written. Call it without
-    /// holding the log's lock, so that other threads can still log.
+    /// Returns a function that waits, up to a time limit, until all lines are written. Call it
+    /// without holding the log's lock, so that other threads can still log.
     pub(super) fn flush(&self) -> impl Fn(Duration) + use<> {
         let shared = self.0.clone();
         move |within| {

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-/// A password, token or key. `Debug` and `Display` print `[REDACTED]`, or nothing if it is empty. Only
-/// [`Secret::expose`] returns the text.
+/// A password, token or key. `Debug` and `Display` print `[REDACTED]`, or nothing if it is empty.
+/// Only [`Secret::expose`] returns the text.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Secret(String);
 

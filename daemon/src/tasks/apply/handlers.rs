@@ -1,6 +1,7 @@
 //! Plans and makes the changes of topic handlers for a folder.
 //!
-//! Any option may be a secret, and the output ends up in the logs of CI systems. So no value of an option is shown.
+//! Any option may be a secret, and the output ends up in the logs of CI systems. So no value of an
+//! option is shown.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

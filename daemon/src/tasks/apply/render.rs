@@ -1,4 +1,5 @@
-//! Renders tasks and templates as the text that `kapacitor apply` compares: one line for each setting, then the script.
+//! Renders tasks and templates as the text that `kapacitor apply` compares: one line for each
+//! setting, then the script.
 
 use model::Duration;
 use serde_json::Value as Json;
@@ -10,7 +11,8 @@ pub(super) fn template(template: &TaskTemplate) -> String {
     setting("set", &template.set) + &template.script
 }
 
-/// The script of a task from a template is left out: the template's diff shows it once for all its tasks.
+/// The script of a task from a template is left out: the template's diff shows it once for all its
+/// tasks.
 pub(super) fn task(task: &TaskDefinition) -> String {
     let status = if task.status == TaskStatus::Enabled { "enabled" } else { "disabled" };
     let mut text = setting("set", &task.set)

@@ -1,6 +1,7 @@
 //! Decides which definitions a folder may change and delete.
 //!
-//! Each definition stores the name of the set that it belongs to, so every member knows it. A change by hand keeps it.
+//! Each definition stores the name of the set that it belongs to, so every member knows it. A
+//! change by hand keeps it.
 
 use client::apply::ApplyRequest;
 use member::specs::{MAX_NAME_BYTES, MAX_VALUE_BYTES, SpecError};
@@ -56,7 +57,8 @@ impl<'a> Scope<'a> {
         old.filter(|_| self.request.set.is_empty()).unwrap_or(&self.request.set).to_owned()
     }
 
-    /// Checks that the folder may change an existing definition. A folder without a set acts like `kapacitor define`.
+    /// Checks that the folder may change an existing definition. A folder without a set acts like
+    /// `kapacitor define`.
     pub(crate) fn check_origin(self, origin: Origin<'_>) -> TaskResult {
         let ApplyRequest { set, adopt, .. } = self.request;
         let why = match origin {
@@ -74,7 +76,8 @@ impl<'a> Scope<'a> {
         Err(TaskError::Invalid(why))
     }
 
-    /// True if a definition without a file is to be deleted. One of this set that stays gets a note.
+    /// True if a definition without a file is to be deleted. One of this set that stays gets a
+    /// note.
     pub(crate) fn prunes(self, name: &str, origin: Origin<'_>, report: &mut Report) -> bool {
         let is_own = origin == Origin::Set(&self.request.set);
         if is_own && !self.request.prune {

@@ -1,7 +1,7 @@
 //! Plans and makes the changes of templates and tasks for a folder (`kapacitor apply`).
 //!
-//! Tasks are checked against the templates as they will be, so both can change together. No other change happens on
-//! this member between the plan and its commit.
+//! Tasks are checked against the templates as they will be, so both can change together. No other
+//! change happens on this member between the plan and its commit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

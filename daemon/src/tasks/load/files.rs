@@ -1,4 +1,5 @@
-//! The files of a folder of definitions, by the id that they define. The load directory and `/apply` share this.
+//! The files of a folder of definitions, by the id that they define. The load directory and
+//! `/apply` share this.
 
 use std::path::Path;
 

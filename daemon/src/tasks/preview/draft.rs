@@ -83,7 +83,8 @@ impl Tasks {
         Ok(Draft { task, plan })
     }
 
-    /// Unlike [`script::evaluate`], it keeps the line of an error. Without `vars`, none is required.
+    /// Unlike [`script::evaluate`], it keeps the line of an error. Without `vars`, none is
+    /// required.
     fn evaluate_draft(
         &self,
         program: &Program,

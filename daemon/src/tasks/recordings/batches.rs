@@ -1,6 +1,6 @@
 //! The file of a batch recording, `ID.brpl`, in the original's format. It is a zip archive with an
-//! entry `0`, `1`, … for each query of the task. Each entry has one JSON object per batch, in order of
-//! time.
+//! entry `0`, `1`, … for each query of the task. Each entry has one JSON object per batch, in order
+//! of time.
 
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -1,5 +1,5 @@
-//! Saves query results from InfluxDB: those of a batch task over a time range, or of a user's query.
-//! These functions block, and run on the thread of a recording or replay.
+//! Saves query results from InfluxDB: those of a batch task over a time range, or of a user's
+//! query. These functions block, and run on the thread of a recording or replay.
 
 use std::path::Path;
 

@@ -83,7 +83,8 @@ impl RunControl {
 pub(crate) struct Runs<T: 'static> {
     store: Arc<Store>,
     table: Table<BackgroundRun<T>>,
-    /// Locked while the store is written, so that both agree. So reading can block on the disk, too.
+    /// Locked while the store is written, so that both agree. So reading can block on the disk,
+    /// too.
     known: Mutex<BTreeMap<String, BackgroundRun<T>>>,
     /// A deleted run stays here until its thread has ended, so its id cannot be reused before.
     running: Mutex<BTreeMap<String, Arc<RunControl>>>,

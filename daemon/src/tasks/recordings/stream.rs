@@ -32,8 +32,8 @@ impl Inbox for Channel {
     fn note_dropped(&self, _: TaskKey) {}
 }
 
-/// Writes points until one is later than `stop`. If `stop` is in the future, the recording also ends
-/// `grace` after it, because the data may have stopped.
+/// Writes points until one is later than `stop`. If `stop` is in the future, the recording also
+/// ends `grace` after it, because the data may have stopped.
 pub(super) fn record(
     path: &Path,
     stop: Time,

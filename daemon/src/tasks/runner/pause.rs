@@ -1,5 +1,5 @@
-//! Keeps the state of a task that is disabled, because Chronograf and the original's command line edit a task by
-//! disabling and enabling it.
+//! Keeps the state of a task that is disabled, because Chronograf and the original's command line
+//! edit a task by disabling and enabling it.
 //!
 //! For a few seconds the state stays in memory, and points are queued. Then it moves to the disk.
 

@@ -19,7 +19,8 @@ use crate::tasks::workers::{Remains, RunningTask};
 const TASKS_PER_WRITE: usize = 256;
 
 impl Runner {
-    /// Stops all tasks, and saves their state for the next start. Requests are abandoned at the deadline.
+    /// Stops all tasks, and saves their state for the next start. Requests are abandoned at the
+    /// deadline.
     pub(crate) async fn suspend_all(&self, deadline: Instant) {
         self.save_paused(|_, _| true).await;
         let handles = std::mem::take(&mut *self.handles.lock());
@@ -57,8 +58,9 @@ impl Runner {
         }
     }
 
-    /// Saves the tasks whose state has changed, and removes the snapshots of tasks that are not in `kept`.
-    /// With `is_refresh`, also saves the idle tasks that catch up, so that a restart knows when their gap began.
+    /// Saves the tasks whose state has changed, and removes the snapshots of tasks that are not in
+    /// `kept`. With `is_refresh`, also saves the idle tasks that catch up, so that a restart knows
+    /// when their gap began.
     pub(crate) async fn save_all(&self, kept: Vec<String>, is_refresh: bool) {
         let mut result = {
             let _saving = self.saving.lock().await;

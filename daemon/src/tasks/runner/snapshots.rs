@@ -4,8 +4,8 @@
 //! file = state key, snapshot, zeros to fill one block, number of those zeros
 //! ```
 //!
-//! Files are replaced atomically, but not synced: thousands of syncs a minute would delay alerts. A file that a
-//! power cut has damaged fails its checksum, and its task starts without state.
+//! Files are replaced atomically, but not synced: thousands of syncs a minute would delay alerts. A
+//! file that a power cut has damaged fails its checksum, and its task starts without state.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
@@ -25,8 +25,8 @@ use crate::system::clock;
 const STOPPED: &str = "stopped";
 const TEMPORARY: &str = "writing";
 
-/// A file of this size is written in place, because a process cannot be killed in the middle of such a write.
-/// Renaming over it would free its block, which takes some disks two milliseconds.
+/// A file of this size is written in place, because a process cannot be killed in the middle of
+/// such a write. Renaming over it would free its block, which takes some disks two milliseconds.
 const BLOCK_BYTES: usize = 4096;
 
 /// All methods block on the disk. Only one thread at a time may write.

@@ -1,4 +1,5 @@
-//! Hands a task over from the definition that it last ran with to its new one: the state of its nodes, and its alerts.
+//! Hands a task over from the definition that it last ran with to its new one: the state of its
+//! nodes, and its alerts.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +32,8 @@ impl Runner {
         panics::catch(|| State::inherit(new, &old, clock::now())).ok()
     }
 
-    /// Moves the alerts that are on to the nodes that raise them from now on, and ends those that have none.
+    /// Moves the alerts that are on to the nodes that raise them from now on, and ends those that
+    /// have none.
     pub(crate) fn carry_alerts_over(&self, old: &TaskDefinition, new: &TaskDefinition) {
         let (Ok((old_task, old_plan)), Ok((new_task, new_plan))) =
             (self.build(old), self.build(new))

@@ -1,4 +1,5 @@
-//! The I/O by which a task gets its state: calls to other members, and the disk. [`replica::Replica`] decides.
+//! The I/O by which a task gets its state: calls to other members, and the disk.
+//! [`replica::Replica`] decides.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -37,7 +38,8 @@ const ENCODER_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) struct Takeovers {
     permits: Semaphore,
-    /// One for each core. More states at once could all miss their deadlines, and be asked for again.
+    /// One for each core. More states at once could all miss their deadlines, and be asked for
+    /// again.
     encoders: Arc<Semaphore>,
     /// The number of states that were copied from other members.
     pub(crate) copies: AtomicU64,
@@ -75,7 +77,8 @@ impl From<Occasion> for Supplying {
 }
 
 impl Runner {
-    /// Returns what supplies the needs of a task whenever it is quiet. `first` is its phase at the first time.
+    /// Returns what supplies the needs of a task whenever it is quiet. `first` is its phase at the
+    /// first time.
     pub(super) fn supplier(
         self: &Arc<Self>,
         handle: Arc<TaskHandle>,
@@ -137,7 +140,8 @@ impl Runner {
         }
     }
 
-    /// Like [`Self::load`]. A task that was running when its member crashed may have no snapshot yet.
+    /// Like [`Self::load`]. A task that was running when its member crashed may have no snapshot
+    /// yet.
     pub(super) fn load_or_recover(&self, spec: &TaskSpec, is_boot: bool) -> Option<State> {
         let recover = || State::recover(spec.start().ok()?, spec, clock::now());
         self.load(spec).or_else(|| is_boot.then(recover).flatten())

@@ -11,8 +11,8 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::{SOURCE_BYTES, Values};
 
-/// Lists all files below a directory. Top-level entries that start with a dot are skipped, because Kubernetes
-/// volumes keep their versions there.
+/// Lists all files below a directory. Top-level entries that start with a dot are skipped, because
+/// Kubernetes volumes keep their versions there.
 fn list(directory: &Path) -> Result<Vec<PathBuf>, String> {
     let words = |path: &Path, error: std::io::Error| match error.kind() {
         ErrorKind::NotFound => format!("lstat {}: no such file or directory", path.display()),

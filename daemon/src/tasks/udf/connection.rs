@@ -1,4 +1,5 @@
-//! The connection to an agent, which is a child process or a Unix socket. Messages are length-prefixed.
+//! The connection to an agent, which is a child process or a Unix socket. Messages are
+//! length-prefixed.
 
 use std::process::Stdio;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Converts task data and options to and from agent messages. The group of returned data is recomputed from its tags.
+//! Converts task data and options to and from agent messages. The group of returned data is
+//! recomputed from its tags.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -191,7 +191,8 @@ pub(super) struct Point {
     pub(super) dimensions: Vec<String>,
     #[prost(btree_map = "string, string", tag = "7")]
     pub(super) tags: BTreeMap<String, String>,
-    /// Doubles as raw bits, which have the same wire format. As a double, -0.0 would count as zero and be omitted.
+    /// Doubles as raw bits, which have the same wire format. As a double, -0.0 would count as zero
+    /// and be omitted.
     #[prost(btree_map = "string, fixed64", tag = "8")]
     pub(super) fields_double: BTreeMap<String, u64>,
     #[prost(btree_map = "string, int64", tag = "9")]

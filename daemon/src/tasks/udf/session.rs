@@ -177,7 +177,8 @@ impl Shared<'_> {
                     Some(AgentInput::Snapshot(answer)) => self.ask_for_snapshot(&mut writer, answer).await?,
                     Some(AgentInput::Task(ToAgent::Suspend)) => break true,
                     Some(AgentInput::Task(ToAgent::End)) => break false,
-                    // The task has dropped this agent, and with it this session. Its snapshot would replace a newer one.
+                    // The task has dropped this agent, and with it this session. Its snapshot would
+                    // replace a newer one.
                     None => std::future::pending().await,
                 },
             }
@@ -203,7 +204,8 @@ impl Shared<'_> {
         writer.write(Ask::Snapshot(Empty {})).await
     }
 
-    /// Returns once the agent has been silent for too long. Time in which reading is paused does not count.
+    /// Returns once the agent has been silent for too long. Time in which reading is paused does
+    /// not count.
     async fn watch(&self) -> String {
         let timeout = self.work.function.timeout;
         loop {

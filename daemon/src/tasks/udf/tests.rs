@@ -13,8 +13,8 @@ use tokio::net::{UnixListener, UnixStream};
 use super::message::{Info, Keepalive, Outcome, Request, Response, Snapshot};
 use super::*;
 
-/// Counts points and snapshots the count. `ends` makes it exit, and `errs` makes it report an error. Batches
-/// are echoed.
+/// Counts points and snapshots the count. `ends` makes it exit, and `errs` makes it report an
+/// error. Batches are echoed.
 async fn count(stream: UnixStream) {
     let (reader, mut writer) = stream.into_split();
     let mut reader = BufReader::new(reader);

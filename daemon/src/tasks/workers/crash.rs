@@ -1,4 +1,5 @@
-//! Keeps a panic in a task from ending its worker. The task is removed, and the [`Host`](super::Host) is told.
+//! Keeps a panic in a task from ending its worker. The task is removed, and the
+//! [`Host`](super::Host) is told.
 
 use std::collections::VecDeque;
 
@@ -8,7 +9,8 @@ use model::Str;
 use super::{Job, Loop, Worker, release};
 use crate::system::panics::{self, Panic};
 
-/// A task that has panicked. Its worker holds further points for it, until [`Job::Start`] or [`Job::Forget`].
+/// A task that has panicked. Its worker holds further points for it, until [`Job::Start`] or
+/// [`Job::Forget`].
 pub(crate) struct CrashedTask {
     pub(crate) id: Str,
     pub(crate) key: TaskKey,
@@ -65,8 +67,8 @@ impl Loop {
         })
     }
 
-    /// Drops a task with its queued points, one of which may be the cause. A caller that waits for the task to
-    /// stop gets no snapshot.
+    /// Drops a task with its queued points, one of which may be the cause. A caller that waits for
+    /// the task to stop gets no snapshot.
     pub(super) fn crash(&mut self, key: TaskKey, panic: Panic) {
         let Some(mut running) = self.tasks.remove(&key) else { return };
         let id = running.id().clone();

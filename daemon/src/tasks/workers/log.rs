@@ -1,4 +1,5 @@
-//! Log lines of tasks. Those of `log` nodes have the original's messages and keys, which Chronograf shows.
+//! Log lines of tasks. Those of `log` nodes have the original's messages and keys, which Chronograf
+//! shows.
 
 use engine::{LogEntry, LogLevel};
 use model::{Fields, Tags};

@@ -1,4 +1,5 @@
-//! `humanize`, `humanizeBytes` and `humanizeDuration`. They show four significant digits, as in Prometheus.
+//! `humanize`, `humanizeBytes` and `humanizeDuration`. They show four significant digits, as in
+//! Prometheus.
 
 use crate::Value;
 use crate::datum::{Basic, Datum};

@@ -50,7 +50,8 @@ async fn create(member: &Daemon, name: &str, script: &str) -> Json {
     shown
 }
 
-/// Creates a rule for the measurement `name`. Its message is `NAME-is-CRITICAL` if `load` is above 90.
+/// Creates a rule for the measurement `name`. Its message is `NAME-is-CRITICAL` if `load` is
+/// above 90.
 pub(super) async fn create_with_handler(member: &Daemon, name: &str, handler: &str) {
     create(member, name, &rules()[0].script(name, handler)).await;
 }

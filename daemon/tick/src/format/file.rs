@@ -1,5 +1,6 @@
-//! Formats a script that people edit. The style is that of [`format`], but the result is final, and a comment at the
-//! end of a line stays there: moved to a line of its own, it would seem to be about the next line.
+//! Formats a script that people edit. The style is that of [`format`], but the result is final, and
+//! a comment at the end of a line stays there: moved to a line of its own, it would seem to be
+//! about the next line.
 
 use std::ops::Range;
 
@@ -10,7 +11,8 @@ use crate::lexer::{Lexer, Token};
 
 /// The end of a line that has code.
 struct LineEnd {
-    /// The number of tokens before it, without the parentheses and commas, which formatting may remove.
+    /// The number of tokens before it, without the parentheses and commas, which formatting may
+    /// remove.
     tokens: usize,
     /// From the last token to the line break: blank, or a comment.
     rest: Range<usize>,
@@ -36,7 +38,8 @@ pub fn format_file(script: &str) -> Result<String, Diagnostic> {
     })
 }
 
-/// Formats until nothing changes. A pass may move a line break to the next operator of an expression.
+/// Formats until nothing changes. A pass may move a line break to the next operator of an
+/// expression.
 fn settle(mut text: String) -> Option<String> {
     for _ in 0..=MAX_DEPTH {
         let again = format(&text).ok()?;

@@ -7,7 +7,8 @@ use super::function::{Body, Function};
 use super::{EvalError, Found, LKind, LValue, MAX_ARGS, Scope, operator};
 use crate::ast::BinaryOp;
 
-/// Checks a whole expression before it is evaluated, so that a type error leaves the state unchanged.
+/// Checks a whole expression before it is evaluated, so that a type error leaves the state
+/// unchanged.
 pub(super) fn all(node: &Node, scope: &impl Scope) -> Result<(), EvalError> {
     references(node, scope)?;
     kind_of(node, scope).map(drop)

@@ -83,7 +83,8 @@ fn compare(op: BinaryOp, a: Operand<'_>, b: Operand<'_>) -> Option<bool> {
     }
 }
 
-/// Applies a comparison operator to an ordering, which is `None` for NaN. Returns `None` for other operators.
+/// Applies a comparison operator to an ordering, which is `None` for NaN. Returns `None` for other
+/// operators.
 #[inline]
 pub(super) fn holds(op: BinaryOp, order: Option<Ordering>) -> Option<bool> {
     Some(match op {

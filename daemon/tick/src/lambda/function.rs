@@ -58,8 +58,8 @@ pub(super) fn all() -> impl Iterator<Item = &'static Function> {
     families.into_iter().flatten()
 }
 
-/// Finds the function for a call. Rejects an unknown name or a wrong number of arguments, because the
-/// call would fail for every point. `extra` lists the functions of [`super::Extra`].
+/// Finds the function for a call. Rejects an unknown name or a wrong number of arguments, because
+/// the call would fail for every point. `extra` lists the functions of [`super::Extra`].
 pub(super) fn resolve(call: &Call, extra: &[(&str, LKind)]) -> Result<&'static Function, String> {
     let name = &*call.name;
     let count = call.args.len();

@@ -1,6 +1,7 @@
 //! `rate`: the increase of a counter per second, since the previous point or over a period.
 //!
-//! All counters of a lambda are read before it is evaluated, so that `AND` and `OR` hide no point from them.
+//! All counters of a lambda are read before it is evaluated, so that `AND` and `OR` hide no point
+//! from them.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -54,7 +55,8 @@ pub(super) struct Reading {
     value: f64,
     /// `None` until there is an earlier reading, and the readings cover most of the period.
     rate: Option<f64>,
-    /// For a period: the times of some earlier readings, oldest first, each with the increase since then.
+    /// For a period: the times of some earlier readings, oldest first, each with the increase since
+    /// then.
     earlier: Vec<(Time, f64)>,
 }
 
@@ -67,7 +69,8 @@ impl Reading {
         match time.cmp(&self.time) {
             // A point may be evaluated more than once.
             Ordering::Equal => {}
-            // Starting over at an earlier time keeps a point from the future from blocking all others.
+            // Starting over at an earlier time keeps a point from the future from blocking all
+            // others.
             Ordering::Less => *self = Self::first(time, value),
             Ordering::Greater => {
                 let increase = if value < self.value { value } else { value - self.value };
@@ -83,7 +86,8 @@ impl Reading {
         }
     }
 
-    /// Returns the latest reading that is at least a period old, or else the first, and the increase since then.
+    /// Returns the latest reading that is at least a period old, or else the first, and the
+    /// increase since then.
     fn add_to_period(&mut self, time: Time, increase: f64, period: Duration) -> (Time, f64) {
         let step = Duration(period.0 / STEPS);
         if self.earlier.last().is_none_or(|(last, _)| self.time.since(*last) >= step) {
@@ -134,7 +138,8 @@ fn counter_of(call: &Call) -> Option<Counter> {
     Some(Counter { field: field.clone(), period })
 }
 
-/// Reads the counters of a point. One that is missing or not a number is left to the evaluation, which reports it.
+/// Reads the counters of a point. One that is missing or not a number is left to the evaluation,
+/// which reports it.
 pub(super) fn read<'a>(
     counters: &'a [Counter],
     state: &mut FunctionState,

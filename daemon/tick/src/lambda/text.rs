@@ -62,8 +62,8 @@ impl From<&str> for LValue {
     }
 }
 
-/// Replaces the first `n` occurrences, or all if `n` is negative. An empty `old` matches before every
-/// code point and at the end.
+/// Replaces the first `n` occurrences, or all if `n` is negative. An empty `old` matches before
+/// every code point and at the end.
 fn replace(args: &[LValue]) -> Outcome {
     let [LValue::Str(s), LValue::Str(old), LValue::Str(new), LValue::Int(n)] = args else {
         return Err(invalid_arguments());
@@ -99,8 +99,8 @@ fn regex_replace(args: &[LValue], env: &Env<'_>) -> Outcome {
     Ok(LValue::Str((text + &s[end..]).into()))
 }
 
-/// Splits a replacement into pieces with at most one group each, so that the length of the result can
-/// be checked after each group.
+/// Splits a replacement into pieces with at most one group each, so that the length of the result
+/// can be checked after each group.
 fn pieces(mut by: &str) -> impl Iterator<Item = &str> {
     std::iter::from_fn(move || {
         let begin = if by.starts_with("$$") { 2 } else { by.chars().next()?.len_utf8() };
@@ -111,8 +111,8 @@ fn pieces(mut by: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Returns the bytes from `start` up to `stop`. A code point that is cut in half becomes a replacement
-/// character, because all strings must be UTF-8.
+/// Returns the bytes from `start` up to `stop`. A code point that is cut in half becomes a
+/// replacement character, because all strings must be UTF-8.
 fn substring(args: &[LValue]) -> Outcome {
     let [LValue::Str(s), LValue::Int(start), LValue::Int(stop)] = args else {
         return Err(invalid_arguments());
@@ -167,7 +167,8 @@ mod tests {
     use crate::lambda::tests::run;
     use crate::lambda::{Expected, LValue};
 
-    /// A megabyte against a megabyte, or a regex that rereads the rest of the string for each match.
+    /// A megabyte against a megabyte, or a regex that rereads the rest of the string for each
+    /// match.
     #[test]
     fn work_on_texts_ends_soon() {
         let long = |text: &str, n: usize| text.repeat(n);

@@ -1,5 +1,5 @@
-//! F: metrics are scraped by a real Prometheus, as the charts' monitors tell it, and the charts' dashboards
-//! show something in every panel.
+//! F: metrics are scraped by a real Prometheus, as the charts' monitors tell it, and the charts'
+//! dashboards show something in every panel.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

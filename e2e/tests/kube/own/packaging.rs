@@ -64,7 +64,8 @@ fn f42_rights_in_one_namespace_only() {
     assert!(!may("create", "pods/exec", &space.name), "it may not enter pods");
 }
 
-/// The namespaces of all these tests are restricted; here it is said what a pod that is not would get.
+/// The namespaces of all these tests are restricted; here it is said what a pod that is not would
+/// get.
 #[test]
 fn f43_everything_runs_under_pod_security_restricted() {
     let Some(space) = Space::new("f43") else { return };

@@ -1,5 +1,5 @@
-//! E: tasks and handlers from ConfigMaps are on every member, those that come later included, and their
-//! changes reach all without a restart.
+//! E: tasks and handlers from ConfigMaps are on every member, those that come later included, and
+//! their changes reach all without a restart.
 
 use e2e::until;
 use serde_json::json;

@@ -151,7 +151,8 @@ fn subscriptions_are_dropped_in_an_influxdb_that_leaves_the_spec() {
         });
     };
 
-    // Another address of the same server. Members would notice a dropped subscription only in an hour.
+    // Another address of the same server. Members would notice a dropped subscription only in an
+    // hour.
     let address = format!("http://influxdb.{}:8086", space.name);
     let spec = subscribing(1, BEST_EFFORT, "").replace("Interval: 2s", "Interval: 1h");
     must(cluster.apply_spec(&spec.replace("http://influxdb:8086", &address)));

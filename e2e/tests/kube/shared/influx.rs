@@ -48,7 +48,8 @@ fn d24_influxdb_is_away_while_a_member_leaves_and_comes_back() {
     cluster.await_pods(1, LONG);
     cluster.await_condition("SubscriptionsClean", "False", "", SOON);
     cluster.await_sync(1, SOON);
-    // The new InfluxDB is empty. The operator is paused until the member's subscription is restored.
+    // The new InfluxDB is empty. The operator is paused until the member's subscription is
+    // restored.
     cluster.patch(&serde_json::json!({"paused": true}));
     cluster.await_condition("Ready", "Unknown", "Paused", SOON);
     let influx = space.influxdb();

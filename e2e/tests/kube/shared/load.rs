@@ -16,13 +16,15 @@ fn rate() -> u64 {
     std::env::var("KUBE_ALERT_RATE").map_or(200, |rate| rate.parse().expect("a number"))
 }
 
-/// A delay that no pause of a busy machine reaches: a member that acts too early sends a second copy.
+/// A delay that no pause of a busy machine reaches: a member that acts too early sends a second
+/// copy.
 #[test]
 fn g46_three_to_five_to_two_under_load() {
     three_to_five_to_two("g46", 10);
 }
 
-/// A member that stands still for the delay is overtaken, so `e2e/kube/run.sh` runs this test alone.
+/// A member that stands still for the delay is overtaken, so `e2e/kube/run.sh` runs this test
+/// alone.
 #[test]
 fn g51_the_same_with_short_delays() {
     three_to_five_to_two("g51", 2);

@@ -1,4 +1,5 @@
-//! A task, template or handler that does not work has a condition, an event and a metric that say so.
+//! A task, template or handler that does not work has a condition, an event and a metric that say
+//! so.
 
 use std::net::SocketAddr;
 

@@ -1,5 +1,6 @@
-//! The status page under an external name. The test plays the ingress controller: it follows the chart's Ingress to the
-//! Service, and sends the headers of a browser's request whose TLS has ended there.
+//! The status page under an external name. The test plays the ingress controller: it follows the
+//! chart's Ingress to the Service, and sends the headers of a browser's request whose TLS has ended
+//! there.
 
 use std::net::SocketAddr;
 use std::time::UNIX_EPOCH;

@@ -1,5 +1,5 @@
-//! E36: volumes grow. Nothing on this Kubernetes makes a volume larger: what is seen is that all claims
-//! ask for more, that the StatefulSet is recreated, and that no pod restarts.
+//! E36: volumes grow. Nothing on this Kubernetes makes a volume larger: what is seen is that all
+//! claims ask for more, that the StatefulSet is recreated, and that no pod restarts.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

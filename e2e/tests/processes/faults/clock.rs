@@ -1,4 +1,5 @@
-//! Wrong wall clocks and times of points: alerts do not depend on them, and the doctor reports them.
+//! Wrong wall clocks and times of points: alerts do not depend on them, and the doctor reports
+//! them.
 
 use std::time::{Duration, SystemTime};
 

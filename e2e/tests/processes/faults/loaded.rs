@@ -66,7 +66,8 @@ fn a_rolling_restart_and_a_join_at_a_thousand_events_a_second_send_each_once() {
 /// Events per second while the cluster grows and shrinks.
 const CHANGING: u64 = 100;
 
-/// Maximum delay of an event: the turns of seven members, each of which may hold it for three delays.
+/// Maximum delay of an event: the turns of seven members, each of which may hold it for three
+/// delays.
 const LATEST: Duration = Duration::from_secs(DELAY.as_secs() * 7 * 3);
 
 #[test]
@@ -126,7 +127,8 @@ fn comes_to_rest(load: Load, events: &Events, receiver: &Receiver, members: &[Me
     handlers_are_equal(members);
 }
 
-/// Edits handlers repeatedly: changes the path of the load's handlers, and creates and deletes others.
+/// Edits handlers repeatedly: changes the path of the load's handlers, and creates and deletes
+/// others.
 fn edit(member: std::net::SocketAddr, receiver: &Receiver, go_on: &AtomicBool, edits: &AtomicU64) {
     let send = |method: &str, path: &str, body: &serde_json::Value| {
         let path = format!("/kapacitor/v1/alerts/topics/{path}");

@@ -53,7 +53,8 @@ fn all_members_killed_at_once_lose_nothing_and_repeat_only_what_was_in_flight() 
         members.iter_mut().for_each(Member::spawn);
         members.iter_mut().for_each(Member::wait_until_it_serves);
         everyone_lists(&all(&members), 3);
-        // A crash costs one copy. Members that start too far apart to wait for each other may each send one (DEDUP.md).
+        // A crash costs one copy. Members that start too far apart to wait for each other may each
+        // send one (DEDUP.md).
         allowed += if killed.elapsed() < START_WAIT { 1 } else { members.len() };
     }
     events.all_received(&receiver, LONG);
@@ -105,7 +106,8 @@ fn a_restart_with_a_window_of_ten_minutes_raises_nothing_that_a_running_member_w
         }
         if restarts.peek().is_some_and(|(at, _)| *at == n) {
             let (_, who) = restarts.next().expect("peeked");
-            // A member that works off a backlog reports many deliveries at once, and all would be repeated.
+            // A member that works off a backlog reports many deliveries at once, and all would be
+            // repeated.
             members.iter().for_each(holds_nothing);
             members[who].kill();
             members[who].run();

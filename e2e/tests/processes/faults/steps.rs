@@ -1,6 +1,6 @@
-//! kill -9 of a member at each step of an alert, a sync, a join and a removal. Nothing may be lost, and only alerts that the
-//! killed member may have sent can arrive twice. The programs under test are built with debug assertions, which enable fault
-//! points (`daemon/src/system/fault.rs`).
+//! kill -9 of a member at each step of an alert, a sync, a join and a removal. Nothing may be lost,
+//! and only alerts that the killed member may have sent can arrive twice. The programs under test
+//! are built with debug assertions, which enable fault points (`daemon/src/system/fault.rs`).
 
 use std::time::{Duration, Instant};
 
@@ -101,7 +101,8 @@ impl Scene {
         let start = Instant::now();
         self.events.all_received(&self.receiver, SOON);
         assert!(start.elapsed() < SOON, "{step}");
-        // A member is ready before its tasks have their state, and each task that gets it changes the delivery order.
+        // A member is ready before its tasks have their state, and each task that gets it changes
+        // the delivery order.
         all_warm(&self.members, TOPICS as usize, 3);
         self.members.iter().for_each(holds_nothing);
         let first = self.events.next();
@@ -138,7 +139,8 @@ fn members_may_die_at_any_step_of_a_sync() {
     const AWAY: usize = 2;
     let Some(mut scene) = Scene::set() else { return };
     for step in SYNC {
-        // The changes to sync come first: a member that dies at once may lose points that it has only in memory.
+        // The changes to sync come first: a member that dies at once may lose points that it has
+        // only in memory.
         scene.members[AWAY].kill();
         let id = step.replace(':', "-");
         let url = scene.receiver.url("/");

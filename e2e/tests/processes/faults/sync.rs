@@ -16,7 +16,8 @@ const EQUAL: f64 = 2048.0;
 /// Extra bytes that a sync may cost with all topics, compared with none.
 const MORE: f64 = 256.0;
 
-/// Bytes caused by a short partition in which one member missed an event: both exchange the positions of every topic.
+/// Bytes caused by a short partition in which one member missed an event: both exchange the
+/// positions of every topic.
 const LITTLE: f64 = 90_000.0;
 
 /// Bytes of a sync between two members that are equal.
@@ -54,7 +55,8 @@ fn everywhere(members: &[Member], states: usize) {
     }
 }
 
-/// Waits for a member's view of the other one: their last sync, and whether their digests are equal.
+/// Waits for a member's view of the other one: their last sync, and whether their digests are
+/// equal.
 fn knows(member: &Member, equal: bool) {
     until(SOON, &format!("{} says digest-equal: {equal}", member.host()), || {
         let cluster = member.cluster()?;

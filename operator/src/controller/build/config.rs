@@ -1,5 +1,6 @@
-//! The ConfigMap with kapacitor.conf. It is the same for all members; differences are in environment variables. The
-//! operator's public key is a separate file, which members reload without a restart.
+//! The ConfigMap with kapacitor.conf. It is the same for all members; differences are in
+//! environment variables. The operator's public key is a separate file, which members reload
+//! without a restart.
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
@@ -16,7 +17,8 @@ use crate::name::{GOSSIP_PORT, HTTP_PORT, RPC_PORT};
 pub(super) const FILE: &str = "kapacitor.conf";
 /// The file with the public half of the operator's key.
 const ADMIN_KEYS: &str = "admin-keys";
-/// Number of seeds. It does not depend on `replicas`, since a changed configuration restarts all pods.
+/// Number of seeds. It does not depend on `replicas`, since a changed configuration restarts all
+/// pods.
 const SEEDS: i32 = 3;
 
 pub(super) fn config_map(desired: &Desired, admin_key: &str) -> ConfigMap {

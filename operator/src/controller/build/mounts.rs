@@ -1,7 +1,7 @@
 //! The volumes of a member: data, kapacitor.conf, Secrets, trusted CAs and the load directory.
 //!
-//! Secrets share one volume, so that the configuration can name each file by a path that follows from
-//! the resource alone.
+//! Secrets share one volume, so that the configuration can name each file by a path that follows
+//! from the resource alone.
 
 use k8s_openapi::api::core::v1::{Pod, SecretProjection};
 use serde_json::{Value, json};

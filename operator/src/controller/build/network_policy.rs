@@ -1,4 +1,5 @@
-//! The NetworkPolicy: only members reach ports 9090 and 9091, and only the peers of the resource 9092.
+//! The NetworkPolicy: only members reach ports 9090 and 9091, and only the peers of the
+//! resource 9092.
 
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use serde_json::json;
@@ -32,7 +33,8 @@ pub(super) fn network_policy(desired: &Desired, operator_namespace: &str) -> Opt
             others["ports"].as_array_mut().expect("a list").push(any);
         }
         if !policy.peers.is_empty() {
-            // Any pod can give itself the operator's label, but Kubernetes sets that of the namespace.
+            // Any pod can give itself the operator's label, but Kubernetes sets that of the
+            // namespace.
             let mut from = vec![json!({
                 "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": operator_namespace}},
                 "podSelector": {"matchLabels": {"app.kubernetes.io/name": "kapacitor-operator"}},

@@ -1,7 +1,7 @@
 //! Merges `spec.podTemplate` into the operator's pod template.
 //!
-//! Maps are merged, null removes a field, lists with named entries are merged by name, and other lists are replaced.
-//! Changes to fields that the operator depends on are rejected.
+//! Maps are merged, null removes a field, lists with named entries are merged by name, and other
+//! lists are replaced. Changes to fields that the operator depends on are rejected.
 
 use serde_json::{Map, Value};
 

@@ -1,6 +1,7 @@
-//! Limits of `spec.podTemplate`, unless the chart sets `allowUnsafePods`. A pod must pass Pod Security `baseline`,
-//! use only volumes that `restricted` allows, be placed by the scheduler, and run as the operator's ServiceAccount
-//! for members. So the right to create a KapacitorCluster gives no access to nodes.
+//! Limits of `spec.podTemplate`, unless the chart sets `allowUnsafePods`. A pod must pass Pod
+//! Security `baseline`, use only volumes that `restricted` allows, be placed by the scheduler, and
+//! run as the operator's ServiceAccount for members. So the right to create a KapacitorCluster
+//! gives no access to nodes.
 
 use serde_json::Value;
 

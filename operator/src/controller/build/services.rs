@@ -27,7 +27,8 @@ pub(super) fn headless(desired: &Desired) -> Service {
     }))
 }
 
-/// For clients. Subscriptions use the pods' host names instead, since each member must receive every point.
+/// For clients. Subscriptions use the pods' host names instead, since each member must receive
+/// every point.
 pub(super) fn service(desired: &Desired) -> Service {
     let options = &desired.spec.service;
     let mut metadata = super::metadata(desired, &desired.names.cluster);

@@ -30,7 +30,8 @@ pub(super) fn stateful_set(desired: &Desired, size: i32, content: &str) -> State
             "replicas": size,
             "updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"partition": partition}},
             "persistentVolumeClaimRetentionPolicy": {
-                // The operator deletes the claims of removed members; those of stopped members must stay.
+                // The operator deletes the claims of removed members; those of stopped members must
+                // stay.
                 "whenScaled": "Retain",
                 "whenDeleted": desired.spec.storage.when_deleted,
             },

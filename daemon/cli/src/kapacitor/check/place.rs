@@ -1,5 +1,5 @@
-//! Finds the line and column of an error in a YAML or JSON file. The parser keeps no positions, so keys are searched for
-//! in the text.
+//! Finds the line and column of an error in a YAML or JSON file. The parser keeps no positions, so
+//! keys are searched for in the text.
 
 use client::definition::{InvalidDefinition, Place};
 use tick::Diagnostic;

@@ -1,5 +1,5 @@
-//! Checks a script as a template or as a task. Only members know the options of user-defined functions, so a script
-//! that calls one is only parsed.
+//! Checks a script as a template or as a task. Only members know the options of user-defined
+//! functions, so a script that calls one is only parsed.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +47,8 @@ pub(super) fn check_task(
     Script::new("task", &program, plan, dbrps).map(drop).map_err(unplaced)
 }
 
-/// Moves the error of a node to the property that its message names, as in `template: message:1: …`.
+/// Moves the error of a node to the property that its message names, as in
+/// `template: message:1: …`.
 fn at_property(program: &Program, error: Diagnostic) -> Diagnostic {
     let node = Pos { line: error.line, column: error.column };
     let is_named = |link: &&Link| {

@@ -55,7 +55,8 @@ pub(super) fn write(dir: &Path, all: Definitions) -> Result<Vec<String>, String>
     Ok(notes)
 }
 
-/// Returns the name and the content of a task's file: the script, if that says everything, or else YAML.
+/// Returns the name and the content of a task's file: the script, if that says everything, or else
+/// YAML.
 fn task_file(task: Task, templates: &[Template]) -> (String, String) {
     let Task { id, mut template_id, mut script, vars, dbrps, status, .. } = task;
     if templates.iter().any(|it| it.id == template_id && it.script == script) {

@@ -21,8 +21,8 @@ fn task(id: &str, more: &str) -> String {
     )
 }
 
-/// Has four tasks: one from a template, one that declares its database, one that this member cannot run, and one that
-/// runs a program.
+/// Has four tasks: one from a template, one that declares its database, one that this member cannot
+/// run, and one that runs a program.
 fn old(request: &ReceivedRequest) -> (u16, &'static str, String) {
     let path = request.line.replace("/kapacitor/v1/", "");
     let body = match path.split('?').next().unwrap_or_default() {

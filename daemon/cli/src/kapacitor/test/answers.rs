@@ -1,5 +1,6 @@
-//! Stands in for InfluxDB in tests of batch tasks. A query returns the lines of the test that are in its time range,
-//! grouped as it requests. Functions are not evaluated: the lines already are the results.
+//! Stands in for InfluxDB in tests of batch tasks. A query returns the lines of the test that are
+//! in its time range, grouped as it requests. Functions are not evaluated: the lines already are
+//! the results.
 
 use std::sync::Arc;
 
@@ -8,8 +9,8 @@ use model::{BatchPoint, Fields, Point, Str, Tags, Time, Value};
 
 use crate::kapacitor::dbrp;
 
-/// Lists of lines, each with the text that a statement must contain. A list without a text applies to statements that
-/// name its measurement.
+/// Lists of lines, each with the text that a statement must contain. A list without a text applies
+/// to statements that name its measurement.
 #[derive(Debug, Default)]
 pub(super) struct Answers(pub(super) Vec<(Option<String>, Vec<Arc<Point>>)>);
 

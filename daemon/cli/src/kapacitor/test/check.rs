@@ -144,8 +144,8 @@ struct HttpOutCheck {
     expected: Vec<Arc<Point>>,
 }
 
-/// The checks of `httpOut` nodes, in order of time. Lines without a time are checked at the end of the test. Extends
-/// `length` to the last check.
+/// The checks of `httpOut` nodes, in order of time. Lines without a time are checked at the end of
+/// the test. Extends `length` to the last check.
 fn checks(
     test: &Test,
     script: &Script,

@@ -29,7 +29,8 @@ impl Arrival {
     }
 }
 
-/// Returns the points of all sources in order of arrival, and the time at which the last source ends.
+/// Returns the points of all sources in order of arrival, and the time at which the last source
+/// ends.
 pub(super) fn read(
     sources: &[Source],
     folder: &Path,
@@ -95,7 +96,8 @@ fn first_error(text: &str, errors: &LineErrors) -> String {
     }
 }
 
-/// A stream recording is gzipped, with three lines per point: database, retention policy, line protocol.
+/// A stream recording is gzipped, with three lines per point: database, retention policy, line
+/// protocol.
 fn read_recording(path: &Path) -> Result<Vec<Arc<Point>>, String> {
     let mut text = String::new();
     let file = File::open(path).map_err(|e| e.to_string())?;

@@ -1,5 +1,5 @@
-//! A line of points in a test file: `cpu,host=a usage=95 every 10s for 5m`. A ramp such as `usage=20..95` changes
-//! linearly over that time.
+//! A line of points in a test file: `cpu,host=a usage=95 every 10s for 5m`. A ramp such as
+//! `usage=20..95` changes linearly over that time.
 
 use std::fmt::{self, Write as _};
 use std::sync::Arc;

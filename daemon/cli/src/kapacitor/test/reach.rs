@@ -1,5 +1,5 @@
-//! Checks that the data of a test reached its alerts. A rule that gets no data is as silent as a correct one, so a test
-//! that expects no alerts would pass without proving anything.
+//! Checks that the data of a test reached its alerts. A rule that gets no data is as silent as a
+//! correct one, so a test that expects no alerts would pass without proving anything.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -45,7 +45,8 @@ impl InputSummary {
     }
 }
 
-/// Returns the reasons why a test proves nothing. `is_silent`: no output was expected, and there was none.
+/// Returns the reasons why a test proves nothing. `is_silent`: no output was expected, and there
+/// was none.
 pub(super) fn causes(
     given: &InputSummary,
     script: &Script,
@@ -130,8 +131,8 @@ pub(super) fn hints(script: &Script, observed: &Observations, stats: &TaskStats)
     hints
 }
 
-/// Describes the measurements that the script reads, and those of the points. Includes databases and retention policies
-/// if they differ.
+/// Describes the measurements that the script reads, and those of the points. Includes databases
+/// and retention policies if they differ.
 fn both_sides(script: &Script, points: &[Arc<Point>]) -> [String; 2] {
     let place = |p: &Arc<Point>| (p.database.clone(), p.retention_policy.clone(), p.name.clone());
     let sides = [script.measurements(), points.iter().map(place).collect()];
@@ -179,8 +180,8 @@ fn missing(text: &str) -> Option<&str> {
     quoted().or_else(|| after(" field ")).or_else(|| after(" tag ")).filter(|_| is_missing)
 }
 
-/// If no alert node evaluated any data, explains where the data stopped. Alerts on point counts, such as `deadman`, run
-/// without data, so they count only if there is no other alert.
+/// If no alert node evaluated any data, explains where the data stopped. Alerts on point counts,
+/// such as `deadman`, run without data, so they count only if there is no other alert.
 fn never_evaluated(stats: &TaskStats) -> Option<String> {
     let alerts = stats.nodes.iter().filter(|node| node.kind == "alert");
     let lines = alerts.map(|alert| (alert, ancestors(alert, stats)));

@@ -24,8 +24,8 @@ pub(in crate::kapacitor) struct Script {
 }
 
 impl Script {
-    /// Plans a script. The error describes a problem in the script or its vars. `places` are the databases and
-    /// retention policies to use if the script declares none.
+    /// Plans a script. The error describes a problem in the script or its vars. `places` are the
+    /// databases and retention policies to use if the script declares none.
     pub(super) fn plan(
         task: &str,
         text: &str,
@@ -68,7 +68,8 @@ impl Script {
         script.start(&[], Arc::new(SideloadFiles::default()), Time(0)).map(|_| script)
     }
 
-    /// Starts the script at `now`. `handlers` are topic handlers, in addition to those in the script.
+    /// Starts the script at `now`. `handlers` are topic handlers, in addition to those in the
+    /// script.
     pub(super) fn start(
         &self,
         handlers: &[HandlerSpec],
@@ -92,8 +93,8 @@ impl Script {
         &self.settings.dbrps
     }
 
-    /// The database, retention policy and name of each measurement that it reads. An empty name matches any
-    /// measurement.
+    /// The database, retention policy and name of each measurement that it reads. An empty name
+    /// matches any measurement.
     pub(super) fn measurements(&self) -> BTreeSet<(Str, Str, Str)> {
         let is_in = |wanted: &Str, name: &Str| wanted.is_empty() || wanted == name;
         let wanted = self.plan.measurements();
@@ -111,7 +112,8 @@ impl Script {
     }
 }
 
-/// The default database and retention policy: those of the first `from` that has them, or `telegraf.autogen`.
+/// The default database and retention policy: those of the first `from` that has them, or
+/// `telegraf.autogen`.
 fn default_dbrp(plan: &Plan) -> (Str, Str) {
     let wanted = plan.measurements();
     let first = |names: fn(&Filter) -> &Str, usual: &str| {
@@ -121,8 +123,8 @@ fn default_dbrp(plan: &Plan) -> (Str, Str) {
     (first(|w| &w.database, "telegraf"), first(|w| &w.retention_policy, "autogen"))
 }
 
-/// Makes up the sections of `kapacitor.conf` that the script needs: endpoints for `httpPost` and `post`, clusters for
-/// `kafka`.
+/// Makes up the sections of `kapacitor.conf` that the script needs: endpoints for `httpPost` and
+/// `post`, clusters for `kafka`.
 fn sections(endpoints: &[Str], clusters: &[Str]) -> Sections {
     let elements = |key: &'static str, names: &[Str]| {
         let element = |name: &Str| Options::of_section([(key, (&**name).into())].into());

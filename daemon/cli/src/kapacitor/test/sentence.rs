@@ -1,7 +1,7 @@
 //! Parses the timing at the end of a line in a test file: `… at 5m every 10s for 5m`.
 //!
-//! Times are relative to the start of the test. A range excludes its end: `every 10s for 1m` is six times, and the next
-//! range can start `at 1m`.
+//! Times are relative to the start of the test. A range excludes its end: `every 10s for 1m` is six
+//! times, and the next range can start `at 1m`.
 
 use model::Duration;
 
@@ -88,7 +88,8 @@ fn last_words(text: &str) -> Option<(&str, &str, &str)> {
     Some((word, last, before.trim_end()))
 }
 
-/// Finds a word that is followed by a duration at the end of the text, and is probably a misspelled keyword.
+/// Finds a word that is followed by a duration at the end of the text, and is probably a misspelled
+/// keyword.
 pub(super) fn unknown_word(what: &str) -> Option<(&str, Duration)> {
     let (word, time, _) = last_words(what)?;
     let is_word = word.chars().all(char::is_alphabetic);

@@ -1,5 +1,5 @@
-//! The files that a test gives to `sideload` nodes. They stand in for every source, so a script can keep the path
-//! that it has in production.
+//! The files that a test gives to `sideload` nodes. They stand in for every source, so a script can
+//! keep the path that it has in production.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! The format of a test file: a script, its input, and the expected output. See `docs/test-files.md`.
+//! The format of a test file: a script, its input, and the expected output. See
+//! `docs/test-files.md`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -26,7 +27,8 @@ use crate::kapacitor::dbrp;
 pub(super) struct Suite {
     /// A script or a task file, relative to the test file.
     pub(super) script: Option<PathBuf>,
-    /// With `script`, the id that its task gets. Otherwise a task file, or the id of a running task.
+    /// With `script`, the id that its task gets. Otherwise a task file, or the id of a running
+    /// task.
     pub(super) task: Option<String>,
     /// The database and retention policy of the points, if the script declares none.
     #[serde(default, deserialize_with = "read_dbrp")]
@@ -95,7 +97,8 @@ pub(super) enum Source {
     File(File),
 }
 
-/// A line protocol file or a recording. Its points are shifted so that the first one is `at` that time.
+/// A line protocol file or a recording. Its points are shifted so that the first one is `at` that
+/// time.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct File {
@@ -315,7 +318,8 @@ fn read_dbrp<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<DbRp>,
     deserializer.deserialize_any(Word(read)).map(Some)
 }
 
-/// Parses a string inside a visitor, so that errors have the right line number. Also accepts a number, such as `0`.
+/// Parses a string inside a visitor, so that errors have the right line number. Also accepts a
+/// number, such as `0`.
 struct Word<F>(F);
 
 impl<T, F: Fn(&str) -> Result<T, String>> Visitor<'_> for Word<F> {

@@ -1,4 +1,5 @@
-//! Finds test files and runs them. A script is planned once for all tests that give it the same vars.
+//! Finds test files and runs them. A script is planned once for all tests that give it the same
+//! vars.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

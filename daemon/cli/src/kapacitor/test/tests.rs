@@ -19,7 +19,8 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-/// Runs `kapacitor test` on files in a folder. Removes the folder and the elapsed time from the output.
+/// Runs `kapacitor test` on files in a folder. Removes the folder and the elapsed time from the
+/// output.
 fn run(folder: &Path, words: &[&str]) -> Outcome {
     let path = |word: &&str| match folder.join(word) {
         path if path.exists() => path.to_string_lossy().into_owned(),

@@ -108,7 +108,8 @@ fn got_lines(alert: &Alert, got: &SentAlert) -> Vec<String> {
     lines
 }
 
-/// Compares written points. All expected points must be present. If none are expected, there must be none.
+/// Compares written points. All expected points must be present. If none are expected, there must
+/// be none.
 pub(super) fn points(
     expected: &[Line],
     place: Option<&(Str, Str)>,
@@ -154,7 +155,8 @@ pub(super) fn served(
     expected.iter().map(|point| row(at, name, point, got.iter())).collect()
 }
 
-/// Pairs an expected point with its match, or else with a point of the same series. `what` is the prefix of both.
+/// Pairs an expected point with its match, or else with a point of the same series. `what` is the
+/// prefix of both.
 fn row<'a>(
     at: Duration,
     what: &str,

@@ -18,8 +18,8 @@ pub(super) fn snapshot(files: impl IntoIterator<Item = PathBuf>) -> FileStates {
     files.into_iter().map(|path| (path.clone(), seen(&path))).collect()
 }
 
-/// A snapshot of files that were read after `start`. A file modified since then is recorded as missing, so it counts as
-/// changed: it may have been read before the modification.
+/// A snapshot of files that were read after `start`. A file modified since then is recorded as
+/// missing, so it counts as changed: it may have been read before the modification.
 pub(super) fn snapshot_since(
     start: SystemTime,
     files: impl IntoIterator<Item = PathBuf>,
@@ -31,8 +31,8 @@ pub(super) fn snapshot_since(
     seen
 }
 
-/// Waits until one of `files` differs from `before`, and returns it. Two equal snapshots in a row are required, so that
-/// a file is not read while it is being written.
+/// Waits until one of `files` differs from `before`, and returns it. Two equal snapshots in a row
+/// are required, so that a file is not read while it is being written.
 pub(super) async fn changed(before: &FileStates, files: impl Fn() -> Vec<PathBuf>) -> PathBuf {
     let mut last = before.clone();
     loop {

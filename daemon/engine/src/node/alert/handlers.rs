@@ -13,8 +13,8 @@ use super::PROPERTIES;
 use crate::node::{Args, Properties as _, ensure};
 use crate::task::Settings;
 
-/// Returns the properties of an alert node, including the methods that add handlers. For a handler, its
-/// own properties come first.
+/// Returns the properties of an alert node, including the methods that add handlers. For a handler,
+/// its own properties come first.
 pub(super) fn properties(handler: Option<&str>) -> &'static [&'static [Signature]] {
     static TABLES: LazyLock<BTreeMap<&str, [&[Signature]; 2]>> = LazyLock::new(|| {
         let mut node = PROPERTIES.signatures();
@@ -36,7 +36,8 @@ pub(crate) struct InlineHandler {
 }
 
 impl InlineHandler {
-    /// Creates the handler that `.name(args)` adds. The last parameter gets all remaining arguments.
+    /// Creates the handler that `.name(args)` adds. The last parameter gets all remaining
+    /// arguments.
     pub(super) fn new(name: &str, args: Args<'_>) -> Result<Self, String> {
         let mut scripts = KINDS.iter().filter_map(|kind| Some((*kind, kind.script.as_ref()?)));
         let found = scripts.find(|(_, script)| script.method.name == name);
@@ -92,9 +93,9 @@ impl InlineHandler {
     }
 }
 
-/// Returns the checked specs for a node's anonymous topic: the script's handlers, and the global handlers
-/// of kinds that the script does not use. Disabled kinds are omitted. An id is the kind and a number, so
-/// members that run the same script agree on it.
+/// Returns the checked specs for a node's anonymous topic: the script's handlers, and the global
+/// handlers of kinds that the script does not use. Disabled kinds are omitted. An id is the kind
+/// and a number, so members that run the same script agree on it.
 pub(super) fn specs(
     handlers: &[InlineHandler],
     topic: &Str,

@@ -48,7 +48,8 @@ pub(super) struct ValueLog {
 codec!(ValueLog { id, fields });
 
 impl ValueLog {
-    /// Records an evaluation. `names` are the references of the conditions. `id` renders the alert's id.
+    /// Records an evaluation. `names` are the references of the conditions. `id` renders the
+    /// alert's id.
     pub(super) fn record<'a>(
         &mut self,
         level: Level,

@@ -33,7 +33,8 @@ pub(super) struct LevelHistory {
     /// When it last left OK, if known.
     first: Option<Time>,
     last: Time,
-    /// If `last` lies in the future: the first time since then that did not. Reminders count from it.
+    /// If `last` lies in the future: the first time since then that did not. Reminders count from
+    /// it.
     present: Option<Time>,
     /// The level that its topics have.
     published: Level,
@@ -87,8 +88,8 @@ impl LevelHistory {
         self.level
     }
 
-    /// Updates a history from a snapshot with the level and time in its topics, which are newer. Returns
-    /// true if it has to start over from there.
+    /// Updates a history from a snapshot with the level and time in its topics, which are newer.
+    /// Returns true if it has to start over from there.
     pub(super) fn catch_up(&mut self, rules: &Rules, stored: Option<(Level, Time)>) -> bool {
         let differs = self.published != stored.map_or(Level::Ok, |(level, _)| level);
         if differs {
@@ -99,7 +100,8 @@ impl LevelHistory {
         differs
     }
 
-    /// Adapts the history to the rules of an edited node. If that `has_new_topic`, the level is sent again.
+    /// Adapts the history to the rules of an edited node. If that `has_new_topic`, the level is
+    /// sent again.
     pub(super) fn adapt(&mut self, rules: &Rules, has_new_topic: bool) {
         let length = if rules.flapping.is_some() { rules.history.max(2) } else { 0 };
         if self.ring.len() != length {

@@ -46,7 +46,8 @@ impl ConditionState {
         self.enter.iter().chain(&self.reset).all(FunctionState::is_empty)
     }
 
-    /// Drops the state of each condition for which `keeps` is false, in the order of [`Alert::function_calls`].
+    /// Drops the state of each condition for which `keeps` is false, in the order of
+    /// [`Alert::function_calls`].
     pub(super) fn retain(&mut self, keeps: &[bool]) {
         for (state, _) in
             self.enter.iter_mut().chain(&mut self.reset).zip(keeps).filter(|(_, it)| !**it)
@@ -105,11 +106,11 @@ impl Conditions {
         Some(Judgement { level, undecided })
     }
 
-    /// Returns the level after a point. Returns `None` if the condition or reset of the current level
-    /// fails, so that the level stays. Any other condition that fails counts as false.
+    /// Returns the level after a point. Returns `None` if the condition or reset of the current
+    /// level fails, so that the level stays. Any other condition that fails counts as false.
     ///
-    /// If the current level's condition is false, it is evaluated twice: before and after the reset.
-    /// Stateful functions depend on that (recorded case `alert__stateful_condition`).
+    /// If the current level's condition is false, it is evaluated twice: before and after the
+    /// reset. Stateful functions depend on that (recorded case `alert__stateful_condition`).
     fn next_level(
         &self,
         point: PointView<'_>,

@@ -1,9 +1,11 @@
-//! `deadman` during an InfluxDB outage: one event reports the outage, and silent groups are not reported.
+//! `deadman` during an InfluxDB outage: one event reports the outage, and silent groups are not
+//! reported.
 //!
-//! A count is ignored if InfluxDB did not respond during its interval or the previous one, whose data a
-//! batch query may have requested. In a stream task, outages shorter than a tenth of the interval are
-//! ignored, and so are those that only this member has, because the task copies the counts of another one then.
-//! If points keep arriving without InfluxDB, counts are evaluated as usual, so a dead host cannot go unreported forever.
+//! A count is ignored if InfluxDB did not respond during its interval or the previous one, whose
+//! data a batch query may have requested. In a stream task, outages shorter than a tenth of the
+//! interval are ignored, and so are those that only this member has, because the task copies the
+//! counts of another one then. If points keep arriving without InfluxDB, counts are evaluated as
+//! usual, so a dead host cannot go unreported forever.
 
 use model::{Duration, Group, Point, Str, Tags, Time, Value};
 

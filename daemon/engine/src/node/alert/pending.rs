@@ -12,7 +12,8 @@ use crate::snapshot::codec::codec;
 #[derive(Clone)]
 pub(super) struct Pending {
     pub(super) id: Str,
-    /// For INFO, WARNING and CRITICAL: the time since which the conditions have given that level or a higher one.
+    /// For INFO, WARNING and CRITICAL: the time since which the conditions have given that level or
+    /// a higher one.
     since: [Option<Time>; 3],
     /// After a `barrier`: the last point, whose values hold until the next one.
     pub(super) point: Option<GroupedPoint>,
@@ -78,7 +79,8 @@ impl Delay {
         last.saturating_sub(first) >= delay.max(1)
     }
 
-    /// Returns the level of an alert that was at `current`, after data of this time. `id` renders its id.
+    /// Returns the level of an alert that was at `current`, after data of this time. `id` renders
+    /// its id.
     pub(super) fn apply(
         &self,
         pending: &mut Option<Box<Pending>>,

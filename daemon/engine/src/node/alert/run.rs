@@ -48,7 +48,8 @@ const MAX_HISTORY: i64 = 100_000;
 
 pub(super) struct AlertNode {
     states: States,
-    /// `None` while the topics have the same levels. It concerns only this member, and is not saved.
+    /// `None` while the topics have the same levels. It concerns only this member, and is not
+    /// saved.
     differences: Option<Box<Differences>>,
     outage: Option<Box<OutageWatch>>,
     /// `None` without `.expire()`.
@@ -58,7 +59,8 @@ pub(super) struct AlertNode {
     is_observer: bool,
     /// Finds the group of an observed point, if a `groupBy` lies in between.
     grouper: Option<Box<Grouper>>,
-    /// It belongs to a `deadman`, and its next count has to look for an alert that there is no data at all.
+    /// It belongs to a `deadman`, and its next count has to look for an alert that there is no data
+    /// at all.
     checks_no_data: bool,
     /// Barriers let the time of `.for()` and `.keepFor()` pass. Those that end their group do not.
     follows_barriers: bool,
@@ -260,7 +262,8 @@ impl RunningNode for AlertNode {
         }
         let Self { states, outage, checks_no_data, follows_barriers, evaluator, .. } = self;
         if outage.as_mut().is_some_and(|outage| !outage.admits(grouped, out)) {
-            // Another member may have evaluated this count, so restore the level from the topics later.
+            // Another member may have evaluated this count, so restore the level from the topics
+            // later.
             states.remove(&grouped.group);
             return;
         }
@@ -465,7 +468,8 @@ impl Evaluator {
         judgement
     }
 
-    /// Records the new level and raises the resulting event. Returns it if the data is to be forwarded.
+    /// Records the new level and raises the resulting event. Returns it if the data is to be
+    /// forwarded.
     fn advance(
         &mut self,
         slot: &mut StateSlot,

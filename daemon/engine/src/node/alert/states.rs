@@ -19,7 +19,8 @@ use crate::message::{PointView, with_tags};
 use crate::order::Timing;
 use crate::snapshot::codec::codec;
 
-/// Alert ids kept per group. One more clears them all; their levels are then restored from the topics.
+/// Alert ids kept per group. One more clears them all; their levels are then restored from the
+/// topics.
 const MAX_IDS: usize = 100_000;
 
 /// The state of one alert id.

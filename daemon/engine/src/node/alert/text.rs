@@ -1,4 +1,5 @@
-//! Renders the id, message, details and annotations of an event. Default and constant templates take a fast path.
+//! Renders the id, message, details and annotations of an event. Default and constant templates
+//! take a fast path.
 //!
 //! If a template fails, the event is sent with the default text, and the error is added to it.
 
@@ -144,8 +145,8 @@ impl Templates {
         self.annotations.iter().try_for_each(|(_, it)| check(it, event, Some(text)))
     }
 
-    /// True if the point's group alone determines its id, so that the id need not be rendered. `usual`
-    /// is the measurement of the node's first data.
+    /// True if the point's group alone determines its id, so that the id need not be rendered.
+    /// `usual` is the measurement of the node's first data.
     pub(super) fn group_determines_id(&self, point: PointView<'_>, usual: &Str) -> bool {
         let PointView { name, group, tags, .. } = point;
         let has_tag = |key: &String| match &**key {

@@ -43,7 +43,8 @@ impl AggregateNode {
         Self { aggregator, groups: Groups::default() }
     }
 
-    /// Emits the result of a batch. `compute` refers to points by index, and `point_at` finds a selected one.
+    /// Emits the result of a batch. `compute` refers to points by index, and `point_at` finds a
+    /// selected one.
     fn reduce(
         &mut self,
         (name, group, tmax): (&Str, &Group, Time),
@@ -53,7 +54,8 @@ impl AggregateNode {
     ) {
         let aggregator = &self.aggregator;
         let outcome = compute(aggregator, out);
-        // A line through the first few points would turn any noise into a steep trend. Its errors are still reported.
+        // A line through the first few points would turn any noise into a steep trend. Its errors
+        // are still reported.
         if matches!(aggregator.function, Aggregate::Forecast { .. }) && out.is_partial() {
             return;
         }

@@ -15,7 +15,8 @@ pub(super) fn has_enough(samples: &[Sample], period: Duration) -> bool {
     covers_most(Duration(span.saturating_add(step)), period)
 }
 
-/// The value of the line `ahead` after the latest sample. `None` unless there are two different times.
+/// The value of the line `ahead` after the latest sample. `None` unless there are two different
+/// times.
 pub(super) fn linear(samples: &[Sample], ahead: Duration) -> Option<f64> {
     // Seconds since 1970 would lose precision when squared.
     let latest = samples.iter().map(|sample| sample.time).max()?;

@@ -1,9 +1,9 @@
 //! `holtWinters` and `holtWintersWithFit`: a damped Holt-Winters forecast, with or without seasons.
 //!
-//! Points are placed on a grid of the interval. The first point in a cell is used, and empty cells are
-//! skipped. The factors for level, trend, season and damping, and the start values, are fitted by least
-//! squares from sixteen initial guesses. With fewer than two points or less than one season, the result
-//! is an empty batch. The numbers match InfluxDB 1.8, see `simplex.rs`.
+//! Points are placed on a grid of the interval. The first point in a cell is used, and empty cells
+//! are skipped. The factors for level, trend, season and damping, and the start values, are fitted
+//! by least squares from sixteen initial guesses. With fewer than two points or less than one
+//! season, the result is an empty batch. The numbers match InfluxDB 1.8, see `simplex.rs`.
 
 use model::{Duration, Time, Value};
 
@@ -84,8 +84,8 @@ impl HoltWinters {
         time.0 / interval + i64::from(time.0 % interval > half)
     }
 
-    /// Returns the values by cell, with NaN in empty cells. Returns `None` if the last point is not in a
-    /// later cell than the first, or if the points are too far apart.
+    /// Returns the values by cell, with NaN in empty cells. Returns `None` if the last point is not
+    /// in a later cell than the first, or if the points are too far apart.
     fn on_grid(&self, samples: &[Sample]) -> Option<Vec<f64>> {
         let start = self.cell(samples.first()?.time);
         let mut series = Vec::new();

@@ -32,7 +32,8 @@ pub(super) enum Aggregate {
     Select(Selector),
     /// Selects the point with the rank `floor(n·p/100 + 0.5)`, if there is one.
     Percentile(f64),
-    /// The points with the greatest values, greatest first. Of equal values the earlier comes first.
+    /// The points with the greatest values, greatest first. Of equal values the earlier comes
+    /// first.
     Top(usize),
     /// Like `Top`, with the smallest values.
     Bottom(usize),
@@ -85,15 +86,16 @@ impl Sample {
 }
 
 pub(super) enum Outcome<P> {
-    /// A computed value, and its time under `usePointTimes` if that is not the batch's time. As recorded
-    /// from the original, it is either 1970 or the time of the only point.
+    /// A computed value, and its time under `usePointTimes` if that is not the batch's time. As
+    /// recorded from the original, it is either 1970 or the time of the only point.
     Value(Value, Option<Time>),
     Selected(Selected<P>),
     /// Emitted as a batch.
     Many(Vec<Sample>),
 }
 
-/// The state of a function over one batch, or one time of a stream. Each function uses only a few fields.
+/// The state of a function over one batch, or one time of a stream. Each function uses only a few
+/// fields.
 #[derive(Clone, Default)]
 pub(super) struct Accumulator<P> {
     /// The type of all values; `None` before the first.
@@ -168,7 +170,8 @@ impl Key {
 }
 
 impl Accumulator<usize> {
-    /// The state after these values, if the function only does arithmetic. Much faster than adding them one by one.
+    /// The state after these values, if the function only does arithmetic. Much faster than adding
+    /// them one by one.
     pub(super) fn of_floats(
         function: Aggregate,
         floats: impl ExactSizeIterator<Item = f64>,
@@ -314,8 +317,8 @@ fn median<P>(mut samples: Vec<Sample>) -> Option<Outcome<P>> {
     Some(Outcome::Value(Value::Float(median), time))
 }
 
-/// Walks the sorted values. A value takes the lead when its run is longer than the leader's, or equally
-/// long and began no later than the leader's run ended.
+/// Walks the sorted values. A value takes the lead when its run is longer than the leader's, or
+/// equally long and began no later than the leader's run ended.
 fn mode<P>(mut samples: Vec<Sample>) -> Option<Outcome<P>> {
     samples.sort_by(|a, b| total_order(&a.value, &b.value));
     let mut leader = samples.first()?;

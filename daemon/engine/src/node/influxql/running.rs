@@ -34,8 +34,8 @@ pub(super) struct GroupState {
     previous: Option<(Value, Time)>,
     sum: Option<Value>,
     window: VecDeque<Value>,
-    /// The last result. As in the original, all functions but `difference` repeat it after an invalid
-    /// point, with its old time.
+    /// The last result. As in the original, all functions but `difference` repeat it after an
+    /// invalid point, with its old time.
     result: Option<(Value, Time)>,
 }
 

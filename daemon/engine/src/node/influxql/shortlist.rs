@@ -1,7 +1,8 @@
 //! Finds the few points of a column that decide a function which sorts or selects.
 //!
 //! A sliding window visits each point many times, and comparing integers is much faster than an
-//! [`Accumulator`](super::reduce::Accumulator). That still computes the result, so ties are broken in one place.
+//! [`Accumulator`](super::reduce::Accumulator). That still computes the result, so ties are broken
+//! in one place.
 
 use super::reduce::{Aggregate, percentile_rank};
 use crate::column::Column;

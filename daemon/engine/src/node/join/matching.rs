@@ -1,11 +1,11 @@
-//! `join.on`: pairs data grouped by more tags (*specific*) with data grouped by exactly the `on` tags
-//! (*matched*).
+//! `join.on`: pairs data grouped by more tags (*specific*) with data grouped by exactly the `on`
+//! tags (*matched*).
 //!
-//! Specific data waits until matched data with the same time arrives, or until all inputs have moved
-//! past that time (the *low mark*). Matched data serves all specific data of its time, including late
-//! groups: it is kept until specific data arrives after the low mark has passed it. If one input sends
-//! several for the same time, the first is used. Pairs then go through the normal join of the specific
-//! group.
+//! Specific data waits until matched data with the same time arrives, or until all inputs have
+//! moved past that time (the *low mark*). Matched data serves all specific data of its time,
+//! including late groups: it is kept until specific data arrives after the low mark has passed it.
+//! If one input sends several for the same time, the first is used. Pairs then go through the
+//! normal join of the specific group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,8 +54,8 @@ impl OnGroup {
         Self { marks: vec![None; inputs], ..Self::default() }
     }
 
-    /// True if specific data begins a set in the join of its group. Otherwise it belongs to a set that
-    /// another input began, and which already has its matched data.
+    /// True if specific data begins a set in the join of its group. Otherwise it belongs to a set
+    /// that another input began, and which already has its matched data.
     fn begins_set(&mut self, data: &Arrival) -> bool {
         let inputs = self.marks.len();
         let groups = self.received.entry(data.time).or_default();
@@ -65,8 +65,8 @@ impl OnGroup {
         Some(received[data.input]) > sets
     }
 
-    /// Removes specific data older than `mark`, and adds the unmatched part of it to `out`. Returns the
-    /// number of messages removed.
+    /// Removes specific data older than `mark`, and adds the unmatched part of it to `out`. Returns
+    /// the number of messages removed.
     fn pass(&mut self, mark: Time, out: &mut Vec<Arrival>) -> usize {
         self.received = self.received.split_off(&mark);
         self.specific
@@ -80,8 +80,8 @@ impl OnGroup {
     }
 }
 
-/// Copies matched data into a specific group. The merged result takes its group from the join, so the
-/// message itself needs no change.
+/// Copies matched data into a specific group. The merged result takes its group from the join, so
+/// the message itself needs no change.
 fn moved(arrival: &Arrival, group: &Group) -> Arrival {
     Arrival { group: group.clone(), ..arrival.clone() }
 }

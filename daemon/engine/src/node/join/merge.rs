@@ -55,8 +55,8 @@ impl Merger {
         if self.stream_name.is_empty() { first } else { &self.stream_name }.clone()
     }
 
-    /// Merges the fields of all inputs. A missing input gets the field names of `like` with the fill
-    /// value; without a fill value, the result is `None`.
+    /// Merges the fields of all inputs. A missing input gets the field names of `like` with the
+    /// fill value; without a fill value, the result is `None`.
     fn fields<'a>(
         &mut self,
         all: impl Iterator<Item = Option<&'a Fields>>,

@@ -1,5 +1,5 @@
-//! Queries for recordings: those that a node would have made in a past time range, and those that a user
-//! writes.
+//! Queries for recordings: those that a node would have made in a past time range, and those that a
+//! user writes.
 
 use model::{Batch, Str, Time};
 
@@ -48,8 +48,8 @@ impl PastQueries {
         self.statement.query(at)
     }
 
-    /// Converts the result of the query at `at`. Results must be passed in order. As in a running task, groups
-    /// are not filled if their rows would take too much memory.
+    /// Converts the result of the query at `at`. Results must be passed in order. As in a running
+    /// task, groups are not filled if their rows would take too much memory.
     pub fn batches(&mut self, at: Time, series: Vec<Series>) -> Vec<Batch> {
         let (batches, _) = self.statement.batches(at, series);
         batches

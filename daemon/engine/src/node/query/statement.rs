@@ -105,7 +105,8 @@ impl Statement {
         (stop.minus(self.definition.period), stop)
     }
 
-    /// Length and offset of the intervals for a range from `start`. With `alignGroup`, they begin there.
+    /// Length and offset of the intervals for a range from `start`. With `alignGroup`, they begin
+    /// there.
     fn interval(&self, start: Time) -> Option<(Duration, Duration)> {
         let (length, offset) = self.interval?;
         let aligned = Duration(start.0.rem_euclid(length.0.max(1)));
@@ -124,8 +125,8 @@ impl Statement {
         Query { influxdb: self.definition.cluster.clone(), statement }
     }
 
-    /// Converts the result of the query at `tick`: one batch for each series, then the filled groups.
-    /// With an error, no group is filled.
+    /// Converts the result of the query at `tick`: one batch for each series, then the filled
+    /// groups. With an error, no group is filled.
     pub(super) fn batches(
         &mut self,
         tick: Time,

@@ -45,8 +45,9 @@ pub(super) trait Held: Codec + Clone + Default {
 }
 
 impl Held for WholePoints {
-    /// Shares the tags of the previous point if they are equal. With more series than the parser caches, each point
-    /// brings its own copy, which would take most of the memory of a window and most of the time of a snapshot.
+    /// Shares the tags of the previous point if they are equal. With more series than the parser
+    /// caches, each point brings its own copy, which would take most of the memory of a window and
+    /// most of the time of a snapshot.
     fn add(&mut self, point: PointView<'_>, _: &[Reading], _: &mut Fields) {
         let previous = self.last().map(|it| &it.tags);
         let shared = previous.filter(|it| it.is_equal(point.tags));

@@ -6,8 +6,8 @@
 //! | is refused | the process has exited, so the member is down |
 //! | times out after 3.5 s | the host is gone; the member is down if gossip already suspects it |
 //!
-//! A firewall can refuse connections to a running member. Such a member comes back without a restart, and is not probed
-//! again until it restarts.
+//! A firewall can refuse connections to a running member. Such a member comes back without a
+//! restart, and is not probed again until it restarts.
 
 use std::time::Duration;
 
@@ -23,7 +23,8 @@ use crate::output::{Output, Severity};
 const TIMEOUT: Duration = Duration::from_millis(3_500);
 
 impl Member {
-    /// Probes a member that gossip sees as alive, after a closed connection, a failed call or an unanswered ping.
+    /// Probes a member that gossip sees as alive, after a closed connection, a failed call or an
+    /// unanswered ping.
     pub(in crate::member) fn direct_probe(&mut self, member: MemberId) {
         let Some(boot) = self.gossip.boot_of(&member).filter(|_| self.is_active(member)) else {
             return;

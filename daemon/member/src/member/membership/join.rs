@@ -1,4 +1,5 @@
-//! Both sides of `member add`: greet the new member, check its addresses, make it join, and inform the others.
+//! Both sides of `member add`: greet the new member, check its addresses, make it join, and inform
+//! the others.
 
 use std::time::Duration;
 
@@ -131,7 +132,8 @@ impl Member {
         }
     }
 
-    /// Puts the new member into the roster, and spreads its entry and the specs that it contributes.
+    /// Puts the new member into the roster, and spreads its entry and the specs that it
+    /// contributes.
     fn admit(&mut self, add: Add, admission: &Admission, specs: Vec<(SpecKey, SpecState)>) {
         let member = admission.member;
         self.gossip.admit(self.now.elapsed, admission);

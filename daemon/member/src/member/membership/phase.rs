@@ -1,4 +1,5 @@
-//! The phases of a member: starting, ready, leaving its cluster, shutting down. `MEMBERSHIP.md` has a diagram.
+//! The phases of a member: starting, ready, leaving its cluster, shutting down. `MEMBERSHIP.md` has
+//! a diagram.
 
 use std::time::Duration;
 
@@ -16,7 +17,8 @@ use crate::persist::WriteNumber;
 
 /// A member becomes ready after this time even if no sync has succeeded.
 const READY_WAIT: Duration = Duration::from_secs(10);
-/// After a start or a pause, a member sends no alerts until it has synced positions, but waits no longer than this.
+/// After a start or a pause, a member sends no alerts until it has synced positions, but waits no
+/// longer than this.
 const POSITIONS_WAIT: Duration = Duration::from_secs(2);
 /// Gossip takes no member for down that has stalled for less than this.
 const HARMLESS_STALL: Duration = Duration::from_secs(3);
@@ -27,7 +29,8 @@ const HAND_OVER_WAIT: Duration = Duration::from_mins(10);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Has seeds, but no cluster yet. It holds back its alerts, because the cluster may have sent them.
+    /// Has seeds, but no cluster yet. It holds back its alerts, because the cluster may have sent
+    /// them.
     Joining,
     /// Has started in a cluster, and waits for its first sync.
     Syncing { until: Duration },
@@ -54,8 +57,8 @@ impl Phase {
     }
 }
 
-/// The moment up to which a leaving member hands everything over. It cannot wait until nothing is left to send, because
-/// events may keep coming.
+/// The moment up to which a leaving member hands everything over. It cannot wait until nothing is
+/// left to send, because events may keep coming.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Cutoff {
     time: Duration,
@@ -173,7 +176,8 @@ impl Member {
         }
     }
 
-    /// Stops sending alerts, and hands over the pending ones. Without a `caller`, this member is removing itself.
+    /// Stops sending alerts, and hands over the pending ones. Without a `caller`, this member is
+    /// removing itself.
     pub(super) fn drain(&mut self, caller: Option<InboundId>) {
         self.membership.extend_handover();
         if let Phase::Draining { callers, .. } = &mut self.membership.phase {
@@ -240,7 +244,8 @@ impl Member {
             })
     }
 
-    /// Takes the next step if this member is leaving and has handed everything over. Returns true if it did.
+    /// Takes the next step if this member is leaving and has handed everything over. Returns true
+    /// if it did.
     pub(in crate::member) fn advance_leaving(&mut self) -> bool {
         let is_done = self.membership.is_leaving() && self.has_handed_over();
         match &mut self.membership.phase {
@@ -273,8 +278,8 @@ impl Member {
         true
     }
 
-    /// Becomes a standalone member with a new cluster id. It drops the cluster's specs, and keeps its local tasks.
-    /// Returns false if the daemon has not supplied the new id yet.
+    /// Becomes a standalone member with a new cluster id. It drops the cluster's specs, and keeps
+    /// its local tasks. Returns false if the daemon has not supplied the new id yet.
     fn reset(&mut self) -> bool {
         let Some(next) = self.membership.next_cluster.take() else { return false };
         self.outputs.push_back(Output::NeedCluster);

@@ -1,5 +1,5 @@
-//! Both sides of `member remove`: drain the member, set its tombstone, and inform everyone. Any member can remove any
-//! member, including itself.
+//! Both sides of `member remove`: drain the member, set its tombstone, and inform everyone. Any
+//! member can remove any member, including itself.
 
 use gossip::{Status, plan_remove};
 use model::MemberId;
@@ -35,7 +35,8 @@ impl Member {
         }
     }
 
-    /// Responds once this member has handed over its events, so it returns `None` unless it refuses.
+    /// Responds once this member has handed over its events, so it returns `None` unless it
+    /// refuses.
     pub(in crate::member) fn serve_drain(&mut self, id: InboundId) -> Option<Answer> {
         if self.membership.is_leaving() && !matches!(self.membership.phase, Phase::Draining { .. })
         {
@@ -45,7 +46,8 @@ impl Member {
         None
     }
 
-    /// Removes the target from the roster, and informs all members. `drained` is true if it handed over its events.
+    /// Removes the target from the roster, and informs all members. `drained` is true if it handed
+    /// over its events.
     pub(in crate::member) fn set_tombstone(&mut self, target: MemberId, drained: bool) {
         self.membership.set_step(Change::Notify { target, drained });
         if let Ok(Some(tombstone)) = plan_remove(self.gossip.roster(), self.id, target) {
@@ -62,8 +64,9 @@ impl Member {
         self.notify_removed(target, false);
     }
 
-    /// Notifies one removed member that may not know of its removal. It normally finds out from the first member that
-    /// it calls, but if all members it knows have left too, only this call reaches it.
+    /// Notifies one removed member that may not know of its removal. It normally finds out from the
+    /// first member that it calls, but if all members it knows have left too, only this call
+    /// reaches it.
     pub(in crate::member) fn remind_removed(&mut self) {
         let removed = self.gossip.roster().entries().filter(|(_, entry)| entry.removed);
         let unaware =
@@ -87,8 +90,8 @@ impl Member {
     ) {
         use Refusal::{AddedAgain, OtherCluster, OtherMember, Removed, Unauthenticated};
         match result {
-            // The two members have removed each other. A user now wants them back together, so this one stays in the
-            // cluster, and the other one resets and joins it.
+            // The two members have removed each other. A user now wants them back together, so this
+            // one stays in the cluster, and the other one resets and joins it.
             Ok(Err(Removed { epoch })) if readd => {
                 self.add_self_again(*epoch);
                 return self.notify_removed(member, false);
@@ -126,7 +129,8 @@ impl Member {
         self.push_roster(&vec![(me, entry)], me);
     }
 
-    /// Sends this member's own tombstone to all others, after it has drained itself or run out of time for that.
+    /// Sends this member's own tombstone to all others, after it has drained itself or run out of
+    /// time for that.
     pub(super) fn announce_removal(&mut self) {
         let Ok(Some(tombstone)) = plan_remove(self.gossip.roster(), self.id, self.id) else {
             return self.removal_announced(false);

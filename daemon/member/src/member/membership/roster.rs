@@ -39,7 +39,8 @@ impl Member {
         }
         self.gossip.merge_roster(self.now.elapsed, entries);
         self.view_changed = true;
-        // The caller has an outdated entry for this member, or did not know which member is at this address.
+        // The caller has an outdated entry for this member, or did not know which member is at this
+        // address.
         if tombstone.is_some() || header.to.is_none() {
             self.send_own_entry(header.from);
         }
@@ -50,8 +51,9 @@ impl Member {
         if self.membership.is_stopping() {
             return Err(Refusal::NotNow("this member is shutting down".into()));
         }
-        // This member may have added others before it learned of its removal. They and the cluster do not know each
-        // other, so they get its roster first, and this member leaves after the next reminder.
+        // This member may have added others before it learned of its removal. They and the cluster
+        // do not know each other, so they get its roster first, and this member leaves after the
+        // next reminder.
         let mut unknown = self.peer_ids();
         unknown.retain(|id| {
             let epoch = self.gossip.roster().get(id).map_or(0, |entry| entry.epoch);
@@ -154,7 +156,8 @@ impl Member {
         self.after_writes(Output::ClusterChanged { cluster: self.cluster(), state: self.state() });
     }
 
-    /// Peers remember a later start of this member, so it continues with a higher boot generation once that is saved.
+    /// Peers remember a later start of this member, so it continues with a higher boot generation
+    /// once that is saved.
     pub(in crate::member) fn adopt_boot(&mut self, boot: BootGeneration) {
         self.membership.identity.boot = boot;
         self.persist_identity();

@@ -1,4 +1,5 @@
-//! Picks members for a task that do not fail together: in different zones, or else on different nodes.
+//! Picks members for a task that do not fail together: in different zones, or else on different
+//! nodes.
 //!
 //! A member that comes or goes replaces at most one of the members of a task.
 
@@ -11,15 +12,15 @@ use model::MemberId;
 pub(super) struct Zones(BTreeMap<MemberId, Location>);
 
 impl Zones {
-    /// A member of an older release has no location, and goes by the hash order alone. While there is one, so
-    /// do all, or two members might each leave a task to the other.
+    /// A member of an older release has no location, and goes by the hash order alone. While there
+    /// is one, so do all, or two members might each leave a task to the other.
     pub(super) fn new(members: impl Iterator<Item = (MemberId, Option<Location>)>) -> Self {
         let locations: Option<_> = members.map(|(id, location)| Some((id, location?))).collect();
         Self(locations.unwrap_or_default())
     }
 
-    /// Splits a hash order into `count` picked members and the others. Each pick is the first member that
-    /// shares its zone, and then its node, with the fewest of those before it.
+    /// Splits a hash order into `count` picked members and the others. Each pick is the first
+    /// member that shares its zone, and then its node, with the fewest of those before it.
     pub(super) fn split(
         &self,
         mut order: Vec<MemberId>,

@@ -1,7 +1,7 @@
 //! Finds the rows of a table in which two members differ.
 //!
-//! The caller cuts its rows into short key ranges, and sends a digest of each. The callee computes the same digests over
-//! its rows, and returns the rows of every range that differs.
+//! The caller cuts its rows into short key ranges, and sends a digest of each. The callee computes
+//! the same digests over its rows, and returns the rows of every range that differs.
 
 use std::iter::from_fn;
 
@@ -11,7 +11,8 @@ use rpc::{Pull, PullPage, RangeDigest, RowKey, SharedTable};
 use super::PAGE_BYTES;
 use crate::member::Member;
 
-/// The number of the caller's rows in one range. Fewer make requests larger; more resend more unchanged rows.
+/// The number of the caller's rows in one range. Fewer make requests larger; more resend more
+/// unchanged rows.
 const RANGE_ROWS: usize = 16;
 /// Maximum number of ranges in one request, at up to 29 bytes each.
 const MAX_RANGES: usize = 2_000;
@@ -19,7 +20,8 @@ const MAX_RANGES: usize = 2_000;
 impl Member {
     pub(in crate::member) fn serve_pull(&mut self, caller: MemberId, pull: &Pull) -> PullPage {
         if pull.table == SharedTable::Positions && pull.from == 0 {
-            // The caller may have just started, and must not repeat the deliveries that are in progress here.
+            // The caller may have just started, and must not repeat the deliveries that are in
+            // progress here.
             self.events.dedup.report_deliveries(caller);
         }
         let mut page = PullPage::default();
@@ -33,7 +35,8 @@ impl Member {
     }
 }
 
-/// Cuts rows (keys and hashes, in order) into ranges. If they all fit, the last range is open-ended.
+/// Cuts rows (keys and hashes, in order) into ranges. If they all fit, the last range is
+/// open-ended.
 pub(super) fn summarize(mut rows: impl Iterator<Item = (RowKey, u64)>) -> Vec<RangeDigest> {
     let mut ranges: Vec<RangeDigest> = Vec::new();
     while ranges.len() < MAX_RANGES && ranges.last().is_none_or(|range| range.last < RowKey::MAX) {
@@ -44,7 +47,8 @@ pub(super) fn summarize(mut rows: impl Iterator<Item = (RowKey, u64)>) -> Vec<Ra
     ranges
 }
 
-/// Calls `add` for each row in a range that differs, until it returns false. Returns the start of the next pull.
+/// Calls `add` for each row in a range that differs, until it returns false. Returns the start of
+/// the next pull.
 fn differing(
     rows: impl Iterator<Item = (RowKey, u64)>,
     ranges: &[RangeDigest],
@@ -53,7 +57,8 @@ fn differing(
     let mut rows = rows.peekable();
     for range in ranges {
         let mut in_range = from_fn(|| rows.next_if(|(key, _)| *key <= range.last));
-        // A range with more rows than the caller's certainly differs, so there is no need to hash all of it.
+        // A range with more rows than the caller's certainly differs, so there is no need to hash
+        // all of it.
         let head: Vec<_> = in_range.by_ref().take(RANGE_ROWS + 1).collect();
         if (head.len() > RANGE_ROWS || digest(&head) != range.digest)
             && let Some((key, _)) = head.into_iter().chain(in_range).find(|(key, _)| !add(*key))

@@ -1,6 +1,7 @@
 //! Pushes changed rows to peers, so that they do not have to wait for the next sync.
 //!
-//! Only keys are queued. A row is read when it is sent, so many changes to one row cost one transfer.
+//! Only keys are queued. A row is read when it is sent, so many changes to one row cost one
+//! transfer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,9 +13,11 @@ use super::PAGE_BYTES;
 use crate::member::Member;
 use crate::member::calls::Purpose;
 
-/// Minimum time between pushes to one peer, and the wait after a failure. Specs skip it, because a user is waiting.
+/// Minimum time between pushes to one peer, and the wait after a failure. Specs skip it, because a
+/// user is waiting.
 const GAP: Duration = Duration::from_millis(200);
-/// Maximum number of keys queued for one peer. Further changes of event states are left to the next sync.
+/// Maximum number of keys queued for one peer. Further changes of event states are left to the next
+/// sync.
 const MAX_QUEUED: usize = 100_000;
 
 /// Rows, each with the time of its first change that the peer does not have.
@@ -88,7 +91,8 @@ impl Member {
         self.call(to, Request::Push(Box::new(rows)), Purpose::Push);
     }
 
-    /// Retries a failed push while the peer is up. Otherwise, the sync at its return brings the rows.
+    /// Retries a failed push while the peer is up. Otherwise, the sync at its return brings the
+    /// rows.
     pub(in crate::member) fn push_ended(&mut self, to: MemberId, arrived: bool) {
         let is_up = self.is_up(to);
         let Some(changes) = self.peers.get_mut(&to).map(|peer| &mut peer.changes) else { return };

@@ -1,7 +1,8 @@
-//! The shared tables, as the sync procedure sees them. A table provides four things: a test for a difference, the keys
-//! and hashes of its rows, a way to read a row, and a way to merge one.
+//! The shared tables, as the sync procedure sees them. A table provides four things: a test for a
+//! difference, the keys and hashes of its rows, a way to read a row, and a way to merge one.
 //!
-//! Merging must be commutative, associative and idempotent, because rows arrive in any order and more than once.
+//! Merging must be commutative, associative and idempotent, because rows arrive in any order and
+//! more than once.
 
 use alert::{GroupKey, Level};
 use dedup::QueueId;
@@ -14,8 +15,8 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::events::states::{position_hash, row_key};
 use crate::member::Member;
 
-/// Positions come first, because alerts wait for them. Specs come before states, which a topic deletion invalidates.
-/// So do reports, or the states would look like news.
+/// Positions come first, because alerts wait for them. Specs come before states, which a topic
+/// deletion invalidates. So do reports, or the states would look like news.
 pub(super) const TABLES: &[SharedTable] = &[Positions, Specs, Reports, Tasks, States, OkStates];
 
 /// XOR of the digests of specs, states, OK states and reports: all zero if two members agree.
@@ -52,7 +53,8 @@ impl Member {
         }
     }
 
-    /// The keys and hashes of a table's rows in key order, starting at `from`. For tasks, `source` selects the list.
+    /// The keys and hashes of a table's rows in key order, starting at `from`. For tasks, `source`
+    /// selects the list.
     pub(super) fn row_hashes(
         &self,
         table: SharedTable,
@@ -132,7 +134,8 @@ impl Member {
         is_last: bool,
     ) {
         for state in &rows.states {
-            // The peer cannot always pull an OK state (see `events::states`), so it is pushed if the peer's is outdated.
+            // The peer cannot always pull an OK state (see `events::states`), so it is pushed if
+            // the peer's is outdated.
             let own = self.events.states.version(&state.topic, &state.id);
             if own.is_some_and(|own| own > state.version() && own.1 == Level::Ok) {
                 self.push_row(from, OkStates, row_key(&state.topic, &state.id));

@@ -1,11 +1,13 @@
-//! The final check: dead members restart, there are no commands for a few minutes, and then all must agree.
+//! The final check: dead members restart, there are no commands for a few minutes, and then all
+//! must agree.
 
 use std::time::Duration;
 
 use super::run::{Order, Run};
 use crate::tests::world::{World, member_id};
 
-/// By then, removed members have been notified, and the sides of a healed partition have compared their rosters.
+/// By then, removed members have been notified, and the sides of a healed partition have compared
+/// their rosters.
 const CALM: Duration = Duration::from_mins(5);
 
 /// Time between checks. The result must be stable for two of them.

@@ -49,7 +49,8 @@ pub(super) struct Run {
     pub(super) world: World,
     /// For each command: the member, the command, the number of the member's start, and the ticket.
     pub(super) asked: Vec<(usize, Order, u64, Option<Ticket>)>,
-    /// Counts the raises on a member that has restarted without other members. For a single member, each is a new event.
+    /// Counts the raises on a member that has restarted without other members. For a single member,
+    /// each is a new event.
     pub(super) new_events: usize,
     left: Faults,
     began: Duration,

@@ -1,6 +1,6 @@
-//! Decides when to compact the journal. A pass rewrites all sealed segments. That gains little if most
-//! records are still live, as when a receiver is down for a long time. The next pass therefore waits until
-//! the journal has doubled, so that a record is written about three times in total.
+//! Decides when to compact the journal. A pass rewrites all sealed segments. That gains little if
+//! most records are still live, as when a receiver is down for a long time. The next pass therefore
+//! waits until the journal has doubled, so that a record is written about three times in total.
 
 use crate::store::journal::SegmentId;
 
@@ -42,8 +42,8 @@ mod tests {
 
     use super::*;
 
-    /// Seals `segments` segments whose records are either all live or all dead. Returns the number of
-    /// rewrites and the peak number of segments.
+    /// Seals `segments` segments whose records are either all live or all dead. Returns the number
+    /// of rewrites and the peak number of segments.
     fn run(segments: u64, commits: u64, matter: bool) -> (u64, usize) {
         let mut compaction = Compaction::default();
         let mut sealed = VecDeque::new();

@@ -102,8 +102,8 @@ impl Server {
 
     /// Returns the connection, and whether it is encrypted.
     ///
-    /// The STARTTLS of lettre cannot use our TLS configuration, and refuses old certificates even with `no-verify`. So we
-    /// keep a second handle of the socket, and start TLS on that.
+    /// The STARTTLS of lettre cannot use our TLS configuration, and refuses old certificates even
+    /// with `no-verify`. So we keep a second handle of the socket, and start TLS on that.
     async fn open(&self) -> Result<(AsyncSmtpConnection, bool), Error> {
         let stream = self.guard.connect(&join(&self.host, self.port)).await?;
         if self.port == IMPLICIT_TLS {

@@ -1,5 +1,5 @@
-//! The effect of each field on the objects. `testdata/fields.txt` has a spec and, below `----`, its differences from
-//! [`BASE`]. `UPDATE_EXPECT=1` rewrites the differences.
+//! The effect of each field on the objects. `testdata/fields.txt` has a spec and, below `----`, its
+//! differences from [`BASE`]. `UPDATE_EXPECT=1` rewrites the differences.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

@@ -3,7 +3,8 @@
 use super::*;
 use crate::crd::KapacitorClusterSpec;
 
-/// Each thing that `podTemplate` may ask for, and the field that is refused unless the operator allows it.
+/// Each thing that `podTemplate` may ask for, and the field that is refused unless the operator
+/// allows it.
 #[test]
 fn what_reaches_out_of_the_pod_is_refused_by_name() {
     let spec = |text: &str| format!("{{spec: {{{text}}}}}");

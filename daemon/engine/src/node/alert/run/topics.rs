@@ -66,8 +66,8 @@ impl Evaluator {
         is_other.then(|| Group::of(point.group.dimensions(), &origin.name, &origin.tags))
     }
 
-    /// Reads the state of an id. An alert without origin, as after an import, becomes this node's, so that it ends
-    /// with the task.
+    /// Reads the state of an id. An alert without origin, as after an import, becomes this node's,
+    /// so that it ends with the task.
     fn claim(
         &self,
         topic: &Str,
@@ -100,8 +100,9 @@ impl Evaluator {
         Some(state)
     }
 
-    /// Until a `deadman` gets its first point, it raises an alert without tags. Only the state that raised it knows of
-    /// it, and that state may be gone. So this ends the alert if it is still in the topics, now that there is a `count`.
+    /// Until a `deadman` gets its first point, it raises an alert without tags. Only the state that
+    /// raised it knows of it, and that state may be gone. So this ends the alert if it is still in
+    /// the topics, now that there is a `count`.
     pub(super) fn end_no_data(&mut self, count: PointView<'_>, out: &mut Out<'_>) {
         let tags = &Tags::empty();
         let group = &Group::none();
