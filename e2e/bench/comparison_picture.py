@@ -1,9 +1,10 @@
-"""The results of prometheus.py as cells of a table, and as a bar chart in SVG."""
+"""The results of usual_site.py as cells of a table, and as a bar chart in SVG."""
 
 import typing
 
-# The original cannot be installed from Debian. These figures are from the table "Points" in docs/benchmarks.md, for
-# the workload "window" with one task: name, microseconds of CPU per point, resident megabytes.
+# The original cannot be installed from Debian. These figures are from the table "Points" in
+# docs/benchmarks.md, for the workload "window" with one task: name, microseconds of CPU per point,
+# resident megabytes.
 RECORDED = [('kapacitord', 0.85, 33), ('Kapacitor 1.8.3', 3.67, 202)]
 WIDTH, HEIGHT = 880, 420
 LEFT = 190  # of the first column
@@ -57,7 +58,7 @@ def names(top, rows):
 
 
 def column(number, top, heading, bars, label):
-    """Bars on one linear scale. Each is a dictionary of the values that it stacks, by the class of their colour."""
+    """Bars on one linear scale. Each maps the classes of colours to the values that it stacks."""
     left = LEFT + number * COLUMN
     scale = LONGEST_BAR / max(sum(bar.values()) for bar in bars)
     yield text(left, top, heading, 'note')
@@ -75,7 +76,7 @@ def measured(hosts, results):
         return [{next(iter(result.cpu)): result.delays[rule][0]} for result in results]
 
     count = format(hosts, ',').replace(',', ' ')
-    yield text(20, 30, '%s hosts report their CPU every 10 s, and two rules watch it' % count, 'title')
+    yield text(20, 30, '%s hosts report 15 points every 10 s, and a library of rules watches them' % count, 'title')
     yield text(20, 50, 'Shorter is better. Times are medians, from the bad sample to the webhook.', 'note')
     yield from names(82, [result.name for result in results])
     yield from column(0, 82, 'Time: threshold', medians('threshold'), duration)

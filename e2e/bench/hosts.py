@@ -1,7 +1,8 @@
-"""Hosts that report their CPU as Telegraf does: they write line protocol, and they can be scraped.
+"""Hosts that report as Telegraf does: they write line protocol, and they can be scraped.
 
-Each host has its own port and its own connections, and the hosts are spread evenly over the interval. Each system that
-watches them has a `Hosts` of its own, which records when the bad samples left.
+Each host has its own port and its own connections, and the hosts are spread evenly over the
+interval. Each system that watches them has a `Hosts` of its own, which records when the bad samples
+left.
 """
 
 import asyncio
@@ -11,16 +12,16 @@ import random
 import time
 
 from harness.checks import check
+from telegraf import gather
 
 EVERY = 10  # seconds between two samples of a host
-OTHER_FIELDS = ['idle', 'system', 'nice', 'iowait', 'irq', 'softirq', 'steal', 'guest', 'guest_nice']
 WRITE = 'POST %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n%s'
 SCRAPED = 'HTTP/1.1 200 OK\r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length: %d\r\n\r\n%s'
 END_OF_HEAD = b'\r\n\r\n'
 
 
 class Hosts:
-    """A host is a number. Its `usage_user` is between 20 and 25, or between 95 and 100 once it is in `busy`."""
+    """A host is a number. Its `usage_user` is 20 to 25, or 95 to 100 once it is in `busy`."""
 
     def __init__(self, count):
         self.count = count
@@ -33,7 +34,7 @@ class Hosts:
         if host in self.busy:
             self.bad_samples[host].append(time.monotonic())
         user = random.uniform(95, 100) if host in self.busy else random.uniform(20, 25)
-        return {'usage_user': user} | {'usage_' + name: random.random() for name in OTHER_FIELDS}
+        return gather(user, uptime=time.monotonic())
 
     async def write(self, address, path):
         """Writes until it is cancelled."""
@@ -46,9 +47,8 @@ class Hosts:
         await asyncio.sleep(due - time.time())
         reader, writer = await asyncio.open_connection(*address.split(':'))
         while True:
-            fields = ','.join('%s=%r' % field for field in self.sample(host).items())
-            line = 'cpu,cpu=cpu-total,host=h%d %s %d' % (host, fields, int(due) * 10**9)
-            writer.write((WRITE % (path, address, len(line), line)).encode())
+            lines = ''.join(point.as_line_protocol('h%d' % host, int(due)) for point in self.sample(host))
+            writer.write((WRITE % (path, address, len(lines), lines)).encode())
             response = await reader.readuntil(END_OF_HEAD)
             check('a write is accepted', response.startswith(b'HTTP/1.1 204'), response)
             due += EVERY
@@ -64,7 +64,7 @@ class Hosts:
     async def serve(self, host, reader, writer):
         try:
             while await reader.readuntil(END_OF_HEAD):
-                text = ''.join('cpu_%s{cpu="cpu-total"} %r\n' % field for field in self.sample(host).items())
+                text = ''.join(point.as_metrics() for point in self.sample(host))
                 writer.write((SCRAPED % (len(text), text)).encode())
         except (asyncio.IncompleteReadError, ConnectionError, asyncio.CancelledError):  # the run is over
             writer.close()
