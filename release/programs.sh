@@ -23,7 +23,11 @@ if [ "$target" != "$(release/target.sh)" ]; then
 fi
 # Unpacked relocations would take 5 % of the program, and all of them are read at each start.
 # Identical functions would take 3 %.
-export CARGO_TARGET_X86_64_UNKNOWN_LINUX_MUSL_RUSTFLAGS="$paths -Clink-arg=-zpack-relative-relocs -Clink-arg=--icf=all"
+small="-Clink-arg=-zpack-relative-relocs -Clink-arg=--icf=all"
+# With full RELRO, rustc makes each call into another crate through a table of addresses, which is
+# seldom in the cache. So only the linker is asked for it; the program is as well protected.
+direct_calls="-Crelro-level=partial -Clink-arg=-znow"
+export CARGO_TARGET_X86_64_UNKNOWN_LINUX_MUSL_RUSTFLAGS="$paths $small $direct_calls"
 # Rust supplies the C library.
 export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_MUSL_RUSTFLAGS="$paths -Clink-self-contained=yes"
 
