@@ -214,7 +214,7 @@ pub fn select(
         wanted,
         version,
     };
-    let mut selection = Selection::default();
+    let mut selection = Selection::with_room();
     let mut recent = None;
     let mut errors = LineErrors::default();
     let mut error_bytes = 0;

@@ -3,6 +3,7 @@
 mod invalid_lines;
 mod name_quota;
 mod newest;
+mod received;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash as _, Hasher as _};
@@ -18,8 +19,8 @@ use rustc_hash::FxHasher;
 use tokio::time::timeout;
 
 use self::invalid_lines::InvalidLines;
-use self::name_quota::NameQuota;
 use self::newest::NewestPoints;
+use self::received::{PointCounts, Received};
 use super::feed::{Admission, Feed, WRITE_TIMEOUT};
 use super::loopback::quota::LoopbackQuota;
 use super::loopback::{LoopbackPoints, POINT_BYTES};
@@ -30,13 +31,16 @@ use crate::system::clock;
 static INTERNERS: LazyLock<usize> =
     LazyLock::new(|| std::thread::available_parallelism().map_or(8, |cores| cores.get().min(8)));
 
-/// Numbers of points by database, retention policy and measurement.
-type PointCounts = BTreeMap<(Str, Str, Str), u64>;
-
 /// Takes the points of tasks: a worker, or a recording. Its methods must not block.
 pub(crate) trait Inbox: Send + Sync {
     /// Takes points that the feed of the task has admitted.
     fn take(&self, key: TaskKey, points: Points);
+    /// Takes the points of one write for several tasks, so that a thread need only be woken once.
+    fn take_all(&self, shares: Vec<(TaskKey, Points)>) {
+        for (key, points) in shares {
+            self.take(key, points);
+        }
+    }
     /// Notes that the feed of the task has dropped points.
     fn note_dropped(&self, key: TaskKey);
 }
@@ -68,7 +72,7 @@ pub(crate) struct Ingest {
     interners: Mutex<Vec<Interner>>,
     /// The memory that each interner may take.
     interner_bytes: Option<usize>,
-    received: Mutex<(PointCounts, NameQuota)>,
+    received: Mutex<Received>,
     pub(crate) newest: NewestPoints,
     pub(crate) invalid_lines: InvalidLines,
     /// Databases for which the warning about a missing retention policy has been logged.
@@ -93,6 +97,12 @@ pub(crate) struct Written {
 struct Routes {
     index: Index,
     targets: BTreeMap<TaskKey, Target>,
+}
+
+/// The points of one write for the tasks that share an inbox.
+struct Parcel<'a> {
+    inbox: &'a Arc<dyn Inbox>,
+    shares: Vec<(TaskKey, Points)>,
 }
 
 impl Ingest {
@@ -182,13 +192,12 @@ impl Ingest {
             "" => self.default_retention_policy.as_str(),
             given => given,
         };
-        let (database, policy) = (Str::from(database), Str::from(policy));
+        let dbrp = (Str::from(database), Str::from(policy));
+        let (database, policy) = &dbrp;
         let Selection { points, measurements, uses_default_time, errors, .. } =
-            self.parse(&database, &policy, precision, now, body.as_ref());
+            self.parse(database, policy, precision, now, body.as_ref());
         let taken: usize = measurements.iter().map(|measurement| measurement.lines).sum();
         let bytes = body.as_ref().len() * points.len() / taken.max(1);
-        let dbrp = (database, policy);
-        let (database, policy) = &dbrp;
         let seed = precision.nanos() ^ if uses_default_time { now.0 } else { 0 };
         let write = self.is_logged(&dbrp).then(|| fingerprint(&dbrp, seed as u64, body.as_ref()));
         // The body may be large, and passing its points on takes time.
@@ -196,13 +205,13 @@ impl Ingest {
         if kind != WriteKind::Local {
             self.newest.note(&dbrp, &measurements);
         }
-        self.count(database, policy, measurements.iter().map(|m| (&m.name, m.lines)));
+        self.count(&dbrp, measurements.iter().map(|counted| (&counted.name, counted.lines)));
         if retention_policy.is_empty()
             && let Some(warning) = self.missed(database, policy)
         {
             tracing::warn!(service = "http", "{warning}");
         }
-        let full = write.map(|write| self.distribute(&dbrp, (kind, write), points, bytes));
+        let full = write.map(|write| self.distribute(&dbrp, kind, write, points, bytes));
         (Written { points: taken, errors }, full.unwrap_or_default())
     }
 
@@ -264,8 +273,9 @@ impl Ingest {
     pub(crate) async fn take_back(&self, written: LoopbackPoints, bytes: usize) {
         let LoopbackPoints { database, retention_policy, points } = written;
         let runs = points.chunk_by(|a, b| Arc::ptr_eq(&a.name, &b.name));
-        self.count(&database, &retention_policy, runs.map(|run| (&run[0].name, run.len())));
-        self.distribute_own((database, retention_policy), points, bytes).await;
+        let dbrp = (database, retention_policy);
+        self.count(&dbrp, runs.map(|run| (&run[0].name, run.len())));
+        self.distribute_own(dbrp, points, bytes).await;
     }
 
     /// True if any task reads this database and retention policy.
@@ -292,7 +302,7 @@ impl Ingest {
     async fn distribute_own(&self, dbrp: Dbrp, points: Vec<Arc<Point>>, bytes: usize) {
         if self.is_wanted(&dbrp.0, &dbrp.1) {
             let write = fingerprint(&dbrp, hash_ends(&points), &[]);
-            wait_for_room(self.distribute(&dbrp, (WriteKind::Local, write), points, bytes)).await;
+            wait_for_room(self.distribute(&dbrp, WriteKind::Local, write, points, bytes)).await;
         }
     }
 
@@ -326,64 +336,55 @@ impl Ingest {
     fn distribute(
         &self,
         dbrp: &Dbrp,
-        (kind, fingerprint): (WriteKind, u64),
+        kind: WriteKind,
+        fingerprint: u64,
         points: Vec<Arc<Point>>,
         bytes: usize,
     ) -> Vec<Arc<Feed>> {
         let each = POINT_BYTES.max(bytes / points.len().max(1));
         let routes = self.routes.read();
         let matches = routes.index.matches(&dbrp.0, &dbrp.1);
-        let shares = matches.map(|it| it.share(points)).unwrap_or_default();
+        let shares = matches.map(|matches| matches.share(points)).unwrap_or_default();
         let _order = self.order.lock();
         let now = clock::elapsed();
         let write = self.write_log.write().add(clock::instant(), dbrp, kind, fingerprint);
         let mut full = Vec::new();
+        let mut parcels: Vec<Parcel<'_>> = Vec::new();
         for (key, points) in shares {
             let Some(Target { inbox, feed }) = routes.targets.get(&key) else { continue };
             let bytes = points.len() * each;
-            let admission = feed.admit(bytes, points.len(), now);
-            match admission {
-                Admission::Dropped => inbox.note_dropped(key),
-                _ => inbox.take(key, Points { write, points, bytes }),
+            match feed.admit(bytes, points.len(), now) {
+                Admission::Queued => {}
+                Admission::Full => full.push(feed.clone()),
+                Admission::Dropped => {
+                    inbox.note_dropped(key);
+                    continue;
+                }
             }
-            full.extend((admission == Admission::Full).then(|| feed.clone()));
+            let share = (key, Points { write, points, bytes });
+            match parcels.iter_mut().find(|parcel| Arc::ptr_eq(parcel.inbox, inbox)) {
+                Some(parcel) => parcel.shares.push(share),
+                None => parcels.push(Parcel { inbox, shares: vec![share] }),
+            }
+        }
+        for Parcel { inbox, shares } in parcels {
+            inbox.take_all(shares);
         }
         self.write_log.note_distributed();
         full
     }
 
-    /// Counts points by measurement. Names that do not fit count as empty, except for those of a
-    /// database that a task reads.
-    fn count<'a>(
-        &self,
-        database: &Str,
-        policy: &Str,
-        points: impl Iterator<Item = (&'a Str, usize)>,
-    ) {
-        let is_wanted = self.is_wanted(database, policy);
-        let (received, quota) = &mut *self.received.lock();
-        for (measurement, number) in points {
-            let mut key = (database.clone(), policy.clone(), measurement.clone());
-            if !received.contains_key(&key) && !quota.admit([database, policy, measurement]) {
-                let kept = |name: &Str| if is_wanted { name.clone() } else { Str::default() };
-                key = (kept(database), kept(policy), Str::default());
-            }
-            *received.entry(key).or_default() += number as u64;
-        }
+    fn count<'a>(&self, dbrp: &Dbrp, points: impl Iterator<Item = (&'a Str, usize)>) {
+        let is_wanted = self.is_wanted(&dbrp.0, &dbrp.1);
+        self.received.lock().add(dbrp, is_wanted, points);
     }
 
-    pub(crate) fn has_received(&self, (database, policy): &Dbrp, measurement: &Str) -> bool {
-        self.received.lock().0.contains_key(&(
-            database.clone(),
-            policy.clone(),
-            measurement.clone(),
-        ))
+    pub(crate) fn has_received(&self, dbrp: &Dbrp, measurement: &Str) -> bool {
+        self.received.lock().of(dbrp).is_some_and(|counts| counts.contains_key(measurement))
     }
 
-    pub(crate) fn has_received_any(&self, (database, policy): &Dbrp) -> bool {
-        let received = self.received.lock();
-        let first = received.0.range((database.clone(), policy.clone(), Str::default())..).next();
-        first.is_some_and(|(key, _)| key.0 == *database && key.1 == *policy)
+    pub(crate) fn has_received_any(&self, dbrp: &Dbrp) -> bool {
+        self.received.lock().of(dbrp).is_some()
     }
 
     /// True if points have come, and all of them were meant for this member only.
@@ -393,14 +394,14 @@ impl Ingest {
 
     /// Points received by (database, retention policy, measurement).
     pub(crate) fn received(&self) -> PointCounts {
-        self.received.lock().0.clone()
+        self.received.lock().all()
     }
 }
 
 /// Slows a writer down while tasks have too many points waiting.
 async fn wait_for_room(full: Vec<Arc<Feed>>) {
     if !full.is_empty() {
-        let rooms = futures::future::join_all(full.iter().map(|it| it.room()));
+        let rooms = futures::future::join_all(full.iter().map(|feed| feed.room()));
         let _ = timeout(WRITE_TIMEOUT, rooms).await;
     }
 }

@@ -36,11 +36,9 @@ impl SharedLog {
         let log = Arc::<Self>::default();
         let weak = Arc::downgrade(&log);
         let watch = move || {
-            while weak
-                .upgrade()
-                .map(|log| log.write().contact.note_running(clock::instant()))
-                .is_some()
-            {
+            while let Some(log) = weak.upgrade() {
+                log.write().contact.note_running(clock::instant());
+                drop(log);
                 thread::sleep(COMPARE_INTERVAL);
             }
         };

@@ -397,7 +397,7 @@ impl Runner {
             key,
             &spec.settings.dbrps,
             &spec.plan.wanted(),
-            Target { inbox: Arc::new(worker), feed },
+            Target { inbox: worker.inbox(), feed },
         );
         drop(held_writes);
         self.handles.lock().insert(definition.id.clone(), handle);

@@ -75,8 +75,8 @@ pub(crate) enum Job {
         last: LogPosition,
         served: Served,
     },
-    /// Points for a task, which its feed has admitted.
-    Points { key: TaskKey, points: Points },
+    /// The points of one write, which the feeds of their tasks have admitted.
+    Points(Vec<(TaskKey, Points)>),
     /// The feed of a task has dropped points.
     Dropped { key: TaskKey },
     /// See [`member::Output::CompareLevels`].
@@ -101,7 +101,7 @@ pub(crate) enum Job {
     Crash { key: TaskKey, panic: Panic },
     /// Drop the points held for a task that will not restart.
     Forget { key: TaskKey },
-    /// Recheck paused tasks.
+    /// Recheck the tasks that wait for room for their output.
     Wake,
     /// Recheck all tasks, because they may have missed writes.
     Check,
@@ -147,16 +147,21 @@ pub(crate) trait Host: World + Send + Sync {
 /// A handle on a worker thread; it ends with [`Job::End`].
 #[derive(Clone)]
 pub(crate) struct Worker {
-    jobs: Sender<Job>,
+    jobs: Arc<Sender<Job>>,
 }
 
-impl Inbox for Worker {
+/// Sending fails only when the member has stopped.
+impl Inbox for Sender<Job> {
     fn take(&self, key: TaskKey, points: Points) {
-        self.give(Job::Points { key, points });
+        self.take_all(vec![(key, points)]);
+    }
+
+    fn take_all(&self, shares: Vec<(TaskKey, Points)>) {
+        let _ = self.send(Job::Points(shares));
     }
 
     fn note_dropped(&self, key: TaskKey) {
-        self.give(Job::Dropped { key });
+        let _ = self.send(Job::Dropped { key });
     }
 }
 
@@ -169,7 +174,12 @@ impl Worker {
             .name(format!("tasks-{n}"))
             .spawn(move || Loop::new(host, own).run(&inbox))
             .expect("a thread can be started at start-up");
-        Self { jobs }
+        Self { jobs: Arc::new(jobs) }
+    }
+
+    /// The inbox that all tasks of this worker share.
+    pub(crate) fn inbox(&self) -> Arc<dyn Inbox> {
+        self.jobs.clone()
     }
 
     /// Queues a job. Jobs run in order.
@@ -293,8 +303,10 @@ impl Loop {
                 self.run_slice(key);
             }
             Job::Supply { key, start, supply, agents } => {
-                let is_it = |it: &&mut Box<RunningTask>| it.start == start && it.stopping.is_none();
-                let Some(running) = self.tasks.get_mut(&key).filter(is_it) else { return };
+                let Some(running) = self.tasks.get_mut(&key) else { return };
+                if running.start != start || running.stopping.is_some() {
+                    return;
+                }
                 if let Some(agents) = agents {
                     self.runs += 1;
                     running.run = self.runs;
@@ -304,10 +316,10 @@ impl Loop {
                 let now = clock::both();
                 let replica = &mut running.replica;
                 match *supply {
-                    Supply::Response(it) => {
-                        replica.handle_response(now, it, &self.host.log().read());
+                    Supply::Response(response) => {
+                        replica.handle_response(now, response, &self.host.log().read());
                     }
-                    Supply::Loaded(state) => replica.handle_loaded(now, state.map(|it| *it)),
+                    Supply::Loaded(state) => replica.handle_loaded(now, state.map(|state| *state)),
                     Supply::Slice(slice) => replica.handle_slice(slice),
                 }
                 self.run_slice(key);
@@ -320,7 +332,8 @@ impl Loop {
                 {
                 }
                 let Some(running) = self.tasks.get_mut(&key) else {
-                    return served(Err(StateReply::Absent));
+                    served(Err(StateReply::Absent));
+                    return;
                 };
                 let offer = running.replica.serve(
                     clock::both(),
@@ -330,12 +343,14 @@ impl Loop {
                 );
                 served(offer.map(|offer| (offer, &**running)));
             }
-            Job::Points { key, points } => {
-                if let Some(running) = self.tasks.get_mut(&key) {
-                    running.replica.handle_points(points);
-                    self.busy.insert(key);
-                } else if let Some((inbox, _)) = self.held.get_mut(&key) {
-                    inbox.push_back(points);
+            Job::Points(shares) => {
+                for (key, points) in shares {
+                    if let Some(running) = self.tasks.get_mut(&key) {
+                        running.replica.handle_points(points);
+                        self.busy.insert(key);
+                    } else if let Some((inbox, _)) = self.held.get_mut(&key) {
+                        inbox.push_back(points);
+                    }
                 }
             }
             Job::Dropped { key } => {
@@ -362,7 +377,8 @@ impl Loop {
                 answer,
                 reservation: _reservation,
             } => {
-                if let Some(running) = self.tasks.get_mut(&key).filter(|r| r.run == run) {
+                if let Some(running) = self.tasks.get_mut(&key).filter(|running| running.run == run)
+                {
                     running.replica.handle_answer(clock::instant(), token, answer);
                     self.run_slice(key);
                 }

@@ -27,12 +27,15 @@ pub(super) fn read<'a>(
     if text[space] == b'\n' {
         return None;
     }
-    let Interner { names, series, values, layout: last } = interner;
+    let Interner { names, series, values, layouts } = interner;
     let Series { name, tags, hash, layout, wanted, .. } = series.find(&text[..space])?;
+    if layout.is_empty() {
+        layout.clone_from(layouts.of(name));
+    }
     let measurement = selection.index_of(name, context.wanted);
     let measurement = &mut selection.measurements[measurement];
     values.clear();
-    let is_wanted = measurement.wants(tags, wanted, (context.wanted, context.version));
+    let is_wanted = measurement.wants(tags, wanted, context);
     let kept = is_wanted.then_some(&mut *values);
     let end = fields(&text[space..], layout, names, kept)
         .and_then(|rest| end_of_line(rest, context, recent));
@@ -56,7 +59,7 @@ pub(super) fn read<'a>(
     }
     if layout.has_learned() {
         let learned = Arc::make_mut(layout).learned();
-        last.clone_from(layout);
+        layouts.set(name, layout);
         series.grow(learned);
     }
     end.map(|(_, rest)| rest)

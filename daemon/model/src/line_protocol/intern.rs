@@ -28,6 +28,10 @@ const GENERATIONS_WITH_OVERHEAD: usize = 6;
 /// Bytes of a name in a [`Layout`].
 const NAME_BYTES: usize = size_of::<Str>() + size_of::<u32>();
 
+/// The number of [`Layouts`], and the most memory that each may keep in use.
+const LAYOUT_SLOTS: usize = 128;
+const MAX_SLOT_BYTES: usize = 8 << 10;
+
 /// Longer names and series keys are not cached.
 pub(super) const MAX_KEY_BYTES: usize = 1_024;
 
@@ -39,9 +43,7 @@ pub struct Interner {
     pub(super) series: Generations<Series>,
     /// Field values of the line being read; kept for its capacity.
     pub(super) values: Vec<Value>,
-    /// The most recently changed layout. New series start with it, because they usually have the
-    /// same fields.
-    pub(super) layout: Arc<Layout>,
+    pub(super) layouts: Layouts,
 }
 
 impl Interner {
@@ -63,7 +65,7 @@ impl Interner {
         if key.len() <= MAX_KEY_BYTES && !key.contains(&b'\n') {
             let name = name.clone();
             let tags = tags.clone();
-            let layout = self.layout.clone();
+            let layout = self.layouts.of(&name).clone();
             let wanted = Decision::default();
             let hash = hashes::of_series_key(&name, &tags);
             self.series.insert(Series { key: key.into(), name, tags, hash, layout, wanted });
@@ -96,6 +98,34 @@ pub(super) struct Series {
     pub(super) wanted: Decision,
 }
 
+/// The layout that each measurement had last. Its series usually have the same fields, so a new
+/// one starts with that layout. Measurements may share a slot, which only costs time.
+pub(super) struct Layouts(Vec<Arc<Layout>>);
+
+impl Default for Layouts {
+    fn default() -> Self {
+        let empty = Arc::<Layout>::default();
+        Self(vec![empty; LAYOUT_SLOTS])
+    }
+}
+
+impl Layouts {
+    pub(super) fn of(&self, measurement: &str) -> &Arc<Layout> {
+        &self.0[Self::slot(measurement)]
+    }
+
+    pub(super) fn set(&mut self, measurement: &str, layout: &Arc<Layout>) {
+        if layout.names.iter().map(|name| NAME_BYTES + name.len()).sum::<usize>() <= MAX_SLOT_BYTES
+        {
+            self.0[Self::slot(measurement)].clone_from(layout);
+        }
+    }
+
+    fn slot(measurement: &str) -> usize {
+        hash(measurement.as_bytes()) as usize % LAYOUT_SLOTS
+    }
+}
+
 /// Field names of a line.
 #[derive(Clone, Default)]
 pub(super) struct Layout {
@@ -108,6 +138,11 @@ pub(super) struct Layout {
 }
 
 impl Layout {
+    /// True until the fast path has read a line with it.
+    pub(super) fn is_empty(&self) -> bool {
+        self.names.is_empty()
+    }
+
     /// The field name at `index` in the previous line.
     pub(super) fn name(&self, index: usize) -> Option<&Str> {
         self.names.get(index)

@@ -21,8 +21,13 @@ pub trait Wanted {
     fn version(&self) -> u64;
 }
 
-/// The version and the cached result of [`Wanted::series`].
-pub(super) type Decision = (u64, bool);
+/// A cached result of [`Wanted::series`].
+#[derive(Clone, Copy, Default)]
+pub(super) struct Decision {
+    /// The [`Wanted::version`] for which it holds.
+    version: u64,
+    is_wanted: bool,
+}
 
 impl<F: Fn(&Str) -> bool> Wanted for F {
     fn measurement(&self, name: &Str) -> Option<bool> {
@@ -78,22 +83,30 @@ impl Measurement {
     }
 
     /// True if a line with these tags becomes a point.
-    pub(super) fn wants(
-        &self,
-        tags: &Tags,
-        known: &mut Decision,
-        (wanted, version): (&dyn Wanted, u64),
-    ) -> bool {
+    pub(super) fn wants(&self, tags: &Tags, known: &mut Decision, context: &Context<'_>) -> bool {
         self.is_wanted.unwrap_or_else(|| {
-            if known.0 != version {
-                *known = (version, wanted.series(&self.name, tags));
+            if known.version != context.version {
+                known.version = context.version;
+                known.is_wanted = context.wanted.series(&self.name, tags);
             }
-            known.1
+            known.is_wanted
         })
     }
 }
 
 impl Selection {
+    /// An empty selection that need not grow for the flush of one Telegraf.
+    pub(super) fn with_room() -> Self {
+        const MEASUREMENTS: usize = 14;
+        const POINTS: usize = 32;
+        Self {
+            points: Vec::with_capacity(POINTS),
+            measurements: Vec::with_capacity(MEASUREMENTS),
+            indexes: HashMap::with_capacity_and_hasher(MEASUREMENTS, FxBuildHasher),
+            ..Self::default()
+        }
+    }
+
     /// Returns the index of this name in `measurements`, and adds it if it is new.
     pub(super) fn index_of(&mut self, name: &Str, wanted: &dyn Wanted) -> usize {
         let last = self.measurements.get(self.last);
@@ -101,13 +114,12 @@ impl Selection {
             let measurements = &mut self.measurements;
             // `measurements` keeps the name alive, so its address cannot be reused.
             self.last = *self.indexes.entry(Arc::as_ptr(name).addr()).or_insert_with(|| {
-                let (name, is_wanted) = (name.clone(), wanted.measurement(name));
                 measurements.push(Measurement {
-                    name,
+                    name: name.clone(),
                     lines: 0,
                     newest: None,
                     ahead: Vec::new(),
-                    is_wanted,
+                    is_wanted: wanted.measurement(name),
                 });
                 measurements.len() - 1
             });
@@ -116,11 +128,10 @@ impl Selection {
     }
 
     pub(super) fn add(&mut self, point: Point, context: &Context<'_>) {
-        let wanted = context.wanted;
-        let index = self.index_of(&point.name, wanted);
+        let index = self.index_of(&point.name, context.wanted);
         let measurement = &mut self.measurements[index];
         measurement.count(point.time, context);
-        if measurement.wants(&point.tags, &mut Decision::default(), (wanted, wanted.version())) {
+        if measurement.wants(&point.tags, &mut Decision::default(), context) {
             self.points.push(Arc::new(point));
         }
     }
@@ -182,7 +193,8 @@ mod tests {
             for _ in 0..2 {
                 let body = body.as_bytes();
                 let precision = Precision::Nanos;
-                let (database, policy) = ("plant".into(), "raw".into());
+                let database = "plant".into();
+                let policy = "raw".into();
                 let found = select(body, DEFAULT, precision, &mut interner, &database, &policy, &is_wanted);
                 prop_assert_eq!(found.errors.count(), 0);
                 prop_assert_eq!(found.points.iter().map(|point| &**point).collect::<Vec<_>>(), expected.clone());

@@ -64,8 +64,8 @@ impl OwnWrites {
 
     /// The writes after the one with this number, each with the index of its database.
     pub(crate) fn after(&self, number: u64) -> impl Iterator<Item = &(Logged, usize)> {
-        let first = self.recent.partition_point(|(write, _)| write.number <= number);
-        self.recent.range(first..)
+        let newer = self.last.number.saturating_sub(number) as usize;
+        self.recent.range(self.recent.len().saturating_sub(newer)..)
     }
 
     /// The writes after a position, or from the beginning if that is in another log.

@@ -27,7 +27,7 @@ impl InvalidLines {
     pub(crate) fn note(&self, sender: &str, database: &str, errors: &LineErrors) {
         let Some(error) = errors.lines.last() else { return };
         let [line, reason] =
-            [&error.line, &error.reason].map(|it| it.chars().take(SHOWN).collect::<String>());
+            [&error.line, &error.reason].map(|text| text.chars().take(SHOWN).collect::<String>());
         let text = format!("from {sender} for database {database:?}: {reason} in {line:?}");
         let mut last = self.0.lock();
         let total = last.as_ref().map_or(0, |it| it.total) + errors.count() as u64;

@@ -7,6 +7,7 @@ use model::line_protocol::Measurement;
 use model::{Str, Time};
 use parking_lot::Mutex;
 use replica::Dbrp;
+use rustc_hash::FxHashMap;
 
 use super::name_quota::NameQuota;
 
@@ -21,14 +22,14 @@ pub(crate) struct NewestPoints(Mutex<Table>);
 
 #[derive(Default)]
 struct Table {
-    by_name: BTreeMap<Dbrp, BTreeMap<Str, Newest>>,
+    by_name: FxHashMap<Dbrp, FxHashMap<Str, Newest>>,
     quota: NameQuota,
     /// The number of times in all [`Newest::ahead`].
     ahead: usize,
     backlogs: BTreeMap<Dbrp, Backlog>,
 }
 
-/// The points of a gap that their writer has yet to send.
+/// Old points that InfluxDB has, and that their writer has yet to send to this member.
 struct Backlog {
     /// The time of the newest of them.
     end: Time,
@@ -36,55 +37,50 @@ struct Backlog {
     is_arriving: bool,
 }
 
-impl Table {
-    fn update(
-        &mut self,
-        dbrp: &Dbrp,
-        name: &Str,
-        newest: Option<Time>,
-        ahead: &[Time],
-    ) -> &mut Newest {
-        let known = self.by_name.entry(dbrp.clone()).or_default().entry(name.clone()).or_default();
-        self.ahead -= known.ahead.len();
-        if self.ahead < MAX_ALL_AHEAD {
-            known.ahead.extend(ahead);
-        }
-        known.advance(newest);
-        self.ahead += known.ahead.len();
-        known
-    }
-}
-
 #[derive(Default)]
 struct Newest {
-    /// Of those that were not in the future when they came.
+    /// The newest time of the points that were not in the future when they came.
     time: Option<Time>,
-    /// The others, from a host whose clock is ahead. They must not hide the points of all other
-    /// hosts.
+    /// The times of the other points, from hosts whose clocks are ahead. They must not hide the
+    /// points of all other hosts.
     ahead: BTreeSet<Time>,
     /// False if only probes have found its points.
     has_come: bool,
 }
 
 impl Newest {
-    fn advance(&mut self, time: Option<Time>) {
+    /// `all_ahead` is [`Table::ahead`].
+    fn advance(&mut self, time: Option<Time>, ahead: &[Time], all_ahead: &mut usize) {
         self.time = self.time.max(time);
+        *all_ahead -= self.ahead.len();
+        if *all_ahead < MAX_ALL_AHEAD {
+            self.ahead.extend(ahead);
+        }
         while self.ahead.len() > MAX_AHEAD
-            || self.ahead.first().is_some_and(|it| Some(*it) <= self.time)
+            || self.ahead.first().is_some_and(|first| Some(*first) <= self.time)
         {
             self.ahead.pop_first();
         }
+        *all_ahead += self.ahead.len();
     }
 }
 
 impl NewestPoints {
     /// Notes the measurements of a write.
     pub(super) fn note(&self, dbrp: &Dbrp, measurements: &[Measurement]) {
-        let mut table = self.0.lock();
+        let table = &mut *self.0.lock();
+        let (database, policy) = dbrp;
+        let mut of_dbrp = table.by_name.get_mut(dbrp);
         for Measurement { name, newest, ahead, .. } in measurements {
-            let is_known = table.by_name.get(dbrp).is_some_and(|known| known.contains_key(name));
-            if is_known || table.quota.admit([&dbrp.0, &dbrp.1, name]) {
-                table.update(dbrp, name, *newest, ahead).has_come = true;
+            let is_known = of_dbrp.as_ref().is_some_and(|known| known.contains_key(name));
+            if !is_known && table.quota.admit([database, policy, name]) {
+                let known = table.by_name.entry(dbrp.clone()).or_default();
+                known.insert(name.clone(), Newest::default());
+                of_dbrp = Some(known);
+            }
+            if let Some(known) = of_dbrp.as_mut().and_then(|known| known.get_mut(name)) {
+                known.advance(*newest, ahead, &mut table.ahead);
+                known.has_come = true;
             }
         }
         if let Some(backlog) = table.backlogs.get_mut(dbrp) {
@@ -95,11 +91,14 @@ impl NewestPoints {
         }
     }
 
-    /// The measurements that writes have brought.
+    /// The measurements that writes have brought, sorted.
     pub(crate) fn measurements(&self, dbrp: &Dbrp) -> Vec<Str> {
         let table = self.0.lock();
         let all = table.by_name.get(dbrp).into_iter().flatten();
-        all.filter(|(_, known)| known.has_come).map(|(name, _)| name.clone()).collect()
+        let mut names: Vec<_> =
+            all.filter(|(_, known)| known.has_come).map(|(name, _)| name.clone()).collect();
+        names.sort();
+        names
     }
 
     /// Notes that the writer of a database has yet to send the points up to this time.
@@ -121,7 +120,10 @@ impl NewestPoints {
     /// Notes that the points up to this time are accounted for. A task reads this measurement, so
     /// there is always room for it.
     pub(crate) fn advance(&self, dbrp: &Dbrp, measurement: Option<&Str>, time: Time) {
-        self.0.lock().update(dbrp, measurement.unwrap_or(&Str::default()), Some(time), &[]);
+        let table = &mut *self.0.lock();
+        let of_dbrp = table.by_name.entry(dbrp.clone()).or_default();
+        let known = of_dbrp.entry(measurement.cloned().unwrap_or_default()).or_default();
+        known.advance(Some(time), &[], &mut table.ahead);
     }
 
     /// The newest time of a measurement, or of all.

@@ -33,7 +33,7 @@ impl Job {
             | Self::Abort { key } => Some(*key),
             Self::Answer { request_id, .. } => Some(request_id.key),
             Self::Look { key, .. } => *key,
-            Self::Points { .. }
+            Self::Points(_)
             | Self::Dropped { .. }
             | Self::CompareLevels(_)
             | Self::Await { .. }

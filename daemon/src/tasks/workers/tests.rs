@@ -119,12 +119,12 @@ async fn a_slow_task_holds_up_no_other_while_it_is_awaited_saved_and_stopped() {
     let (cheap, of_cheap, start) = running(2, "cheap", "stream|from()|httpOut('o')");
     worker.give(Job::Start(Box::new(start)));
     // These take minutes.
-    worker.give(Job::Points { key: slow, points: points(100_000, 1, &feed) });
+    worker.inbox().take(slow, points(100_000, 1, &feed));
     let others = async {
         let snapshot = worker.look(slow, |running| running.replica.snapshot(clock::now()));
         assert!(snapshot.await.flatten().is_some());
         for _ in 0..100 {
-            worker.give(Job::Points { key: cheap, points: points(1, 1, &of_cheap) });
+            worker.inbox().take(cheap, points(1, 1, &of_cheap));
         }
         assert_eq!(collected(&worker, cheap, 1).await, 100);
         let (done, stopped) = oneshot::channel();
@@ -148,7 +148,7 @@ async fn a_task_with_a_full_backlog_keeps_its_points_and_others_go_on() {
     worker.give(Job::Start(Box::new(start)));
     let bytes = 1000;
     for (key, feed) in [(alerting, &feed), (other, &of_other)] {
-        worker.give(Job::Points { key, points: points(5000, bytes, feed) });
+        worker.inbox().take(key, points(5000, bytes, feed));
     }
     assert_eq!(collected(&worker, other, 1).await, 5000);
     assert_eq!(collected(&worker, alerting, 1).await, MAX_SLICE);
@@ -166,7 +166,7 @@ async fn looking_at_many_tasks_waits_for_none_of_their_points() {
     // Keep the worker busy until both the points and the read are queued.
     let (ends, end) = channel::<()>();
     let busy = worker.look_at(vec![key], move |_| end.recv().is_ok());
-    worker.give(Job::Points { key, points: points(5000, 1000, &feed) });
+    worker.inbox().take(key, points(5000, 1000, &feed));
     let taken = |running: &RunningTask| running.task().stats(Time(0)).nodes[1].collected;
     let seen = worker.look_at(vec![key, TaskKey(9)], move |r| (taken(r), r.feed.waiting()));
     ends.send(()).expect("the worker listens");
@@ -189,7 +189,7 @@ async fn a_panic_while_a_task_is_read_removes_only_that_task_and_frees_its_queue
             let task = spec.start().expect("it starts");
             start.replica = Replica::starting(spec, task, clock::both(), &log);
             worker.give(Job::Start(Box::new(start)));
-            worker.give(Job::Points { key, points: points(1, 1000, &feed) });
+            worker.inbox().take(key, points(1, 1000, &feed));
             (key, feed)
         });
     assert_eq!(worker.look(a, |_| panic!("a bug")).await, None::<()>);
@@ -219,7 +219,7 @@ async fn a_task_whose_agent_is_full_keeps_its_points() {
     let wake: crate::tasks::udf::Wake = Arc::new(|| {});
     start.agents = functions.start(&"t".into(), vec![spec], &wake).into();
     worker.give(Job::Start(Box::new(start)));
-    worker.give(Job::Points { key, points: points(20_000, 1, &feed) });
+    worker.inbox().take(key, points(20_000, 1, &feed));
     let taken = collected(&worker, key, 2).await;
     assert!((5000..=5000 + MAX_SLICE).contains(&taken), "5 000 and what is begun: {taken}");
     worker.give(Job::End);
