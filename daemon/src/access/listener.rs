@@ -1,4 +1,4 @@
-//! Accepts connections within limits, and passes their requests to a router.
+//! Accepts connections within limits, and passes their requests to a [`Responder`].
 //!
 //! It serves both the HTTP API and the RPC port. A slow client, or one with too many connections,
 //! does not affect the others.
@@ -6,9 +6,11 @@
 pub(crate) mod bodies;
 mod limiter;
 pub(crate) mod rejections;
+mod self_wake;
 mod timeouts;
 pub(crate) mod unread;
 
+use std::convert::Infallible;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,10 +18,12 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::ConnectInfo;
+use axum::body::Body;
+use axum::extract::{ConnectInfo, Request};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
@@ -43,6 +47,17 @@ pub(crate) const BODY_LIMIT: usize = 32 << 20;
 
 /// The usual memory of a connection.
 const CONNECTION_BYTES: usize = 32 << 10;
+
+/// Answers the requests of a port.
+pub(crate) trait Responder: Send + Sync + 'static {
+    fn respond(self: Arc<Self>, request: Request) -> BoxFuture<'static, Response>;
+}
+
+impl Responder for Router {
+    fn respond(self: Arc<Self>, request: Request) -> BoxFuture<'static, Response> {
+        Arc::unwrap_or_clone(self).oneshot(request).map(|Ok(response)| response).boxed()
+    }
+}
 
 /// Counts the connections that were closed because of a limit.
 #[derive(Debug, Default)]
@@ -132,7 +147,7 @@ impl Drop for ConnectionInfo {
 /// handshakes are counted in `rejections`.
 pub(crate) async fn serve(
     listener: TcpListener,
-    router: Router,
+    responder: impl Responder,
     limits: ListenerLimits,
     tls: Option<watch::Receiver<Acceptor>>,
     rejections: Arc<Rejections>,
@@ -140,7 +155,8 @@ pub(crate) async fn serve(
     grace: Duration,
 ) {
     let limiter = ConnectionLimiter::new(limits.connections, limits.closed_connections.clone());
-    let server = Arc::new(Server { router, limits, tls, rejections, stop: stop.clone() });
+    let responder = Arc::new(responder);
+    let server = Arc::new(Server { responder, limits, tls, rejections, stop: stop.clone() });
     tokio::select! {
         () = server.accept(listener, &limiter) => {}
         _ = stop.wait_for(|stop| *stop) => {}
@@ -156,7 +172,7 @@ fn failure(panic: &Panic) -> Response {
 }
 
 struct Server {
-    router: Router,
+    responder: Arc<dyn Responder>,
     limits: ListenerLimits,
     tls: Option<watch::Receiver<Acceptor>>,
     rejections: Arc<Rejections>,
@@ -222,10 +238,12 @@ impl Server {
             request.extensions_mut().insert(ConnectInfo(peer));
             request.extensions_mut().insert(info.clone());
             let in_flight = permit.begin_request();
-            let response = panics::catch_async(self.router.clone().oneshot(request));
-            response
-                .map(|caught| caught.unwrap_or_else(|panic| Ok(failure(&panic))))
-                .inspect(|_| drop(in_flight))
+            let response = self.responder.clone().respond(request.map(Body::new));
+            async move {
+                let response = panics::catch_async(response).await;
+                drop(in_flight);
+                Ok::<_, Infallible>(response.unwrap_or_else(|panic| failure(&panic)))
+            }
         });
         let stream = TimedStream::new(stream, &self.limits);
         let mut builder = auto::Builder::new(TokioExecutor::new());
@@ -245,7 +263,12 @@ impl Server {
             std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
         let mut stop = self.stop.clone();
         tokio::select! {
-            ended = connection.as_mut() => return ended.unwrap_or_else(|e| self.limits.closed_connections.count(&*e)),
+            ended = self_wake::absorb(connection.as_mut()) => {
+                if let Err(error) = ended {
+                    self.limits.closed_connections.count(&*error);
+                }
+                return;
+            }
             _ = stop.wait_for(|stop| *stop) => connection.as_mut().graceful_shutdown(),
         }
         let _ = connection.await;

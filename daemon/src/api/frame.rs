@@ -1,17 +1,18 @@
 //! The parts that all responses share: headers, CORS, the shape of errors, and the access log.
 
-use std::sync::Arc;
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::uri::Authority;
 use axum::http::{HeaderValue, Method, StatusCode, Uri, header};
-use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
+use uuid::Uuid;
 
 use super::ErrorPage;
 use super::response::{ApiError, ApiResult, raw};
-use super::routes::is_page;
+use super::routes::{is_page, needs_of_write};
 use crate::access::listener::bodies;
 use crate::app::App;
 use crate::system::{clock, fault};
@@ -19,9 +20,6 @@ use crate::system::{clock, fault};
 const JSON: HeaderValue = HeaderValue::from_static("application/json; charset=utf-8");
 /// The content type of axum's rejections.
 const PLAIN: &str = "text/plain; charset=utf-8";
-/// Paths that monitoring requests every few seconds.
-const PROBED: [&str; 4] =
-    ["/kapacitor/v1/live", "/kapacitor/v1/ping", "/kapacitor/v1/ready", "/metrics"];
 /// Maximum length of a rejection that is passed on to the client.
 const REJECTION_BYTES: usize = 64 << 10;
 const METHODS: HeaderValue = HeaderValue::from_static("DELETE, GET, OPTIONS, POST, PATCH");
@@ -32,10 +30,11 @@ const HEADERS: HeaderValue = HeaderValue::from_static(
 
 /// Checks the origin and the announced size of a request, then completes, counts and logs the
 /// response.
-pub(super) async fn frame(
-    State((app, error_page)): State<(Arc<App>, ErrorPage)>,
+pub(super) async fn frame<F: Future<Output = Response>>(
+    app: &App,
+    error_page: ErrorPage,
     request: Request,
-    next: Next,
+    next: impl FnOnce(Request) -> F,
 ) -> Response {
     fault::point("request");
     let started = clock::elapsed();
@@ -60,13 +59,12 @@ pub(super) async fn frame(
         let text = format!("the body is larger than {largest} bytes; send less at once");
         refuse(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text))
     } else {
-        without_rejection(next.run(request).await).await.unwrap_or_else(refuse)
+        without_rejection(next(request).await).await.unwrap_or_else(refuse)
     };
     let headers = response.headers_mut();
     headers.entry(header::CONTENT_TYPE).or_insert(JSON);
     headers.insert("x-kapacitor-version", HeaderValue::from_static(crate::API_VERSION));
-    let id = uuid::Uuid::new_v4().to_string();
-    headers.insert("request-id", id.try_into().expect("a UUID is ASCII"));
+    headers.insert("request-id", request_id());
     if let Some(origin) = origin.filter(|origin| app.origins.allows(origin)) {
         headers.append(header::VARY, HeaderValue::from_static("origin"));
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
@@ -75,21 +73,37 @@ pub(super) async fn frame(
     }
     app.responses.add(response.status().as_u16());
     if app.config.http.log_enabled {
-        log(&method, &uri, response.status().as_u16(), clock::elapsed().saturating_sub(started));
+        log(&method, &uri, response.status(), clock::elapsed().saturating_sub(started));
     }
     response
 }
 
-/// Writes a line of the access log. Probes and views of the status page are logged at debug level.
-fn log(method: &Method, uri: &Uri, status: u16, duration: Duration) {
-    let is_periodic =
-        PROBED.contains(&uri.path()) || (method == Method::GET && is_page(uri.path()));
-    let uri = without_password(uri);
-    if is_periodic {
-        tracing::debug!(service = "http", %method, uri, status, ?duration, "http request");
+/// Counts up from a random UUID, because new random bytes would take a system call.
+fn request_id() -> HeaderValue {
+    static FIRST: LazyLock<Uuid> = LazyLock::new(Uuid::new_v4);
+    static REQUESTS: AtomicU64 = AtomicU64::new(0);
+    let number = REQUESTS.fetch_add(1, Ordering::Relaxed);
+    let id = Uuid::from_u128(FIRST.as_u128().wrapping_add(number.into()));
+    let mut buffer = Uuid::encode_buffer();
+    HeaderValue::from_str(id.hyphenated().encode_lower(&mut buffer)).expect("a UUID is ASCII")
+}
+
+/// Writes a line of the access log.
+fn log(method: &Method, uri: &Uri, status: StatusCode, duration: Duration) {
+    let is_routine = is_routine(method, uri.path(), status);
+    let status = status.as_u16();
+    let shown = || without_password(uri);
+    if is_routine {
+        tracing::debug!(service = "http", %method, uri = shown(), status, ?duration, "http request");
     } else {
-        tracing::info!(service = "http", %method, uri, status, ?duration, "http request");
+        tracing::info!(service = "http", %method, uri = shown(), status, ?duration, "http request");
     }
+}
+
+/// True for what a healthy member answers all day: writes, and the reads of probes, Prometheus, the
+/// operator and the status page.
+fn is_routine(method: &Method, path: &str, status: StatusCode) -> bool {
+    status < StatusCode::BAD_REQUEST && (method.is_safe() || needs_of_write(method, path).is_some())
 }
 
 /// Converts axum's plain-text rejections (an invalid path, an oversized body) to API errors.
@@ -143,6 +157,26 @@ pub(super) async fn other_method(method: Method) -> ApiResult<StatusCode> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_changes_and_failures_are_logged_by_default() {
+        for (method, path, status, is_logged) in [
+            (Method::POST, "/subscription/write", 204, false),
+            (Method::POST, "/api/v2/write", 204, false),
+            (Method::HEAD, "/kapacitor/v1/ping", 204, false),
+            (Method::GET, "/metrics", 200, false),
+            (Method::GET, "/kapacitor/v1/cluster", 200, false),
+            (Method::GET, "/ui/page.css", 304, false),
+            (Method::POST, "/subscription/write", 400, true),
+            (Method::GET, "/metrics", 401, true),
+            (Method::GET, "/kapacitor/v1/ready", 503, true),
+            (Method::POST, "/kapacitor/v1/tasks", 200, true),
+            (Method::DELETE, "/kapacitor/v1/tasks/write", 204, true),
+        ] {
+            let status = StatusCode::from_u16(status).unwrap();
+            assert_eq!(!is_routine(&method, path, status), is_logged, "{method} {path} {status}");
+        }
+    }
 
     #[test]
     fn passwords_do_not_reach_the_log() {

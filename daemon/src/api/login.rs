@@ -3,10 +3,9 @@
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
-use axum::extract::{ConnectInfo, MatchedPath, Request, State};
+use axum::extract::{ConnectInfo, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
-use axum::middleware::Next;
 use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,7 +13,7 @@ use influx::subscription::SUBSCRIBER;
 
 use super::request::Params;
 use super::response::{ApiError, ApiResult};
-use super::routes::{RouteNeeds, is_page};
+use super::routes::is_page;
 use crate::access::auth::Auth;
 use crate::access::auth::jwt::Jwt;
 use crate::access::auth::permissions::{Caller, Identity, Needs};
@@ -31,9 +30,6 @@ enum Credentials {
     Subscriber(Secret),
 }
 
-/// With this header, a definition never gets the permission `exec`. `kapacitor import` sends it.
-const DECLINES_EXEC: &str = "x-kapacitor-without-exec";
-
 /// The signature algorithm of admin keys.
 const ADMIN_ALGORITHM: &str = "EdDSA";
 
@@ -47,26 +43,20 @@ fn unauthorized(reason: &'static str, text: impl ToString) -> Denied {
     Denied(reason, ApiError::new(StatusCode::UNAUTHORIZED, text))
 }
 
-/// Attaches the [`Caller`] and its rights to the request, or refuses it. The request runs on
-/// behalf of the caller, whom the audit trail therefore names.
-pub(super) async fn authorize(
-    State((app, routes)): State<(Arc<App>, Arc<RouteNeeds>)>,
+/// Refuses the request, or passes it on with its [`Caller`]. `next` runs on behalf of the caller,
+/// whom the audit trail therefore names.
+pub(super) async fn authorize<F: Future<Output = Response>>(
+    app: &App,
+    needs: Needs,
     request: Request,
-    next: Next,
+    next: impl FnOnce(Caller, Request) -> F,
 ) -> Response {
-    let (mut head, body) = request.into_parts();
+    let (head, body) = request.into_parts();
     let method = head.method.clone();
     let uri = head.uri.clone();
-    let route = head.extensions.get::<MatchedPath>();
-    let needs = match route.and_then(|path| routes.find(&method, path.as_str())) {
-        // Browsers send CORS preflight requests without credentials.
-        _ if method == Method::OPTIONS => Needs::Nothing,
-        // An unknown path tells strangers nothing.
-        needs => needs.unwrap_or(Needs::Read),
-    };
     // A backup contains the cluster key, which permits every change.
     let is_change = !method.is_safe() || needs == Needs::Admin;
-    let (caller, failed) = log_in(&app, &head, needs, is_change).await;
+    let (caller, failed) = log_in(app, &head, needs, is_change).await;
     let claimed = failed.as_ref().and_then(|_| Some(Credentials::of(&head.headers, &uri)?.name()));
     let denied = match failed {
         Some(_) if !caller.has(needs) || (app.auth.required && needs != Needs::Nothing) => failed,
@@ -75,7 +65,7 @@ pub(super) async fn authorize(
             app.auth.refusals.add(reason);
             None
         }
-        None => refuse(&app, &caller, needs, &method, uri.path()),
+        None => refuse(app, &caller, needs, &method, uri.path()),
     };
     let actor = Arc::new(actor(&caller, claimed.as_deref()));
     let record = |verb| actor.record(verb, &cut(&format!("{method} {}", uri.path())), None);
@@ -90,12 +80,7 @@ pub(super) async fn authorize(
             app.auth.refusals.add(reason);
             error.compact()
         }
-        None => {
-            head.extensions
-                .insert(app.host_right.of(&caller, head.headers.contains_key(DECLINES_EXEC)));
-            head.extensions.insert(caller);
-            actor.clone().run(next.run(Request::from_parts(head, body))).await
-        }
+        None => actor.clone().run(next(caller, Request::from_parts(head, body))).await,
     };
     let is_refused = matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
     if is_refused && is_refusal_recorded {
@@ -290,7 +275,8 @@ impl Credentials {
         let header = headers.get(header::AUTHORIZATION).and_then(|v| v.to_str().ok());
         header.and_then(Self::of_header).or_else(|| {
             let params = Params::of(uri);
-            let (user, password) = (params.get("u"), params.get("p"));
+            let user = params.get("u");
+            let password = params.get("p");
             let is_given = !user.is_empty() && !password.is_empty();
             is_given.then(|| Self::Password(user.to_owned(), Secret::new(password)))
         })

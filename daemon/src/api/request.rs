@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 
-use axum::extract::{FromRequestParts, Query};
+use axum::extract::FromRequestParts;
 use axum::http::Uri;
 use axum::http::request::Parts;
 use notify::Selector;
@@ -24,7 +24,8 @@ impl<S: Sync> FromRequestParts<S> for Params {
 
 impl Params {
     pub(crate) fn of(uri: &Uri) -> Self {
-        Self(Query::try_from_uri(uri).map(|query| query.0).unwrap_or_default())
+        let query = uri.query().unwrap_or_default();
+        Self(form_urlencoded::parse(query.as_bytes()).into_owned().collect())
     }
 
     /// Returns the first value of a parameter, or `""`.

@@ -39,18 +39,30 @@ pub(crate) fn route<T: 'static>(
     Route { method, path: path.to_owned(), needs, handler }
 }
 
+/// The paths to which line protocol can be posted.
+const WRITES: [(&str, Needs); 8] = [
+    ("/subscription/write", Subscription),
+    ("/write", WritePoints),
+    ("/kapacitor/v1/write", WritePoints),
+    ("/api/v2/write", WritePoints),
+    ("/api/v3/write_lp", WritePoints),
+    ("/cluster/write", WritePoints),
+    ("/cluster/api/v2/write", WritePoints),
+    ("/cluster/api/v3/write_lp", WritePoints),
+];
+
+/// Returns `None` if the request is not a write.
+pub(super) fn needs_of_write(method: &Method, path: &str) -> Option<Needs> {
+    let (_, needs) = WRITES.iter().find(|(known, _)| *known == path)?;
+    (method == Method::POST).then_some(*needs)
+}
+
 pub(super) fn all() -> Vec<Route> {
     let mut all = vec![
-        route("POST /write", WritePoints, write::write),
-        route("POST /api/v2/write", WritePoints, write::write),
-        route("POST /api/v3/write_lp", WritePoints, write::write),
-        route("POST /subscription/write", Subscription, write::write),
-        route("POST /cluster/write", WritePoints, write::write),
-        route("POST /cluster/api/v2/write", WritePoints, write::write),
-        route("POST /cluster/api/v3/write_lp", WritePoints, write::write),
         route("POST /cluster/query", WritePoints, write::query),
         route("GET /metrics", Read, metrics::metrics),
     ];
+    all.extend(WRITES.map(|(path, needs)| route(&format!("POST {path}"), needs, write::write)));
     all.extend(v1().map(|route| Route { path: format!("/kapacitor/v1{}", route.path), ..route }));
     all
 }
@@ -69,7 +81,6 @@ fn v1() -> impl Iterator<Item = Route> {
         route("GET /openapi.yaml", Any, server::openapi),
         route("GET /live", Nothing, server::ping),
         route("GET /ready", Nothing, server::ready),
-        route("POST /write", WritePoints, write::write),
         route("POST /loglevel", Api, server::loglevel),
         route("GET /problems", Read, problems::list),
         route("POST /subscriptions", Api, server::subscriptions),
@@ -139,10 +150,16 @@ impl RouteNeeds {
         Self(by_path)
     }
 
-    /// Returns `None` if there is no such route.
-    pub(super) fn find(&self, method: &Method, path: &str) -> Option<Needs> {
+    /// `path` is `None` if no route has matched.
+    pub(super) fn find(&self, method: &Method, path: Option<&str>) -> Needs {
+        // Browsers send CORS preflight requests without credentials.
+        if method == Method::OPTIONS {
+            return Nothing;
+        }
         let method = if method == Method::HEAD { &Method::GET } else { method };
-        self.0.get(path)?.iter().find(|(of, _)| of == method).map(|(_, needs)| *needs)
+        let mut routes = path.and_then(|path| self.0.get(path)).into_iter().flatten();
+        // An unknown path tells strangers nothing.
+        routes.find(|(known, _)| known == method).map_or(Read, |(_, needs)| *needs)
     }
 }
 
@@ -156,8 +173,8 @@ mod tests {
         let mut all = all();
         all.extend(crate::ui::routes());
         all.sort_by_key(|route| (route.needs as u8, route.path.clone()));
-        let line = |it: &Route| {
-            format!("{:<11} {:<7}{}\n", format!("{:?}", it.needs), it.method.as_str(), it.path)
+        let line = |Route { method, path, needs, .. }: &Route| {
+            format!("{:<11} {:<7}{path}\n", format!("{needs:?}"), method.as_str())
         };
         expect_test::expect_file!["routes.txt"]
             .assert_eq(&all.iter().map(line).collect::<String>());

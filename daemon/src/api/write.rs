@@ -5,7 +5,8 @@
 
 use axum::Extension;
 use axum::body::Bytes;
-use axum::http::{HeaderMap, StatusCode, Uri, header};
+use axum::extract::{DefaultBodyLimit, FromRequest as _, Request};
+use axum::http::{StatusCode, Uri, header};
 use axum::response::Response;
 use model::Str;
 use model::line_protocol::Precision;
@@ -17,6 +18,7 @@ use super::frame::error_for;
 use super::request::Params;
 use super::response::{ApiError, ApiResult, compact, no_content};
 use crate::access::auth::permissions::Caller;
+use crate::access::listener::BODY_LIMIT;
 use crate::access::listener::bodies::OVERLOADED;
 use crate::app::App;
 use crate::input::gzip::GzipError;
@@ -29,11 +31,15 @@ use crate::system::clock;
 pub(super) async fn write(
     app: AppState,
     caller: Extension<Caller>,
-    uri: Uri,
-    headers: HeaderMap,
-    lines: Bytes,
+    mut request: Request,
 ) -> Response {
+    let uri = request.uri().clone();
+    let encoding = request.headers().get(header::CONTENT_ENCODING);
+    let packed = encoding.is_some_and(|name| name.as_bytes().eq_ignore_ascii_case(b"gzip"));
+    DefaultBodyLimit::max(BODY_LIMIT).apply(&mut request);
     let accept = async {
+        let lines = Bytes::from_request(request, &()).await;
+        let lines = lines.map_err(|error| ApiError::new(error.status(), error.body_text()))?;
         let (database, retention_policy, precision) =
             target(&uri, &app.config.default_retention_policy)?;
         if !database.is_empty() && !caller.may_write_to(&database) {
@@ -41,8 +47,6 @@ pub(super) async fn write(
             let text = format!("{user:?} user is not authorized to write to database {database:?}");
             return Err(ApiError::new(StatusCode::UNAUTHORIZED, text));
         }
-        let encoding = headers.get(header::CONTENT_ENCODING);
-        let packed = encoding.is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"gzip"));
         let write = Write {
             database: database.clone(),
             retention_policy,
@@ -52,15 +56,15 @@ pub(super) async fn write(
             lines,
         };
         let Written { points, errors } = match kind(&uri) {
-            WriteKind::Cluster => write_to_all(&app, write).await?,
+            WriteKind::Cluster => Box::pin(write_to_all(&app, write)).await?,
             kind => take(&app.bodies, &app.ingest, kind, write).await?,
         };
-        app.ingest.invalid_lines.note(&caller.address.to_string(), &database, &errors);
-        match (points, errors.count()) {
-            (_, 0) => Ok(()),
-            (0, _) => Err(ApiError::bad(errors)),
-            _ => Err(ApiError::bad(format!("partial write: {errors}"))),
+        if errors.count() == 0 {
+            return Ok(());
         }
+        app.ingest.invalid_lines.note(&caller.address.to_string(), &database, &errors);
+        let prefix = if points > 0 { "partial write: " } else { "" };
+        Err(ApiError::bad(format!("{prefix}{errors}")))
     };
     accept.await.map_or_else(|error| error_for(&uri, error), |()| no_content())
 }
@@ -110,7 +114,7 @@ fn target(uri: &Uri, default_policy: &str) -> ApiResult<(Str, Str, Precision)> {
         }
     };
     let (database, policy) = name.split_once('/').unwrap_or((name, ""));
-    let policy = [policy, default_policy].into_iter().find(|it| !it.is_empty());
+    let policy = [policy, default_policy].into_iter().find(|name| !name.is_empty());
     let precision = match params.get("precision") {
         "" => default_precision,
         "auto" => Precision::Auto,

@@ -251,7 +251,7 @@ fn serve_http(
     problems: Arc<Problems>,
     socket: TcpListener,
 ) -> anyhow::Result<Server> {
-    let router = api::router(app.clone(), problems, ui::routes(), ui::error_page);
+    let router = api::Api::new(app.clone(), problems, ui::routes(), ui::error_page);
     let limits = ListenerLimits {
         closed_connections: app.closed_connections.clone(),
         ..ListenerLimits::default()

@@ -114,13 +114,10 @@ impl Reservation {
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
         let held = self.bodies.held.fetch_add(bytes, Ordering::Relaxed) + bytes;
         let of_address = self.address.map_or(0, |address| {
-            *self
-                .bodies
-                .by_address
-                .lock()
-                .entry(address)
-                .and_modify(|it| *it += bytes)
-                .or_insert(bytes)
+            let mut by_address = self.bodies.by_address.lock();
+            let of_address = by_address.entry(address).or_default();
+            *of_address += bytes;
+            *of_address
         });
         let fits = held <= self.bodies.max_bytes && of_address <= self.bodies.max_bytes / 2;
         if !fits && !self.exceeded.swap(true, Ordering::Relaxed) {
@@ -150,13 +147,23 @@ pub(crate) fn goes_to_disk(uri: &Uri) -> bool {
     uri.path() == "/kapacitor/v1/storage/restore"
 }
 
-/// Middleware that charges a body to the budget while the handler reads it.
+/// [`charge`] as middleware for a router.
 pub(crate) async fn measure(bodies: State<Arc<Bodies>>, request: Request, next: Next) -> Response {
+    charge(&bodies, request, |request| next.run(request)).await
+}
+
+/// Charges a body to the budget while `next` reads it.
+pub(crate) async fn charge<F: Future<Output = Response>>(
+    bodies: &Arc<Bodies>,
+    request: Request,
+    next: impl FnOnce(Request) -> F,
+) -> Response {
     if request.body().is_end_stream() || goes_to_disk(request.uri()) {
-        return next.run(request).await;
+        return next(request).await;
     }
-    let address = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|it| network(it.ip()));
-    let held = Arc::new(Reservation::new(bodies.0.clone(), address));
+    let address =
+        request.extensions().get::<ConnectInfo<SocketAddr>>().map(|peer| network(peer.ip()));
+    let held = Arc::new(Reservation::new(bodies.clone(), address));
     let deadline = tokio::time::Instant::now() + bodies.timeout;
     // JSON counts by its parsed size. Parsed points are limited by `admit_lines`.
     let is_json = !["/write", "/write_lp"].iter().any(|end| request.uri().path().ends_with(end));
@@ -171,7 +178,7 @@ pub(crate) async fn measure(bodies: State<Arc<Bodies>>, request: Request, next: 
             if fits { Ok(Some((chunk, (chunks, held)))) } else { Err(BoxError::from(OVERLOADED)) }
         }))
     });
-    let response = next.run(request).await;
+    let response = next(request).await;
     if held.bytes.load(Ordering::Relaxed) > bodies.max_bytes / 2
         && held.exceeded.load(Ordering::Relaxed)
     {

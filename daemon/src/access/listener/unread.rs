@@ -8,9 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use axum::body::{Body, Bytes, HttpBody as _, to_bytes};
-use axum::extract::{ConnectInfo, Request, State};
+use axum::extract::{ConnectInfo, Request};
 use axum::http::{Method, StatusCode, header};
-use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
@@ -107,19 +106,19 @@ impl Drop for Chunks {
     }
 }
 
-/// Middleware that replaces a large response with an error while the budget is spent.
-pub(crate) async fn limit(
-    State(budget): State<Arc<UnreadResponses>>,
+/// Replaces a large response of `next` with an error while the budget is spent.
+pub(crate) async fn limit<F: Future<Output = Response>>(
+    budget: &Arc<UnreadResponses>,
     request: Request,
-    next: Next,
+    next: impl FnOnce(Request) -> F,
 ) -> Response {
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>();
     let address = peer.map(|peer| network(peer.ip()));
     let only_reads = matches!(*request.method(), Method::GET | Method::HEAD);
     let response = if only_reads && !PROBES.contains(&request.uri().path()) {
-        in_turn(&budget.turns, next.run(request)).await
+        Box::pin(in_turn(&budget.turns, next(request))).await
     } else {
-        next.run(request).await
+        next(request).await
     };
     if response.body().size_hint().exact().is_none_or(|bytes| bytes <= CHUNK_BYTES as u64) {
         return response;
@@ -134,7 +133,7 @@ pub(crate) async fn limit(
     }
     let body = to_bytes(body, usize::MAX).await.expect("a body of known size is in memory");
     parts.headers.insert(header::CONTENT_LENGTH, body.len().into());
-    let chunks = futures::stream::iter(Chunks::new(body, address, budget));
+    let chunks = futures::stream::iter(Chunks::new(body, address, budget.clone()));
     Response::from_parts(parts, Body::from_stream(chunks))
 }
 
@@ -151,7 +150,6 @@ async fn in_turn(turns: &Semaphore, build: impl Future<Output = Response>) -> Re
 #[cfg(test)]
 mod tests {
     use axum::Router;
-    use axum::middleware::from_fn_with_state;
     use axum::routing::get;
     use tower::ServiceExt as _;
 
@@ -163,12 +161,12 @@ mod tests {
         let budget = Arc::new(UnreadResponses::new(2 << 20));
         let router = Router::new()
             .route("/large", get(async || vec![b'x'; LARGE]))
-            .route("/small", get(async || "x"))
-            .layer(from_fn_with_state(budget.clone(), limit));
+            .route("/small", get(async || "x"));
         let ask = async |client: u8, path: &str, status: u16| {
             let peer = ConnectInfo(SocketAddr::from(([192, 0, 2, client], 1)));
             let request = Request::get(path).extension(peer).body(Body::empty()).unwrap();
-            let response = router.clone().oneshot(request).await.unwrap();
+            let next = async |request| router.clone().oneshot(request).await.unwrap();
+            let response = limit(&budget, request, next).await;
             assert_eq!(response.status(), status, "{path} for client {client}");
             response.into_body()
         };

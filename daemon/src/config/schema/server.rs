@@ -37,7 +37,7 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// https://kapacitor.example.com. Messages of handlers with `notify` link to it, and its
         /// pages may make changes. Empty: no links.
         "external-url" = Text("");
-        /// Log one line per request.
+        /// Log one line per request. Successful reads and writes of points have the level DEBUG.
         "log-enabled" = Bool(true);
         /// Serve the API over HTTPS.
         "https-enabled" = Bool(false);
@@ -96,7 +96,7 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         "file" = Text("STDERR");
         /// Minimum level to log: DEBUG, INFO, WARN or ERROR. DEBUG costs CPU and disk space under
         /// load.
-        "level" = Text("DEBUG");
+        "level" = Text("INFO");
         /// Log format: logfmt or json.
         "format" = Choice(&["logfmt", "json"]);
     }),
