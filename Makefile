@@ -24,15 +24,15 @@ help: ## list the targets
 
 .PHONY: setup
 setup: ## install the servers and tools of the end-to-end tests (Debian packages); building needs none of them
-	@e2e/setup.sh --tests
+	@e2e/install/packages.sh --tests
 
 .PHONY: compiler static-compiler cross-compiler
 compiler:
-	@e2e/setup.sh
+	@e2e/install/packages.sh
 static-compiler:
-	@e2e/setup.sh --static
+	@e2e/install/packages.sh --static
 cross-compiler:
-	@e2e/setup.sh --static python3-venv
+	@e2e/install/packages.sh --static python3-venv
 
 .PHONY: programs
 programs: static-compiler ## build the static release programs
@@ -62,14 +62,14 @@ publish: ## push and sign the images and charts of that release at REGISTRY=HOST
 
 .PHONY: demo
 demo: ## run a demo with three members, until Ctrl-C; EXIT=1 ends by itself; INFLUX=1 gets the points from a real influxd
-	@e2e/setup.sh $(if $(INFLUX),influxdb)
+	@e2e/install/packages.sh $(if $(INFLUX),influxdb)
 	@echo "Building the programs. The first time, this takes a few minutes."
 	@cargo build --config .cargo/demo.toml -p kapacitord -p cli
 	@e2e/demo/demo.py --programs $(DEBUG) $(if $(INFLUX),--influx) $(if $(EXIT),--exit)
 
 .PHONY: demo-arm64
 demo-arm64: cross-compiler ## run the demo with the cross-built arm64 programs, under qemu
-	@e2e/setup.sh qemu-user-static
+	@e2e/install/packages.sh qemu-user-static
 	@programs=$$(release/programs.sh arm64); e2e/demo/demo.py --programs "$$(e2e/emulated.sh "$$programs")" --exit
 
 .PHONY: kube-demo
@@ -105,7 +105,7 @@ e2e: programs ## run the cluster scenarios on a real Kubernetes with several nod
 
 .PHONY: bench
 bench: setup programs ## measure instructions per point and rates, in the format of docs/benchmarks.md
-	@e2e/setup.sh valgrind
+	@e2e/install/packages.sh valgrind
 	@e2e/bench/bench.sh $(RELEASE)
 
 .PHONY: kube-bench
@@ -127,7 +127,7 @@ fuzz: compiler ## fuzz every decoder of untrusted input for 10 minutes each; FUZ
 
 .PHONY: generated
 generated: ## regenerate crds/, chart copies, renders and READMEs, sample configuration
-	e2e/tools.sh helm
+	e2e/install/go_tools.sh helm
 	UPDATE=1 cargo test --quiet -p kapacitord -p kapacitor-operator -p e2e generated
 
 .PHONY: docs
@@ -142,6 +142,6 @@ pictures: compiler ## run the browser tests, and update the pictures in docs/pic
 .PHONY: kube-up kube-down
 kube-up: static-compiler ## start a one-node Kubernetes for experiments, with the operator and an InfluxDB (state below e2e/kube)
 	cargo build --quiet -p kapacitord -p cli -p kapacitor-operator
-	e2e/kube/build.sh helm && e2e/kube/play.sh $(DEBUG)
+	e2e/install/kubernetes.sh helm && e2e/kube/play.sh $(DEBUG)
 kube-down: ## stop that Kubernetes
 	e2e/kube/down.sh

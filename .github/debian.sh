@@ -10,6 +10,6 @@ if ! docker container inspect debian >/dev/null 2>&1; then
     docker run --detach --init --name debian --privileged --cgroupns=host --tmpfs /run:exec \
         --volume "$PWD:/project" --workdir /project "${BUILD_IMAGE:-rust:bookworm}" sleep infinity
     docker exec debian git config --global safe.directory /project
-    docker exec debian e2e/setup.sh
+    docker exec debian e2e/install/packages.sh
 fi >&2
 exec docker exec --env CI --env CARGO_INCREMENTAL=0 --env FROM_SOURCE=1 debian "$@"

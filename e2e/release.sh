@@ -10,8 +10,8 @@ published=target/published-$version
 address=$NODE_IP:15000
 registry=$address/owner/repository
 [ -d "target/release-$version" ] || { echo "target/release-$version does not exist: run make release VERSION=$version" >&2; exit 1; }
-e2e/setup.sh docker-registry skopeo
-e2e/kube/build.sh helm cosign
+e2e/install/packages.sh docker-registry skopeo
+e2e/install/kubernetes.sh helm cosign
 export KUBECONFIG=$KUBE_DIR/admin.conf PATH=$KUBE_BIN:$PATH
 work=$(mktemp -d)
 step() { printf '\n== %s\n' "$*"; }

@@ -86,7 +86,7 @@ finish() {
 }
 
 if [ "${1-}" = check ]; then
-    e2e/setup.sh python3-venv || exit
+    e2e/install/packages.sh python3-venv || exit
     tier "format" cargo fmt --all --check
     python_tiers
     tier "lints" cargo clippy --workspace --all-targets -- -D warnings
@@ -100,15 +100,15 @@ fi
 packages=(--static --tests --browser)
 command -v micromamba >/dev/null || command -v go >/dev/null || packages+=(golang-go)
 if no_kubernetes=$(e2e/kube/supported.sh); then
-    packages+=(--kubernetes) install_tools=(e2e/kube/build.sh docker-compose)
-else install_tools=(e2e/tools.sh); fi
-e2e/setup.sh "${packages[@]}" || exit
+    packages+=(--kubernetes) install_tools=(e2e/install/kubernetes.sh docker-compose)
+else install_tools=(e2e/install/go_tools.sh); fi
+e2e/install/packages.sh "${packages[@]}" || exit
 
 # Incremental compilation only pays from the second build on.
 export CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0}
 
 echo "Preparing the tools for charts and Kubernetes in the background. Without micromamba, they are compiled, which takes ten minutes."
-{ nice -n 15 "${install_tools[@]}" helm actionlint && nice -n 15 e2e/checkers.sh; } >"$log/tools" 2>&1 &
+{ nice -n 15 "${install_tools[@]}" helm actionlint && nice -n 15 e2e/install/python_tools.sh checkers; } >"$log/tools" 2>&1 &
 tools=$!
 
 tier "format" cargo fmt --all --check

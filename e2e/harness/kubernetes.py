@@ -37,7 +37,7 @@ def has_commands():
 
 def build(*tools):
     """Builds the programs of Kubernetes, helm and these tools, unless they exist."""
-    run(SCRIPTS / 'build.sh', 'helm', *tools)
+    run(SCRIPTS.parent / 'install/kubernetes.sh', 'helm', *tools)
 
 
 def check_none_is_running():

@@ -9,7 +9,7 @@ root=$(cd "$here/../.." && pwd)
 programs=$(cd "$1" && pwd) || exit 1; shift
 export KUBECONFIG=$KUBE_DIR/admin.conf PATH=$KUBE_BIN:$PATH KAPACITOR_PROGRAMS=$programs
 system=kapacitor-system
-bash "$here/build.sh" helm >/dev/null && bash "$here/up.sh" || exit 1
+bash "$here/../install/kubernetes.sh" helm >/dev/null && bash "$here/up.sh" || exit 1
 [ -n "${KUBE_KEEP-}" ] || trap 'bash "$here/down.sh" >/dev/null' EXIT
 bash "$here/images.sh" "$programs" prometheus || exit 1
 kubectl create namespace $system --dry-run=client -o yaml | kubectl apply -f - >/dev/null &&

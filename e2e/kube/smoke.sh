@@ -170,7 +170,7 @@ team_gone() { k exec demo-2 -- kapacitor list tasks >"$work/list" && ! grep team
 for p in kapacitord kapacitorctl kapacitor kapacitor-operator; do
     [ -x "$programs/$p" ] || { fail=1; echo "FAIL $programs/$p is missing: \`make programs\` builds it"; exit 1; }
 done
-check "Kubernetes is installed" 1 bash "$here/build.sh" helm
+check "Kubernetes is installed" 1 bash "$here/../install/kubernetes.sh" helm
 check "the chart is clean" 1 helm lint --strict "$root/charts/kapacitor-operator"
 check "nothing is left of another run" 1 bash "$here/down.sh"
 check "Kubernetes is up" 1 bash "$here/up.sh"

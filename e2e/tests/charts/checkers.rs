@@ -1,4 +1,4 @@
-//! Renders as Kubernetes' schemas and checkov's rules of security see them. `e2e/checkers.sh`
+//! Renders as Kubernetes' schemas and checkov's rules of security see them. `e2e/install/python_tools.sh checkers`
 //! installs both.
 
 use std::collections::BTreeSet;
@@ -45,7 +45,7 @@ fn checker(name: &str) -> Option<Command> {
     if program.is_file() {
         return Some(Command::new(program));
     }
-    e2e::program::skip("target/checkers is missing: e2e/checkers.sh installs it");
+    e2e::program::skip("target/checkers is missing: e2e/install/python_tools.sh checkers installs it");
     None
 }
 

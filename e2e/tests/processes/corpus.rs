@@ -65,7 +65,7 @@ fn without_lateness_barriers_work_as_recorded() {
 #[ignore = "builds the original's command line with Go, a minute"]
 fn the_original_command_line_works_against_us() {
     let Some(program) = need("kapacitord") else { return };
-    let build = Command::new(root().join("e2e/original_cli.sh")).output().expect("bash runs");
+    let build = Command::new(root().join("e2e/install/original_cli.sh")).output().expect("bash runs");
     assert!(build.status.success(), "{}", String::from_utf8_lossy(&build.stderr));
     let cli = String::from_utf8_lossy(&build.stdout).trim().into();
     // A recording of the wrong kind is refused at once, so the original CLI prints no replay id.

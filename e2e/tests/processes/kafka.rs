@@ -50,7 +50,7 @@ fn a_real_kafka_accepts_the_alert() {
     let jars = root().join("target/kafka");
     let mut fetch = Command::new(mvn);
     fetch.args(["-q", "-B", "dependency:copy-dependencies", "-f"]);
-    fetch.arg(root().join("e2e/kafka/pom.xml"));
+    fetch.arg(root().join("e2e/install/kafka/pom.xml"));
     fetch.arg(format!("-DoutputDirectory={}", jars.display()));
     assert!(fetch.status().expect("maven runs").success(), "the jars are there");
 

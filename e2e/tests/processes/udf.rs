@@ -20,9 +20,9 @@ fn block(language: &str) -> String {
 
 /// Writes the agent into a folder, and returns the Python interpreter that runs it.
 fn install(folder: &Path) -> Option<String> {
-    let installed = Command::new(root().join("e2e/agents.sh")).status();
+    let installed = Command::new(root().join("e2e/install/python_tools.sh")).arg("agents").status();
     if !installed.is_ok_and(|status| status.success()) {
-        skip("e2e/agents.sh cannot install the packages of Python agents");
+        skip("e2e/install/python_tools.sh cannot install the packages of Python agents");
         return None;
     }
     let python = root().join("target/agents/bin/python").display().to_string();

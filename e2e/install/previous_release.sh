@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds kapacitord from the last tag before this commit, unless already built, and prints its path. Prints nothing without a tag.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 tag=$(git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2>/dev/null) || {
     echo "no earlier release is tagged: the upgrade test begins with this build" >&2
     exit 0

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Installs tools that are written in Go, unless already installed, and prints the folder they are in.
-#   tools.sh [kubernetes] [helm] [actionlint] [cosign] [docker-compose]
+#   go_tools.sh [kubernetes] [helm] [actionlint] [cosign] [docker-compose]
 # With micromamba they come from conda-forge, in seconds. Without it, or with FROM_SOURCE=1, they are compiled from their
 # Go modules, which takes about ten minutes and gives a newer Kubernetes.
 set -euo pipefail
-. "$(dirname "$0")/kube/lib.sh"
+installers=$(cd "$(dirname "$0")" && pwd)
+. "$installers/../kube/lib.sh"
 mkdir -p "$KUBE_BIN"
-cd "$here/tools"
+cd "$installers/kubernetes"
 
 # cosign is always compiled, because it handles the keys of a release.
 declare -A conda_packages=(
@@ -49,7 +50,7 @@ compile_kubernetes() {
 }
 
 compile() { # TOOL
-    . "$here/go.sh"
+    . "$installers/go_compiler.sh"
     find "$KUBE_BIN" -maxdepth 1 -lname "conda/$1/*" -delete
     case $1 in
     kubernetes) compile_kubernetes ;;

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the original Kapacitor's own command line from its Go module, into target/original. Prints its path.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 version=v1.8.3 folder=$PWD/target/original
 if [ ! -x "$folder/$version" ]; then
     module() { go mod download -json "$1" | python3 -c 'import json, sys; print(json.load(sys.stdin)["Dir"])'; }

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Installs the Debian packages that are missing, and is silent if there are none. Without apt, it
 # only names what is needed.
-#   setup.sh [OPTION…] [PACKAGE…]    by default, a C compiler and Python
+#   packages.sh [OPTION…] [PACKAGE…]    by default, a C compiler and Python
 #     --static        also musl and its Rust target, for static programs
 #     --tests         also the servers and tools of the end-to-end tests
 #     --browser       also chromium and InfluxDB
 #     --kubernetes    as --tests, and a container runtime
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 basics=(gcc libc6-dev python3)
 tests=(influxdb prometheus prometheus-alertmanager nftables python3-venv iproute2 curl openssl jq bc kcat mosquitto mosquitto-clients snmptrapd nginx-light shellcheck)
 packages=()

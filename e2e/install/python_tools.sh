@@ -1,0 +1,30 @@
+#!/usr/bin/env bash
+# Installs a set of packages from PyPI into the virtual environment target/SET, unless already
+# installed.
+#   python_tools.sh SET
+#     agents      what the Python agents of docs/udf.md import
+#     browser     the driver and the checks for the tests of the status page
+#     checkers    the checkers for rendered charts
+#     ruff        the formatter and linter of Python
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+options=(--quiet --disable-pip-version-check)
+case ${1-} in
+agents) wanted=(protobuf==7.37.1 grpcio-tools==1.86.0) ;;
+browser) wanted=(playwright==1.66.1 axe-playwright-python==0.1.8 pillow==13.0.0) ;;
+checkers)
+    wanted=(kubernetes-validate==1.37.0 checkov==3.3.30)
+    options+=(--no-compile) # most of their modules are never imported
+    ;;
+ruff) wanted=(ruff==0.17.8) ;;
+*)
+    echo "invalid set '${1-}': expected agents, browser, checkers or ruff" >&2
+    exit 1
+    ;;
+esac
+
+folder=target/$1
+[ "$(cat "$folder/installed" 2>/dev/null)" != "${wanted[*]}" ] || exit 0
+python3 -m venv --clear "$folder"
+"$folder/bin/pip" install "${options[@]}" "${wanted[@]}"
+echo "${wanted[*]}" >"$folder/installed"
