@@ -5,8 +5,8 @@
 //! passed in, and effects come out as [`Output`]s.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
-mod done;
 mod message;
+mod positions;
 mod queue;
 mod topic_hash;
 mod turns;
@@ -14,8 +14,8 @@ mod turns;
 #[cfg(test)]
 mod tests;
 
-pub use done::MAX_DONE;
 pub use message::{Message, Offer, Offerer, Progress};
+pub use positions::MAX_DONE;
 pub use queue::{Next, QueueId, Waiting};
 pub use topic_hash::order;
 pub use turns::{Cluster, Config, Counters, Dedup, MAX_WAITING, OFFER_AFTER, Output, PendingEvent};

@@ -12,8 +12,8 @@ use std::time::Duration;
 use alert::{Event, HandlerName, Position};
 use model::{MemberId, Str};
 
-use crate::done::{MAX_DONE, Positions};
 use crate::message::{Message, Offerer, Progress};
+use crate::positions::{MAX_DONE, Positions};
 use crate::queue::{Next, Queue, QueueId, Sending, Waiting};
 pub use offers::OFFER_AFTER;
 

@@ -10,11 +10,10 @@
 //! protocol.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+mod add_and_remove;
 mod broadcast;
-mod change;
 mod config;
 mod counters;
-mod formulas;
 mod identity;
 mod log_rate_limit;
 mod machine;
@@ -23,14 +22,15 @@ mod packet;
 mod presence;
 mod roster;
 mod timers;
+mod timing_by_size;
 
 #[cfg(test)]
 mod tests;
 
-pub use broadcast::{BROADCAST_BACKLOG, BROADCAST_LIMIT, BroadcastError};
-pub use change::{
+pub use add_and_remove::{
     AddError, AddStep, Admission, Dialled, Hello, RemoveError, Service, plan_add, plan_remove,
 };
+pub use broadcast::{BROADCAST_BACKLOG, BROADCAST_LIMIT, BroadcastError};
 pub use config::Config;
 pub use counters::Counters;
 pub use log_rate_limit::LogRateLimit;

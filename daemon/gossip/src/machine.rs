@@ -16,13 +16,12 @@ use model::{BootGeneration, ClusterId, MemberId};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
+use crate::add_and_remove::Admission;
 use crate::broadcast::{
     BROADCAST_BACKLOG, BROADCAST_LIMIT, BroadcastError, Broadcasts, Item, Message,
 };
-use crate::change::Admission;
 use crate::config::Config;
 use crate::counters::Counters;
-use crate::formulas::silence_limit;
 use crate::identity::Identity;
 use crate::log_rate_limit::LogRateLimit;
 use crate::output::{Destination, Event, Output};
@@ -30,6 +29,7 @@ use crate::packet::{Envelope, KeyRing, NonceSource, PacketKind};
 use crate::presence::{MemberView, Presence, Status};
 use crate::roster::{Entry, Roster};
 use crate::timers::Timers;
+use crate::timing_by_size::silence_limit;
 use detect::{FollowUp, PROBE_PERIOD, new_detector};
 
 /// Longest push/pull body, in bytes.

@@ -6,16 +6,16 @@
 mod corrections;
 mod deliver;
 mod delivery_order;
-mod edit;
 mod ending;
 mod history_records;
 mod journal;
-mod late;
+mod overtaken;
 mod raise;
 mod reports;
 mod shared_ids;
-mod slow;
+mod slow_members;
 pub(crate) mod states;
+mod task_edit;
 mod tasks;
 mod unconfirmed;
 
@@ -37,7 +37,7 @@ use crate::output::Output;
 use crate::persist::Record;
 use corrections::Corrections;
 use delivery_order::DeliveryOrder;
-use late::RecentDelivery;
+use overtaken::RecentDelivery;
 use reports::DueMessages;
 use shared_ids::SharedIds;
 use states::States;

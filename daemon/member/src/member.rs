@@ -1,20 +1,20 @@
 //! The state machine: dispatches each input, runs the inner machines, and collects their outputs.
 
+mod apply_specs;
 mod calls;
 mod commands;
+mod durability_gate;
 mod frames;
-mod gate;
+mod getters;
 mod inbound;
 mod membership;
 mod peers;
 mod periodic;
 mod placement;
 mod pump;
-mod replicate;
 mod start;
 mod sync;
 mod tasks;
-mod views;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -33,7 +33,7 @@ use crate::persist::Write;
 use crate::specs::Specs;
 use crate::stall::StallDetector;
 use calls::Calls;
-use gate::Gate;
+use durability_gate::Gate;
 use membership::Membership;
 use peers::Peer;
 use periodic::Periodic;
@@ -185,7 +185,7 @@ impl Member {
         if self.gate.has_started() {
             self.outputs.push_back(output);
         } else {
-            self.gate.hold(gate::FIRST_WRITE, output);
+            self.gate.hold(durability_gate::FIRST_WRITE, output);
         }
     }
 

@@ -15,8 +15,8 @@ mod contact;
 mod inbox;
 mod lag;
 mod replica;
-mod search;
 mod state;
+mod state_search;
 mod timing;
 mod write_log;
 
@@ -29,7 +29,7 @@ pub use inbox::Points;
 pub use lag::{Cause, Lag};
 pub use member::Instant;
 pub use replica::{Output, Replica, StateOffer, Stop};
-pub use search::{Ask, Response};
 pub use state::{State, StoredSnapshot, TaskSpec};
+pub use state_search::{Ask, Response};
 pub use timing::{COMPARE_INTERVAL, MAX_WAIT, RETENTION};
 pub use write_log::{Dbrp, Logged, Probe, WriteLog, fingerprint};

@@ -1,10 +1,10 @@
 //! A task on one member: its inputs and outputs. [`phase`] shows its life.
 
 mod catching_up;
-mod check;
+mod falling_behind;
 mod levels;
 mod phase;
-mod serve;
+mod serve_state;
 mod step;
 
 use std::collections::VecDeque;
@@ -17,14 +17,14 @@ use model::{Str, Time};
 use rpc::TaskProgress;
 
 use self::phase::{Event, Phase};
-pub use self::serve::StateOffer;
+pub use self::serve_state::StateOffer;
 use crate::backlog::Backlog;
 use crate::catch_up::{CatchUp, Gap, Read};
 use crate::contact::Stall;
 use crate::inbox::{Inbox, Points};
 use crate::lag::{Cause, Lag};
-use crate::search::{Ask, Response, Search};
 use crate::state::{State, TaskSpec};
+use crate::state_search::{Ask, Response, Search};
 use crate::timing::{HELD_UP, NO_ANSWER};
 use crate::write_log::Trust;
 use crate::{Instant, WriteLog};

@@ -22,7 +22,7 @@ mod case;
 mod deliver;
 mod excuses;
 mod limits;
-mod news;
+mod readiness;
 pub(crate) mod reports;
 #[cfg(test)]
 pub(crate) mod tests;

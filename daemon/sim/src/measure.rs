@@ -4,9 +4,9 @@
 //! The results depend only on the production code and the seeds, so they are the same on every
 //! machine.
 
-mod life;
+mod broadcast;
+mod liveness;
 mod owners;
-mod spread;
 
 use std::num::NonZero;
 use std::thread;
@@ -46,10 +46,12 @@ impl Measurement {
 pub(crate) fn measure(sizes: &[usize], seeds: u64) -> Vec<Measurement> {
     let mut rows = Vec::new();
     for members in sizes {
-        rows.extend(spread::measure(*members, seeds));
-        rows.extend(life::measure(*members, seeds));
+        rows.extend(broadcast::measure(*members, seeds));
+        rows.extend(liveness::measure(*members, seeds));
     }
-    rows.extend([2, 3, 4, 5, 7, 10, 16, 24, 32].map(|members| life::measure_heal(members, seeds)));
+    rows.extend(
+        [2, 3, 4, 5, 7, 10, 16, 24, 32].map(|members| liveness::measure_heal(members, seeds)),
+    );
     rows.extend(owners::measure());
     rows
 }

@@ -15,13 +15,13 @@ use super::periodic::RECONNECTS;
 use super::{Detector, Gossip, Phase};
 use crate::broadcast::{Broadcasts, Message};
 use crate::config::Config;
-use crate::formulas::{retransmits, suspicion_minimum};
 use crate::identity::Identity;
 use crate::output::{Event, Output};
 use crate::packet::{BODY_LIMIT, PacketKind};
 use crate::presence::{Presence, Status};
 use crate::roster::{Entry, Roster};
 use crate::timers::TimerTask;
+use crate::timing_by_size::{retransmits, suspicion_minimum};
 
 pub(super) const PROBE_PERIOD: Duration = Duration::from_secs(1);
 const PROBE_ROUND_TRIP: Duration = Duration::from_millis(500);

@@ -8,9 +8,9 @@ use rand::seq::{IndexedRandom, SliceRandom};
 
 use super::inbound::NOTICE_INTERVAL;
 use super::{Gossip, Phase};
-use crate::formulas::push_pull_period;
 use crate::output::Output;
 use crate::timers::TimerTask;
+use crate::timing_by_size::push_pull_period;
 
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(5);
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(1);

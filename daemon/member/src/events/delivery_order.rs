@@ -9,7 +9,7 @@ use model::{MemberId, Str, Time};
 use notify::{Release, ReleaseReason, Silences};
 use rpc::TaskProgress;
 
-use super::slow::SlowMembers;
+use super::slow_members::SlowMembers;
 use super::unconfirmed::Unconfirmed;
 use crate::input::Now;
 

@@ -14,7 +14,7 @@ use rpc::LogPosition;
 
 use super::catching_up::CatchingUp;
 use super::{Output, Replica, Stop};
-use crate::search::Search;
+use crate::state_search::Search;
 use crate::timing::GRACE;
 use crate::{Cause, Instant, State, WriteLog};
 

@@ -12,7 +12,7 @@ use super::{Event, Output, Phase, Replica};
 use crate::Instant;
 use crate::contact::Stall;
 use crate::lag::Cause;
-use crate::search::{Ask, Search};
+use crate::state_search::{Ask, Search};
 use crate::timing::{GRACE, HELD_UP, MAX_WAIT, NO_ANSWER, STALL_PATIENCE};
 use crate::write_log::{Dbrp, Overdue, Trust, WriteLog};
 
