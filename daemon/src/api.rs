@@ -12,6 +12,7 @@ mod frame;
 pub(crate) mod handler_tests;
 pub(crate) mod history;
 mod json;
+mod link;
 mod list_filters;
 mod login;
 mod logs;

@@ -17,19 +17,20 @@ use crate::cluster::member_handle::MemberHandle;
 use crate::cluster::overrides::Overrides;
 use crate::cluster::probe::Dialer;
 use crate::config::Config;
+use crate::deploy::load_directory::Loader;
 use crate::influxdb::cluster_writer::ClusterWriter;
 use crate::influxdb::write::Writer;
 use crate::input::ingest::Ingest;
 use crate::input::subscriptions::{SubscriptionSyncs, Subscriptions};
 use crate::input::udp::UdpInputs;
 use crate::output::deliver::services::Services;
+use crate::preview::Previews;
+use crate::recordings::Recordings;
+use crate::replays::Replays;
 use crate::store::crashes::CrashFile;
 use crate::store::health::DiskHealth;
 use crate::system::logging::Log;
 use crate::tasks::Tasks;
-use crate::tasks::load::Loader;
-use crate::tasks::recordings::Recordings;
-use crate::tasks::replays::Replays;
 
 pub(crate) struct App {
     pub(crate) config: Arc<Config>,
@@ -37,6 +38,7 @@ pub(crate) struct App {
     pub(crate) tasks: Arc<Tasks>,
     pub(crate) recordings: Arc<Recordings>,
     pub(crate) replays: Replays,
+    pub(crate) previews: Previews,
     pub(crate) ingest: Arc<Ingest>,
     pub(crate) udp_inputs: Arc<UdpInputs>,
     pub(crate) subscriptions: Arc<Subscriptions>,

@@ -16,10 +16,26 @@ mod access;
 mod cluster;
 mod influxdb;
 
-// Points come in, alerts go out, and tasks connect the two.
+// Points come in, and alerts go out.
 mod input;
 mod output;
+
+// Tasks connect the two: what a task is, how one runs, and which ones this member has.
+mod definition;
+mod runner;
 mod tasks;
+
+// Reading from tasks.
+mod inspect;
+
+// Running copies of tasks on past data.
+mod preview;
+mod recordings;
+mod replays;
+
+// Changing tasks and their alerts.
+mod deploy;
+mod end_alerts;
 
 // The running member, and what it knows about itself.
 mod app;

@@ -26,12 +26,14 @@ use crate::cluster::ask::HISTORY;
 use crate::cluster::call::{CONTENT_TYPE, RETRY_AFTER_MS};
 use crate::cluster::member_handle::MemberHandle;
 use crate::cluster::remote_log::{LOG, RemoteFollowers};
+use crate::end_alerts::{self, END_ALERTS};
 use crate::input::write_body;
+use crate::inspect;
+use crate::inspect::live::LIVE;
 use crate::status::check::{CHECK, Checks};
 use crate::status::problems::{PROBLEMS, Problems};
 use crate::system::clock;
-use crate::tasks::ending::{END_ALERTS, HAS_TASK};
-use crate::tasks::live::LIVE;
+use crate::tasks::alerts_of_deleted::HAS_TASK;
 
 #[derive(Clone)]
 pub(crate) struct Port {
@@ -166,10 +168,10 @@ impl Port {
             HISTORY => {
                 json!(app.services.history.read(parse(&json)?, &app.member_id.to_string()).await)
             }
-            LIVE => app.tasks.answer(parse(&json)?).await,
+            LIVE => inspect::live::answer(&app.tasks, parse(&json)?).await,
             HAS_TASK => json!(app.tasks.task(&parse::<String>(&json)?).is_some()),
             END_ALERTS => {
-                app.tasks.end_for_peer(parse(&json)?).await;
+                end_alerts::end_for_peer(&app.tasks, parse(&json)?).await;
                 json!(null)
             }
             LOG => json!(self.followers.poll(&app.log, parse(&json)?)),

@@ -37,7 +37,8 @@ pub(crate) use self::routes::routes;
 use crate::api::response::{self, ApiError};
 use crate::app::App;
 use crate::cluster::member_handle::Gone;
-use crate::tasks::inspect::{InspectionRequest, TaskInspection};
+use crate::inspect;
+use crate::inspect::overview::{InspectionRequest, TaskInspection};
 
 /// Allows the page's own script and style sheet, and nothing inline or from elsewhere.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
@@ -64,7 +65,7 @@ pub(crate) fn error_page(error: ApiError) -> Response {
 
 /// The only way in which views read from a running task.
 async fn inspect_task(app: &App, request: InspectionRequest) -> TaskInspection {
-    app.tasks.inspect(request).await
+    inspect::overview::read(&app.tasks, request).await
 }
 
 fn with_headers(content_type: &'static str, body: impl Into<axum::body::Body>) -> Response {

@@ -13,6 +13,7 @@ use super::routes::{Route, route};
 use crate::access::auth::permissions::Caller;
 use crate::access::auth::permissions::Needs::{Api, Read};
 use crate::app::App;
+use crate::end_alerts;
 use crate::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 
 /// Maximum size of a listed message, in bytes.
@@ -72,7 +73,7 @@ async fn end_matching(app: AppState, caller: Extension<Caller>, params: Params) 
     let selector = params.selector(&[])?;
     selector.validate().map_err(ApiError::bad)?;
     let selection = Selection::resolve(&app, &selector).await?;
-    let ended = app.tasks.end_alerts(selection.matcher(), &caller.author()).await?;
+    let ended = end_alerts::end_matching(&app.tasks, selection.matcher(), &caller.author()).await?;
     Ok(ok(&json!({"ended": ended})))
 }
 
@@ -90,6 +91,7 @@ pub(crate) async fn end_one(app: &App, caller: &Caller, topic: Str, id: Str) -> 
     let unknown = ApiError::missing(format!("unknown event {id:?} in topic {topic:?}"));
     let key = (topic.clone(), id.clone());
     app.member.look(move |it| it.topics().level_of(&key.0, &key.1)).await?.ok_or(unknown)?;
-    app.tasks.end_alerts(|it| it.topic == topic && it.id == id, &caller.author()).await?;
+    end_alerts::end_matching(&app.tasks, |it| it.topic == topic && it.id == id, &caller.author())
+        .await?;
     Ok(())
 }

@@ -8,8 +8,8 @@ use super::AppState;
 use super::request::{Params, read};
 use super::response::{ApiError, ApiResult, ok};
 use crate::access::auth::host::HostRight;
+use crate::deploy::apply::apply;
 use crate::system::audit::Actor;
-use crate::tasks::apply::apply;
 
 pub(super) async fn post(
     app: AppState,

@@ -12,6 +12,7 @@ use receiver::schema::{ConfigKey, ConfigSection, KeyType};
 use serde::Deserialize as _;
 use serde_json::{Map, Value as Json, json};
 
+use super::link::Link;
 use super::response::{ApiError, ApiResult, compact, no_content};
 use crate::app::App;
 use crate::cluster::overrides::OverrideError;
@@ -21,7 +22,6 @@ use crate::config::schema::{self, api_name, is_overridable};
 use crate::config::values::{is_empty, show_duration};
 use crate::system::audit::Actor;
 use crate::system::panics;
-use crate::tasks::link::Link;
 
 /// How long a change waits for the affected subscriptions to be updated.
 const SUBSCRIPTION_TIMEOUT: Duration = Duration::from_secs(3);

@@ -36,12 +36,13 @@ use super::history::parse_time;
 use super::request::Params;
 use super::response::{ApiError, ApiResult, ok};
 use crate::app::App;
+use crate::definition::{TaskDefinition, TaskKind, TaskStatus};
+use crate::inspect;
+use crate::inspect::findings::{Finding, FindingKind};
+use crate::inspect::overview::InspectionRequest;
+use crate::inspect::series_state::{SeriesRequest, SeriesState};
 use crate::status::alerts::AlertSnapshot;
 use crate::system::{audit, clock};
-use crate::tasks::definition::{TaskDefinition, TaskKind, TaskStatus};
-use crate::tasks::findings::{Finding, FindingKind};
-use crate::tasks::inspect::InspectionRequest;
-use crate::tasks::series_state::{SeriesRequest, SeriesState};
 
 /// The least time that each of the two rounds of reading has: the latest data, and the past.
 const MIN_PATIENCE: Duration = Duration::from_millis(900);
@@ -177,7 +178,8 @@ impl Inquiry<'_> {
         let id = &self.task.id;
         let (samples, findings) = tokio::join!(self.samples(), self.findings());
         let mut samples = samples?;
-        let state = self.app.tasks.series_state(self.state_request(&samples)).await?;
+        let state =
+            inspect::series_state::read(&self.app.tasks, self.state_request(&samples)).await?;
         let with_copy = |state| Ok((state, block_in_place(|| TaskCopy::new(self))?));
         let (mut state, copy) = match state.and_then(with_copy) {
             Ok(both) => both,
@@ -251,7 +253,8 @@ impl Inquiry<'_> {
     /// Without any data, the counts of the running task may show that a filter lets nothing pass.
     async fn closed_filter(&self, paths: &[AlertPath]) -> Option<Verdict> {
         let request = InspectionRequest { task: self.task.id.clone(), ..<_>::default() };
-        let inspection = timeout(MIN_PATIENCE, self.app.tasks.inspect(request)).await.ok()?;
+        let inspection =
+            timeout(MIN_PATIENCE, inspect::overview::read(&self.app.tasks, request)).await.ok()?;
         closed_filter(paths, &inspection)
     }
 
@@ -263,9 +266,12 @@ impl Inquiry<'_> {
     }
 
     async fn findings(&self) -> Vec<Finding> {
-        let inventory = self.app.tasks.inventory_for(slice::from_ref(&self.task));
+        let inventory =
+            inspect::findings::inventory_for(&self.app.tasks, slice::from_ref(&self.task));
         let inventory = timeout(self.patience(), inventory).await.ok().flatten();
-        block_in_place(|| self.app.tasks.findings(&self.task, inventory.as_ref()))
+        block_in_place(|| {
+            inspect::findings::examine(&self.app.tasks, &self.task, inventory.as_ref())
+        })
     }
 
     fn state_request(&self, samples: &Samples) -> SeriesRequest {

@@ -20,10 +20,11 @@ use super::AppState;
 use super::response::{ApiError, ApiResult, ok, raw};
 use crate::access::auth::host::HostRight;
 use crate::access::auth::permissions::Caller;
+use crate::definition::{TaskError, TaskResult};
+use crate::deploy;
+use crate::deploy::managed::{conflict, rejection};
+use crate::inspect::findings::missing_section;
 use crate::status::problems::{Problem, Problems, RECEIVER, SECTION, TASK_FAILS};
-use crate::tasks::findings::missing_section;
-use crate::tasks::managed::{conflict, rejection};
-use crate::tasks::{TaskError, TaskResult};
 
 #[derive(Serialize)]
 struct Inventory {
@@ -45,7 +46,7 @@ struct FiringCounts {
 pub(super) async fn list(app: AppState, problems: Extension<Arc<Problems>>) -> ApiResult {
     let look = |it: &Member| (handlers(it), inline_handlers(it), count_firing(it));
     let (handlers, inline, firing) = app.member.look(look).await?;
-    let mut managed = app.tasks.managed();
+    let mut managed = deploy::managed::states(&app.tasks);
     let sections = app.services.sections();
     managed.extend(handlers.iter().filter_map(|json| handler_state(json, &sections)));
     let mut by_subject = BTreeMap::<String, Vec<Problem>>::new();
@@ -161,7 +162,7 @@ pub(super) async fn change(app: AppState, caller: Extension<Caller>, body: Bytes
         };
         app.member.command(command).await?;
     }
-    rejections.extend(app.tasks.change_managed(others, &right).await?);
+    rejections.extend(deploy::managed::apply_changes(&app.tasks, others, &right).await?);
     Ok(ok(&json!({"rejections": rejections})))
 }
 

@@ -19,10 +19,10 @@ use crate::app::App;
 use crate::influxdb::write::WriteStatus;
 use crate::input::feed::Feed;
 use crate::input::udp::UdpCounts;
+use crate::runner::workers::RunningTask;
 use crate::status::alerts::selects_all;
 use crate::status::problems::Problems;
 use crate::system::{clock, cpu, memory};
-use crate::tasks::workers::RunningTask;
 
 pub(super) async fn metrics(app: AppState, problems: Extension<Arc<Problems>>) -> ApiResult {
     let mut out = Families::default();

@@ -10,17 +10,17 @@ use serde_json::{Value as Json, json};
 use tokio::task::block_in_place;
 
 use super::AppState;
+use super::link::Link;
 use super::request::{Params, decode};
 use super::response::{ApiError, ApiResult, no_content, ok, with_status};
 use super::routes::{Route, route};
 use crate::access::auth::permissions::Needs::Api;
 use crate::app::App;
+use crate::definition::{TaskKind, id_or_new};
+use crate::recordings::Recording;
+use crate::recordings::runs::RunStatus;
+use crate::replays::{Replay, ReplayClock, ReplayInfo, ReplaySource};
 use crate::system::clock;
-use crate::tasks::definition::{TaskKind, id_or_new};
-use crate::tasks::link::Link;
-use crate::tasks::recordings::Recording;
-use crate::tasks::recordings::runs::RunStatus;
-use crate::tasks::replays::{Replay, ReplayClock, ReplayInfo, ReplaySource};
 
 pub(super) fn routes() -> Vec<Route> {
     let replay = |app: AppState, body: Bytes| async move { start_replay(&app, None, &body) };

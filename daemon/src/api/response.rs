@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::json;
 use crate::cluster::member_handle::Gone;
-use crate::tasks::TaskError;
+use crate::definition::TaskError;
 
 pub(crate) type ApiResult<T = Response> = Result<T, ApiError>;
 

@@ -10,12 +10,12 @@ use notify::Outcome;
 use receiver::{HandlerKind, KINDS};
 use serde_json::{Map, Value, json};
 
+use super::link::Link;
 use super::request::Params;
 use super::response::{ApiError, ApiResult, compact};
 use crate::app::App;
 use crate::influxdb::Clients;
 use crate::system::{audit, clock};
-use crate::tasks::link::Link;
 
 #[derive(Clone, Copy)]
 enum Service {

@@ -19,11 +19,12 @@ use tokio::time::timeout;
 use tokio_util::io::ReaderStream;
 
 use super::AppState;
+use super::link::Link;
 use super::request::decode;
 use super::response::{ApiError, ApiResult, Streamed, no_content, ok};
+use crate::deploy;
 use crate::store::backup::Upload;
 use crate::system::audit;
-use crate::tasks::link::Link;
 
 const CHUNK_BYTES: usize = 64 << 10;
 
@@ -61,7 +62,7 @@ pub(super) async fn restore(app: AppState, lock: Extension<RestoreLock>, body: B
     let backup = block_in_place(|| upload.open());
     let backup =
         backup.map_err(|why| ApiError::bad(format!("this is not a complete backup: {why}")))?;
-    Ok(ok(&json!(app.tasks.restore(&backup).await?)))
+    Ok(ok(&json!(deploy::restore_backup::restore(&app.tasks, &backup).await?)))
 }
 
 async fn receive(path: PathBuf, body: Body) -> ApiResult<Upload> {

@@ -1,5 +1,7 @@
 //! `/tasks` and `/templates`: define, list, show, change, delete. Also serves `httpOut` nodes.
 
+mod render;
+
 use std::collections::BTreeMap;
 
 use axum::Extension;
@@ -10,6 +12,7 @@ use rpc::SpecKey;
 use serde_json::{Value as Json, json};
 use tokio::task::block_in_place;
 
+use self::render::ViewOptions;
 use super::request::{Params, read};
 use super::response::{ApiError, ApiResult, no_content, ok, raw, with_notes};
 use super::routes::{Route, missing_id, route};
@@ -18,9 +21,10 @@ use crate::access::auth::host::HostRight;
 use crate::access::auth::permissions::Caller;
 use crate::access::auth::permissions::Needs::{Api, Read};
 use crate::app::App;
+use crate::definition::{TASK_KEYS, TEMPLATE_KEYS, TaskRequest};
+use crate::inspect::stats::stats;
 use crate::system::audit;
-use crate::tasks::definition::{TASK_KEYS, TEMPLATE_KEYS, TaskRequest};
-use crate::tasks::view::{ViewOptions, stats};
+use crate::{deploy, inspect};
 
 type Right = Extension<HostRight>;
 
@@ -54,7 +58,7 @@ async fn list_tasks(app: AppState, caller: Extension<Caller>, params: Params) ->
     if caller.has(Api) && lists_secrets(&params) {
         audit::record_read(ids.iter().map(|id| SpecKey::task(id)));
     }
-    let tasks = app.tasks.list(&ids, view_options(&params)?, &params.fields()).await;
+    let tasks = render::list(&app.tasks, &ids, view_options(&params)?, &params.fields()).await;
     block_in_place(|| {
         let mut tasks = params.select(tasks.into_iter().map(|task| shown_to(&caller, task)))?;
         for task in &mut tasks {
@@ -70,7 +74,7 @@ async fn list_templates(app: AppState, params: Params) -> ApiResult {
     if lists_secrets(&params) {
         audit::record_read(all.iter().map(|template| SpecKey::template(&template.id)));
     }
-    let shown = all.iter().map(|t| app.tasks.template_json(t, &params.fields(), options));
+    let shown = all.iter().map(|t| render::template_json(&app.tasks, t, &params.fields(), options));
     let mut templates = block_in_place(|| params.select(shown))?;
     // The original lists `vars` only on request.
     if params.fields().is_empty() {
@@ -93,26 +97,26 @@ fn lists_secrets(params: &Params) -> bool {
 async fn create_task(app: AppState, right: Right, params: Params, body: Bytes) -> ApiResult {
     let request = TaskRequest::from_json(read(&body)?, TASK_KEYS)?;
     if params.is_dry_run() {
-        app.tasks.check(request, &right)?;
+        deploy::task::check(&app.tasks, request, &right)?;
         return Ok(no_content());
     }
     let template =
         (!request.template_id.is_empty()).then(|| SpecKey::template(&request.template_id));
-    let id = app.tasks.create(request, &right).await?;
+    let id = deploy::task::create(&app.tasks, request, &right).await?;
     // The response shows the script of the template.
     audit::record_read(template);
-    app.tasks.wait_until_ready(&id).await;
+    deploy::ready::wait_for_task(&app.tasks, &id).await;
     changed_task(&app, &id, true).await
 }
 
 async fn create_template(app: AppState, right: Right, params: Params, body: Bytes) -> ApiResult {
     let request = TaskRequest::from_json(read(&body)?, TEMPLATE_KEYS)?;
     if params.is_dry_run() {
-        app.tasks.build_template(&request.id, &request.script, &right)?;
+        deploy::template::build(&app.tasks, &request.id, &request.script, &right)?;
         return Ok(no_content());
     }
-    let template = app.tasks.create_template(request, &right).await?;
-    Ok(ok(&app.tasks.template_json(&template, &[], ViewOptions::default())))
+    let template = deploy::template::create(&app.tasks, request, &right).await?;
+    Ok(ok(&render::template_json(&app.tasks, &template, &[], ViewOptions::default())))
 }
 
 /// `GET /tasks/ID` and `GET /tasks/ID/ENDPOINT`
@@ -125,12 +129,12 @@ async fn get_task(
     if let Some((id, endpoint)) = id.split_once('/') {
         // The points may come from an InfluxDB that asks for a login.
         login::require(&app, &caller, Api)?;
-        let series = app.tasks.http_out(id, endpoint).await?;
+        let series = inspect::live::http_out(&app.tasks, id, endpoint).await?;
         return Ok(raw(StatusCode::OK, series.ok_or_else(no_task)?.into_bytes()));
     }
     let options = view_options(&params)?;
     let replay = params.get("replay-id");
-    let mut task = app.tasks.show(&id, options).await.ok_or_else(no_task)?;
+    let mut task = render::show(&app.tasks, &id, options).await.ok_or_else(no_task)?;
     if !replay.is_empty() {
         let name = id.clone();
         let inspect = move |task: &engine::Task, now| {
@@ -138,7 +142,7 @@ async fn get_task(
         };
         (task["dot"], task["stats"]) = app.replays.inspect(replay, &id, inspect).await?;
         task["executing"] = true.into();
-    } else if let pending @ [_, ..] = &*app.tasks.pending_alerts(&id).await {
+    } else if let pending @ [_, ..] = &*inspect::alerts::pending(&app.tasks, &id).await {
         task["pending"] = json!(pending);
     }
     if caller.has(Api) {
@@ -162,16 +166,16 @@ async fn get_template(app: AppState, id: Path<String>, params: Params) -> ApiRes
     let template =
         app.tasks.template(&id).ok_or_else(|| ApiError::missing("no template exists"))?;
     audit::record_read([SpecKey::template(&id)]);
-    Ok(ok(&app.tasks.template_json(&template, &[], options)))
+    Ok(ok(&render::template_json(&app.tasks, &template, &[], options)))
 }
 
 async fn patch_task(app: AppState, right: Right, id: Path<String>, body: Bytes) -> ApiResult {
     let request = TaskRequest::from_json(read(&body)?, TASK_KEYS)?;
     let is_redefined = request.defines();
     let was_started = app.tasks.task(&id).is_some_and(|(_, state)| state.is_started());
-    let id = app.tasks.patch(&id, request, &right).await?;
+    let id = deploy::task::patch(&app.tasks, &id, request, &right).await?;
     if !was_started {
-        app.tasks.wait_until_ready(&id).await;
+        deploy::ready::wait_for_task(&app.tasks, &id).await;
     }
     // The response shows the script, even if the request has changed nothing.
     audit::record_read([SpecKey::task(&id)]);
@@ -181,32 +185,32 @@ async fn patch_task(app: AppState, right: Right, id: Path<String>, body: Bytes) 
 /// `POST /tasks/ID/reload`
 async fn reload_task(app: AppState, right: Right, Path(path): Path<String>) -> ApiResult {
     let id = path.strip_suffix("/reload").ok_or_else(|| ApiError::missing("Not Found"))?;
-    app.tasks.reload(id, &right).await?;
-    app.tasks.wait_until_ready(id).await;
+    deploy::task::reload(&app.tasks, id, &right).await?;
+    deploy::ready::wait_for_task(&app.tasks, id).await;
     changed_task(&app, id, false).await
 }
 
 async fn patch_template(app: AppState, right: Right, id: Path<String>, body: Bytes) -> ApiResult {
     let request = TaskRequest::from_json(read(&body)?, TEMPLATE_KEYS)?;
-    let template = app.tasks.patch_template(&id, request, &right).await?;
+    let template = deploy::template::patch(&app.tasks, &id, request, &right).await?;
     audit::record_read([SpecKey::template(&template.id)]);
-    Ok(ok(&app.tasks.template_json(&template, &[], ViewOptions::default())))
+    Ok(ok(&render::template_json(&app.tasks, &template, &[], ViewOptions::default())))
 }
 
 async fn delete_task(app: AppState, id: Path<String>) -> ApiResult {
-    app.tasks.delete(&id).await?;
+    deploy::task::delete(&app.tasks, &id).await?;
     Ok(no_content())
 }
 
 async fn delete_template(app: AppState, id: Path<String>) -> ApiResult {
-    app.tasks.delete_template(&id).await?;
+    deploy::template::delete(&app.tasks, &id).await?;
     Ok(no_content())
 }
 
 /// Responds with a task and its notes. InfluxDB is consulted only if the definition has changed.
 async fn changed_task(app: &App, id: &str, is_redefined: bool) -> ApiResult {
-    let task = app.tasks.show(id, ViewOptions::default()).await.ok_or_else(no_task)?;
-    Ok(with_notes(ok(&task), app.tasks.notes(id, is_redefined).await))
+    let task = render::show(&app.tasks, id, ViewOptions::default()).await.ok_or_else(no_task)?;
+    Ok(with_notes(ok(&task), deploy::notes::for_task(&app.tasks, id, is_redefined).await))
 }
 
 fn no_task() -> ApiError {

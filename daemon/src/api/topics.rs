@@ -12,6 +12,7 @@ use model::{Duration, Str, Time};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
+use super::link::Link;
 use super::request::{Params, read};
 use super::response::{ApiError, ApiResult, no_content, ok, with_notes};
 use super::routes::{Route, route};
@@ -20,11 +21,10 @@ use crate::access::auth::host::HostRight;
 use crate::access::auth::permissions::Caller;
 use crate::access::auth::permissions::Needs::{Api, Read};
 use crate::app::App;
+use crate::definition::check_keys;
+use crate::inspect::findings::missing_section;
 use crate::system::audit;
 use crate::system::text_file::without_mark;
-use crate::tasks::definition::check_keys;
-use crate::tasks::findings::missing_section;
-use crate::tasks::link::Link;
 
 /// Maximum number of operations in a JSON patch.
 const MAX_OPERATIONS: usize = 100;

@@ -8,6 +8,7 @@ use serde_json::{Value as Json, json};
 use tokio::task::block_in_place;
 
 use super::AppState;
+use super::link::Link;
 use super::request::{Params, read};
 use super::response::{ApiError, ApiResult, no_content, ok};
 use crate::access::auth::passwords::HashError;
@@ -15,7 +16,6 @@ use crate::access::auth::users::{UserChange, UserError, Users};
 use crate::app::App;
 use crate::config::user::{Kind, Password, Permissions, User, check_name};
 use crate::system::logging::Secret;
-use crate::tasks::link::Link;
 
 /// A new user, or the changes to an existing one.
 #[derive(Default, Deserialize)]

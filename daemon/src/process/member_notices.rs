@@ -15,8 +15,9 @@ use super::member_outputs::Notice;
 use crate::app::App;
 use crate::cluster::keys::new_cluster;
 use crate::input::subscriptions::warn_of_mode;
+use crate::runner::ClusterInfo;
 use crate::store::files::write_whole;
-use crate::tasks::{ClusterInfo, shared};
+use crate::tasks::shared;
 
 #[derive(Clone)]
 pub(crate) struct MemberNotices {

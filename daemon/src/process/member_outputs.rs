@@ -14,9 +14,9 @@ use tokio::sync::mpsc::UnboundedSender;
 use crate::cluster::member_handle::{Disk, Executor, MemberHandle};
 use crate::cluster::{datagram, probe::Dialer, stream};
 use crate::output::deliver::Deliverer;
+use crate::runner::workers::{Job, Worker};
 use crate::system::fault;
 use crate::tasks::shared::SharedChanges;
-use crate::tasks::workers::{Job, Worker};
 
 /// A message from the member to the rest of the daemon.
 pub(crate) enum Notice {

@@ -23,19 +23,20 @@ use crate::access::tls;
 use crate::app::App;
 use crate::cluster::member_handle::Disk;
 use crate::config::{Config, Environment};
+use crate::deploy::load_directory;
 use crate::input::catch_up::probe::Prober;
 use crate::input::compare::Comparison;
 use crate::input::subscriptions::{FirstPasses, warn_of_mode};
 use crate::input::udp::UdpListener;
 use crate::output::history_recorder::chronograf;
+use crate::runner::workers::Job;
 use crate::status::problems::{self, Problems};
 use crate::status::statistics;
 use crate::store::Store;
 use crate::store::crashes::CrashFile;
 use crate::system::logging::Log;
 use crate::system::{clock, open_files};
-use crate::tasks::workers::Job;
-use crate::tasks::{load, shared};
+use crate::tasks::shared;
 use crate::{api, cluster, rpc_port, ui};
 use assemble::Base;
 use sockets::Sockets;
@@ -199,9 +200,9 @@ async fn start_tasks(app: &App) -> [JoinHandle<()>; 6] {
     context.functions.wait(STARTUP_WAIT).await;
     app.tasks.start_enabled().await;
     let functions = tokio::spawn(app.tasks.clone().start_when_functions_answer());
-    let loaded = load::fingerprint(&app.config.load);
-    load::load(&app.loader).await;
-    let files = tokio::spawn(load::watch(app.loader.clone(), loaded));
+    let loaded = load_directory::fingerprint(&app.config.load);
+    load_directory::load(&app.loader).await;
+    let files = tokio::spawn(load_directory::watch(app.loader.clone(), loaded));
     let placement = tokio::spawn(app.tasks.clone().follow_placement());
     let snapshots = tokio::spawn(app.tasks.clone().save_periodically(app.config.snapshot_interval));
     let memory = tokio::spawn(app.tasks.clone().enforce_memory_limit());
@@ -293,7 +294,7 @@ impl Handle {
                 tracing::error!(service = "run", %problems, "invalid configuration, keeping the previous one");
             }
         }
-        load::reload(&self.app.loader).await;
+        load_directory::reload(&self.app.loader).await;
         // Failures are logged.
         let _ = tokio::task::block_in_place(|| self.app.tasks.runner.context.sideloads.reload());
     }
@@ -317,7 +318,7 @@ impl Handle {
         }
         let _ = self.http_stop.send(true);
         self.app.log.end_followers();
-        self.app.tasks.end_previews();
+        self.app.previews.stop();
         drop(self.inputs);
         let _ = tokio::time::timeout_at(by(4), self.http).await;
         tokio::task::block_in_place(|| {

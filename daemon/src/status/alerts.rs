@@ -13,6 +13,7 @@ use notify::{Acknowledgements, Selector, Silence};
 
 use crate::app::App;
 use crate::cluster::member_handle::Gone;
+use crate::inspect;
 use crate::system::clock;
 
 /// Maximum number of alerts that are read, highest level first.
@@ -118,7 +119,7 @@ impl AlertSnapshot {
     /// Adds the held alerts that match a selector, and finds the alerts without data.
     pub(crate) async fn ask_tasks(&mut self, app: &App, selector: &Selector) {
         let tasks = app.tasks.find(usize::MAX, |_| true).ids;
-        let list = app.tasks.live_alerts(&tasks, selector).await;
+        let list = inspect::alerts::read(&app.tasks, &tasks, selector).await;
         self.held = list.held;
         self.is_incomplete |= list.is_incomplete;
         self.without_data = list.without_data.into_iter().collect();

@@ -5,7 +5,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 pub(super) struct ChangeLock(Semaphore);
 
 /// No other change happens while this is held.
-pub(super) type Changing<'a> = SemaphorePermit<'a>;
+pub(crate) type Changing<'a> = SemaphorePermit<'a>;
 
 impl Default for ChangeLock {
     fn default() -> Self {

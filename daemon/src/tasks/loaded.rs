@@ -23,7 +23,7 @@ pub(crate) struct Loaded {
 }
 
 /// Returns the tasks and templates of the last load.
-pub(super) fn keys(store: &Store) -> Result<BTreeSet<SpecKey>, StoreError> {
+pub(crate) fn keys(store: &Store) -> Result<BTreeSet<SpecKey>, StoreError> {
     let Loaded { templates, tasks, .. } = store.get(LOADED, "")?.unwrap_or_default();
     let templates = templates.iter().map(|id| SpecKey::template(id));
     Ok(templates.chain(tasks.iter().map(|id| SpecKey::task(id))).collect())

@@ -17,9 +17,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::Tasks;
-use super::crashes::backoff;
-use super::runner::{INSPECT_CHUNK, StopReason};
-use super::workers::{Job, RunningTask};
+use super::restart_crashed::backoff;
+use crate::runner::workers::{Job, RunningTask};
+use crate::runner::{INSPECT_CHUNK, StopReason};
 use crate::system::{clock, memory};
 
 const WATCH_INTERVAL: Duration = Duration::from_millis(100);
@@ -168,7 +168,7 @@ impl Tasks {
     }
 
     /// Estimates the bytes that the state of each of these tasks takes, if it runs here.
-    pub(super) async fn measure(&self, ids: &[String]) -> BTreeMap<Str, usize> {
+    pub(crate) async fn measure(&self, ids: &[String]) -> BTreeMap<Str, usize> {
         let mut sizes = BTreeMap::new();
         for ids in ids.chunks(INSPECT_CHUNK) {
             sizes.extend(self.measure_together(ids).await);
@@ -208,6 +208,11 @@ impl Tasks {
         let tasks = &self.definitions.lock().tasks;
         let running = tasks.iter().filter(|(_, (_, state))| state.executing);
         running.map(|(id, (_, state))| (id.clone(), state.bytes)).collect()
+    }
+
+    /// The size of a task when it was last measured, or 0 if it has started since.
+    pub(crate) fn size(&self, id: &str) -> usize {
+        self.definitions.lock().tasks.get(id).map_or(0, |(_, state)| state.bytes)
     }
 }
 

@@ -17,8 +17,9 @@ use serde_json::json;
 use tokio::sync::Notify;
 
 use super::change_lock::Changing;
-use super::definition::{TaskDefinition, TaskStatus, TaskTemplate};
-use super::{Edit, TaskError, TaskResult, Tasks, loaded, script};
+use super::commit::Edit;
+use super::{Tasks, loaded};
+use crate::definition::{TaskDefinition, TaskError, TaskResult, TaskTemplate, script};
 
 /// The keys of shared definitions that have changed in the map, and are not applied here yet.
 #[derive(Default)]
@@ -41,10 +42,10 @@ impl SharedChanges {
 }
 
 /// An entry of the replicated map. `None` is a deletion.
-pub(super) type MapEntry = (SpecKey, Option<Str>);
+pub(crate) type MapEntry = (SpecKey, Option<Str>);
 
 impl Edit {
-    pub(super) fn encode(&self) -> MapEntry {
+    pub(crate) fn encode(&self) -> MapEntry {
         match self {
             Self::PutTask(task) => (SpecKey::task(&task.id), Some(to_text(task))),
             Self::DeleteTask(id) => (SpecKey::task(id), None),
@@ -115,7 +116,7 @@ impl WriteTimes {
 
 impl Tasks {
     /// Locks the definitions for a change, after applying the changes of other members.
-    pub(super) async fn begin_change(&self) -> Changing<'_> {
+    pub(crate) async fn begin_change(&self) -> Changing<'_> {
         let changing = self.changing.lock().await;
         if let Some(changes) = &self.shared {
             self.pull(changes.take()).await;
@@ -220,26 +221,8 @@ impl Tasks {
         self.apply_and_start(changed.filter_map(Edit::decode).collect(), &[]).await
     }
 
-    /// Applies a change, and starts or stops its tasks. A new `last_enabled` restarts a task.
-    pub(super) async fn apply_and_start(
-        &self,
-        edits: Vec<Edit>,
-        unshared: &[MapEntry],
-    ) -> TaskResult {
-        let mut statuses = Vec::new();
-        for edit in &edits {
-            let Edit::PutTask(new) = edit else { continue };
-            let old = self.task(&new.id).filter(|(_, state)| state.is_started());
-            let goes_on = old.is_some_and(|(old, _)| old.last_enabled == new.last_enabled);
-            let before = if goes_on { TaskStatus::Enabled } else { TaskStatus::Disabled };
-            statuses.push((new.id.clone(), before));
-        }
-        self.apply(edits, unshared).await?;
-        for (task, before) in statuses {
-            if let Err(error) = self.follow_status(&task, before).await {
-                tracing::error!(service = "task_store", %task, %error, "failed to start the task");
-            }
-        }
-        Ok(())
+    /// True with `[cluster] share-definitions`.
+    pub(crate) fn shares_definitions(&self) -> bool {
+        self.shared.is_some()
     }
 }

@@ -16,6 +16,7 @@ use crate::access::auth::permissions::Caller;
 use crate::api::response::ApiError;
 use crate::api::{AppState, acknowledgements};
 use crate::app::App;
+use crate::end_alerts;
 use crate::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 
 /// `POST /ui/acknowledge-alerts`: leaves the acknowledgements of others as they are.
@@ -49,8 +50,7 @@ pub(super) async fn end(
     let snapshot = AlertSnapshot::take(&app).await?;
     let alerts = select(&app, &snapshot, &filter).await?;
     let keys: BTreeSet<_> = alerts.iter().map(|listed| listed.alert.key()).collect();
-    app.tasks
-        .end_alerts(|alert| keys.contains(&alert.key()), &caller.author())
+    end_alerts::end_matching(&app.tasks, |alert| keys.contains(&alert.key()), &caller.author())
         .await
         .map_err(ApiError::from)?;
     Ok(Redirect::to(&filter.address()))

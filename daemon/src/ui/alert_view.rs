@@ -29,8 +29,8 @@ use crate::api::request::Params;
 use crate::api::response::ApiError;
 use crate::api::{AppState, acknowledgements, alerts, history};
 use crate::app::App;
+use crate::inspect::overview::{InspectionRequest, TaskInspection};
 use crate::system::clock;
-use crate::tasks::inspect::{InspectionRequest, TaskInspection};
 
 /// Changes of level that are read from the history.
 const MAX_CHANGES: usize = 200;

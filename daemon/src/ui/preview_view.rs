@@ -32,10 +32,10 @@ use crate::api::AppState;
 use crate::api::request::Params;
 use crate::api::response::{ApiError, Streamed};
 use crate::app::App;
+use crate::definition::TaskDefinition;
+use crate::preview::Preview;
+use crate::preview::draft::{Mistake, Place};
 use crate::system::audit;
-use crate::tasks::definition::TaskDefinition;
-use crate::tasks::preview::Preview;
-use crate::tasks::preview::draft::{Mistake, Place};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -87,7 +87,7 @@ impl View {
         let Self { app, task, editor, .. } = self;
         let draft = block_in_place(|| editor.read(fields, &app.tasks, task, right))?;
         let files = files::render(task, &draft.task);
-        Ok((app.tasks.preview(task.clone(), draft, editor.length).await?, files))
+        Ok((app.previews.start(task.clone(), draft, editor.length).await?, files))
     }
 
     fn follow(self, preview: Preview, files: Markup) -> Response {

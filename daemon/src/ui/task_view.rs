@@ -25,10 +25,11 @@ use crate::api::AppState;
 use crate::api::explain::closed_filter;
 use crate::api::request::Params;
 use crate::api::response::ApiError;
+use crate::inspect;
+use crate::inspect::alerts::LiveAlerts;
+use crate::inspect::overview::InspectionRequest;
 use crate::status::alerts::ListedAlert;
 use crate::system::{audit, clock};
-use crate::tasks::inspect::InspectionRequest;
-use crate::tasks::live_alerts::LiveAlerts;
 
 /// Characters of a script that are shown. `kapacitor show` prints all of it.
 const MAX_SCRIPT: usize = 10_000;
@@ -77,7 +78,7 @@ async fn render(
             .await;
     let (plan, script) = tokio::task::block_in_place(|| {
         let script = tick::format(&task.script).unwrap_or_else(|_| task.script.clone());
-        (app.tasks.plan_with_vars(&task), script)
+        (inspect::overview::plan_with_vars(&app.tasks, &task), script)
     });
     let (planned, vars) = match &plan {
         Ok((plan, vars)) => (plan.outline(), vars),
@@ -89,7 +90,7 @@ async fn render(
     // The card with the last error says the same more precisely.
     let error = error.filter(|error| latest.is_none_or(|(_, text, _)| !error.contains(text)));
     let alerts = AlertFilter::of_task(id);
-    let pending = app.tasks.live_alerts(&[id.to_owned()], &alerts.selector).await;
+    let pending = inspect::alerts::read(&app.tasks, &[id.to_owned()], &alerts.selector).await;
     let shows_script = caller.has(Needs::Api);
     audit::record_read(shows_script.then(|| rpc::SpecKey::task(id)));
     let unmatched = match (&inspection.unmatched, &plan) {

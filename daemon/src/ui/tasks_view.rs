@@ -16,9 +16,10 @@ use super::{PageResult, inspect_task};
 use crate::api::AppState;
 use crate::api::request::Params;
 use crate::app::App;
+use crate::definition::{TaskDefinition, TaskKind, TaskStatus};
+use crate::inspect;
+use crate::inspect::overview::{InspectionRequest, TaskInspection};
 use crate::status::alerts::{AlertSnapshot, ListedAlert, Selection};
-use crate::tasks::definition::{TaskDefinition, TaskKind, TaskStatus};
-use crate::tasks::inspect::{InspectionRequest, TaskInspection};
 
 pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     let words = search_words(&params);
@@ -33,7 +34,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     working.sort_by_key(|id| Reverse(alerts_of(id).first().map(|worst| worst.alert.level)));
     let from = first_row(&params, found.matching);
     let ids = &found.ids[from..found.matching.min(from + PAGE_ROWS)];
-    let live = app.tasks.live_alerts(ids, &Selector::default()).await;
+    let live = inspect::alerts::read(&app.tasks, ids, &Selector::default()).await;
     let pending_of =
         |id: &str| live.pending().filter(|held| *held.alert.origin.task == *id).count();
     let rows = join_all(ids.iter().map(|id| row(&app, id, alerts_of(id), pending_of(id)))).await;

@@ -15,9 +15,9 @@ use parking_lot::Mutex;
 use super::Inquiry;
 use super::sample::{Data, Rows, Sample, Samples, shared_tags};
 use super::words::TOO_SLOW;
+use crate::inspect::series_state::{SeriesRequest, SeriesState, read_state};
+use crate::runner::sideload::WithoutReload;
 use crate::system::clock;
-use crate::tasks::series_state::{SeriesRequest, SeriesState, read_state};
-use crate::tasks::sideload::WithoutReload;
 
 /// The memory for the state of a copy.
 const BUDGET_BYTES: usize = 32 << 20;

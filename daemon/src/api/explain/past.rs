@@ -19,8 +19,8 @@ use super::words::{self, TOO_SLOW, sentence, time};
 use super::{Inquiry, only, points, queries, ranking};
 use crate::api::history;
 use crate::api::response::{ApiError, ApiResult};
-use crate::tasks::definition::TaskKind;
-use crate::tasks::series_state::SeriesState;
+use crate::definition::TaskKind;
+use crate::inspect::series_state::SeriesState;
 
 /// The least time that a replay may take.
 pub(super) const PATIENCE: std::time::Duration = std::time::Duration::from_secs(20);

@@ -17,9 +17,9 @@ use super::words::{self, TagValues};
 use crate::input::feed::Feed;
 use crate::input::ingest::{Inbox, Tap, Target};
 use crate::input::query_results::{Extent, Measurements};
+use crate::inspect::findings::suggest;
+use crate::inspect::series_state::has_tags;
 use crate::system::clock;
-use crate::tasks::findings::suggest;
-use crate::tasks::series_state::has_tags;
 
 /// How far back the latest points are looked for. Series that have ended count only if no other
 /// one is selected.

@@ -15,9 +15,10 @@ use super::sample::{Data, Rows, Sample, Samples, shared_tags};
 use super::words::{self, TagValues};
 use crate::api::response::ApiResult;
 use crate::influxdb::query::query;
+use crate::inspect;
+use crate::inspect::findings::suggest;
+use crate::inspect::series_state::has_tags;
 use crate::system::clock;
-use crate::tasks::findings::suggest;
-use crate::tasks::series_state::has_tags;
 
 /// Limits for repeating the queries before an earlier time: per node, and in all.
 const MAX_RUNS: usize = 400;
@@ -36,7 +37,7 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ApiResult<Samples> {
     let Inquiry { app, plan, settings, selected, .. } = inquiry;
     let mut samples = Samples::default();
     let now = clock::now();
-    let state = app.tasks.series_state(inquiry.state_request(&samples)).await?;
+    let state = inspect::series_state::read(&app.tasks, inquiry.state_request(&samples)).await?;
     // The caller reports why the task is not running.
     let (Ok(state), Ok(queries)) = (state, plan.past_queries(settings, now, now)) else {
         return Ok(samples);

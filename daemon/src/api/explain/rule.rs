@@ -16,8 +16,8 @@ use tick::ast::ExprKind;
 use super::copy::Trace;
 use super::sample::{Data, Sample};
 use super::words::{self, age, count, time};
-use crate::tasks::inspect::TaskInspection;
-use crate::tasks::series_state::{SeriesState, has_tags};
+use crate::inspect::overview::TaskInspection;
+use crate::inspect::series_state::{SeriesState, has_tags};
 
 /// What has become of one series at one alert node.
 pub(super) struct Story<'a> {

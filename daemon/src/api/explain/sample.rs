@@ -8,7 +8,7 @@ use engine::{AlertPath, Filter, GroupState, Plan, tags_agree};
 use model::{Batch, Point, Tags, Time};
 
 use super::words;
-use crate::tasks::series_state::{SeriesState, has_tags, known_tags};
+use crate::inspect::series_state::{SeriesState, has_tags, known_tags};
 
 /// Maximum number of series that are examined.
 pub(super) const MAX_SERIES: usize = 300;

@@ -6,7 +6,7 @@ use alert::head;
 use client::explain::{Cause, Verdict};
 use model::{Duration, Fields, Str, Tags, Time, Value};
 
-use crate::tasks::findings::suggest;
+use crate::inspect::findings::suggest;
 
 /// Maximum number of fields in a list.
 const MAX_FIELDS: usize = 4;

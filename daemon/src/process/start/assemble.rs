@@ -28,6 +28,7 @@ use crate::cluster::member_handle::{self, Disk, MemberHandle};
 use crate::cluster::overrides::Overrides;
 use crate::cluster::probe::{Dialer, api_client};
 use crate::config::Config;
+use crate::deploy::load_directory::Loader;
 use crate::influxdb::cluster_writer::ClusterWriter;
 use crate::influxdb::write::Writer;
 use crate::influxdb::{InfluxDbs, outage};
@@ -48,22 +49,23 @@ use crate::output::deliver::mqtt::Publisher;
 use crate::output::deliver::oauth::TokenCache;
 use crate::output::deliver::services::Services;
 use crate::output::history_recorder::Recorder;
+use crate::preview::Previews;
 use crate::process::member_outputs::{Notice, OutputExecutor, outbound_runtime};
+use crate::recordings::Recordings;
+use crate::replays::Replays;
+use crate::runner::effects::TaskHost;
+use crate::runner::sideload::Sideloads;
+use crate::runner::snapshot_files::SnapshotFiles;
+use crate::runner::udf::Functions;
+use crate::runner::workers::{CrashedTask, Worker};
+use crate::runner::{ClusterInfo, Runner, TaskContext};
 use crate::store::Store;
 use crate::store::crashes::CrashFile;
 use crate::store::health::DiskHealth;
 use crate::system::logging::Log;
 use crate::system::{clock, memory};
-use crate::tasks::host::TaskHost;
-use crate::tasks::load::Loader;
-use crate::tasks::recordings::Recordings;
-use crate::tasks::replays::Replays;
-use crate::tasks::runner::snapshots::SnapshotFiles;
+use crate::tasks::Tasks;
 use crate::tasks::shared::SharedChanges;
-use crate::tasks::sideload::Sideloads;
-use crate::tasks::udf::Functions;
-use crate::tasks::workers::{CrashedTask, Worker};
-use crate::tasks::{ClusterInfo, Runner, TaskContext, Tasks};
 
 /// Maximum number of task threads. There is at most one per core.
 const MAX_WORKERS: usize = 8;
@@ -267,6 +269,7 @@ impl Base {
         let may_be_up = Arc::new(move |member| write_log.read().contact.may_be_up(member));
         Ok(App {
             cluster_writer: task_host.cluster_writer.clone(),
+            previews: Previews::new(tasks.runner.clone()),
             replays: Replays::open(store, tasks.clone(), recordings.clone(), task_host)?,
             keys: Arc::new(Keys::new(
                 &config,

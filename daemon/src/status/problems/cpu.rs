@@ -6,8 +6,8 @@ use std::time::Duration;
 use futures::future::join_all;
 use model::Str;
 
+use crate::runner::workers::{Load, Worker};
 use crate::system::{clock, cpu};
-use crate::tasks::workers::{Load, Worker};
 
 /// A shortage begins at this part of a limit.
 const SHORT_FROM: f64 = 0.8;

@@ -13,9 +13,9 @@ use replica::{Cause, Gap};
 use super::REMEMBERED;
 use super::cpu::Limit;
 use super::observer::Observation;
-use crate::tasks::crashes::TaskCrashes;
-use crate::tasks::findings::FindingKind;
-use crate::tasks::load::LoadError;
+use crate::deploy::load_directory::LoadError;
+use crate::inspect::findings::FindingKind;
+use crate::tasks::restart_crashed::TaskCrashes;
 
 /// Long enough to ignore a failure that the next attempt fixes.
 const RETRY: Duration = Duration::from_secs(5);

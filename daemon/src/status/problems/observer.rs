@@ -24,11 +24,12 @@ use super::traffic::Traffic;
 use crate::app::App;
 use crate::cluster::member_handle::Gone;
 use crate::config::check_protocols;
+use crate::inspect;
+use crate::inspect::disagreements::Disagreement;
+use crate::inspect::findings::{Finding, missing_section};
 use crate::output::deliver::ATTEMPT_LIMIT;
+use crate::runner::workers::RunningTask;
 use crate::system::{clock, fault};
-use crate::tasks::Disagreement;
-use crate::tasks::findings::{Finding, missing_section};
-use crate::tasks::workers::RunningTask;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -435,7 +436,8 @@ impl Observer {
         let databases = tasks.iter().flat_map(|task| &task.dbrps).map(|dbrp| &*dbrp.db).collect();
         let inventory = app.tasks.runner.context.influxdbs.inventory(&databases).await;
         let findings = tasks.iter().flat_map(|task| {
-            let findings = app.tasks.findings(task, inventory.as_ref()).into_iter();
+            let findings =
+                inspect::findings::examine(&app.tasks, task, inventory.as_ref()).into_iter();
             findings.map(|finding| (format!("task {}", task.id), finding))
         });
         let sections = app.services.sections();
@@ -462,7 +464,11 @@ impl Observer {
             tasks: findings.collect(),
             handlers: specs.into_iter().filter_map(handler).collect(),
             missing_tasks,
-            disagreements: if members.len() < 2 { Vec::new() } else { app.tasks.disagreements() },
+            disagreements: if members.len() < 2 {
+                Vec::new()
+            } else {
+                inspect::disagreements::find(&app.tasks)
+            },
             options: check_protocols(&app.overrides.in_effect()),
             silent,
             newly_read,

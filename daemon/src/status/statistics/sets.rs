@@ -9,8 +9,8 @@ use serde_json::{Value as Json, json};
 
 use crate::app::App;
 use crate::cluster::member_handle::Gone;
+use crate::inspect::stats::with_node_counters;
 use crate::system::clock;
-use crate::tasks::view::with_node_counters;
 
 pub(crate) struct Statistics {
     pub(crate) cluster: ClusterId,

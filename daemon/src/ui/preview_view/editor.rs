@@ -9,9 +9,9 @@ use tick::Var;
 use super::vars;
 use crate::access::auth::host::HostRight;
 use crate::api::request::Params;
+use crate::definition::TaskDefinition;
+use crate::preview::draft::{self, Draft, Mistake, Place};
 use crate::tasks::Tasks;
-use crate::tasks::definition::TaskDefinition;
-use crate::tasks::preview::draft::{Draft, Mistake, Place};
 use crate::ui::strip::DAY;
 use crate::ui::text::{LINE, NAME, PARAGRAPH, address, cut};
 
@@ -35,7 +35,7 @@ impl Editor {
         Self {
             length: DAY,
             script: task.script.clone(),
-            declared: tasks.declared_vars(&task.script).unwrap_or_default(),
+            declared: draft::declared_vars(&tasks.runner, &task.script).unwrap_or_default(),
             texts: task.vars.iter().map(|(name, var)| (name.clone(), vars::text(var))).collect(),
         }
     }
@@ -59,7 +59,7 @@ impl Editor {
         let before = std::mem::replace(&mut self.texts, texts.collect());
         let range = RANGES.iter().find(|(since, ..)| *since == fields.get("since"));
         self.length = range.ok_or_else(|| Mistake::general("choose the last day or week"))?.2;
-        self.declared = tasks.declared_vars(&self.script)?;
+        self.declared = draft::declared_vars(&tasks.runner, &self.script)?;
         let mut values = serde_json::Map::new();
         for (name, declared) in &self.declared {
             let Some(text) = self.texts.get(name) else { continue };
@@ -73,7 +73,7 @@ impl Editor {
             };
             values.insert(name.clone(), value);
         }
-        tasks.draft(task, self.script.clone(), values, right)
+        draft::build(&tasks.runner, task, self.script.clone(), values, right)
     }
 
     pub(super) fn render(

@@ -4,8 +4,7 @@ use maud::{Markup, html};
 use serde_json::{Map, Value as Json, json};
 
 use super::vars;
-use crate::tasks::definition::{Dbrp, TaskDefinition, TaskStatus};
-use crate::tasks::script;
+use crate::definition::{Dbrp, TaskDefinition, TaskStatus, script};
 
 struct File {
     name: String,

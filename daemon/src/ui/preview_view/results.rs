@@ -8,8 +8,8 @@ use model::{Duration, Str};
 use replay::{Tally, Timeline};
 
 use super::chart::{Background, axis, bands, chart};
-use crate::tasks::preview::Outcome;
-use crate::tasks::preview::draft::{Mistake, Place};
+use crate::preview::Outcome;
+use crate::preview::draft::{Mistake, Place};
 use crate::ui::strip::DAY;
 use crate::ui::text::{LINE, NAME, PARAGRAPH, badge, count, cut, moment, number, period};
 

@@ -1,0 +1,165 @@
+//! Tasks and templates as users define them and as they are stored.
+
+mod error;
+pub(crate) mod namespace;
+pub(crate) mod script;
+
+use std::collections::BTreeMap;
+
+use model::Time;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value as Json};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+pub(crate) use client::definition::{
+    TASK_KEYS, TEMPLATE_KEYS, TaskKind, TaskRequest, TaskStatus, check_keys,
+};
+pub(crate) use client::task::DbRp as Dbrp;
+
+pub(crate) use self::error::{TaskError, TaskResult};
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct TaskDefinition {
+    pub(crate) id: String,
+    /// Empty without a template.
+    pub(crate) template_id: String,
+    pub(crate) kind: TaskKind,
+    pub(crate) dbrps: Box<[Dbrp]>,
+    pub(crate) script: String,
+    /// The vars that the user set, in the format of `vars::to_json`.
+    pub(crate) vars: Map<String, Json>,
+    pub(crate) status: TaskStatus,
+    pub(crate) created: Time,
+    pub(crate) modified: Time,
+    /// The user or address that changed it last; empty for a task from a file.
+    #[serde(default)]
+    pub(crate) modified_by: String,
+    pub(crate) last_enabled: Option<Time>,
+    /// It was enabled before, here or in another Kapacitor. See [`engine::Settings::has_run`].
+    #[serde(default)]
+    pub(crate) has_run: bool,
+    /// The number of times that it was told to drop its state.
+    #[serde(default)]
+    pub(crate) reloads: u32,
+    /// True if all authors of its script and vars had the permission `exec`.
+    pub(crate) privileged: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) managed: Option<Box<Management>>,
+    /// The set of `kapacitor apply` that it belongs to, or empty.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) set: String,
+    /// The fields that a later release has added. They have no effect here, but an edit keeps them.
+    #[serde(flatten)]
+    pub(crate) later_fields: BTreeMap<String, Json>,
+}
+
+/// Marks a definition that a controller manages (`/managed`).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Management {
+    pub(crate) revision: String,
+    /// Put before the topics and categories in the script.
+    pub(crate) prefix: String,
+    /// The only `[[influxdb]]` that a task with a prefix may use. `None` if it may use none, or
+    /// needs none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) influxdb: Option<String>,
+}
+
+impl Management {
+    /// Records a change by hand, so that the controller sends the definition again.
+    pub(crate) fn edited(managed: &mut Option<Box<Self>>) {
+        if let Some(managed) = managed {
+            managed.revision.clear();
+        }
+    }
+}
+
+impl TaskDefinition {
+    pub(crate) fn prefix(&self) -> &str {
+        self.managed.as_ref().map_or("", |managed| &managed.prefix)
+    }
+
+    /// See [`Management::influxdb`].
+    pub(crate) fn influxdb(&self) -> Option<&str> {
+        self.managed.as_ref()?.influxdb.as_deref()
+    }
+
+    /// Makes a new definition the successor of this `old` one.
+    pub(crate) fn succeed(&mut self, old: &Self) {
+        self.created = old.created;
+        self.reloads = old.reloads;
+        self.has_run = old.has_run || old.last_enabled.is_some();
+    }
+
+    /// True if both definitions make a task do the same.
+    pub(crate) fn runs_like(&self, other: &Self) -> bool {
+        (&self.script, &self.vars, &self.dbrps, self.prefix(), self.influxdb(), self.privileged)
+            == (
+                &other.script,
+                &other.vars,
+                &other.dbrps,
+                other.prefix(),
+                other.influxdb(),
+                other.privileged,
+            )
+    }
+
+    /// Returns a hash of the script and the vars.
+    pub(crate) fn version(&self) -> u64 {
+        let vars = Json::Object(self.vars.clone()).to_string();
+        xxh3_64_with_seed(vars.as_bytes(), xxh3_64(self.script.as_bytes()))
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct TaskTemplate {
+    pub(crate) id: String,
+    pub(crate) kind: TaskKind,
+    pub(crate) script: String,
+    /// The declared vars with their defaults.
+    pub(crate) vars: Map<String, Json>,
+    pub(crate) created: Time,
+    pub(crate) modified: Time,
+    /// True if its author had the permission `exec`. Otherwise its tasks do not have it either.
+    pub(crate) privileged: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) managed: Option<Box<Management>>,
+    /// The set of `kapacitor apply` that it belongs to, or empty.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) set: String,
+    /// The fields that a later release has added. They have no effect here, but an edit keeps them.
+    #[serde(flatten)]
+    pub(crate) later_fields: BTreeMap<String, Json>,
+}
+
+/// Validates the id of a new task, template, recording or replay. Generates one if it is empty.
+pub(crate) fn id_or_new(noun: &str, id: &str) -> TaskResult<String> {
+    if id.is_empty() {
+        return Ok(uuid::Uuid::new_v4().to_string());
+    }
+    check_id(noun, id).map(|()| id.to_owned())
+}
+
+pub(crate) fn check_id(noun: &str, id: &str) -> TaskResult {
+    model::check_name(&format!("{noun} ID"), id, "-._").map_err(TaskError::Invalid)
+}
+
+#[cfg(test)]
+mod tests {
+    use model::wire::Recording;
+
+    use super::*;
+
+    /// A task as release 0.1.0 stores and shares it.
+    const STORED: &str = r#"{"id":"cpu","template_id":"","kind":"stream","dbrps":[{"db":"d","rp":"r"}],
+        "script":"stream|from()","vars":{"n":{"type":"int","value":1}},"status":"enabled",
+        "created":1,"modified":2,"last_enabled":3,"privileged":false}"#;
+
+    #[test]
+    fn the_task_of_an_earlier_release_is_read_and_has_the_same_version() {
+        let task: TaskDefinition =
+            serde_json::from_str(STORED).expect("new fields have a default: see docs/formats.md");
+        assert!(task.later_fields.is_empty(), "a field was renamed: see docs/formats.md");
+        Recording::new("version: 1837c4b356c4aa9a").check_hash("version", task.version());
+    }
+}

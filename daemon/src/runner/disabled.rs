@@ -1,0 +1,78 @@
+//! Keeps the state of a task that is disabled, because Chronograf and the original's command line
+//! edit a task by disabling and enabling it.
+//!
+//! For a few seconds the state stays in memory, and points are queued. Then it moves to the disk.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use replica::State;
+use tokio::time::sleep;
+
+use super::save_state::warn_if_unsaved;
+use super::workers::Job;
+use super::{Runner, TaskHandle};
+use crate::system::clock;
+
+/// A task that is enabled again within this time misses no point.
+const QUEUED_FOR: Duration = Duration::from_secs(5);
+/// A task that is enabled again within this time keeps its state.
+pub(crate) const KEPT_FOR: model::Duration = model::Duration::from_secs(300);
+
+/// A task that has stopped, and whose worker holds its points for the next start.
+pub(crate) struct PausedTask {
+    pub(super) handle: Arc<TaskHandle>,
+    /// `None` if it was still starting.
+    pub(super) state: Option<Box<State>>,
+    pub(super) since: model::Time,
+}
+
+impl Runner {
+    /// Stops a task that is disabled.
+    pub(crate) async fn pause(self: &Arc<Self>, id: &str) {
+        let Some(paused) = self.interrupt(id).await else { return self.stopped(id).await };
+        let runner = Arc::downgrade(self);
+        let id = id.to_owned();
+        let start = paused.handle.start;
+        self.paused.lock().insert(id.clone(), paused);
+        tokio::spawn(async move {
+            sleep(QUEUED_FOR).await;
+            if let Some(runner) = runner.upgrade() {
+                runner.save_paused(|task, paused| task == id && paused.handle.start == start).await;
+            }
+        });
+    }
+
+    /// Stops a task for a restart. Returns `None` if it does not run here.
+    pub(super) async fn interrupt(&self, id: &str) -> Option<PausedTask> {
+        let handle = self.take_handle(id)?;
+        let state = handle.end_for_restart().await;
+        self.stopped(id).await;
+        Some(PausedTask { handle, state, since: clock::now() })
+    }
+
+    /// Returns a task that was disabled a moment ago. Otherwise its state is on the disk by now.
+    pub(super) async fn take_paused(&self, id: &str) -> Option<PausedTask> {
+        let _saving = self.saving.lock().await;
+        self.paused.lock().remove(id)
+    }
+
+    /// Moves the state of paused tasks to the disk, and drops their points.
+    pub(super) async fn save_paused(&self, matches: impl Fn(&str, &PausedTask) -> bool) {
+        let _saving = self.saving.lock().await;
+        let due: Vec<_> = self.paused.lock().extract_if(.., |id, it| matches(id, it)).collect();
+        for (id, PausedTask { handle, state, since }) in due {
+            self.drop_points(&handle);
+            if let Some(snapshot) = state.and_then(|state| state.snapshot(since)) {
+                let key = handle.spec.key;
+                warn_if_unsaved(self.on_disk(move |files| files.write(&id, key, snapshot)).await);
+            }
+        }
+    }
+
+    /// Stops queueing points for a task that will not start again.
+    pub(super) fn drop_points(&self, handle: &TaskHandle) {
+        self.ingest.disconnect(handle.key);
+        handle.worker.give(Job::Forget { key: handle.key });
+    }
+}
