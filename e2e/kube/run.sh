@@ -1,8 +1,10 @@
 #!/bin/bash
 # The scenarios of e2e/tests/kube on a real Kubernetes.
-#   run.sh PROGRAMS [FILTER...]    folder of the static release programs; names of tests (default: all)
-# Installs the operator that watches all namespaces, runs `shared` and `nodes`, uninstalls it, runs `own`.
-# KUBE_KEEP=1 leaves the Kubernetes up. KUBE_ALERT_RATE sets the alerts per second under load (default 200). Needs root.
+#   run.sh PROGRAMS [FILTER...]
+# PROGRAMS is the folder of the static release programs. A FILTER is a part of a test's name, such
+# as `logins`; without one, all tests run. e2e/tests/kube/main.rs describes their three groups.
+# Needs root. KUBE_KEEP=1 leaves the Kubernetes up. KUBE_ALERT_RATE sets the alerts per second under
+# load (default 200).
 set -uo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 root=$(cd "$here/../.." && pwd)
@@ -20,25 +22,38 @@ install() {
         --set memberImage.repository=localhost/kapacitord --set memberImage.tag=e2e \
         --set rights.certificates=true --set rights.podMonitors=true >/dev/null
 }
-# Each with its time, which the harness tells only who calls it unstable.
-scenarios() {
+# Rust's test harness reports times only as an unstable option.
+test_binary() {
     (cd "$root" && cargo --config 'target."cfg(unix)".runner = ["env", "RUSTC_BOOTSTRAP=1"]' test --quiet -p e2e --test kube -- \
         -Zunstable-options --report-time --format=pretty --test-threads="${KUBE_TESTS_AT_ONCE:-4}" "$@")
 }
+
+# scenarios NAME...: runs these tests side by side.
+scenarios() {
+    [ $# = 0 ] || test_binary --exact "$@" 2>&1 | "$root/e2e/report_skipped.sh" || status=1
+}
+
+names=$(test_binary --list "$@" | sed -n 's/: test$//p') || exit 1
+[ -n "$names" ] || { echo "no scenario matches: $*" >&2; exit 1; }
+cluster_wide=() alone=() node_failures=() namespaced=()
+for name in $names; do
+    case $name in
+    namespaced_operator::*) namespaced+=("$name") ;;
+    node_failures::*) node_failures+=("$name") ;;
+    # This test fails after a pause of two seconds, which happens while others start their pods.
+    *with_a_short_delay*) alone+=("$name") ;;
+    *) cluster_wide+=("$name") ;;
+    esac
+done
+
 status=0
-# It fails if a member stands still for two seconds, which happens while other tests start their pods.
-alone=shared::load::g51
-if [ $# -gt 0 ]; then shared=() own=(); for f in "$@"; do case $f in own::*) own+=("$f");; *) shared+=("$f");; esac; done
-else shared=(shared:: --skip "$alone") own=(own::); fi
-if [ ${#shared[@]} -gt 0 ]; then
-    install && scenarios "${shared[@]}" || status=1
-    [ $# -gt 0 ] || scenarios "$alone" || status=1
-    [ $# -gt 0 ] || scenarios nodes:: || status=1
-fi
-if [ ${#own[@]} -gt 0 ]; then
-    # The definition stays when the chart goes; without the chart it has to come by hand.
-    if [ ${#shared[@]} -gt 0 ]; then helm uninstall kapacitor-operator -n $system --wait >/dev/null || exit 1
-    else kubectl apply --server-side -f "$root/crds" >/dev/null || exit 1; fi
-    scenarios "${own[@]}" || status=1
+install || exit 1
+scenarios "${cluster_wide[@]}"
+scenarios "${alone[@]}"
+scenarios "${node_failures[@]}"
+if [ ${#namespaced[@]} -gt 0 ]; then
+    # The CRDs stay when the chart is uninstalled.
+    helm uninstall kapacitor-operator -n $system --wait >/dev/null || exit 1
+    scenarios "${namespaced[@]}"
 fi
 exit $status

@@ -11,7 +11,7 @@ use e2e::{Influx, until};
 use ed25519_dalek::{Signer as _, SigningKey};
 use serde_json::{Value as Json, json};
 
-use crate::space::{Space, must};
+use crate::namespace::{Namespace, must};
 
 /// Timeout for a change of one or two members, on a busy machine.
 pub(crate) const SOON: Duration = Duration::from_mins(2);
@@ -21,7 +21,7 @@ pub(crate) const LONG: Duration = Duration::from_mins(4);
 /// A cleanup policy with a short deadline.
 pub(crate) const BEST_EFFORT: &str = "{policy: BestEffort, deadline: 10s}";
 
-/// A spec of `n` members that subscribe to the InfluxDB of their space, `main`, with its `cleanup`,
+/// A spec of `n` members that subscribe to the InfluxDB of their namespace, `main`, with its `cleanup`,
 /// and `more` fields.
 pub(crate) fn subscribing(n: usize, cleanup: &str, more: &str) -> String {
     format!(
@@ -44,17 +44,17 @@ pub(crate) fn hot() -> Json {
     })
 }
 
-/// A resource in a space.
+/// A resource in a namespace.
 #[derive(Clone, Copy)]
 pub(crate) struct Cluster<'a> {
-    pub(crate) space: &'a Space,
+    pub(crate) namespace: &'a Namespace,
     pub(crate) name: &'static str,
 }
 
 impl<'a> Cluster<'a> {
     /// Applies a resource named `demo` with this spec (YAML flow style).
-    pub(crate) fn apply(space: &'a Space, spec: &str) -> Self {
-        let cluster = Self { space, name: "demo" };
+    pub(crate) fn apply(namespace: &'a Namespace, spec: &str) -> Self {
+        let cluster = Self { namespace, name: "demo" };
         must(cluster.apply_spec(spec));
         cluster
     }
@@ -66,28 +66,28 @@ impl<'a> Cluster<'a> {
              metadata: {{name: {}}}\nspec: {spec}\n",
             self.name
         );
-        self.space.apply(&manifest)
+        self.namespace.apply(&manifest)
     }
 
     /// The resource.
     pub(crate) fn resource(&self) -> Json {
-        self.space.get("kc", self.name)
+        self.namespace.get("kc", self.name)
     }
 
     /// Changes the spec by a merge patch.
     pub(crate) fn patch(&self, spec: &Json) {
         let patch = json!({ "spec": spec }).to_string();
-        self.space.kubectl(&["patch", "kc", self.name, "--type=merge", "-p", &patch]);
+        self.namespace.kubectl(&["patch", "kc", self.name, "--type=merge", "-p", &patch]);
     }
 
     /// Annotates the resource: `name=value`, or `name-` to take it away.
     pub(crate) fn annotate(&self, annotation: &str) {
-        self.space.kubectl(&["annotate", "--overwrite", "kc", self.name, annotation]);
+        self.namespace.kubectl(&["annotate", "--overwrite", "kc", self.name, annotation]);
     }
 
     /// `kubectl scale`.
     pub(crate) fn scale(&self, replicas: usize) {
-        self.space.kubectl(&["scale", "kc", self.name, &format!("--replicas={replicas}")]);
+        self.namespace.kubectl(&["scale", "kc", self.name, &format!("--replicas={replicas}")]);
     }
 
     /// A condition: (status, reason).
@@ -122,14 +122,20 @@ impl<'a> Cluster<'a> {
     /// Waits until exactly `n` volume claims exist.
     pub(crate) fn await_claims(&self, n: usize) {
         until(SOON, &format!("there are {n} claims"), || {
-            let claims = self.space.names("pvc");
+            let claims = self.namespace.names("pvc");
             if claims.len() == n { Ok(()) } else { Err(format!("{claims:?}")) }
         });
     }
 
     /// `kubectl wait --for=condition=Ready`.
     pub(crate) fn wait_ready(&self) {
-        self.space.kubectl(&["wait", "--for=condition=Ready", "kc", self.name, "--timeout=240s"]);
+        self.namespace.kubectl(&[
+            "wait",
+            "--for=condition=Ready",
+            "kc",
+            self.name,
+            "--timeout=240s",
+        ]);
     }
 
     /// Waits until the resource says that it is stopped.
@@ -172,8 +178,8 @@ impl<'a> Cluster<'a> {
     /// The stable host name of a member.
     pub(crate) fn host(&self, ordinal: usize) -> String {
         let name = self.name;
-        let space = &self.space.name;
-        format!("{name}-{ordinal}.{name}-members.{space}.svc.cluster.local")
+        let namespace = &self.namespace.name;
+        format!("{name}-{ordinal}.{name}-members.{namespace}.svc.cluster.local")
     }
 
     /// The pod of a member.
@@ -187,7 +193,7 @@ impl<'a> Cluster<'a> {
         let digits = |p: &String| {
             p.strip_prefix(&ours).is_some_and(|rest| rest.bytes().all(|b| b.is_ascii_digit()))
         };
-        self.space.names("pods").into_iter().filter(digits).collect()
+        self.namespace.names("pods").into_iter().filter(digits).collect()
     }
 
     /// Waits until exactly the first `n` pods exist.
@@ -208,7 +214,7 @@ impl<'a> Cluster<'a> {
         path: &str,
         body: &str,
     ) -> Result<Answer, String> {
-        let to = SocketAddr::new(self.space.pod_ip(&self.pod(ordinal))?, 9092);
+        let to = SocketAddr::new(self.namespace.pod_ip(&self.pod(ordinal))?, 9092);
         let is_open = path == "/cluster" || path.starts_with("/write");
         let login = if is_open { None } else { Some(self.admin_login(ordinal)?) };
         let headers: Vec<_> = login.iter().map(|login| ("Authorization", &**login)).collect();
@@ -220,7 +226,7 @@ impl<'a> Cluster<'a> {
     /// A token that is signed with the operator's key.
     fn admin_login(&self, ordinal: usize) -> Result<String, String> {
         let decode = |text: &str| STANDARD.decode(text).map_err(|e| e.to_string());
-        let secret = self.space.get("secret", &format!("{}-admin-key", self.name));
+        let secret = self.namespace.get("secret", &format!("{}-admin-key", self.name));
         let pem = decode(secret["data"]["private-key.pem"].as_str().ok_or("there is no key")?)?;
         let der = decode(String::from_utf8_lossy(&pem).lines().nth(1).unwrap_or_default())?;
         let key = SigningKey::from_bytes(der.last_chunk().ok_or("the key is too short")?);
@@ -237,7 +243,7 @@ impl<'a> Cluster<'a> {
 
     /// The metrics of a member.
     pub(crate) fn metrics(&self, ordinal: usize) -> Result<String, String> {
-        let to = SocketAddr::new(self.space.pod_ip(&self.pod(ordinal))?, 9092);
+        let to = SocketAddr::new(self.namespace.pod_ip(&self.pod(ordinal))?, 9092);
         let answer = http::request(to, "GET", "/metrics", &[], b"").map_err(|e| e.to_string())?;
         Ok(answer.success()?.text())
     }
@@ -273,7 +279,7 @@ impl<'a> Cluster<'a> {
 
     /// `kubectl exec` of one of our programs in a member.
     pub(crate) fn exec(&self, ordinal: usize, command: &[&str]) -> Result<String, String> {
-        self.space.try_kubectl(&[&["exec", &self.pod(ordinal), "--"], command].concat())
+        self.namespace.try_kubectl(&[&["exec", &self.pod(ordinal), "--"], command].concat())
     }
 
     /// Defines [`hot`]; returns when these members run it.
@@ -342,7 +348,7 @@ impl<'a> Cluster<'a> {
     /// Reasons of the events about the resource, in order.
     pub(crate) fn reasons(&self) -> Vec<String> {
         let about = format!("KapacitorCluster/{}", self.name);
-        let events = self.space.events().into_iter();
+        let events = self.namespace.events().into_iter();
         events.filter(|(object, ..)| *object == about).map(|(_, reason, _)| reason).collect()
     }
 
@@ -364,7 +370,7 @@ impl<'a> Cluster<'a> {
 
     /// `kubectl delete`, and waits until resource and pods are gone.
     pub(crate) fn delete(&self, within: Duration) {
-        self.space.kubectl(&["delete", "kc", self.name, "--wait=false"]);
+        self.namespace.kubectl(&["delete", "kc", self.name, "--wait=false"]);
         self.await_gone(within);
     }
 

@@ -1,22 +1,20 @@
 //! Scenarios on a real Kubernetes: what a user does with kubectl and helm, and what must come of
 //! it.
 //!
-//! `e2e/kube/run.sh` starts the Kubernetes, loads the images, installs the operator and runs these:
-//! first those below `shared`, side by side, with one operator that watches all namespaces; then
-//! those below `nodes`, which add nodes; then those below `own`, each with a separate operator.
-//! Each test has a separate namespace under Pod Security `restricted`.
+//! `e2e/kube/run.sh` starts the Kubernetes, loads the images, and runs three groups in turn:
+//! - [`cluster_wide_operator`]: all tests use one operator, which watches all namespaces.
+//! - [`node_failures`]: with the same operator, each test adds nodes, and drains or loses them.
+//! - [`namespaced_operator`]: each test installs an operator, so that it can change or kill it.
 //!
-//! Letter and number of a test name its subject, and its namespace: a the life of
-//! a cluster, b growing, c failures of the operator, d InfluxDB, e later changes, f packaging, g
-//! load, h tasks that change the Kubernetes cluster. A failure prints the timeline: events, member
-//! lists, what the operator said.
+//! The other modules are what these tests work with. Each test has a separate namespace under Pod
+//! Security `restricted`. A failure prints its events, the member lists and the operator's log.
 
 mod cluster;
+mod cluster_wide_operator;
 mod kubectl;
+mod namespace;
+mod namespaced_operator;
 mod node;
-mod nodes;
+mod node_failures;
 mod operator;
-mod own;
 mod prometheus;
-mod shared;
-mod space;

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use crate::kubectl::run;
-use crate::space::must;
+use crate::namespace::must;
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/kube/node.sh");
 

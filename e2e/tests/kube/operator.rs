@@ -1,4 +1,4 @@
-//! The operator of the whole run, and operators of a test's own.
+//! Installs and controls an operator that belongs to one test.
 
 use std::time::Duration;
 
@@ -6,33 +6,33 @@ use e2e::until;
 use serde_json::{Value as Json, json};
 
 use crate::kubectl::helm;
-use crate::space::{Space, must};
+use crate::namespace::{Namespace, must};
 
 /// Where `run.sh` installed the operator that watches all namespaces.
 pub(crate) const SYSTEM: &str = "kapacitor-system";
 
 /// An operator that watches the namespace of a test only, and lives in it. Tests with one are below
-/// `own`; they run when the one that watches all namespaces is gone.
+/// `namespaced_operator`; they run when the one that watches all namespaces is gone.
 pub(crate) struct Operator<'a> {
-    space: &'a Space,
+    namespace: &'a Namespace,
     release: String,
 }
 
 impl<'a> Operator<'a> {
     /// Installs one; `set` are `helm --set` values.
-    pub(crate) fn install(space: &'a Space, set: &[&str]) -> Self {
-        let operator = Self { space, release: format!("operator-{}", space.name) };
+    pub(crate) fn install(namespace: &'a Namespace, set: &[&str]) -> Self {
+        let operator = Self { namespace, release: format!("operator-{}", namespace.name) };
         operator.upgrade(set);
         operator
     }
 
     /// `helm upgrade --install` with these values.
     pub(crate) fn upgrade(&self, set: &[&str]) {
-        let space = &self.space.name;
+        let namespace = &self.namespace.name;
         let chart = e2e::program::root().join("charts/kapacitor-operator");
         let chart = chart.to_string_lossy().into_owned();
-        let watch = format!("watchNamespaces={{{space}}}");
-        let mut arguments = vec!["upgrade", "--install", &self.release, &chart, "-n", space];
+        let watch = format!("watchNamespaces={{{namespace}}}");
+        let mut arguments = vec!["upgrade", "--install", &self.release, &chart, "-n", namespace];
         arguments.extend(["--wait", "--timeout", "120s", "--set", &watch]);
         arguments.extend(["--set", "crds.install=false"]);
         arguments
@@ -42,17 +42,17 @@ impl<'a> Operator<'a> {
 
     /// `helm uninstall`.
     pub(crate) fn uninstall(&self) {
-        must(helm(&["uninstall", &self.release, "-n", &self.space.name, "--wait"]));
+        must(helm(&["uninstall", &self.release, "-n", &self.namespace.name, "--wait"]));
     }
 
     /// `helm test`: what it says of itself.
     pub(crate) fn test(&self) -> Result<String, String> {
-        helm(&["test", &self.release, "-n", &self.space.name, "--timeout", "60s"])
+        helm(&["test", &self.release, "-n", &self.namespace.name, "--timeout", "60s"])
     }
 
     /// The installed manifest.
     pub(crate) fn manifest(&self) -> String {
-        must(helm(&["get", "manifest", &self.release, "-n", &self.space.name]))
+        must(helm(&["get", "manifest", &self.release, "-n", &self.namespace.name]))
     }
 
     /// Name of its Deployment, account and lease.
@@ -67,14 +67,14 @@ impl<'a> Operator<'a> {
 
     /// Its pods.
     fn pods(&self) -> Vec<Json> {
-        let mut pods = self.space.list("pods");
+        let mut pods = self.namespace.list("pods");
         pods.retain(|p| p["metadata"]["labels"]["app.kubernetes.io/instance"] == self.release);
         pods
     }
 
     /// The holder of the lease; empty once it is released.
     pub(crate) fn holder(&self) -> String {
-        let lease = self.space.get("lease", &self.name());
+        let lease = self.namespace.get("lease", &self.name());
         lease["spec"]["holderIdentity"].as_str().unwrap_or_default().to_owned()
     }
 
@@ -88,7 +88,7 @@ impl<'a> Operator<'a> {
 
     /// Starts another one beside it with a separate lease, so that both lead.
     pub(crate) fn start_rival(&self) {
-        let mut deployment = self.space.get("deployment", &self.name());
+        let mut deployment = self.namespace.get("deployment", &self.name());
         let rival = format!("{}-rival", self.release);
         deployment["metadata"] = json!({"name": rival});
         deployment["status"].take();
@@ -100,11 +100,11 @@ impl<'a> Operator<'a> {
         let arguments = container["args"].as_array_mut().expect("it has arguments");
         arguments.retain(|a| !a.as_str().is_some_and(|a| a.starts_with("--lease-name")));
         arguments.push(json!(format!("--lease-name={rival}")));
-        must(self.space.apply(&deployment.to_string()));
+        must(self.namespace.apply(&deployment.to_string()));
         let deployment = format!("deployment/{rival}");
-        self.space.kubectl(&["rollout", "status", &deployment, "--timeout=120s"]);
+        self.namespace.kubectl(&["rollout", "status", &deployment, "--timeout=120s"]);
         until(Duration::from_secs(30), "the rival leads, too", || {
-            let lease = self.space.get("lease", &rival);
+            let lease = self.namespace.get("lease", &rival);
             if lease["spec"]["holderIdentity"].is_string() { Ok(()) } else { Err(lease) }
         });
     }

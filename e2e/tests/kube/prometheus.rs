@@ -1,4 +1,4 @@
-//! A real Prometheus in a space, which scrapes what the charts' monitors say, and the charts'
+//! A real Prometheus in a namespace, which scrapes what the charts' monitors say, and the charts'
 //! dashboards asked as Grafana asks them.
 
 use std::net::SocketAddr;
@@ -9,7 +9,7 @@ use serde_yaml::Value as Yaml;
 
 use crate::cluster::SOON;
 use crate::kubectl::{helm, list};
-use crate::space::{Space, must};
+use crate::namespace::{Namespace, must};
 
 /// Debian's Prometheus.
 const PROMETHEUS: &str = include_str!("prometheus.yaml");
@@ -21,9 +21,9 @@ const INTERVAL: &str = "1s";
 const RATE_INTERVAL: &str = "10s";
 
 /// Objects that a chart renders.
-pub(crate) fn render(chart: &str, release: &str, space: &Space, set: &[&str]) -> Vec<Yaml> {
+pub(crate) fn render(chart: &str, release: &str, namespace: &Namespace, set: &[&str]) -> Vec<Yaml> {
     let folder = program::root().join("charts").join(chart).to_string_lossy().into_owned();
-    let mut arguments = vec!["template", release, &folder, "-n", &space.name];
+    let mut arguments = vec!["template", release, &folder, "-n", &namespace.name];
     arguments.extend(set.iter().flat_map(|value| ["--set", value]));
     let text = must(helm(&arguments));
     let object = |text| serde_yaml::from_str::<Yaml>(text).expect("helm renders YAML");
@@ -44,19 +44,19 @@ pub(crate) struct Prometheus(SocketAddr);
 impl Prometheus {
     /// Starts one that scrapes what these monitors (of kind PodMonitor or ServiceMonitor) choose by
     /// now.
-    pub(crate) fn start(space: &Space, monitors: &[&Yaml]) -> Self {
-        let jobs: Vec<Json> = monitors.iter().map(|monitor| job(space, monitor)).collect();
+    pub(crate) fn start(namespace: &Namespace, monitors: &[&Yaml]) -> Self {
+        let jobs: Vec<Json> = monitors.iter().map(|monitor| job(namespace, monitor)).collect();
         let configuration = json!({ "scrape_configs": jobs }).to_string();
         let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "prometheus"},
             "data": {"prometheus.yaml": configuration}});
-        must(space.apply(&map.to_string()));
-        must(space.apply(PROMETHEUS));
+        must(namespace.apply(&map.to_string()));
+        must(namespace.apply(PROMETHEUS));
         until(SOON, "Prometheus is ready", || {
-            let pod = space.get("pod", "prometheus");
+            let pod = namespace.get("pod", "prometheus");
             let status = &pod["status"]["containerStatuses"][0];
             if status["ready"] == true { Ok(()) } else { Err(status.to_string()) }
         });
-        Self(SocketAddr::new(must(space.pod_ip("prometheus")), 9090))
+        Self(SocketAddr::new(must(namespace.pod_ip("prometheus")), 9090))
     }
 
     /// Sends a form to the API.
@@ -124,7 +124,7 @@ fn substituted(query: &str, variables: &[(String, String)]) -> String {
 
 /// The scrape configuration that Prometheus' operator makes of a monitor with one endpoint, for
 /// what it chooses now: Debian's Prometheus cannot ask Kubernetes itself.
-fn job(space: &Space, monitor: &Yaml) -> Json {
+fn job(namespace: &Namespace, monitor: &Yaml) -> Json {
     let of_pods = monitor["kind"] == "PodMonitor";
     let spec = &monitor["spec"];
     let endpoint = &spec[if of_pods { "podMetricsEndpoints" } else { "endpoints" }][0];
@@ -133,17 +133,20 @@ fn job(space: &Space, monitor: &Yaml) -> Json {
     let label =
         |(name, value): (&Yaml, &Yaml)| Some(format!("{}={}", name.as_str()?, value.as_str()?));
     let selector = labels.iter().filter_map(label).collect::<Vec<_>>().join(",");
-    let found =
-        if of_pods { pods(space, &selector, port) } else { services(space, &selector, port) };
+    let found = if of_pods {
+        pods(namespace, &selector, port)
+    } else {
+        services(namespace, &selector, port)
+    };
     assert!(!found.is_empty(), "the monitor chooses something: {monitor:?}");
     let targets: Vec<Json> = found
         .iter()
         .map(|(address, pod)| {
-            json!({"targets": [address], "labels": {"namespace": space.name, "pod": pod}})
+            json!({"targets": [address], "labels": {"namespace": namespace.name, "pod": pod}})
         })
         .collect();
     json!({
-        "job_name": format!("{}/{}", space.name, monitor["metadata"]["name"].as_str().expect("a name")),
+        "job_name": format!("{}/{}", namespace.name, monitor["metadata"]["name"].as_str().expect("a name")),
         "metrics_path": endpoint["path"],
         "honor_labels": endpoint["honorLabels"].as_bool().unwrap_or(false),
         "scrape_interval": INTERVAL,
@@ -153,7 +156,7 @@ fn job(space: &Space, monitor: &Yaml) -> Json {
 }
 
 /// Address and name of each pod with these labels and a port of this name.
-fn pods(space: &Space, selector: &str, port: &str) -> Vec<(String, String)> {
+fn pods(namespace: &Namespace, selector: &str, port: &str) -> Vec<(String, String)> {
     let of = |pod: &Json| {
         let containers = pod["spec"]["containers"].as_array()?;
         let mut ports =
@@ -164,15 +167,15 @@ fn pods(space: &Space, selector: &str, port: &str) -> Vec<(String, String)> {
             text(&pod["metadata"]["name"]).to_owned(),
         ))
     };
-    list(&["-n", &space.name, "pods", "-l", selector]).iter().filter_map(of).collect()
+    list(&["-n", &namespace.name, "pods", "-l", selector]).iter().filter_map(of).collect()
 }
 
 /// Address and name of each pod behind the Services with these labels and a port of this name.
-fn services(space: &Space, selector: &str, port: &str) -> Vec<(String, String)> {
+fn services(namespace: &Namespace, selector: &str, port: &str) -> Vec<(String, String)> {
     let mut found = Vec::new();
-    for service in list(&["-n", &space.name, "services", "-l", selector]) {
+    for service in list(&["-n", &namespace.name, "services", "-l", selector]) {
         let of = format!("kubernetes.io/service-name={}", text(&service["metadata"]["name"]));
-        for slice in list(&["-n", &space.name, "endpointslices", "-l", &of]) {
+        for slice in list(&["-n", &namespace.name, "endpointslices", "-l", &of]) {
             let mut ports = slice["ports"].as_array().into_iter().flatten();
             let Some(number) = ports.find(|it| it["name"] == port).map(|it| &it["port"]) else {
                 continue;

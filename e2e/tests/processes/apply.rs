@@ -9,7 +9,7 @@ use e2e::{Member, Receiver, http, until};
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;
 
-use crate::state::{SOON, shares};
+use crate::task_state::{SOON, shares};
 
 const TEMPLATE: &str = "var what string\nvar every = 1m\nstream\n    |from()\n        .measurement(what)\n    |httpOut('out')\n";
 const CPU: &str = "template-id: watch\ndbrps: [telegraf.autogen]\nvars:\n  what: {type: string, value: cpu}\n  every: {type: duration, value: 5m}\n";

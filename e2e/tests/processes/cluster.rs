@@ -7,7 +7,7 @@ use e2e::program::need;
 use e2e::{Behaviour, Member, Receiver, host, until};
 use serde_json::json;
 
-use crate::member::EVERY;
+use crate::single_member::EVERY;
 
 /// Timeout for a change to spread by gossip or RPC in a healthy cluster.
 const SPREADS: Duration = Duration::from_secs(5);

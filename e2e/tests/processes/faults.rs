@@ -5,14 +5,14 @@
 //! These tests spend most of their time waiting, so they run in parallel.
 
 mod clock;
-mod cut;
 mod disk;
+mod kill_at_each_step;
 mod loaded;
 mod panics;
+mod partitions;
 mod pause;
 mod restart;
-mod steps;
-mod sync;
+mod sync_traffic;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -22,7 +22,7 @@ use e2e::cluster::join;
 use e2e::{Events, Lab, Load, Member, Receiver, copies, repeated, until};
 use serde_json::Value as Json;
 
-use crate::state::all_warm;
+use crate::task_state::all_warm;
 
 /// `delay-per-member` of these tests, unless they say otherwise.
 const DELAY: Duration = Duration::from_secs(3);

@@ -9,7 +9,7 @@ use e2e::{Behaviour, Influxd, Member, Receiver, holds, until};
 use serde_json::{Value as Json, json};
 
 use crate::problems::{MUTED, ROUTES, follow, problems, put, reported};
-use crate::state::all_warm;
+use crate::task_state::all_warm;
 
 const SOON: Duration = Duration::from_mins(1);
 

@@ -12,7 +12,7 @@ use e2e::program::need;
 use e2e::{Behaviour, Influxd, Member, Receiver, holds, until};
 use serde_json::{Value as Json, json};
 
-use crate::durable::SmallDisk;
+use crate::durability::SmallDisk;
 use crate::gaps::gets_points;
 
 /// The time in which every member reports a problem.

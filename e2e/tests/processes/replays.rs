@@ -10,8 +10,8 @@ use e2e::program::{need, root};
 use e2e::{Member, Receiver, until};
 use serde_json::{Value as Json, json};
 
-use crate::durable::SmallDisk;
-use crate::member::{EVERY, SHUTDOWN};
+use crate::durability::SmallDisk;
+use crate::single_member::{EVERY, SHUTDOWN};
 
 const SOON: Duration = Duration::from_secs(20);
 

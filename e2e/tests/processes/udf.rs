@@ -85,7 +85,7 @@ fn the_agent_of_the_docs_works_and_its_state_outlives_agent_and_member_and_reach
     let mut joiner = Member::prepare().expect("the program exists");
     run(&mut joiner);
     e2e::cluster::add(&member, &joiner);
-    crate::state::all_warm(std::slice::from_ref(&joiner), 2, 2);
+    crate::task_state::all_warm(std::slice::from_ref(&joiner), 2, 2);
     becomes(&joiner, 30.0, 25.0);
 }
 

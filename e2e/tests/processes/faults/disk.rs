@@ -10,7 +10,7 @@ use super::{
     LONG, RATE, SOON, TOPICS, addresses, all, at_most, each_once, pass, prepare, produce,
     received_once, states_are_equal, watch,
 };
-use crate::durable::SmallDisk;
+use crate::durability::SmallDisk;
 
 #[test]
 fn a_full_disk_at_one_member_loses_nothing_and_delays_little() {

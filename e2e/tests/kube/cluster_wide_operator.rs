@@ -1,0 +1,20 @@
+//! Scenarios under the operator that watches all namespaces.
+
+mod autoscale;
+mod backup;
+mod chart;
+mod config_maps;
+mod drift;
+mod external_influxdb;
+mod lifecycle;
+mod logins;
+pub(crate) mod maintenance;
+mod rule_resources;
+mod scale;
+mod scale_under_load;
+mod status_page;
+mod subscription_cleanup;
+mod subscriptions;
+mod task_placement;
+pub(crate) mod tls;
+mod volumes;

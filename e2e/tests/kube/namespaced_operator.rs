@@ -1,0 +1,6 @@
+//! Scenarios that each install an operator for their namespace only.
+
+mod cert_manager;
+mod dashboards;
+mod helm_and_rights;
+mod leadership;

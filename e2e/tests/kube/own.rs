@@ -1,6 +1,0 @@
-//! Scenarios that need a separate operator.
-
-mod certificate;
-mod crash;
-mod metrics;
-mod packaging;
