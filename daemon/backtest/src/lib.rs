@@ -14,7 +14,7 @@ use replay::{Backtest, Tally};
 use self::past::Past;
 pub use self::reads::Reads;
 
-/// The way to the past data.
+/// Sends the queries for past data.
 pub trait InfluxDb {
     /// Sends a statement that only reads.
     fn start(&self, query: Query, chunked: bool) -> impl Future<Output = Result<Parts, String>>;
@@ -33,10 +33,11 @@ pub async fn run(
     influx: &impl InfluxDb,
     reads: &Reads,
     mut backtests: Vec<Backtest>,
-    (from, to): (Time, Time),
+    range: (Time, Time),
     mut watch: impl FnMut(Time, &[Backtest]) -> Result<(), String>,
 ) -> Result<Vec<Tally>, String> {
-    let mut past = Past::open(influx, reads, (from, to)).await?;
+    let (from, to) = range;
+    let mut past = Past::open(influx, reads, from, to).await?;
     let mut next = past.next().await?;
     loop {
         let until = next.as_ref().map_or(to, |point| point.time);

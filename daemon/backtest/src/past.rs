@@ -17,7 +17,8 @@ pub(crate) struct Past {
 
 /// One measurement, with a buffer of its next points.
 struct Source {
-    place: (Str, Str),
+    database: Str,
+    retention_policy: Str,
     tags: BTreeSet<String>,
     /// Names of the integer fields. JSON does not distinguish them from floats.
     integers: BTreeSet<String>,
@@ -30,14 +31,16 @@ impl Past {
     pub(crate) async fn open(
         influx: &impl InfluxDb,
         reads: &Reads,
-        (from, to): (Time, Time),
+        from: Time,
+        to: Time,
     ) -> Result<Self, String> {
         let query =
             |dbrp: &(Str, Str), statement| Query { influxdb: influx.name_for(dbrp), statement };
         let mut named = Reads::default();
         for ((dbrp, name), filters) in &reads.0 {
             let names = if name.is_empty() {
-                let statement = format!("SHOW MEASUREMENTS ON {}", ident(&dbrp.0));
+                let (database, _) = dbrp;
+                let statement = format!("SHOW MEASUREMENTS ON {}", ident(database));
                 first_column(&rows(influx, query(dbrp, statement)).await?)
             } else {
                 BTreeSet::from([name.to_string()])
@@ -48,7 +51,10 @@ impl Past {
         }
         let mut sources = Vec::new();
         for ((dbrp, name), filters) in &named.0 {
-            let [db, rp, name] = [&dbrp.0, &dbrp.1, name].map(|name| ident(name));
+            let (database, retention_policy) = dbrp;
+            let db = ident(database);
+            let rp = ident(retention_policy);
+            let name = ident(name);
             let keys = |kind| query(dbrp, format!("SHOW {kind} KEYS ON {db} FROM {name}"));
             let tags = first_column(&rows(influx, keys("TAG")).await?);
             let fields = rows(influx, keys("FIELD")).await?;
@@ -64,7 +70,8 @@ impl Past {
                 row.get(1).is_some_and(|kind| kind == "integer" || kind == "unsigned")
             };
             sources.push(Source {
-                place: dbrp.clone(),
+                database: database.clone(),
+                retention_policy: retention_policy.clone(),
                 tags,
                 integers: first_column(fields.iter().filter(is_integer)),
                 parts: influx.start(query(dbrp, points), true).await?,
@@ -135,8 +142,8 @@ impl Source {
             return None;
         }
         Some(Arc::new(Point {
-            database: self.place.0.clone(),
-            retention_policy: self.place.1.clone(),
+            database: self.database.clone(),
+            retention_policy: self.retention_policy.clone(),
             name: name.clone(),
             tags: Tags::from_unsorted(tags),
             fields: Fields::from_unsorted(fields),

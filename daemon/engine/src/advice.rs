@@ -1,4 +1,5 @@
-//! Adds to an error what the point has, so that a wrong name or type can be seen at once.
+//! Adds a point's field names or types to an error, so that a wrong name or type can be seen at
+//! once.
 //!
 //! The texts are computed only when they are displayed, because most errors are just counted.
 

@@ -13,11 +13,11 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 pub(crate) enum Pressure {
     #[default]
     None,
-    /// It notes when each group last had data.
+    /// The task notes when each group last had data.
     Track,
-    /// It forgets idle groups.
+    /// The task forgets idle groups.
     Forget,
-    /// It refuses new groups. The rest of the limit lets the known ones grow.
+    /// The task refuses new groups. The rest of the limit lets the known ones grow.
     Refuse,
 }
 
@@ -75,7 +75,7 @@ impl Budget {
     }
 }
 
-/// The part of a budget that one task has taken. Dropping it gives that back.
+/// The part of a budget that one task has taken. Dropping the account frees that part.
 ///
 /// Measuring visits every group. In between, the account follows a rough size that is cheap to get.
 pub(crate) struct Account {
@@ -87,7 +87,8 @@ pub(crate) struct Account {
     sharing: Sharing,
 }
 
-/// Held by each snapshot. It shares values with its task, which makes measurements too low.
+/// A token that each snapshot holds. A snapshot shares values with its task, so measurements of the
+/// task are too low while a token is out.
 #[derive(Clone, Default)]
 pub(crate) struct Sharing(Arc<()>);
 
@@ -115,8 +116,8 @@ impl Account {
         }
     }
 
-    /// Charges the growth since the last measurement. Returns true if the next one is due, because
-    /// that growth is a large part of the free memory.
+    /// Charges the growth since the last measurement. Returns true if the task should be measured
+    /// again, because that growth is a large part of the free memory.
     pub(crate) fn estimate(&self, rough: usize) -> bool {
         let growth = rough.saturating_sub(self.rough_when_measured.get());
         self.set(self.measured.get() + growth);

@@ -1,8 +1,8 @@
 //! One field of a window's points, held as numbers.
 //!
 //! A point with ten fields takes 450 bytes, and a window that slides visits it many times. An
-//! aggregate needs 16 of these bytes. So a window that only aggregates read holds a [`Column`] for
-//! each, and they read it in place.
+//! aggregate needs 16 of these bytes. So if all children of a window are aggregates, the window
+//! holds a [`Column`] for each of them, which they read in place.
 
 mod kept;
 
@@ -43,7 +43,7 @@ pub(crate) struct ColumnBatch<'a> {
 
 impl ColumnBatch<'_> {
     pub(crate) fn column(&self, reading: &Reading) -> &Column {
-        let at = self.readings.iter().position(|it| it == reading);
+        let at = self.readings.iter().position(|known| known == reading);
         &self.columns[at.expect("a window has the readings of all its children")]
     }
 }
@@ -52,7 +52,7 @@ impl ColumnBatch<'_> {
 #[derive(Clone, Default)]
 pub(crate) struct Column {
     cells: Cells,
-    /// Together, they cover all cells.
+    /// The tags and types of the points. Together, the runs cover all cells.
     runs: SmallVec<[Run; 1]>,
     /// The points that may yet be selected, and those whose value does not fit a cell.
     kept: Option<Box<KeptPoints>>,
@@ -80,7 +80,7 @@ pub(crate) struct Entry<'a> {
     pub(crate) index: usize,
     pub(crate) time: Time,
     pub(crate) tags: &'a Tags,
-    /// `None` if it must be looked for in [`Column::fields`].
+    /// `None` if the value is missing or does not fit a cell: see [`Column::fields`].
     pub(crate) value: Option<Value>,
 }
 
@@ -93,10 +93,10 @@ impl Column {
         self.cells.0.iter().map(|(time, _)| *time)
     }
 
-    /// All columns of a window share one `pattern`, which therefore stays in the CPU's cache: see
-    /// [`kept`].
+    /// Appends a point. `pattern` is explained in [`kept`]. All columns of a window share one,
+    /// which therefore stays in the CPU's cache.
     pub(crate) fn push(&mut self, point: PointView<'_>, reading: &Reading, pattern: &mut Fields) {
-        let value = point.fields.get(&reading.field).filter(|it| fits_cell(it));
+        let value = point.fields.get(&reading.field).filter(|value| fits_cell(value));
         let kind = value.map_or(ValueKind::Nil, Value::kind);
         if value.is_none() || reading.selects != Selects::Nothing {
             let cells = &self.cells.0;
@@ -121,7 +121,7 @@ impl Column {
         }
     }
 
-    /// Its points, each with the fields that the reading still needs.
+    /// The points of the column, each with the fields that the reading still needs.
     pub(crate) fn points(&self, reading: &Reading) -> impl Iterator<Item = BatchPoint> {
         self.entries().map(|Entry { index, time, tags, value }| {
             let only_value =
@@ -175,7 +175,7 @@ impl Column {
         let mut ranges = self.ranges().peekable();
         indexes.iter().filter_map(move |&index| {
             while ranges.next_if(|(range, _)| range.end <= index).is_some() {}
-            let Run { kind, tags, .. } = ranges.peek()?.1;
+            let (_, Run { kind, tags, .. }) = *ranges.peek()?;
             let (time, bits) = self.cells.0[index];
             Some(Entry { index, time, tags, value: from_bits(*kind, bits) })
         })
@@ -225,7 +225,8 @@ impl Column {
 
     pub(crate) fn tags(&self, index: usize) -> &Tags {
         let run = self.ranges().find(|(range, _)| range.contains(&index));
-        &run.expect("the runs cover all points").1.tags
+        let (_, run) = run.expect("the runs cover all points");
+        &run.tags
     }
 }
 
@@ -237,7 +238,8 @@ fn reserve_tightly<T>(list: &mut VecDeque<T>, count: usize) {
     }
 }
 
-/// NaN does not, so any two cells of one type can be compared.
+/// True for numbers and booleans. NaN is excluded, so that any two cells of one type can be
+/// compared.
 fn fits_cell(value: &Value) -> bool {
     match value {
         Value::Float(number) => !number.is_nan(),

@@ -77,10 +77,10 @@ impl fmt::Display for LogEntry {
 impl Effect {
     /// The state that this effect gives to an event in a topic, if any.
     pub(crate) fn event_state(&self, in_topic: &str, of_id: &str) -> Option<alert::EventState> {
-        let is_it = |topic: &str, id: &str| topic == in_topic && id == of_id;
+        let is_wanted = |topic: &str, id: &str| topic == in_topic && id == of_id;
         match self {
-            Self::Raise { topic, body } if is_it(topic, &body.id) => Some(body.state()),
-            Self::Restore { topic, id, state } if is_it(topic, id) => Some(state.clone()),
+            Self::Raise { topic, body } if is_wanted(topic, &body.id) => Some(body.state()),
+            Self::Restore { topic, id, state } if is_wanted(topic, id) => Some(state.clone()),
             _ => None,
         }
     }
@@ -108,7 +108,7 @@ pub struct Write {
     /// The points in line protocol.
     pub lines: String,
     pub points: u64,
-    /// The host updates these.
+    /// The host records the outcome of the write here.
     pub counters: Arc<WriteCounters>,
 }
 

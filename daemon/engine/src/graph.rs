@@ -49,11 +49,11 @@ pub(crate) struct Graph {
 pub enum Sending {
     #[default]
     All,
-    /// For a backlog: no repeated alerts, and no scaling.
+    /// The input is a backlog. The task repeats no alerts, and scales nothing.
     Late,
-    /// For points that it has missed: like `Late`, and no alerts that were sent before.
+    /// The input fills a gap. Like `Late`, and the task leaves out alerts that were sent before.
     Changes,
-    /// For its history.
+    /// The input is the task's history, which only builds up its state.
     Nothing,
 }
 
@@ -75,8 +75,8 @@ pub(crate) enum Doubt {
 pub(crate) struct Filling {
     /// See [`Out::is_partial`].
     pub(crate) is_partial: bool,
-    /// [`crate::Settings::has_run`] when it began to fill. Only a new task judges a partial batch,
-    /// as in the original.
+    /// The value of [`crate::Settings::has_run`] when the window began to fill. Only a new task
+    /// judges a partial batch, as in the original.
     pub(crate) has_run: bool,
 }
 
@@ -86,31 +86,32 @@ pub(crate) struct Context {
     pub(crate) effects: VecDeque<Effect>,
     pub(crate) dropped: Option<Box<Dropped>>,
     pub(crate) split: SplitPoints,
-    /// `None` in a live task.
+    /// Set only in the copy of a task that `kapacitor explain` runs.
     pub(crate) trace: Option<Box<Trace>>,
-    /// `None` while the task has plenty of memory.
+    /// When each group last had data. `None` while the task has plenty of memory.
     pub(crate) activity: Option<Box<Activity>>,
     /// A rough size of all groups that were ever created.
     pub(crate) created_bytes: usize,
     /// Measure the execution time of nodes. Costs two clock reads per message and node.
     pub(crate) timed: bool,
     pub(crate) sending: Sending,
-    /// Those of the current message.
+    /// The marks of the current message.
     pub(crate) marks: Marks,
-    /// That of the point that is running through the task, if the task has stages.
+    /// The stamp of the written point that is running through the task, if the task has stages.
     written: Option<Stamp>,
     /// Time spent in the children of the node that is being measured.
     time_in_children: Elapsed,
     now: Time,
     last_token: u64,
-    /// See [`Out::forget_group`].
+    /// The groups that have expired, and that the task has yet to forget: see
+    /// [`Out::forget_group`].
     pub(crate) expired: Vec<Group>,
     /// The current message derives from rows that a query filled in.
     filled: bool,
     /// The input on which the current message arrives.
     input: usize,
-    /// The database of computed points. Not global, so that threads do not share its reference
-    /// count.
+    /// The empty string, as the database of computed points. Each task has its own, so that threads
+    /// do not share a reference count.
     empty: Str,
     max_result_bytes: usize,
 }
@@ -133,11 +134,11 @@ pub(crate) struct NodeInfo {
     children: Arc<[Link]>,
     watchers: Arc<[usize]>,
     observers: Arc<[usize]>,
-    /// How far ahead of the clock its data may be.
+    /// How far ahead of the clock the node's data may be.
     lead: Duration,
-    /// How far it and the nodes before it can move times forward.
+    /// How far this node and those before it can move times forward.
     shift: Duration,
-    /// One of its inputs has a stage.
+    /// One of the node's inputs has a stage.
     is_ordered: bool,
     quiet: bool,
     /// The node has no state from earlier, and may still get its history.
@@ -250,7 +251,8 @@ impl Graph {
             && let Some(message) = self.slots[id].inbox.pop()
         {
             self.slots[id].info.collected += 1;
-            dispatch(self.node(id, world), message.borrowed());
+            let (node, out) = self.node(id, world);
+            dispatch(node, out, message.borrowed());
         }
     }
 
@@ -288,9 +290,10 @@ fn deliver(slots: &mut [Slot], message: MessageRef<'_>, context: &mut Context, w
 /// Lets the first node of `slots` handle a message, or queues it there.
 fn enter(slots: &mut [Slot], message: MessageRef<'_>, context: &mut Context, world: &dyn World) {
     if slots[0].is_busy() {
-        return slots[0].inbox.push(message.owned());
+        slots[0].inbox.push(message.owned());
+        return;
     }
-    visit(slots, context, world, |node| dispatch(node, message));
+    visit(slots, context, world, |node, out| dispatch(node, out, message));
 }
 
 /// Lets the first node of `slots` handle a message, and keeps its statistics.
@@ -299,22 +302,25 @@ fn visit(
     slots: &mut [Slot],
     context: &mut Context,
     world: &dyn World,
-    handle: impl FnOnce(NodeAndOut<'_>),
+    handle: impl FnOnce(&mut dyn RunningNode, Out<'_>),
 ) {
     slots[0].info.collected += 1;
     if !context.timed {
-        return handle(first(slots, context, world));
+        let (node, out) = first(slots, context, world);
+        handle(node, out);
+        return;
     }
     let siblings = std::mem::take(&mut context.time_in_children);
     let start = world.clock();
-    handle(first(slots, context, world));
+    let (node, out) = first(slots, context, world);
+    handle(node, out);
     let total = world.clock().saturating_sub(start);
     slots[0].info.record_time(total.saturating_sub(context.time_in_children));
     context.time_in_children = siblings + total;
 }
 
 #[inline]
-fn dispatch((node, mut out): NodeAndOut<'_>, message: MessageRef<'_>) {
+fn dispatch(node: &mut dyn RunningNode, mut out: Out<'_>, message: MessageRef<'_>) {
     match message {
         MessageRef::Point(point) => node.point(point, &mut out),
         MessageRef::Batch(batch) => node.batch(batch, &mut out),
@@ -354,13 +360,13 @@ impl Out<'_> {
         self.in_window(filling, |out| out.batch(batch));
     }
 
-    /// Emits a batch of a window that has only aggregates as children, which never wait, and no
-    /// watchers.
+    /// Emits a batch of a window as columns. Such a window has no watchers, and all its children
+    /// are aggregates, which never wait for a response.
     pub(crate) fn columns(&mut self, batch: &ColumnBatch<'_>, filling: Filling) {
         self.in_window(filling, |Self { info, tail, context, world }| {
             info.emitted += 1;
             for Link { node, .. } in &*info.children {
-                visit(&mut tail[node - info.id - 1..], context, *world, |(node, mut out)| {
+                visit(&mut tail[node - info.id - 1..], context, *world, |node, mut out| {
                     node.columns(batch, &mut out);
                 });
             }
@@ -376,8 +382,8 @@ impl Out<'_> {
         self.context.marks.is_partial = was_partial;
     }
 
-    /// True if nothing depends on the batches of a window that is filling. They would be most of
-    /// the work of a history.
+    /// True if nothing depends on the batches of a window that is filling. Computing them would be
+    /// most of the work of reading a history.
     pub(crate) fn skips_partial_windows(&self) -> bool {
         let is_watched = |info: &NodeInfo| !info.watchers.is_empty();
         self.sending() == Sending::Nothing
@@ -430,7 +436,8 @@ impl Out<'_> {
         }
         if !self.context.filled {
             for node in &*self.info.watchers {
-                dispatch(first(&mut self.tail[node - base..], self.context, self.world), message);
+                let (watcher, out) = first(&mut self.tail[node - base..], self.context, self.world);
+                dispatch(watcher, out, message);
             }
         }
     }
@@ -481,8 +488,8 @@ impl Out<'_> {
         self.error_in_line(0, text);
     }
 
-    /// Like [`Out::error`], for a lambda. One from before the node is a var, which may come from
-    /// outside the script.
+    /// Like [`Out::error`], for a lambda in this line of the script. A lambda above the node is a
+    /// var, whose value may come from outside the script, so the node's line is reported instead.
     pub(crate) fn error_in_line(&mut self, line: u32, text: impl fmt::Display) {
         self.info.errors += 1;
         self.trace(|trace, visit| trace.note_error(visit, &text));
@@ -581,7 +588,8 @@ impl Out<'_> {
 
     /// State of an event in a topic, including effects of this task that were not polled yet.
     pub(crate) fn topic_state(&self, topic: &str, id: &str) -> Option<alert::EventState> {
-        let pending = self.context.effects.iter().rev().find_map(|it| it.event_state(topic, id));
+        let pending =
+            self.context.effects.iter().rev().find_map(|effect| effect.event_state(topic, id));
         pending.or_else(|| self.world.topic_state(topic, id))
     }
 

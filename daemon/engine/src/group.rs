@@ -49,7 +49,7 @@ pub(crate) struct Grouper {
 /// The maximum size of `Grouper::recent`: what a table with 4 096 buckets holds.
 const MAX_RECENT: usize = 3_584;
 
-/// Its maximum size for each group, so that small tasks stay small.
+/// The maximum size of `Grouper::recent` for each known group, so that small tasks stay small.
 const RECENT_PER_GROUP: usize = 4;
 
 impl Grouper {
@@ -98,7 +98,8 @@ impl Grouper {
         if self.recent.len() >= MAX_RECENT.min(RECENT_PER_GROUP * self.known.len()) {
             self.recent.clear();
         }
-        self.recent.insert_unique(hash, (tags.clone(), group.clone()), |it| address_hash(&it.0));
+        self.recent
+            .insert_unique(hash, (tags.clone(), group.clone()), |(tags, _)| address_hash(tags));
         Some(group)
     }
 
@@ -138,7 +139,10 @@ impl Grouper {
         if self.known.len() >= self.limit {
             self.forget_unused();
         }
-        let group = Some(self.make(by_name, name, tags)).filter(admit)?;
+        let group = self.make(by_name, name, tags);
+        if !admit(&group) {
+            return None;
+        }
         self.known.insert_unique(hash, group.clone(), Group::key_hash);
         self.last = group.clone();
         Some(group)
@@ -215,6 +219,7 @@ pub(crate) struct Groups<S> {
     pieces: Vec<Piece<S>>,
     /// Slots in use, including those of removed groups.
     places: usize,
+    /// The position that [`Groups::entry`] returned last, from which the next one is guessed.
     last: usize,
 }
 
@@ -246,7 +251,8 @@ impl<S: Clone> Groups<S> {
             None => self.add(group.clone(), make()),
         };
         self.last = at;
-        &mut self.slot_mut(at).as_mut().expect("the index names only filled slots").1
+        let (_, state) = self.slot_mut(at).as_mut().expect("the index names only filled slots");
+        state
     }
 
     #[inline]
@@ -289,9 +295,9 @@ impl<S: Clone> Groups<S> {
 
     #[inline(never)]
     fn find(&self, group: &Group) -> Option<usize> {
-        let is =
+        let is_equal =
             |at: &u32| slot(&self.pieces, *at as usize).is_some_and(|(known, _)| known == group);
-        self.index.find(group.key_hash(), is).map(|at| *at as usize)
+        self.index.find(group.key_hash(), is_equal).map(|at| *at as usize)
     }
 
     pub(crate) fn remove(&mut self, group: &Group) -> Option<S> {

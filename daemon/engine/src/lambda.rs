@@ -28,7 +28,7 @@ impl Expression {
         Ok(Self { source: lambda.clone(), code, zone: task.zone.clone(), seed: task.seed })
     }
 
-    /// The field and tag names that it refers to, sorted.
+    /// The field and tag names that the lambda refers to, sorted.
     pub(crate) fn references(&self) -> &[Str] {
         self.code.references()
     }
@@ -86,17 +86,18 @@ impl Expression {
         }
     }
 
-    /// True if it has no result for the current point, because `rate` has had a newer one.
+    /// True if the lambda has no result for the current point, because its `rate` has already read
+    /// a newer point of the series.
     pub(crate) fn skips(&self, out: &Out<'_>) -> bool {
         out.timing() == Timing::LateInSeries && self.has_counters()
     }
 
-    /// True if it calls `rate`.
+    /// True if the lambda calls `rate`.
     pub(crate) fn has_counters(&self) -> bool {
         self.code.has_counters()
     }
 
-    /// Shows a point to `rate`, although the lambda may not be evaluated for it.
+    /// Records the point's counters for `rate`, without evaluating the lambda.
     pub(crate) fn read_counters(&self, point: PointView<'_>, state: &mut FunctionState) {
         self.code.read_counters(state, &scope(point));
     }
@@ -144,7 +145,8 @@ impl Scope for ExtendedScope<'_> {
 
 /// `(a) AND (b)`
 pub(crate) fn conjunction(a: Lambda, b: Lambda) -> Lambda {
-    let (left, right) = (Box::new((*a.expr).clone()), Box::new((*b.expr).clone()));
+    let left = Box::new((*a.expr).clone());
+    let right = Box::new((*b.expr).clone());
     let pos = right.pos;
     let depth = left.depth.max(right.depth) + 1;
     let op = BinaryOp::And;

@@ -4,10 +4,10 @@
 //! Layer 4. Imports `model`, `tick`, `template` and `alert`. Sans-IO: no clock, socket, thread or
 //! file. The time and all responses come in as values, and all output is returned as values.
 //!
-//! Invariants: each point runs through the task, or up to a stage of `order.rs` that holds it,
-//! before the next. Nodes are called in graph order, so a task's output depends only on its input.
-//! A point that no task wants costs a few lookups in
-//! the shared [`Index`], regardless of the number of tasks.
+//! Invariants: a point runs through the task, or up to a stage of `order.rs` that holds it, before
+//! the next point begins. Nodes are called in graph order, so a task's output depends only on its
+//! input. A point that no task wants costs a few lookups in the shared [`Index`], regardless of the
+//! number of tasks.
 //!
 //! Start with [`Plan::build`] and [`Task`]. The kinds of nodes are listed in `node.rs`.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]

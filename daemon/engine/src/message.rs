@@ -63,7 +63,13 @@ impl PointView<'_> {
 
 pub(crate) fn views(batch: &Batch) -> impl Iterator<Item = PointView<'_>> {
     let Batch { name, group, points, .. } = batch;
-    points.iter().map(|p| PointView { name, group, tags: &p.tags, fields: &p.fields, time: p.time })
+    points.iter().map(|point| PointView {
+        name,
+        group,
+        tags: &point.tags,
+        fields: &point.fields,
+        time: point.time,
+    })
 }
 
 pub(crate) fn map_points(batch: &Batch, f: impl FnMut(PointView<'_>) -> BatchPoint) -> Batch {
@@ -121,7 +127,7 @@ impl Message {
     /// The approximate length of [`Self::to_json`].
     pub(crate) fn text_bytes(&self) -> usize {
         match self {
-            Self::Point(it) => size::text_bytes(&it.point.tags, &it.point.fields),
+            Self::Point(grouped) => size::text_bytes(&grouped.point.tags, &grouped.point.fields),
             Self::Batch(batch) => size::batch_text_bytes(batch),
             Self::Barrier(..) | Self::DeleteGroup(_) => 0,
         }

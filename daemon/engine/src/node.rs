@@ -134,7 +134,7 @@ pub(crate) enum Provides {
     /// The edge of its parent.
     Same,
     Always(Edge),
-    /// It has no children, except for `stats` and `deadman`.
+    /// The node can have no children, except for `stats` and `deadman`.
     Nothing,
 }
 
@@ -208,7 +208,7 @@ pub(crate) trait NodeDefinition: Any + Send + Sync {
         false
     }
 
-    /// Decides whether its points are put in order first.
+    /// How the node depends on the order of its points, which decides whether it gets a stage.
     fn ordering(&self) -> Ordering {
         Ordering::Ignores
     }
@@ -228,24 +228,25 @@ pub(crate) trait NodeDefinition: Any + Send + Sync {
         Lookback::None
     }
 
-    /// The fields and tags without which it cannot handle a point.
+    /// The fields and tags without which the node cannot handle a point.
     fn needed_names(&self) -> Vec<Str> {
         Vec::new()
     }
 
-    /// The field that it replaces with its result, and the name of that. `label` is that of its
-    /// kind.
+    /// If the node replaces a field with its result: the name of the field, and the name of the
+    /// result. `label` is [`NodeKind::label`].
     fn renames(&self, _label: &str) -> Option<(Str, Str)> {
         None
     }
 
-    /// What it reads of a batch, if a column can hold that. It then implements
+    /// What the node reads of a batch, if that fits into a column. Such a node must implement
     /// [`RunningNode::columns`].
     fn reading(&self) -> Option<Reading> {
         None
     }
 
-    /// The time that each of its batches covers, if the node sets that. Zero if it counts points.
+    /// The time that each of the node's batches covers, if the node decides that. Zero if it counts
+    /// points.
     fn period(&self) -> Option<Duration> {
         None
     }
@@ -353,7 +354,7 @@ pub(crate) trait RunningNode: Send {
     /// The wall clock was set. A node that keeps times of that clock moves them.
     fn clock_stepped(&mut self, _step: ClockStep) {}
 
-    /// The clock that writes a group was set back. A node that keeps times of that group moves
+    /// The clock of a group's writer was set back. A node that keeps times of that group moves
     /// them.
     fn rewind(&mut self, _group: &Group, _by: Duration) {}
 
@@ -376,7 +377,7 @@ pub(crate) trait RunningNode: Send {
     /// Adds the memory of the node's state.
     fn measure(&self, _measurement: &mut Measurement) {}
 
-    /// The bytes that its groups are about to take, beyond those that are measured.
+    /// The bytes that the node's groups are about to take, beyond those that are measured.
     fn reserved(&self) -> usize {
         0
     }
@@ -392,8 +393,8 @@ pub(crate) trait RunningNode: Send {
     /// Adapts the restored state to the time that has passed.
     fn resume(&mut self, _resumption: &Resumption<'_>) {}
 
-    /// For `alert`: adapts the restored state, which comes from this other definition, and drops
-    /// the alerts whose tags are out of its reach.
+    /// For `alert`, after an edit: adapts the state that the node has taken over from the `old`
+    /// definition, and drops the alerts whose points can no longer reach it.
     fn succeed(&mut self, _old: &alert::Alert, _is_out_of_reach: &dyn Fn(&Tags) -> bool) {}
 
     /// See [`crate::Task::set_sending`].
@@ -420,7 +421,7 @@ pub(crate) trait RunningNode: Send {
         Vec::new()
     }
 
-    /// A failure that does not show as an error for every message. `node` is its own name.
+    /// A failure that does not show as an error for every message. `node` is the name of this node.
     fn failure(&self, _node: &Str) -> Option<Failure> {
         None
     }

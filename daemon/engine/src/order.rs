@@ -46,7 +46,7 @@ pub(crate) enum Timing {
     LateInGroup,
     /// Its own series has had a newer point.
     LateInSeries,
-    /// It is stale, in a branch that keeps such points. Nodes take it as it comes.
+    /// The message is stale, in a branch that keeps such points. Nodes take it as it comes.
     Backfill,
 }
 
@@ -59,13 +59,14 @@ impl Timing {
 /// The job of a stage, which follows from its place in the script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Role {
-    /// It is the first on its path, and so the one that drops repeats and stale points.
+    /// The stage is the first on its path, and so the one that drops repeats and stale points.
     pub(crate) is_first: bool,
-    /// Its node combines the series of a group.
+    /// The stage's node combines the series of a group.
     pub(crate) combines: bool,
-    /// Its node merges the batches of all groups, so they count as the series of one.
+    /// The stage's node merges the batches of all groups, so each group counts as one series of a
+    /// single group.
     pub(crate) merges_groups: bool,
-    /// Its branch writes points and raises no alert.
+    /// The stage's branch writes points and raises no alert, so stale points pass.
     pub(crate) keeps_stale: bool,
 }
 
@@ -73,7 +74,7 @@ pub(crate) struct Role {
 #[derive(Clone, Copy)]
 pub(crate) struct Policy {
     pub(crate) role: Role,
-    /// Always positive.
+    /// How much older than the newest point of its series a point may be. Always positive.
     pub(crate) lateness: Duration,
     /// Points that are further ahead of the clock pass without moving any time.
     pub(crate) max_ahead: Duration,
@@ -92,7 +93,8 @@ pub(crate) struct StageState {
     ahead: Groups<Timeline>,
     holding: Holding,
     outputs: VecDeque<Output>,
-    /// When the outputs were due that the node has left for its next time slice.
+    /// The time at which `outputs` were due. It matters if the node has left some of them for its
+    /// next time slice.
     outputs_due: Time,
 }
 
@@ -107,7 +109,7 @@ pub(crate) struct Stage {
     pub(crate) policy: Policy,
     pub(crate) state: StageState,
     occurrences: Occurrences,
-    /// It has delayed points in order to combine series.
+    /// The stage has delayed points in order to combine series.
     has_waited: bool,
     /// The current minute of the wall clock, and the bytes of its stale points.
     stale_minute: Time,
@@ -120,7 +122,7 @@ pub(crate) struct Stage {
 #[derive(Clone, Copy)]
 pub(crate) struct Arrival<'a> {
     pub(crate) message: MessageRef<'a>,
-    /// The group within which it is ordered.
+    /// The group within which the message is ordered.
     pub(crate) group: &'a Group,
     pub(crate) stamp: Stamp,
     pub(crate) marks: Marks,
@@ -201,7 +203,7 @@ impl Stage {
         let due = timeline.deadline(now, &arrival, policy).or(is_queued.then_some(now));
         if let Some(due) = due {
             self.has_waited |= timeline.waits_for_series(policy);
-            self.hold(now, (group, lane), arrival.to_held(), due);
+            self.hold(now, group, lane, arrival.to_held(), due);
             return false;
         }
         let verdict = timeline.admit(now, arrival.stamp, policy);
@@ -221,10 +223,13 @@ impl Stage {
             (Message::Barrier(_, time), _) if waits => (*time, now.plus(self.policy.lateness)),
             (Message::Barrier(_, time), Some(last)) => (*time, last.due),
             (_, Some(last)) => (last.time, last.due),
-            (_, None) => return self.pass_signal(message, false),
+            (_, None) => {
+                self.pass_signal(message, false);
+                return;
+            }
         };
         let held = Held { message, stamp: Stamp::of_signal(time), marks: Marks::default() };
-        self.hold(now, (group, Lane::Group), held, due);
+        self.hold(now, group, Lane::Group, held, due);
     }
 
     /// When the next points are due.
@@ -233,15 +238,16 @@ impl Stage {
         if outputs.is_empty() { holding.next_due() } else { Some(*outputs_due) }
     }
 
-    /// Releases the points of one lane that are due at [`Stage::poll_timeout`], even if it is
-    /// earlier than that.
+    /// Releases the points of one lane that are due at [`Stage::poll_timeout`], even if that time
+    /// has not come yet.
     pub(crate) fn handle_timeout(&mut self, now: Time) {
         self.state.outputs_due = self.poll_timeout().unwrap_or(now);
         let Some((group, lane, mut up_to)) = self.state.holding.pop_deadline() else { return };
         loop {
             self.release(now, &group, lane, up_to);
             let timeline = self.state.timelines.get(&group);
-            let is_ready = |time| timeline.is_none_or(|it| it.is_next(lane, time, &self.policy));
+            let is_ready =
+                |time| timeline.is_none_or(|timeline| timeline.is_next(lane, time, &self.policy));
             match self.state.holding.oldest(&group, lane) {
                 Some(oldest) if is_ready(oldest) => up_to = oldest,
                 _ => break,
@@ -283,7 +289,8 @@ impl Stage {
         self.state.visit_groups(visit);
     }
 
-    /// Lets it hold no more than it does now, or than `min_bytes`. `None` lifts the restriction.
+    /// Limits the held points to the memory that they take now, or to `min_bytes` if that is more.
+    /// `None` lifts the limit.
     pub(crate) fn restrict(&mut self, min_bytes: Option<usize>) {
         let held = self.policy.restriction.unwrap_or(self.state.holding.total_bytes());
         self.policy.restriction = min_bytes.map(|bytes| bytes.max(held));
@@ -296,12 +303,13 @@ impl Stage {
             + self.series_bytes
     }
 
-    /// The time by which it delays results that combine series.
+    /// The time by which the stage delays results that combine series.
     pub(crate) fn delay(&self) -> Duration {
         if self.has_waited { self.policy.lateness } else { Duration(0) }
     }
 
-    /// Like [`Stage::handle_data`]. Such points never wait, and never make another one stale.
+    /// Like [`Stage::handle_data`], for data that is too far ahead of the clock. It never waits,
+    /// and never makes other data stale.
     fn admit_ahead(&mut self, now: Time, arrival: Arrival<'_>) -> bool {
         let Arrival { group, stamp, .. } = arrival;
         let timeline = self.state.ahead.entry(group, || Timeline::new(stamp.series));
@@ -315,7 +323,7 @@ impl Stage {
         }
     }
 
-    fn hold(&mut self, now: Time, (group, lane): (&Group, Lane), held: Held, due: Time) {
+    fn hold(&mut self, now: Time, group: &Group, lane: Lane, held: Held, due: Time) {
         self.state.holding.push(group, lane, held, due);
         while self.state.holding.bytes() > self.policy.max_bytes
             || self.policy.restriction.is_some_and(|max| self.state.holding.total_bytes() > max)
@@ -365,7 +373,8 @@ impl Stage {
             Verdict::Restart { rewind, mut kept } => {
                 self.state.outputs.extend(rewind.map(|by| Output::Rewind(group.clone(), by)));
                 kept.push(held);
-                return self.restart(now, group, kept);
+                self.restart(now, group, kept);
+                return;
             }
         };
         self.state.outputs.push_back(output);
@@ -374,7 +383,8 @@ impl Stage {
     /// Keeps a point in case its series begins anew with it, unless a large import is under way.
     fn keep_stale(&mut self, now: Time, group: &Group, held: &Held) {
         let minute = now.truncate(Duration::from_secs(60));
-        if std::mem::replace(&mut self.stale_minute, minute) != minute {
+        if self.stale_minute != minute {
+            self.stale_minute = minute;
             self.stale_bytes = 0;
         }
         self.stale_bytes += held.bytes();

@@ -38,7 +38,6 @@ use crate::node::kapacitor_loopback::Loopback;
 use crate::node::query::{PastQueries, QueryDefinition};
 use crate::node::sideload::SideloadDefinition;
 use crate::node::udf::UdfCall;
-use crate::node::where_::Where;
 use crate::node::{Edge, NodeDefinition, NodeKind, Placement, RunningNode, StartContext};
 use crate::tag_filter::TagFilter;
 use crate::task::{Settings, TaskInput};
@@ -226,7 +225,7 @@ impl Plan {
         self
     }
 
-    /// True if it has a `kapacitorLoopback` node.
+    /// True if the task has a `kapacitorLoopback` node.
     pub fn loops_back(&self) -> bool {
         self.all::<Loopback>().next().is_some()
     }
@@ -236,12 +235,12 @@ impl Plan {
         self.all::<Loopback>().map(|node| (node.database.clone(), node.retention_policy.clone()))
     }
 
-    /// True if it inhibits alerts, or has alerts that others can inhibit.
+    /// True if the task inhibits alerts, or has alerts that others can inhibit.
     pub fn uses_inhibition(&self) -> bool {
         self.all::<Alert>().any(Alert::uses_inhibition)
     }
 
-    /// True if it has alerts that others can inhibit by their category.
+    /// True if the task has alerts that others can inhibit by their category.
     pub fn has_category(&self) -> bool {
         self.all::<Alert>().any(|alert| !alert.category.is_empty())
     }
@@ -297,7 +296,7 @@ impl Plan {
         self.nodes
             .iter()
             .filter(|node| node.parents() == [0])
-            .filter_map(|it| Some((it, it.get()?)))
+            .filter_map(|node| Some((node, node.get()?)))
     }
 
     /// The databases, retention policies and measurements that the task reads.
@@ -317,9 +316,7 @@ impl Plan {
     /// one of the two would drop them before any node counts them.
     fn required_tags(&self, from: &PlannedNode) -> Option<TagFilter> {
         let required = |node: &PlannedNode| {
-            let of_from = node.get::<FromDefinition>().and_then(|it| it.condition.as_ref());
-            let condition = of_from.or(node.get::<Where>().map(|it| &it.0));
-            condition.map_or(Some(TagFilter::default()), TagFilter::of)
+            tags::condition_of(node).map_or(Some(TagFilter::default()), TagFilter::of)
         };
         let own = required(from).filter(|_| self.nodes[0].watchers.is_empty())?;
         Some(match from.children[..] {
@@ -373,9 +370,10 @@ impl Plan {
     /// True if the task, with these databases, may read points that are written to `output`.
     pub fn may_read(&self, dbrps: &[(Str, Str)], output: &Filter) -> bool {
         let name = &*output.measurement;
-        let is_selected = |it: &Filter| it.measurement.is_empty() || *it.measurement == *name;
+        let is_selected =
+            |filter: &Filter| filter.measurement.is_empty() || *filter.measurement == *name;
         let is_queried =
-            |it: &QueryDefinition| it.measurements().is_none_or(|it| it.contains(name));
+            |query: &QueryDefinition| query.measurements().is_none_or(|names| names.contains(name));
         dbrps.iter().any(|(database, policy)| output.matches_pair(database, policy))
             && (name.is_empty()
                 || self.measurements().iter().any(is_selected)
@@ -406,7 +404,7 @@ impl Plan {
     pub fn unaligned_windows(&self) -> Vec<(Str, Duration)> {
         self.nodes
             .iter()
-            .filter_map(|n| Some((n.name.clone(), n.definition.unaligned()?)))
+            .filter_map(|node| Some((node.name.clone(), node.definition.unaligned()?)))
             .collect()
     }
 

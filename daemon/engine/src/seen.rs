@@ -19,10 +19,11 @@ pub const READ_OVERLAP: Duration = Duration::from_secs(300);
 /// that are read although the task has had them.
 const OVERLAP_BUDGET: Duration = Duration::from_secs(100_000);
 
-/// InfluxDB gives up on sending a write after half this time.
+/// How long after a read its points may still arrive live. InfluxDB gives up on sending a write
+/// after half this time.
 const IN_TRANSIT: Duration = Duration::from_secs(60);
 
-/// A point that arrives older than this has a slow clock or a slow way.
+/// A point that is older than this on arrival was delayed, or comes from a slow clock.
 const USUAL_AGE: Duration = Duration::from_secs(30);
 
 /// A skew is steady once it has varied by less than half of this time, for this time.
@@ -48,10 +49,11 @@ impl SeriesKey {
     }
 }
 
-/// Part of the state of a task. Its driver keeps it up to date.
+/// The series that a task has had points of. This is part of the task's state, but the task's
+/// driver keeps it up to date.
 #[derive(Clone, Default)]
 pub struct Seen {
-    /// InfluxDB is not known to have its last points, and so cannot fill its gaps.
+    /// InfluxDB is not known to have the task's last points, and so cannot fill the task's gaps.
     pub is_fed_directly: bool,
     last: FxHashMap<SeriesKey, Time>,
     /// The size of `last` after old series were last dropped.
@@ -69,10 +71,10 @@ codec!(Seen { is_fed_directly, last, kept, read, skews; ..Self::default() });
 struct Skew {
     /// The time of the last point minus that of its arrival.
     by: Duration,
-    /// The same for the first point with about this skew, and when that arrived.
+    /// The value of `by` for the first point with about this skew. That point arrived at `since`.
     first: Duration,
     since: Time,
-    /// False for a buffer that is being flushed.
+    /// The skew has lasted for [`STEADY`], which that of a backlog does not.
     is_steady: bool,
 }
 
@@ -117,7 +119,8 @@ impl Seen {
 
     /// Records a live point.
     pub fn add(&mut self, series: SeriesKey, time: Time, now: Time) {
-        if !self.advance(series, time, now) {
+        let is_newest = self.advance(series, time, now);
+        if !is_newest {
             return;
         }
         if (now.minus(USUAL_AGE)..=now).contains(&time) {
@@ -135,7 +138,7 @@ impl Seen {
         }
     }
 
-    /// Returns true if this is the newest point of its series.
+    /// Records the time of a point. Returns true if it is the newest one of its series.
     fn advance(&mut self, series: SeriesKey, time: Time, now: Time) -> bool {
         if time > now.plus(MAX_AHEAD) || !self.has_room_for(series) {
             return false;

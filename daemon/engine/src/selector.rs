@@ -18,10 +18,12 @@ pub(crate) enum Selector {
 }
 
 impl Selector {
-    /// True if a point replaces the best one so far.
-    pub(crate) fn prefers(self, (value, time): (&Value, Time), best: (&Value, Time)) -> bool {
-        let by_value = order(value, best.0);
-        let by_time = time.cmp(&best.1);
+    /// True if a point replaces the best one so far. Each is given as its value and its time.
+    pub(crate) fn prefers(self, point: (&Value, Time), best: (&Value, Time)) -> bool {
+        let (value, time) = point;
+        let (best_value, best_time) = best;
+        let by_value = order(value, best_value);
+        let by_time = time.cmp(&best_time);
         match (self, by_time) {
             (Self::Min | Self::Max, Less) if by_value == Some(Equal) => true,
             (Self::Min, _) => by_value == Some(Less),

@@ -86,8 +86,10 @@ impl<'de> Visitor<'de> for Reader {
 
 impl Reader {
     fn series(&mut self, Table { name, tags, columns, values }: Table<'_>) -> Series {
-        let tags: Tags =
-            tags.into_iter().map(|(key, it)| (self.share(&key.0), it.0.into())).collect();
+        let tags: Tags = tags
+            .into_iter()
+            .map(|(Text(key), Text(value))| (self.share(&key), value.into()))
+            .collect();
         let mut points = Vec::with_capacity(values.len());
         for row in values {
             let mut time = None;

@@ -83,8 +83,9 @@ pub(crate) fn share(bytes: usize, owners: usize) -> usize {
 /// The approximate length of a point as JSON or line protocol, where nothing is shared.
 pub(crate) fn text_bytes(tags: &Tags, fields: &Fields) -> usize {
     const NUMBER: usize = 24;
-    let value = |value: &Value| if let Value::Str(text) = value { text.len() } else { NUMBER };
-    tag_bytes(tags) + fields.iter().map(|(name, it)| name.len() + value(it)).sum::<usize>() + NUMBER
+    let length = |value: &Value| if let Value::Str(text) = value { text.len() } else { NUMBER };
+    let field_bytes: usize = fields.iter().map(|(name, value)| name.len() + length(value)).sum();
+    tag_bytes(tags) + field_bytes + NUMBER
 }
 
 pub(crate) fn tag_bytes(tags: &Tags) -> usize {

@@ -38,13 +38,13 @@ pub enum SnapshotError {
 /// The source of a snapshot, which tells how much it may have missed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SnapshotOrigin {
-    /// Another member has just taken it.
+    /// Another member has just taken the snapshot.
     Peer,
-    /// It was taken when the task was suspended.
+    /// The snapshot was taken when the task was suspended.
     Stop,
-    /// The task went on after it was taken, and then crashed.
+    /// The task went on after the snapshot was taken, and then crashed.
     Crash,
-    /// The process did not run for a while. The points of that time are still to come.
+    /// The process has had a pause. The points of that time are still to come.
     Stall,
 }
 
@@ -85,7 +85,9 @@ impl Snapshot {
         };
         let mut to = Encoder::new(&mut write_part);
         to.plain(&FORMAT);
-        to.plain(&(self.times.gap, self.times.taken, self.nodes.len()));
+        to.plain(&self.times.gap);
+        to.plain(&self.times.taken);
+        to.plain(&self.nodes.len());
         self.seen.encode(&mut to);
         self.parts.encode(&mut to);
         self.input_since.encode(&mut to);

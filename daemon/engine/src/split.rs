@@ -26,9 +26,9 @@ pub(crate) type Parts = BTreeMap<Str, BTreeMap<Str, Part>>;
 
 #[derive(Clone)]
 pub(crate) struct Part {
-    /// The name of its first field, which identifies it.
+    /// The name of the part's first field, which identifies the part.
     id: Str,
-    /// The wall-clock time at which it last came.
+    /// The wall-clock time at which the part last came.
     seen: Time,
 }
 
@@ -133,7 +133,8 @@ fn first_field(point: &Point) -> Option<&Str> {
     point.fields.iter().next().map(|(name, _)| name)
 }
 
-/// The parser shares names, so one comparison of addresses rules out most pairs.
+/// True if both are parts of one point. The parser shares names, so one comparison of addresses
+/// rules out most pairs.
 #[inline]
 fn are_parts(a: &Point, b: &Point) -> bool {
     a.time == b.time

@@ -45,7 +45,9 @@ impl TagFilter {
         for (tag, values) in other.0 {
             match self.0.get_mut(&tag) {
                 Some(known) => known.retain(|value| values.contains(value)),
-                None => drop(self.0.insert(tag, values)),
+                None => {
+                    self.0.insert(tag, values);
+                }
             }
         }
         self

@@ -119,7 +119,7 @@ pub struct Settings {
     pub zone: TimeZone,
     /// The seed of `rand()`.
     pub seed: u64,
-    /// The memory for its state, which all tasks of the member share.
+    /// The memory for the state of tasks, which all tasks of the member share.
     pub budget: Arc<Budget>,
 }
 
@@ -157,16 +157,17 @@ impl Settings {
     pub(crate) fn check_influxdb(&self, name: &str, if_none: &str) -> Result<(), String> {
         ensure(!self.influxdbs.is_empty(), if_none)?;
         let error = format!("failed to get InfluxDB client: no such InfluxDB config {name}");
-        ensure(self.influxdbs.iter().any(|it| **it == *name), error)
+        ensure(self.influxdbs.iter().any(|known| **known == *name), error)
     }
 }
 
 /// A period in which an InfluxDB did not respond.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outage {
-    /// When it was first noticed.
+    /// When the outage was first noticed.
     pub since: Time,
-    /// Until then, another member has reached InfluxDB all along. The same as `since` if none has.
+    /// The time until which another member could still reach InfluxDB. The same as `since` if none
+    /// could.
     pub reached_elsewhere: Time,
     /// When InfluxDB responded again; `None` while the outage lasts.
     pub end: Option<Time>,
@@ -201,7 +202,7 @@ pub trait World {
         None
     }
 
-    /// Is shown each point that the alert node with this id judges. A preview plots them.
+    /// Receives each point that the alert node with this id judges, so that a preview can plot it.
     fn note_judged(&self, _node: usize, _group: &Group, _time: Time, _fields: &Fields) {}
 
     /// A monotonic clock for statistics and time slices. No result depends on it.
@@ -221,7 +222,7 @@ pub struct Task {
     ungrouped: Group,
     throughput: Throughput,
     points: u64,
-    /// The wall-clock time at which it got its first point.
+    /// The wall-clock time at which the task got its first point.
     first_input: Option<Time>,
     /// The ids of the nodes that lack their history, each with the time at which its input began.
     input_since: BTreeMap<usize, Time>,
@@ -277,7 +278,8 @@ impl Task {
         self.continue_write(now, points, world)
     }
 
-    /// Identical points in one write are separate events, but those of a later write are repeats.
+    /// Begins another write. Identical points in one write are separate events, but those of a
+    /// later write are repeats.
     pub fn begin_write(&mut self) {
         self.graph.slots.iter_mut().flat_map(Slot::stages_mut).for_each(Stage::begin_write);
     }
@@ -350,7 +352,9 @@ impl Task {
         messages: Vec<FromAgent>,
         world: &dyn World,
     ) {
-        let Some(id) = self.plan.nodes.iter().position(|it| *it.name == *node) else { return };
+        let Some(id) = self.plan.nodes.iter().position(|planned| *planned.name == *node) else {
+            return;
+        };
         self.graph.begin_call(now);
         let (node, mut out) = self.graph.node(id, world);
         for message in messages {
@@ -370,7 +374,8 @@ impl Task {
     pub fn handle_timeouts_until(&mut self, until: Time, now: Time, world: &dyn World) {
         self.graph.begin_call(now);
         for id in 0..self.graph.slots.len() {
-            if !self.graph.release(id, until, world) {
+            let is_done = self.graph.release(id, until, world);
+            if !is_done {
                 return;
             }
             let (node, mut out) = self.graph.node(id, world);
@@ -396,14 +401,15 @@ impl Task {
 
     /// The wall-clock time at which the next held points go on, if there are any.
     pub fn next_release(&self) -> Option<Time> {
-        self.graph.slots.iter().filter_map(|slot| Some(slot.next_release()?.0)).min()
+        self.graph.slots.iter().filter_map(Slot::next_release).map(|(due, _)| due).min()
     }
 
     /// Like [`Task::handle_timeout`], but fires no timer of a node. For the end of the input.
     pub fn release_held(&mut self, now: Time, world: &dyn World) {
         self.graph.begin_call(now);
         for id in 0..self.graph.slots.len() {
-            if !self.graph.release(id, now, world) {
+            let is_done = self.graph.release(id, now, world);
+            if !is_done {
                 return;
             }
         }
@@ -494,8 +500,8 @@ impl Task {
     }
 }
 
-/// The stages on the inputs of each node. What they hold is charged to the budget, of which one
-/// task may take an eighth for this.
+/// The stages on the inputs of each node. Together, the stages of a task may hold an eighth of the
+/// memory budget.
 fn start_stages(
     plan: &Plan,
     settings: &Settings,

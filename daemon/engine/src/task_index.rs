@@ -71,7 +71,8 @@ type TagValues = (Str, Box<[Str]>);
 pub struct Matches {
     by_measurement: HashMap<Str, Tasks, FxBuildHasher>,
     any: Tasks,
-    /// The number of its last change, unique among all pairs.
+    /// The value of `Index::changes` at the last change of these matches. No other pair has the
+    /// same.
     version: u64,
 }
 
@@ -91,7 +92,11 @@ struct ByTag {
 }
 
 /// Tasks that get the same points, and a range of those points.
-type Found<'a> = (&'a [TaskKey], Range<usize>);
+#[derive(Clone)]
+struct Found<'a> {
+    tasks: &'a [TaskKey],
+    range: Range<usize>,
+}
 
 impl Index {
     /// Adds or replaces a task. `wanted` comes from [`crate::Plan::wanted`].
@@ -99,7 +104,8 @@ impl Index {
         self.remove(key);
         let mut entries = Vec::new();
         for pair in dbrps.iter().collect::<BTreeSet<_>>() {
-            for (measurement, tags) in by_measurement(pair, wanted) {
+            let (database, policy) = pair;
+            for (measurement, tags) in by_measurement(database, policy, wanted) {
                 let matches = self.pairs.entry(pair.clone()).or_default();
                 self.changes += 1;
                 matches.version = self.changes;
@@ -162,9 +168,13 @@ impl Index {
 
 /// A task's tag filters for a pair, by measurement. If it wants all measurements, the only key is
 /// `None`.
-fn by_measurement(pair: &(Str, Str), wanted: &[Filter]) -> BTreeMap<Option<Str>, TagFilter> {
+fn by_measurement(
+    database: &str,
+    policy: &str,
+    wanted: &[Filter],
+) -> BTreeMap<Option<Str>, TagFilter> {
     let wanted: Vec<&Filter> =
-        wanted.iter().filter(|filter| filter.matches_pair(&pair.0, &pair.1)).collect();
+        wanted.iter().filter(|filter| filter.matches_pair(database, policy)).collect();
     let any = wanted.iter().any(|filter| filter.measurement.is_empty());
     let mut all = BTreeMap::<_, TagFilter>::new();
     for filter in wanted {
@@ -235,33 +245,35 @@ fn share(
     mut found: Vec<Found<'_>>,
 ) -> Vec<(TaskKey, Arc<[Arc<Point>]>)> {
     let slice = |found: &[Found<'_>]| {
-        if found.iter().map(|(_, range)| range.len()).sum::<usize>() == points.len() {
+        if found.iter().map(|found| found.range.len()).sum::<usize>() == points.len() {
             return points.clone();
         }
-        found.iter().flat_map(|(_, range)| &points[range.clone()]).cloned().collect()
+        found.iter().flat_map(|found| &points[found.range.clone()]).cloned().collect()
     };
     // The sort is stable: points stay in order.
-    found.sort_by_key(|(tasks, _)| tasks.as_ptr());
-    let groups = found.chunk_by(|a, b| a.0.as_ptr() == b.0.as_ptr());
+    found.sort_by_key(|found| found.tasks.as_ptr());
+    let groups = found.chunk_by(|a, b| a.tasks.as_ptr() == b.tasks.as_ptr());
     let groups = collect_exactly(groups.clone().count(), groups);
     let slices: Vec<_> = groups.iter().map(|group| slice(group)).collect();
-    let mut tasks = Vec::with_capacity(groups.iter().map(|group| group[0].0.len()).sum());
+    let mut tasks = Vec::with_capacity(groups.iter().map(|group| group[0].tasks.len()).sum());
     for (n, group) in groups.iter().enumerate() {
-        tasks.extend(group[0].0.iter().map(|key| (*key, n)));
+        tasks.extend(group[0].tasks.iter().map(|key| (*key, n)));
     }
     tasks.sort_unstable();
     let share = |task: &[(TaskKey, usize)]| match task {
         [(key, n)] => (*key, slices[*n].clone()),
         several => {
             let mut found: Vec<_> = several.iter().flat_map(|(_, n)| groups[*n]).cloned().collect();
-            found.sort_unstable_by_key(|(_, range)| range.start);
-            (several[0].0, slice(&found))
+            found.sort_unstable_by_key(|found| found.range.start);
+            let (key, _) = several[0];
+            (key, slice(&found))
         }
     };
-    collect_exactly(tasks.len(), tasks.chunk_by(|a, b| a.0 == b.0).map(share))
+    collect_exactly(tasks.len(), tasks.chunk_by(|(key, _), (next, _)| key == next).map(share))
 }
 
-/// A vector that grows leaves its smaller copies behind, which stay resident for a while.
+/// Collects into one allocation. A vector that grows leaves its smaller copies behind, which stay
+/// resident for a while.
 fn collect_exactly<T>(capacity: usize, items: impl Iterator<Item = T>) -> Vec<T> {
     let mut all = Vec::with_capacity(capacity);
     all.extend(items);
@@ -299,7 +311,10 @@ impl Tasks {
     }
 
     fn remove(&mut self, key: TaskKey, tag: Option<TagValues>) {
-        let Some((tag, values)) = tag else { return remove(&mut self.all, key) };
+        let Some((tag, values)) = tag else {
+            remove(&mut self.all, key);
+            return;
+        };
         let Some(at) = self.by_tag.iter().position(|by_tag| by_tag.tag == tag) else { return };
         let by_tag = &mut self.by_tag[at];
         remove(&mut by_tag.all, key);
@@ -324,14 +339,14 @@ impl Tasks {
     /// write.
     fn find<'a>(&'a self, points: &[Arc<Point>], at: usize, found: &mut Vec<Found<'a>>) {
         if !self.all.is_empty() {
-            found.push((&self.all, at..at + points.len()));
+            found.push(Found { tasks: &self.all, range: at..at + points.len() });
         }
         for by_tag in &self.by_tag {
             found.reserve(points.len());
             for (n, point) in points.iter().enumerate() {
                 let tasks = by_tag.tasks(&point.tags);
                 if !tasks.is_empty() {
-                    found.push((tasks, at + n..at + n + 1));
+                    found.push(Found { tasks, range: at + n..at + n + 1 });
                 }
             }
         }

@@ -136,7 +136,8 @@ fn packet(bytes: &[u8]) -> bool {
 
 fn line(bytes: &[u8]) -> bool {
     let mut interner = Interner::default();
-    let (database, policy): (Str, Str) = ("d".into(), "r".into());
+    let database = Str::from("d");
+    let policy = Str::from("r");
     model::line_protocol::parse(
         bytes,
         Time(0),

@@ -9,7 +9,7 @@ pub struct ByteSize(pub usize);
 impl fmt::Display for ByteSize {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let units = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)];
-        let (unit, bytes) = units.into_iter().find(|(_, it)| self.0 >= *it).unwrap_or(("B", 1));
+        let (unit, bytes) = units.into_iter().find(|(_, size)| self.0 >= *size).unwrap_or(("B", 1));
         write!(f, "{} {unit}", (self.0 as f64 / bytes as f64 * 10.0).round() / 10.0)
     }
 }

@@ -98,8 +98,8 @@ impl Duration {
         let mut total = 0i64;
         loop {
             let (number, after) = rest.split_at(rest.find(|c| !is_numeric(c))?);
-            let unit;
-            (unit, rest) = after.split_at(after.find(is_numeric).unwrap_or(after.len()));
+            let (unit, next) = after.split_at(after.find(is_numeric).unwrap_or(after.len()));
+            rest = next;
             total = total.checked_add(term(number, unit)?)?;
             if rest.is_empty() {
                 return Some(Self(sign * total));

@@ -90,7 +90,7 @@ impl<V: Clone> SortedMap<V> {
 }
 
 impl Tags {
-    /// Like `==`, but fast if they share their entries.
+    /// Like `==`, but fast if the two maps share their entries.
     #[inline]
     pub fn is_equal(&self, other: &Self) -> bool {
         let same =

@@ -19,7 +19,8 @@ pub struct Hashes {
 }
 
 impl Hashes {
-    /// For a parser that knows the results of [`of_dbrp`] and [`of_series_key`].
+    /// Starts with the series hash, for a parser that already has the results of [`of_dbrp`] and
+    /// [`of_series_key`].
     pub(crate) fn of_known_series(dbrp: u64, key: u64) -> Self {
         Self { series: AtomicU64::new(dbrp ^ key), fields: AtomicU64::new(0) }
     }
@@ -44,7 +45,7 @@ impl fmt::Debug for Hashes {
 }
 
 impl Point {
-    /// A hash of its database, retention policy, measurement and tags.
+    /// A hash of the point's database, retention policy, measurement and tags.
     #[inline]
     pub fn series_hash(&self) -> u64 {
         cached(&self.hashes.series, || {
@@ -52,7 +53,7 @@ impl Point {
         })
     }
 
-    /// A hash of all its parts.
+    /// A hash of the whole point: its series, time and fields.
     #[inline]
     pub fn fingerprint(&self) -> u64 {
         let fields = cached(&self.hashes.fields, || of_fields(&self.fields));

@@ -63,6 +63,6 @@ pub struct BootGeneration(pub u64);
 impl BootGeneration {
     /// The generation of a member that starts at `unix_ms` and last had the generation `stored`.
     pub fn next(stored: Option<Self>, unix_ms: u64) -> Self {
-        Self(stored.map_or(0, |s| s.0.saturating_add(1)).max(unix_ms))
+        Self(stored.map_or(0, |stored| stored.0.saturating_add(1)).max(unix_ms))
     }
 }

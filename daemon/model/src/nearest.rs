@@ -11,7 +11,7 @@ pub fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&
     let limit = (name.chars().count() / 3).max(2);
     known
         .map(|candidate| (strsim::levenshtein(&name, &plain(candidate)), candidate))
-        .filter(|(d, candidate)| *d <= limit && *d < candidate.chars().count())
+        .filter(|(distance, candidate)| *distance <= limit && *distance < candidate.chars().count())
         .min()
         .map(|(_, candidate)| candidate)
 }

@@ -17,6 +17,7 @@ pub struct Point {
     pub fields: Fields,
     /// Event time.
     pub time: Time,
-    /// Leave it at its default. To change anything but the time, clone the point first.
+    /// Cached hashes of the other fields; a new point has the default. To change anything but the
+    /// time, clone the point first, which empties the cache.
     pub hashes: Hashes,
 }

@@ -1,4 +1,4 @@
-//! Compares names and tag values, which each point needs several times.
+//! Fast comparison of names and tag values, which happens several times for each point.
 
 /// Like `==`, but faster for short strings, and for those that the parser has shared.
 #[inline]
@@ -18,6 +18,6 @@ pub(crate) fn same(a: &[u8], b: &[u8]) -> bool {
     if let (Some(end), Some(other)) = (a.last_chunk::<4>(), b.last_chunk()) {
         return end == other && a.first_chunk::<4>() == b.first_chunk();
     }
-    // These cover up to three bytes.
+    // The first, second and last byte are all that a string of up to three bytes has.
     a.first() == b.first() && a.last() == b.last() && a.get(1) == b.get(1)
 }

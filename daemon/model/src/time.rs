@@ -61,12 +61,9 @@ impl Time {
         jiff::Timestamp::from_nanosecond(self.0.into()).expect("a timestamp covers all of i64")
     }
 
-    /// Civil date and time in UTC: (year, month, day, hour, minute, second, nanosecond).
-    pub fn civil(self) -> (i64, u32, u32, u32, u32, u32, u32) {
-        let at = jiff::tz::Offset::UTC.to_datetime(self.to_timestamp());
-        let [month, day, hour, minute, second] =
-            [at.month(), at.day(), at.hour(), at.minute(), at.second()].map(|part| part as u32);
-        (at.year().into(), month, day, hour, minute, second, at.subsec_nanosecond() as u32)
+    /// The date and the time of day in UTC.
+    pub fn civil(self) -> jiff::civil::DateTime {
+        jiff::tz::Offset::UTC.to_datetime(self.to_timestamp())
     }
 }
 

@@ -1,8 +1,8 @@
 //! Counts the alerts and messages of a task on past data.
 //!
 //! For each point, in order of time: call [`Backtest::advance`] and answer its queries until it has
-//! none, then [`Backtest::point`]. Do the former for the end of the range, too, and then
-//! [`Backtest::finish`].
+//! none, then [`Backtest::point`]. After the last point, advance to the end of the range in the
+//! same way, and call [`Backtest::finish`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -140,7 +140,8 @@ impl Tally {
             for receiver in &sent.to {
                 *self.messages.entry(receiver.label()).or_default() += 1;
                 if let Some(timeline) = &mut timeline {
-                    let at = timeline.range.0.plus(sent.at);
+                    let (start, _) = timeline.range;
+                    let at = start.plus(sent.at);
                     timeline.add_message(receiver.label(), at, &sent.event.body);
                 }
             }

@@ -59,7 +59,8 @@ impl Player {
     /// Plays a point that arrives at this time.
     pub fn point_at(&mut self, arrival: Time, point: &Arc<Point>, host: &mut impl Host) {
         let write = Some((arrival.max(self.now), point.time));
-        if std::mem::replace(&mut self.write, write) != write {
+        if self.write != write {
+            self.write = write;
             self.advance(arrival, host);
             self.task.begin_write();
         }

@@ -167,7 +167,8 @@ impl Receivers {
 
     fn collect(&mut self, now: Time, event: Event, sent: &mut Vec<Notification>) {
         let event = self.topics.collect(event).event;
-        if self.inhibitions.observe(&event.topic, &event.body.id, Some(&event)) {
+        let has_changed = self.inhibitions.observe(&event.topic, &event.body.id, Some(&event));
+        if has_changed {
             self.reporter.inhibitions_changed(now);
         }
         self.report(now, |reporter, facts| reporter.observe(facts, &event));
@@ -254,7 +255,8 @@ impl Receiver {
             Self::Topic(_) => kind == TOPIC,
             Self::Handler(handler) => kind_names(handler.action().kind).any(|name| name == kind),
         };
-        is_kind && target.is_none_or(|target| self.names().1.contains(&target))
+        let (_, targets) = self.names();
+        is_kind && target.is_none_or(|target| targets.contains(&target))
     }
 
     /// Checks that a text names a known kind of receiver. The error suggests a correction.

@@ -109,7 +109,7 @@ impl Simulation {
         self.player.task()
     }
 
-    /// If there is one, it gets the values that alert nodes judge.
+    /// The timeline, if any, that gets the values which alert nodes judge.
     pub(crate) fn timeline(&self) -> &RefCell<Option<Timeline>> {
         &self.host.timeline
     }
@@ -130,9 +130,12 @@ impl Simulation {
         self.host.record_deliveries(due);
         let at_offset = at.since(self.host.start);
         let is_on = self.host.receivers.acknowledge(at, &id.into());
-        is_on.then_some(()).ok_or_else(|| {
-            format!("cannot acknowledge {id} at {at_offset}: no such alert is on then")
-        })
+        if !is_on {
+            return Err(format!(
+                "cannot acknowledge {id} at {at_offset}: no such alert is on then"
+            ));
+        }
+        Ok(())
     }
 
     fn loop_back(&mut self) -> Result<(), String> {
@@ -302,9 +305,9 @@ impl SimulatedHost {
                     let text = format!("{kind} {namespace}/{name}: {replicas} replicas");
                     self.log(at, "", LogLevel::Info, text);
                 }
-                let now = self.scaled.entry(scale.resource).or_insert(1);
-                *now = scale.replicas.unwrap_or(*now);
-                Some(Answer::Replicas(Some(*now)))
+                let count = self.scaled.entry(scale.resource).or_insert(1);
+                *count = scale.replicas.unwrap_or(*count);
+                Some(Answer::Replicas(Some(*count)))
             }
         }
     }

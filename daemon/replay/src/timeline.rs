@@ -9,7 +9,7 @@ use engine::Plan;
 use model::{Duration, Fields, Group, Str, Tags, Time};
 use rustc_hash::FxHashMap;
 
-/// Five minutes each for a day.
+/// The number of slots in a timeline. For a range of one day, each is five minutes long.
 pub const SLOTS: usize = 288;
 
 /// Fields of a task that are plotted.
@@ -27,13 +27,13 @@ const ALERT_BYTES: usize = 2 << 10;
 
 pub struct Timeline {
     pub range: (Time, Time),
-    /// Only those that have values.
+    /// The plots of the fields that have had values.
     pub plots: Vec<Plot>,
     /// By the id of the alert.
     pub tracks: BTreeMap<Str, Track>,
     /// The first messages, by [`crate::Receiver::label`].
     pub messages: BTreeMap<String, Vec<Message>>,
-    /// An estimate of its memory.
+    /// An estimate of the timeline's memory.
     pub(crate) bytes: usize,
     /// The fields that the conditions refer to and that have had no number yet.
     candidates: Vec<Plot>,
@@ -59,7 +59,7 @@ pub struct Track {
     pub tags: Tags,
     /// The highest level in each slot.
     pub levels: Vec<Level>,
-    /// How often it has left OK.
+    /// How often the alert has left OK.
     pub fired: u64,
     pub time_on: Duration,
     /// The current level, which is recorded up to this time.
@@ -95,8 +95,14 @@ impl Timeline {
                 });
             }
         }
-        let (tracks, messages) = (BTreeMap::new(), BTreeMap::new());
-        Self { range, plots: Vec::new(), tracks, messages, bytes: 0, candidates }
+        Self {
+            range,
+            plots: Vec::new(),
+            tracks: BTreeMap::new(),
+            messages: BTreeMap::new(),
+            bytes: 0,
+            candidates,
+        }
     }
 
     pub(crate) fn add_values(&mut self, node: usize, group: &Group, time: Time, fields: &Fields) {
@@ -116,7 +122,8 @@ impl Timeline {
                 self.bytes += SLOTS * size_of::<(f32, f32)>();
             }
             if let Some(index) = plot.by_group.get(group) {
-                plot.curves[*index].1.add(slot, value);
+                let (_, curve) = &mut plot.curves[*index];
+                curve.add(slot, value);
             }
         }
     }
@@ -139,8 +146,9 @@ impl Timeline {
 
     /// Extends the alerts that are still on to the end of the range.
     pub(crate) fn finish(mut self) -> Self {
+        let (_, end) = self.range;
         for track in self.tracks.values_mut() {
-            track.change(self.range, self.range.1, Level::Ok);
+            track.change(self.range, end, Level::Ok);
         }
         self.plots.sort_by_key(|plot| plot.node);
         self
@@ -183,8 +191,9 @@ impl Track {
     }
 }
 
-/// A time outside the range belongs to the nearest slot.
-fn slot_of((from, to): (Time, Time), time: Time) -> usize {
+/// The slot that a time falls into. A time outside the range belongs to the nearest slot.
+fn slot_of(range: (Time, Time), time: Time) -> usize {
+    let (from, to) = range;
     let width = (to.since(from).0 / SLOTS as i64).max(1);
     (time.since(from).0 / width).clamp(0, SLOTS as i64 - 1) as usize
 }

@@ -37,7 +37,7 @@ pub(crate) fn render(template: &Template, data: &dyn Object) -> Result<String, R
         variables: Vec::new(),
         out: String::with_capacity(template.source.len() + 32),
         document: (template.mode == Mode::Html).then(Document::default),
-        at: (0, ""),
+        at: Location { offset: 0, text: "" },
         steps: 0,
         call_depth: 0,
         walk_depth: 0,
@@ -56,11 +56,19 @@ struct Renderer<'a> {
     out: String,
     /// In HTML mode, the context at the end of `out`.
     document: Option<Document>,
-    /// Byte offset and text of the expression being evaluated, for errors.
-    at: (usize, &'a str),
+    /// The expression being evaluated, for errors.
+    at: Location<'a>,
     steps: usize,
     call_depth: u32,
     walk_depth: u32,
+}
+
+/// An expression in the source of a template.
+#[derive(Clone, Copy)]
+struct Location<'a> {
+    /// In bytes from the start of the source.
+    offset: usize,
+    text: &'a str,
 }
 
 /// The way a list of nodes ended.
@@ -73,11 +81,11 @@ enum Flow {
 
 impl<'a> Renderer<'a> {
     fn locate(&mut self, span: Span) {
-        self.at = (span.at, &self.template.source[span.start..span.end]);
+        self.at = Location { offset: span.at, text: &self.template.source[span.start..span.end] };
     }
 
     fn error(&self, message: impl Display) -> RenderError {
-        let (offset, text) = self.at;
+        let Location { offset, text } = self.at;
         let before = &self.template.source[..offset];
         let line = before.matches('\n').count() + 1;
         let column = offset - before.rfind('\n').map_or(0, |at| at + 1);
@@ -208,7 +216,7 @@ impl<'a> Renderer<'a> {
     }
 
     fn call(&mut self, call: &'a TemplateCall, dot: &Datum<'a>) -> Result<(), RenderError> {
-        self.at = (call.at, &call.label);
+        self.at = Location { offset: call.at, text: &call.label };
         self.spend(call.name.len())?;
         let Template { name, tree, .. } = self.template;
         let body = tree.defined.get(&call.name).or((call.name == *name).then_some(&tree.main));

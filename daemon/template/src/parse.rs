@@ -22,9 +22,17 @@ pub(crate) fn parse(name: &str, source: &str, mode: Mode) -> Result<Tree, String
         return Err(format!("template: {name}:1: the template is longer than 1 MiB"));
     }
     let (tokens, lex_error) = lex::tokens(source);
-    let (scope, defined) = Default::default();
-    let mut parser =
-        Parser { name, source, mode, tokens, lex_error, next: 0, nesting: 0, scope, defined };
+    let mut parser = Parser {
+        name,
+        source,
+        mode,
+        tokens,
+        lex_error,
+        next: 0,
+        nesting: 0,
+        scope: Scope::default(),
+        defined: BTreeMap::new(),
+    };
     match parser.list()? {
         (main, Stop::Eof) => Ok(Tree { main, defined: parser.defined }),
         (_, Stop::End) => parser.fail("unexpected {{end}}"),

@@ -9,7 +9,9 @@ impl Display for Datum<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Missing => Value::Nil.fmt(f),
-            Self::Root(object) => write!(f, "{{{}}}", spaced(fields(*object).map(|field| field.1))),
+            Self::Root(object) => {
+                write!(f, "{{{}}}", spaced(fields(*object).map(|(_, value)| value)))
+            }
             Self::Value(value) => value.fmt(f),
             Self::Int(value) => value.fmt(f),
             Self::Local(at, zone) => f.write_str(&clock::text(*at, Some(zone))),

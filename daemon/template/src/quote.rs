@@ -23,7 +23,11 @@ pub(crate) fn unquote(literal: &str) -> Option<String> {
             'v' => '\u{b}',
             c @ ('\\' | '"' | '\'') => c,
             sign @ ('x' | 'u' | 'U') => {
-                let count = if sign == 'x' { 2 } else { 4 + usize::from(sign == 'U') * 4 };
+                let count = match sign {
+                    'x' => 2,
+                    'u' => 4,
+                    _ => 8,
+                };
                 let digits: String = chars.by_ref().take(count).collect();
                 char::from_u32(u32::from_str_radix(&digits, 16).ok()?)?
             }

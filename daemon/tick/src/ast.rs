@@ -256,12 +256,14 @@ pub(crate) const OPERATORS: [(BinaryOp, &str, u8); 15] = [
 
 impl BinaryOp {
     pub fn symbol(self) -> &'static str {
-        OPERATORS[self as usize].1
+        let (_, symbol, _) = OPERATORS[self as usize];
+        symbol
     }
 
     /// From 0 (`OR`) to 5 (`*`), which binds tightest.
     pub(crate) fn precedence(self) -> u8 {
-        OPERATORS[self as usize].2
+        let (_, _, precedence) = OPERATORS[self as usize];
+        precedence
     }
 
     pub(crate) fn is_comparison(self) -> bool {

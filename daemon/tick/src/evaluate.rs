@@ -148,7 +148,8 @@ impl Evaluator<'_> {
             Some(value) => value.clone(),
             None => return Ok(None),
         };
-        self.budget.spend_value(&value, pos).map(|()| Some(value))
+        self.budget.spend_value(&value, pos)?;
+        Ok(Some(value))
     }
 
     /// Evaluates an expression, and charges the result to the script's budget.
@@ -203,7 +204,8 @@ impl Evaluator<'_> {
         Ok(args)
     }
 
-    /// An unknown name as an argument is usually that of a field, a tag or a measurement.
+    /// Evaluates an argument. An unknown name gets a hint to quote it, because it is usually that
+    /// of a field, a tag or a measurement.
     fn argument(&mut self, arg: &Expr) -> Result<Value, Diagnostic> {
         self.value(arg).map_err(|error| match &arg.kind {
             ExprKind::Identifier(name)

@@ -14,8 +14,8 @@ use crate::ast::{
 /// Spaces per level of indentation.
 const STEP: usize = 4;
 
-/// Approximate length of an [`excerpt`] in bytes. Each argument of nested calls repeats the inner
-/// ones.
+/// Approximate length of an [`excerpt`] in bytes. It is limited because the excerpts of nested
+/// calls repeat each other.
 const EXCERPT_BYTES: usize = 1_000;
 
 /// Formats a script like `tickfmt`.

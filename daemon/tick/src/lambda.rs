@@ -41,7 +41,7 @@ use crate::ast::Call;
 use crate::limit::Work;
 use evaluate::Evaluation;
 
-/// No function has more arguments.
+/// The most arguments that any function takes.
 const MAX_ARGS: usize = 4;
 
 /// The result type that the user of a lambda needs.
@@ -117,7 +117,7 @@ pub struct Compiled {
     is_stateful: bool,
     line: u32,
     references: Box<[Arc<str>]>,
-    /// The arguments of its calls of `rate`.
+    /// The arguments of the lambda's calls of `rate`.
     counters: Box<[rate::Counter]>,
 }
 
@@ -164,12 +164,12 @@ impl Compiled {
         self.is_stateful || self.has_counters()
     }
 
-    /// True if it calls `rate`.
+    /// True if the lambda calls `rate`.
     pub fn has_counters(&self) -> bool {
         !self.counters.is_empty()
     }
 
-    /// Shows a point to `rate`, although the lambda may not be evaluated for it.
+    /// Records the point's counters for `rate`, without evaluating the lambda.
     pub fn read_counters(&self, state: &mut FunctionState, scope: &impl Scope) {
         let _ = self.rates(state, scope);
     }

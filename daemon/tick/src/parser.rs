@@ -30,7 +30,8 @@ pub fn parse(text: &str) -> Result<Program, Diagnostic> {
 /// Parses a lambda without the keyword `lambda:`, as the API sends lambda vars and the `match` of
 /// handlers. Does not resolve identifiers.
 pub fn parse_lambda(text: &str) -> Result<Lambda, Diagnostic> {
-    parse_lambda_within(text, &mut { MAX_REGEXES })
+    let mut regexes = MAX_REGEXES;
+    parse_lambda_within(text, &mut regexes)
 }
 
 /// Like [`parse_lambda`], for lambdas that share a budget of `regexes` bytes for compiled regexes.

@@ -25,10 +25,11 @@ struct Parsed {
 }
 
 impl Pattern {
-    /// Compiles `source`. Errors resemble Go's: ``error parsing regexp: missing closing ): `a(b`
-    /// ``.
+    /// Compiles `source`. Errors resemble Go's:
+    /// ``error parsing regexp: missing closing ): `a(b` ``.
     pub fn parse(source: &str) -> Result<Self, String> {
-        Self::parse_within(source, &mut { MAX_REGEXES })
+        let mut left = MAX_REGEXES;
+        Self::parse_within(source, &mut left)
     }
 
     /// Like [`Self::parse`], for regexes that share a memory budget with `left` bytes remaining.

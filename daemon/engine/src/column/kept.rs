@@ -17,7 +17,8 @@ pub(super) struct KeptPoints {
     points: VecDeque<KeptPoint>,
     /// The values of the packed points, one after the other.
     values: VecDeque<u64>,
-    /// Positions count what has been dropped, so that they never change.
+    /// The numbers of cells and values that have been dropped from the front. Positions include
+    /// them, so that the position of a point never changes.
     dropped_cells: usize,
     dropped_values: usize,
 }
@@ -43,8 +44,9 @@ impl KeptPoints {
     /// Finds the pattern for a new point: that of the previous point, or else the `shared` one of
     /// the window. If neither fits, the point becomes the shared pattern.
     pub(super) fn pattern_for(&self, fields: &Fields, shared: &mut Fields) -> Option<Fields> {
-        let previous = self.points.back().map(|it| &it.fields);
-        let pattern = previous.into_iter().chain([&*shared]).find(|it| fits(fields, it)).cloned();
+        let previous = self.points.back().map(|point| &point.fields);
+        let pattern =
+            previous.into_iter().chain([&*shared]).find(|pattern| fits(fields, pattern)).cloned();
         if pattern.is_none() {
             shared.clone_from(fields);
         }
@@ -72,7 +74,8 @@ impl KeptPoints {
 
     /// Drops the newest point as long as its index and type meet a condition.
     pub(super) fn drop_newest_while(&mut self, condition: impl Fn(usize, ValueKind) -> bool) {
-        let matches = |it: &mut KeptPoint| condition(it.cell - self.dropped_cells, it.kind);
+        let matches =
+            |point: &mut KeptPoint| condition(point.cell - self.dropped_cells, point.kind);
         while let Some(point) = self.points.pop_back_if(matches) {
             self.values.truncate(point.start - self.dropped_values);
         }
@@ -81,16 +84,16 @@ impl KeptPoints {
     /// Drops the points among the first `count` of the column.
     pub(super) fn drop_oldest(&mut self, count: usize) {
         self.dropped_cells += count;
-        while self.points.pop_front_if(|it| it.cell < self.dropped_cells).is_some() {}
+        while self.points.pop_front_if(|point| point.cell < self.dropped_cells).is_some() {}
         let oldest = self.points.front();
-        let unused = oldest.map_or(self.values.len(), |it| it.start - self.dropped_values);
+        let unused = oldest.map_or(self.values.len(), |point| point.start - self.dropped_values);
         self.values.drain(..unused);
         self.dropped_values += unused;
     }
 
     /// The index of the oldest point.
     pub(super) fn oldest(&self) -> Option<usize> {
-        self.points.front().map(|it| it.cell - self.dropped_cells)
+        self.points.front().map(|point| point.cell - self.dropped_cells)
     }
 
     pub(super) fn fields(&self, index: usize) -> Option<Fields> {
@@ -98,7 +101,7 @@ impl KeptPoints {
         // No search is needed if all points before it are kept.
         let point = match self.points.get(index) {
             Some(point) if point.cell == cell => point,
-            _ => &self.points[self.points.binary_search_by_key(&cell, |it| it.cell).ok()?],
+            _ => &self.points[self.points.binary_search_by_key(&cell, |point| point.cell).ok()?],
         };
         if !point.is_packed {
             return Some(point.fields.clone());

@@ -14,8 +14,8 @@ const GROUP_BYTES: usize = 512;
 
 /// The groups that a task knows.
 pub(crate) struct Activity {
-    /// When each last had data, in order of appearance. That is the time of arrival, except for an
-    /// import, which has its own times.
+    /// When each group last had data, in order of appearance. Live data counts with the time of its
+    /// arrival, and an import with the times of its points.
     pub(crate) last: Groups<Time>,
     /// The age of the latest data if that was part of an import, and otherwise zero.
     pub(crate) lag: Duration,
@@ -23,7 +23,8 @@ pub(crate) struct Activity {
 }
 
 impl Graph {
-    /// Begins to track the groups, unless it does already. Those that have state count as active.
+    /// Begins to track the activity of groups, unless that has begun already. All groups that have
+    /// state count as active now.
     pub(crate) fn track_groups(&mut self) -> &mut Activity {
         let now = self.context.now;
         self.context.activity.get_or_insert_with(|| {
@@ -39,7 +40,8 @@ impl Graph {
         })
     }
 
-    /// Drops all state of these groups, except for those that a node needs. Returns their number.
+    /// Drops all state of these groups, except for those that a node needs. Returns the number of
+    /// groups that were dropped.
     pub(crate) fn forget_groups(&mut self, mut groups: Vec<Group>, world: &dyn World) -> usize {
         groups.retain(|group| {
             !is_ungrouped(group) && !self.slots.iter().any(|slot| slot.node.needs_group(group))

@@ -4,7 +4,8 @@ use super::{Out, Sending, deliver};
 use crate::message::Message;
 
 impl Out<'_> {
-    /// Whatever `emit` emits sends only the changes of level that no member has sent yet.
+    /// Runs `emit` with [`Sending::Changes`], so that alerts send only the changes of level that no
+    /// member has sent yet.
     pub(crate) fn with_only_changes(&mut self, emit: impl FnOnce(&mut Self)) {
         let sending = std::mem::replace(&mut self.context.sending, Sending::Changes);
         emit(self);

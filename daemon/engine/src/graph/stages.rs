@@ -1,4 +1,4 @@
-//! Passes messages through the stages before a node, and tells nodes what those have found.
+//! Passes messages through the stages before a node, and tells the node which of them are late.
 
 use std::collections::BTreeSet;
 
@@ -13,14 +13,15 @@ use crate::snapshot::codec::{Decoded, Decoder, plain_codec};
 use crate::snapshot::{Resumption, SavedFields};
 use crate::task::{DropReason, DroppedSeries, TimeSlice, World};
 
-/// What earlier nodes have noted about a message. It keeps these while a stage holds it.
+/// What earlier nodes have noted about a message. The marks stay with the message while a stage
+/// holds it.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
 pub(crate) struct Marks {
     pub(crate) timing: Timing,
     pub(crate) doubt: Doubt,
-    /// It derives from a window that does not cover its whole period.
+    /// The message derives from a window that does not cover its whole period.
     pub(crate) is_partial: bool,
-    /// It arrived with [`Sending::Late`].
+    /// The message is part of a backlog: it arrived with [`Sending::Late`].
     pub(crate) is_backlog: bool,
 }
 
@@ -54,7 +55,8 @@ impl Slot {
         Ok(())
     }
 
-    /// Adapts the restored state. Points go on waiting, because their writers may have waited, too.
+    /// Adapts the restored state. The downtime does not count towards the wait of held points,
+    /// because their writers may have been held up, too.
     pub(crate) fn resume(&mut self, resumption: &Resumption<'_>) {
         self.node.resume(resumption);
         self.stages_mut().for_each(|stage| stage.postpone(resumption.downtime()));
@@ -66,7 +68,7 @@ impl Slot {
         stages.filter_map(|(input, stage)| Some((stage.as_ref()?.poll_timeout()?, input))).min()
     }
 
-    /// True if it holds points, and no node before it can hold older ones.
+    /// True if the node's stages hold points, and no stage before them can hold older ones.
     pub(crate) fn holds_input(&self) -> bool {
         self.next_release().is_some() && self.stages().all(|stage| stage.policy.role.is_first)
     }
@@ -234,12 +236,14 @@ impl Out<'_> {
         let series = DroppedSeries::new(why, name, tags, time, now);
         dropped.remember(series.clone());
         if why == DropReason::Refused {
-            return dropped.note_refused(series);
+            dropped.note_refused(series);
+            return;
         }
         if why == DropReason::Repeated || self.info.quiet {
             return;
         }
-        if dropped.name(series.clone()) && why != DropReason::Ahead {
+        let is_newly_named = dropped.name(series.clone());
+        if is_newly_named && why != DropReason::Ahead {
             let text = format!("dropped data of {}", series.explain());
             self.log(LogLevel::Warn, Str::default(), LogEntry::Text(text));
         }
@@ -250,7 +254,8 @@ impl Out<'_> {
         self.report_dropped(DropReason::Late, point.name, point.tags, point.time);
     }
 
-    /// Like [`Out::report_dropped`], for data that is too far ahead of the clock. It is an error.
+    /// Like [`Out::report_dropped`], for data that is too far ahead of the clock. Such data also
+    /// counts as an error of the node.
     pub(crate) fn report_ahead(&mut self, name: &Str, tags: &Tags, time: Time) {
         self.report_dropped(DropReason::Ahead, name, tags, time);
         let series = DroppedSeries::new(DropReason::Ahead, name, tags, time, self.now());

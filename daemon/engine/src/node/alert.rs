@@ -1,11 +1,11 @@
 //! `alert`: determines the level of each group and raises events on its topics.
 //!
-//! This file has the definition. `levels` evaluates the conditions, `pending` delays levels,
-//! `keeping` prolongs them, and `level_history` decides when an event fires. `text` renders its
-//! templates, `shared_tags` has the tags that it gains, `handlers` has the inline handlers, and
-//! `forward` adds to the forwarded data. `expiry` finds the groups that are gone, and `outage`
-//! covers `deadman` during an InfluxDB outage. `states`, `inhibition`, `judged` and `last_data`
-//! hold the state of each alert id, and `run` ties them together.
+//! This file has the definition. `conditions` gives each point a level, `pending` delays levels,
+//! `keep_for` prolongs them, and `level_history` decides when an event fires. `templates` renders
+//! the texts of an event, `shared_tags` has the tags that it gains, `handlers` has the inline
+//! handlers, and `output_fields` adds to the forwarded data. `expiry` finds the groups that are
+//! gone, and `influxdb_outage` covers `deadman` during an InfluxDB outage. `states`, `inhibition`,
+//! `judged_values` and `last_data` hold the state of each alert id, and `run` ties them together.
 
 mod expiry;
 mod forward;
@@ -175,7 +175,7 @@ impl Alert {
     pub(crate) fn add_prefix(&mut self, prefix: &str) {
         // Without a prefix, `inhibit('')` would reach every alert that has no category.
         let inhibited = Arc::make_mut(&mut self.inhibits).iter_mut().map(|call| &mut call.category);
-        let own = [&mut self.topic, &mut self.category].into_iter().filter(|it| !it.is_empty());
+        let own = [&mut self.topic, &mut self.category].into_iter().filter(|name| !name.is_empty());
         for name in inhibited.chain(own) {
             *name = format!("{prefix}{name}").into();
         }
@@ -219,8 +219,8 @@ impl Alert {
         }
     }
 
-    /// Equal for nodes that give the same data the same id. The default of a `deadman` names the
-    /// watched node.
+    /// A key that is equal for nodes that give the same data the same alert id: the template, the
+    /// watched node if the default id of a `deadman` names it, and whether this is a `deadman`.
     pub(crate) fn id_template(&self) -> (Option<&Str>, Option<&Str>, bool) {
         let watched = self.watched.as_ref().map(|(node, _)| node);
         (self.id.as_ref(), watched.filter(|_| self.id.is_none()), watched.is_some())
@@ -248,7 +248,8 @@ impl Alert {
         lambdas.flat_map(|lambda| thresholds(&lambda.expr, field)).collect()
     }
 
-    /// Equal for nodes whose conditions have the same stateful functions.
+    /// A hash of the function calls in each condition, and then in each reset condition. A
+    /// condition keeps its state over an edit if its hash stays the same.
     pub(crate) fn function_calls(&self) -> Vec<Option<u64>> {
         let lambdas = self.conditions.iter().chain(&self.resets);
         lambdas.map(|lambda| lambda.as_ref().map(fingerprint::of_calls)).collect()
@@ -277,7 +278,8 @@ impl Alert {
         {
             return Ok(part);
         }
-        let Some(property) = PROPERTIES.iter().find(|it| it.signature().name == name) else {
+        let Some(property) = PROPERTIES.iter().find(|property| property.signature().name == name)
+        else {
             self.handlers.push(InlineHandler::new(name, args)?);
             return Ok(AlertPart::Handler(self.handlers.len() - 1));
         };

@@ -170,7 +170,8 @@ impl RunningNode for BarrierNode {
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         let barrier = self.groups.get_mut(&batch.group).and_then(|state| state.barrier);
         if self.admit(&batch.group, batch.tmax, out) {
-            let points = batch.points.iter().filter(|p| Some(p.time) >= barrier).cloned().collect();
+            let points =
+                batch.points.iter().filter(|point| Some(point.time) >= barrier).cloned().collect();
             out.batch(&Batch { points, ..batch.clone() });
         } else {
             out.report_dropped(DropReason::Late, &batch.name, batch.group.tags(), batch.tmax);

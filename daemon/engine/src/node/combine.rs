@@ -56,9 +56,14 @@ impl NodeDefinition for Combine {
     }
 
     fn validate(&self) -> Result<(), String> {
-        let wanted = (self.lambdas.len(), "combine expressions");
-        let shown = format!("character {}", self.delimiter);
-        prefixes::check("combine", &self.names, wanted, (&self.delimiter, &shown))
+        let rules = prefixes::Rules {
+            node: "combine",
+            count: self.lambdas.len(),
+            prefixed: "combine expressions",
+            delimiter: &self.delimiter,
+            shown_delimiter: &format!("character {}", self.delimiter),
+        };
+        rules.check(&self.names)
     }
 
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
@@ -94,7 +99,7 @@ struct TimeSlot {
     origin: GroupedPoint,
     time: Time,
     points: Vec<BatchPoint>,
-    /// Includes the points beyond the limit, which are not stored.
+    /// The number of points, including those beyond the limit, which are not stored.
     count: usize,
     states: Vec<FunctionState>,
 }
@@ -126,10 +131,11 @@ impl Combiner {
         let points = std::mem::take(&mut slot.points);
         let total = combinations(std::mem::take(&mut slot.count), self.conditions.len());
         if total > self.max {
-            return out.error(format_args!(
+            out.error(format_args!(
                 "refusing to perform combination as total combinations {total} exceeds max combinations {}",
                 self.max
             ));
+            return;
         }
         let origin = slot.origin.view();
         let mut matches: Vec<Vec<bool>> = Vec::with_capacity(self.conditions.len());
@@ -150,7 +156,8 @@ impl Combiner {
                 if merged.fields.owners() > 1
                     && let Err(error) = allowance.spend_on(&merged)
                 {
-                    return out.error(error);
+                    out.error(error);
+                    return;
                 }
             }
             advance(&mut chosen, points.len());
@@ -164,7 +171,7 @@ impl Combiner {
         // The result omits a dimension that none of its parts has a tag for.
         let is_there = |name: &Str| parts.iter().any(|part| points[*part].tags.get(name).is_some());
         let mut tags: Vec<_> =
-            group.tags().iter().filter(|tag| is_there(&tag.0)).cloned().collect();
+            group.tags().iter().filter(|(name, _)| is_there(name)).cloned().collect();
         for (prefix, part) in self.prefixes.iter().zip(parts) {
             let point = &points[*part];
             let named = |name: &Str| Str::from(format!("{prefix}{name}"));
@@ -214,7 +221,8 @@ impl RunningNode for CombineNode {
         let slot = self.groups.entry(&point.group, || None);
         let slot = slot.get_or_insert_with(|| self.combiner.slot(point.clone()));
         if out.is_too_late(point.point.time.round(self.combiner.tolerance), slot.time) {
-            return out.report_late(point.view());
+            out.report_late(point.view());
+            return;
         }
         self.combiner.add(slot, point.view(), out);
         if slot.count == 1 {

@@ -51,7 +51,10 @@ impl Defaults {
                 argument.type_name()
             )),
         };
-        self.fields.iter().map(|(name, it)| Ok((name.clone(), value(name, it)?))).collect()
+        self.fields
+            .iter()
+            .map(|(name, argument)| Ok((name.clone(), value(name, argument)?)))
+            .collect()
     }
 }
 

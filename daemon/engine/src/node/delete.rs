@@ -78,7 +78,8 @@ impl RunningNode for DeleteNode {
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let left = self.delete(point.view());
         if left.fields.is_same(&point.point.fields) && left.tags.is_same(&point.point.tags) {
-            return out.point(point);
+            out.point(point);
+            return;
         }
         out.point(&GroupedPoint { group: self.group(&point.group), ..point.with(left) });
     }

@@ -37,7 +37,7 @@ pub(super) struct Derivative {
     pub(super) name: Str,
     pub(super) unit: Duration,
     pub(super) non_negative: bool,
-    /// It computes the rate for a `deadman`, which must not blame a source for this member's
+    /// The node computes the rate for a `deadman`, which must not blame a source for this member's
     /// downtime.
     pub(super) is_deadman: bool,
 }

@@ -68,7 +68,8 @@ impl NodeDefinition for Eval {
             for earlier in &mut steps {
                 earlier.read_later |= expression.references().contains(&earlier.name);
             }
-            let (name, is_tag) = (name.clone(), self.tags.contains(name));
+            let is_tag = self.tags.contains(name);
+            let name = name.clone();
             steps.push(NamedExpression { expression, name, is_tag, read_later: false });
         }
         let kept = self.keep.iter().flatten();
@@ -84,13 +85,14 @@ struct NamedExpression {
     expression: Expression,
     name: Str,
     is_tag: bool,
-    /// A later expression refers to it. The original then emits the point's own value of that name.
+    /// A later expression refers to this result. The original then emits the point's own value of
+    /// that name.
     read_later: bool,
 }
 
 struct EvalNode {
     steps: Vec<NamedExpression>,
-    /// The fields and tags that it reads or keeps.
+    /// The fields and tags that the node reads or keeps.
     inputs: Box<[Str]>,
     keep: Option<Vec<Str>>,
     /// The results for the current point; the buffer is reused.
@@ -167,9 +169,9 @@ impl EvalNode {
             }
             results.push((step.name.clone(), value));
         }
-        for (step, result) in steps.iter().zip(results).filter(|(step, _)| step.read_later) {
+        for (step, (_, result)) in steps.iter().zip(results).filter(|(step, _)| step.read_later) {
             if let Some(old) = field_or_tag(point, &step.name) {
-                result.1 = LValue::from(&old);
+                *result = LValue::from(&old);
             }
         }
         let tags = self.new_tags(point.tags)?;
@@ -178,7 +180,9 @@ impl EvalNode {
 
     fn new_tags(&self, old: &Tags) -> Result<Tags, String> {
         let mut tags = old.clone();
-        for (_, (name, value)) in self.steps.iter().zip(&self.results).filter(|(s, _)| s.is_tag) {
+        for (_, (name, value)) in
+            self.steps.iter().zip(&self.results).filter(|(step, _)| step.is_tag)
+        {
             let LValue::Str(text) = value else {
                 let kind = field(value).kind();
                 return Err(format!(

@@ -107,8 +107,9 @@ impl GroupState {
 
     /// Emits the merged point on a stream. Returns false if there is none.
     fn emit(&mut self, group: &Group, out: &mut Out<'_>) -> bool {
-        let merged = self.take(group).zip(self.first.as_ref());
-        merged.map(|(merged, first)| out.point(&first.with(merged))).is_some()
+        let Some((merged, first)) = self.take(group).zip(self.first.as_ref()) else { return false };
+        out.point(&first.with(merged));
+        true
     }
 }
 
@@ -119,12 +120,14 @@ impl RunningNode for FlattenNode {
         let time = point.point.time.round(self.definition.tolerance);
         let state = self.groups.entry(&point.group, GroupState::default);
         if state.first.is_some() && out.is_too_late(time, state.time) {
-            return out.report_late(point.view());
+            out.report_late(point.view());
+            return;
         }
         state.first.get_or_insert_with(|| point.clone());
         if state.time != time {
+            let has_emitted = state.emit(&point.group, out);
             // As in the original, a late point gets the time of the point just emitted.
-            let keeps_order = state.emit(&point.group, out) && !out.is_ahead(state.time);
+            let keeps_order = has_emitted && !out.is_ahead(state.time);
             state.time = if keeps_order { time.max(state.time) } else { time };
         }
         out.ok(self.definition.merge(point.view(), &mut state.fields));

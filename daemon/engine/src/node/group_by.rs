@@ -65,7 +65,7 @@ struct GroupByNode {
     tmax: Option<Time>,
     /// Measurement and points of each new group.
     buffered: Groups<(Str, Vec<BatchPoint>)>,
-    /// That of the buffered points.
+    /// The doubt with which the buffered points arrived.
     doubt: Doubt,
 }
 
@@ -75,7 +75,7 @@ impl GroupByNode {
         let mut buffered: Vec<_> = self.buffered.take().collect();
         buffered.sort_by_cached_key(|(group, _)| group.id());
         for (group, (name, mut points)) in buffered {
-            points.sort_by_key(|p| p.time);
+            points.sort_by_key(|point| point.time);
             let batch = Batch { name, group, tmax, points: points.into() };
             out.with_doubt(self.doubt, |out| out.batch(&batch));
         }
@@ -102,7 +102,8 @@ impl RunningNode for GroupByNode {
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         if out.timing().is_late() {
             let tags = batch.group.tags();
-            return out.report_dropped(DropReason::Late, &batch.name, tags, batch.tmax);
+            out.report_dropped(DropReason::Late, &batch.name, tags, batch.tmax);
+            return;
         }
         if self.tmax != Some(batch.tmax) {
             self.flush(out);

@@ -38,7 +38,7 @@ impl NodeDefinition for HttpOut {
 struct HttpOutNode {
     name: Str,
     latest: Groups<Option<Message>>,
-    /// For each response.
+    /// The memory that one response may take.
     allowance: Allowance,
 }
 

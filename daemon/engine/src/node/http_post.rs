@@ -69,7 +69,8 @@ impl NodeDefinition for Definition {
         let endpoint = self.endpoints.first().map(find).transpose()?;
         let own = self.urls.first().map_or("", |url| &**url);
         let url = endpoint.map_or(own, |endpoint| endpoint.text("url"));
-        let row = endpoint.map(|e| e.text("row-template")).filter(|text| !text.is_empty());
+        let row =
+            endpoint.map(|endpoint| endpoint.text("row-template")).filter(|text| !text.is_empty());
         Ok(Box::new(HttpPostNode {
             url: RowTemplate::parse("url", url, zone)?,
             body: row.map(|text| RowTemplate::parse("row", text, zone)).transpose()?,
@@ -116,7 +117,8 @@ impl HttpPostNode {
         if out.sending() == Sending::Nothing {
             // There is no status for later nodes to judge.
             self.pending = Some(data).filter(|_| self.definition.code_field.is_empty());
-            return self.release(0, out);
+            self.release(0, out);
+            return;
         }
         let request = self.request(&data, row);
         self.pending = Some(data);
@@ -152,7 +154,8 @@ impl RunningNode for HttpPostNode {
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         self.groups.entry(&batch.group, || ());
         if !out.can_render(batch) {
-            return out.batch(batch);
+            out.batch(batch);
+            return;
         }
         self.send(Message::Batch(batch.clone()), || alert::SeriesRow::of_batch(batch), out);
     }

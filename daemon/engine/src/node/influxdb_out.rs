@@ -88,14 +88,18 @@ impl NodeDefinition for InfluxDbOut {
         let if_none = "no InfluxDB cluster configured cannot use the InfluxDBOutNode";
         start.settings.check_influxdb(&self.cluster, if_none)?;
         let must_create = self.create && !self.database.is_empty();
-        Ok(Box::new(InfluxDbOutNode { definition: self.clone(), must_create, ..<_>::default() }))
+        Ok(Box::new(InfluxDbOutNode {
+            definition: self.clone(),
+            must_create,
+            ..InfluxDbOutNode::default()
+        }))
     }
 }
 
 impl InfluxDbOut {
     pub(crate) fn output(&self) -> crate::Filter {
         let Self { database, retention_policy, measurement, .. } = self.clone();
-        crate::Filter { database, retention_policy, measurement, ..<_>::default() }
+        crate::Filter { database, retention_policy, measurement, ..crate::Filter::default() }
     }
 
     fn destination(&self, database: &Str, retention_policy: &Str) -> Arc<Destination> {
@@ -175,12 +179,15 @@ impl InfluxDbOutNode {
             out.error("these points have no database: set one with .database('NAME')");
             return None;
         }
-        let is_it = |it: &Buffer| it.to.database == *database && it.to.retention_policy == *policy;
-        self.buffers.iter().position(is_it).or_else(|| {
-            let to = self.definition.destination(database, policy);
-            self.buffers.push(Buffer { to, lines: String::new(), points: 0 });
-            Some(self.buffers.len() - 1)
-        })
+        let fits = |buffer: &Buffer| {
+            buffer.to.database == *database && buffer.to.retention_policy == *policy
+        };
+        if let Some(index) = self.buffers.iter().position(fits) {
+            return Some(index);
+        }
+        let to = self.definition.destination(database, policy);
+        self.buffers.push(Buffer { to, lines: String::new(), points: 0 });
+        Some(self.buffers.len() - 1)
     }
 
     fn add(&mut self, buffer: usize, point: PointView<'_>, out: &mut Out<'_>) {
@@ -190,7 +197,8 @@ impl InfluxDbOutNode {
         let tags = &with_tags(point.tags, &definition.tags);
         let row = LineParts { name, tags, fields: point.fields, time: point.time };
         if !render_row(&row, Precision::from_param(&definition.precision), &mut buffer.lines) {
-            return out.error("dropped a point: it has no field that InfluxDB can store");
+            out.error("dropped a point: it has no field that InfluxDB can store");
+            return;
         }
         buffer.points += 1;
         if buffer.points as i64 >= definition.buffer || buffer.lines.len() >= MAX_REQUEST_BYTES {
@@ -201,7 +209,8 @@ impl InfluxDbOutNode {
     }
 
     fn create_database(&mut self, out: &mut Out<'_>) {
-        if take(&mut self.must_create) {
+        if self.must_create {
+            self.must_create = false;
             let InfluxDbOut { database, retention_policy, .. } = &self.definition;
             out.effect(Effect::CreateDatabase(
                 self.definition.destination(database, retention_policy),

@@ -68,14 +68,15 @@ impl NodeDefinition for Join {
     }
 
     fn validate(&self) -> Result<(), String> {
-        // The original's message ends with a tab.
-        let shown = format!("{:?}\t", &*self.delimiter);
-        prefixes::check(
-            "join",
-            &self.names,
-            (self.inputs, "joined streams"),
-            (&self.delimiter, &shown),
-        )
+        let rules = prefixes::Rules {
+            node: "join",
+            count: self.inputs,
+            prefixed: "joined streams",
+            delimiter: &self.delimiter,
+            // The original's message ends with a tab.
+            shown_delimiter: &format!("{:?}\t", &*self.delimiter),
+        };
+        rules.check(&self.names)
     }
 
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
@@ -194,7 +195,7 @@ impl JoinNode {
         out.with_doubt(doubt, |out| match self.matching.as_mut() {
             None => self.insert(arrival, out),
             Some(matching) => {
-                matching.receive(arrival).into_iter().for_each(|it| self.insert(it, out));
+                matching.receive(arrival).into_iter().for_each(|ready| self.insert(ready, out));
             }
         });
     }
@@ -235,8 +236,10 @@ impl RunningNode for JoinNode {
     }
 
     fn restore(&mut self, from: &mut Decoder<'_>) -> Decoded<()> {
-        (self.groups, self.held) = from.read()?;
-        if let (Some(matching), Some(state)) = (&mut self.matching, from.read()?) {
+        self.groups = from.read()?;
+        self.held = from.read()?;
+        let state = from.read()?;
+        if let (Some(matching), Some(state)) = (&mut self.matching, state) {
             matching.state = state;
         }
         Ok(())
@@ -245,19 +248,22 @@ impl RunningNode for JoinNode {
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let time = point.point.time;
         if out.is_ahead(time) {
-            return out.report_ahead(&point.point.name, &point.point.tags, time);
+            out.report_ahead(&point.point.name, &point.point.tags, time);
+            return;
         }
         let pending = self.groups.get(&point.group).filter(|_| out.timing().is_late());
         let emitted = pending.and_then(|pending| pending.emitted);
         if emitted.is_some_and(|emitted| time.round(self.join.tolerance) < emitted) {
-            return out.report_late(point.view());
+            out.report_late(point.view());
+            return;
         }
         self.receive(&point.group, time, Message::Point(point.clone()), out);
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         if out.is_ahead(batch.tmax) {
-            return out.report_ahead(&batch.name, batch.group.tags(), batch.tmax);
+            out.report_ahead(&batch.name, batch.group.tags(), batch.tmax);
+            return;
         }
         self.receive(&batch.group, batch.tmax, Message::Batch(batch.clone()), out);
     }
@@ -265,7 +271,8 @@ impl RunningNode for JoinNode {
     fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
         let input = out.input();
         let rounded = time.round(self.join.tolerance);
-        let released = self.matching.as_mut().map(|it| it.advance(group, input, rounded));
+        let released =
+            self.matching.as_mut().map(|matching| matching.advance(group, input, rounded));
         released.into_iter().flatten().for_each(|arrival| self.insert(arrival, out));
         self.groups.entry(group, || Pending::new(self.join.inputs)).heads[input] = Some(rounded);
         self.emit_ready(group, out);
@@ -275,7 +282,7 @@ impl RunningNode for JoinNode {
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
         if let Some(pending) = self.groups.remove(group) {
             self.held -=
-                pending.times.values().flat_map(|it| &it.sets).map(Set::len).sum::<usize>();
+                pending.times.values().flat_map(|slot| &slot.sets).map(Set::len).sum::<usize>();
         }
         if let Some(matching) = &mut self.matching {
             matching.delete(group, self.join.delete_all);

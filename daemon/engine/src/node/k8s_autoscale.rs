@@ -151,8 +151,15 @@ codec!(ResourceState { replicas, updated, changed });
 struct OpenRequest {
     point: GroupedPoint,
     resource: Resource,
-    /// The old and new count; `None` if the request only reads.
-    change: Option<(i64, i64)>,
+    /// `None` if the request only reads.
+    change: Option<Change>,
+}
+
+/// A change of a replica count.
+#[derive(Clone, Copy)]
+struct Change {
+    old: i64,
+    new: i64,
 }
 
 /// Names of resources and namespaces become part of a URL, so their form is checked.
@@ -176,12 +183,13 @@ impl K8sAutoscaleNode {
         let name = point.point.tags.get(name_tag).filter(|_| name.is_empty()).unwrap_or(name);
         let namespace = if namespace.is_empty() { "default".into() } else { namespace.clone() };
         if let Some(invalid) = [name, &namespace].into_iter().find(|name| !is_valid_name(name)) {
-            return out.error(format_args!("invalid resource or namespace name {invalid:?}"));
+            out.error(format_args!("invalid resource or namespace name {invalid:?}"));
+            return;
         }
         let resource = Resource { namespace, kind: kind.clone(), name: name.clone() };
         let known = self.state.resources.get(&resource);
         let is_fresh = |updated: Time| (updated..updated.plus(CACHE_TTL)).contains(&out.now());
-        match known.filter(|it| is_fresh(it.updated)).map(|it| it.replicas) {
+        match known.filter(|known| is_fresh(known.updated)).map(|known| known.replicas) {
             Some(Some(current)) => self.decide(point, resource, current, out),
             // The failure has been reported already.
             Some(None) => {}
@@ -190,11 +198,13 @@ impl K8sAutoscaleNode {
     }
 
     fn request(&mut self, request: OpenRequest, out: &mut Out<'_>) {
-        let replicas = request.change.map(|(_, new)| new);
+        let replicas = request.change.map(|change| change.new);
         if self.is_replay {
-            let known = self.state.resources.get(&request.resource).and_then(|it| it.replicas);
+            let known =
+                self.state.resources.get(&request.resource).and_then(|known| known.replicas);
             let count = replicas.or(known).unwrap_or(self.definition.min);
-            return self.complete(request, Answer::Replicas(Some(count)), out);
+            self.complete(request, Answer::Replicas(Some(count)), out);
+            return;
         }
         let task = self.task.clone();
         let cluster = self.definition.cluster.clone();
@@ -235,12 +245,13 @@ impl K8sAutoscaleNode {
             return;
         }
         let direction = if wanted > current { INCREASE } else { DECREASE };
-        let last = self.state.resources.get(&resource).and_then(|it| it.changed[direction]);
+        let last = self.state.resources.get(&resource).and_then(|known| known.changed[direction]);
         let last = last.filter(|last| !out.is_ahead(*last));
         if last.is_some_and(|last| out.plausible(view.time) < last.plus(cooldown[direction])) {
             self.state.cooldown_drops += 1;
         } else {
-            self.request(OpenRequest { point, resource, change: Some((current, wanted)) }, out);
+            let change = Some(Change { old: current, new: wanted });
+            self.request(OpenRequest { point, resource, change }, out);
         }
     }
 
@@ -255,12 +266,12 @@ impl K8sAutoscaleNode {
             out.error(format_args!(
                 "failed to {what} the scale of {namespace}/{kind}/{name}: {why}"
             ));
-        } else if let Some((old, new)) = change {
-            let direction = if new > old { INCREASE } else { DECREASE };
+        } else if let Some(change) = change {
+            let direction = if change.new > change.old { INCREASE } else { DECREASE };
             known.changed[direction] = Some(out.plausible(point.point.time));
             if known.replicas.is_some() {
                 self.state.changes[direction] += 1;
-                out.point(&self.event(&point, resource, (old, new), out));
+                out.point(&self.event(&point, resource, change, out));
             } else {
                 // Another member sets the count. Read the result next time.
                 known.updated = Time(i64::MIN);
@@ -275,14 +286,14 @@ impl K8sAutoscaleNode {
         &self,
         cause: &GroupedPoint,
         of: Resource,
-        change: (i64, i64),
+        change: Change,
         out: &Out<'_>,
     ) -> GroupedPoint {
         let group = cause.group.tags().iter().filter(|(_, value)| !value.is_empty()).cloned();
         let own = self.definition.tags.iter().cloned().zip([of.namespace, of.kind, of.name]);
         let tags: Tags = group.chain(own.filter(|(tag, _)| !tag.is_empty())).collect();
         let fields =
-            vec![("old".into(), Value::Int(change.0)), ("new".into(), Value::Int(change.1))];
+            vec![("old".into(), Value::Int(change.old)), ("new".into(), Value::Int(change.new))];
         let event =
             BatchPoint { fields: Fields::from_unsorted(fields), tags, time: cause.point.time };
         out.new_point(&cause.point.name, &cause.group, event)
@@ -293,8 +304,8 @@ impl RunningNode for K8sAutoscaleNode {
     saves!(state.groups, state.resources);
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
-        // A partial window would scale the resource for a fraction of the load, and an old point
-        // for a past one.
+        // A partial window shows only a fraction of the load, and an old point shows a past load.
+        // Neither may scale the resource.
         if !out.is_partial() && out.sending() == Sending::All {
             self.state.queue.push_back(point.clone());
             self.run_queue(out);

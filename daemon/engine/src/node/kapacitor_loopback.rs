@@ -43,7 +43,8 @@ impl NodeDefinition for Loopback {
     }
 
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
-        let (database, policy) = (&self.database, &self.retention_policy);
+        let database = &self.database;
+        let policy = &self.retention_policy;
         let is_loop = start.settings.dbrps.iter().any(|(db, rp)| db == database && rp == policy);
         ensure(!is_loop, format!("loop detected on dbrp: {database:?}.{policy:?}"))?;
         Ok(Box::new(LoopbackNode { definition: self.clone(), written: 0 }))

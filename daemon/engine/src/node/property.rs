@@ -125,7 +125,7 @@ impl Args<'_> {
     /// The arguments that are lambdas.
     pub(crate) fn lambdas(self) -> Vec<Lambda> {
         let lambda =
-            |arg: &Value| if let Value::Lambda(it) = arg { Some(it.clone()) } else { None };
+            |arg: &Value| if let Value::Lambda(lambda) = arg { Some(lambda.clone()) } else { None };
         self.0.iter().filter_map(lambda).collect()
     }
 }

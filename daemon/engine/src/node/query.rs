@@ -33,7 +33,9 @@ const NO_INFLUXDB: &str = "InfluxDB not configured, cannot query InfluxDB for ba
 pub(super) static KIND: NodeKind = NodeKind {
     placement: Placement::On(&["BatchNode"]),
     properties: &PROPERTIES,
-    define: |args| Ok(Box::new(QueryDefinition { text: args.str(0), ..<_>::default() })),
+    define: |args| {
+        Ok(Box::new(QueryDefinition { text: args.str(0), ..QueryDefinition::default() }))
+    },
     ..NodeKind::new(Signature::method("query", &[ArgType::String]), "QueryNode")
 };
 
@@ -72,7 +74,7 @@ impl QueryDefinition {
         self.text.split_whitespace().skip_while(|word| !word.eq_ignore_ascii_case("FROM")).nth(1)
     }
 
-    /// The tags that it is grouped by; `None` for `*`, or if the text has a clause of its own.
+    /// The tags that the query is grouped by; `None` for `*`, or if its text has a `GROUP BY`.
     pub(crate) fn tag_names(&self) -> Option<impl Iterator<Item = Str>> {
         let has_clause =
             self.text.split_whitespace().any(|word| word.eq_ignore_ascii_case("GROUP"));
@@ -245,7 +247,8 @@ impl RunningNode for QueryNode {
             Answer::Series(series) => series,
             Answer::Failed(why) => {
                 self.next = self.recovery.after_failure(&self.schedule, tick, sent, out);
-                return out.error(why);
+                out.error(why);
+                return;
             }
             Answer::Http { .. } | Answer::Replicas(_) => Vec::new(),
         };

@@ -49,7 +49,11 @@ impl Transform for Rate {
 
     fn apply(&mut self, seen: &mut i64, point: PointView<'_>, _: &mut Out<'_>) -> Step {
         Step::keep_if(match *self {
-            Self::Points(every) => std::mem::replace(seen, (*seen + 1) % every) == 0,
+            Self::Points(every) => {
+                let is_first = *seen == 0;
+                *seen = (*seen + 1) % every;
+                is_first
+            }
             Self::Time(unit) => point.time.truncate(unit) == point.time,
         })
     }

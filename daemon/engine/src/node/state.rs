@@ -100,7 +100,7 @@ impl Transform for StateNode {
         // A batch may hold a forecast, so its future times are real.
         let time = if state.is_batch { point.time } else { out.plausible(point.time) };
         let (since, count) = state.streak.unwrap_or((time, 0));
-        // It is ahead if the clock has been set back.
+        // The start of the streak is ahead if the clock has been set back.
         let since = if !state.is_batch && out.is_ahead(since) { time } else { since };
         let is_late = out.timing().is_late() && !state.is_batch;
         let since = if is_late { since.min(time) } else { since };

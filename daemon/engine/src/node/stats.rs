@@ -81,7 +81,8 @@ struct StatsNode {
     definition: Stats,
     lateness: Duration,
     groups: Groups<Count>,
-    /// The groups whose last point was skipped. Their clocks may have been set back instead.
+    /// The groups whose last point was skipped as part of an import. If such points keep pace with
+    /// the clock, the writer's clock was set back, and they count again.
     imports: Groups<Option<Lag>>,
     /// Time of the next report; `None` until the node has seen the clock.
     next: Option<Time>,
@@ -114,7 +115,9 @@ impl RunningNode for StatsNode {
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
         let Stats { interval, align } = self.definition;
-        self.next.take_if(|_| resumption.distorts(interval));
+        if resumption.distorts(interval) {
+            self.next = None;
+        }
         if let Some(next) = &mut self.next
             && self.interval != interval
         {
@@ -134,7 +137,8 @@ impl RunningNode for StatsNode {
         let count = self.groups.entry(&point.group, || Count { points: 0, newest: time });
         if self.lateness.0 > 0 && out.plausible(count.newest).since(time) > IMPORT_AGE {
             let run = self.imports.entry(&point.group, || None);
-            if Lag::extend(run, out.now(), time, self.lateness, Duration(0)).is_none() {
+            let lasting = Lag::extend(run, out.now(), time, self.lateness, Duration(0));
+            if lasting.is_none() {
                 return;
             }
             count.newest = time;
@@ -169,7 +173,8 @@ impl RunningNode for StatsNode {
         self.groups.get(group).is_some()
     }
 
-    /// The series of a burst never report again, and a `deadman` then raises an alert for each.
+    /// Reserves an alert for each group that has reported only once. The series of a burst never
+    /// report again, and a `deadman` then raises an alert for each.
     fn reserved(&self) -> usize {
         let unproven = self.groups.iter().filter(|(_, count)| count.points <= FIRST_REPORT_POINTS);
         unproven.count() * ALERT_BYTES
@@ -182,7 +187,9 @@ impl RunningNode for StatsNode {
     fn wake(&mut self, out: &mut Out<'_>) {
         let Stats { interval, align } = self.definition;
         let time = if align { out.now().truncate(interval) } else { out.now() };
-        if self.next.replace(time.plus(interval)).is_none() {
+        let is_first_wake = self.next.is_none();
+        self.next = Some(time.plus(interval));
+        if is_first_wake {
             return;
         }
         self.counted_before = Some(std::mem::take(&mut self.counted));

@@ -51,7 +51,8 @@ pub(super) trait Transform: Send + Sized + 'static {
     /// See [`RunningNode::rewind`].
     fn rewind(_state: &mut Self::State, _by: Duration) {}
 
-    /// True if it compares a point with the one before, which a late point does not follow.
+    /// True if the node compares each point with the one before, which makes no sense for a late
+    /// point.
     fn skips_late_points(&self) -> bool {
         false
     }
@@ -87,7 +88,8 @@ impl<T: Transform> RunningNode for TransformNode<T> {
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         if self.transform.skips_late_points() && out.timing().is_late() {
-            return out.report_late(point.view());
+            out.report_late(point.view());
+            return;
         }
         let state = self.groups.entry(&point.group, T::State::default);
         match self.transform.apply(state, point.view(), out) {
@@ -112,7 +114,8 @@ impl<T: Transform> RunningNode for TransformNode<T> {
                 Step::Replace(new) | Step::AtLeast(new) => {
                     if let Err(error) = allowance.spend_on(&new) {
                         *state = T::State::default();
-                        return out.error(error);
+                        out.error(error);
+                        return;
                     }
                     points.push(new);
                 }

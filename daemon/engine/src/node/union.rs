@@ -69,10 +69,12 @@ codec!(Input { queue, mark });
 impl UnionNode {
     fn receive(&mut self, time: Time, message: Message, out: &mut Out<'_>) {
         if out.is_ahead(time) {
-            return out.held(&message);
+            out.held(&message);
+            return;
         }
         let input = out.input();
-        if std::mem::take(&mut self.must_flush) {
+        if self.must_flush {
+            self.must_flush = false;
             self.finish(out);
         }
         self.inputs[input].queue.push_back((time, message));

@@ -1,9 +1,9 @@
 //! `window`: turns a stream into batches, by time or by count.
 //!
 //! A window by time is driven by event time. A point at or after the next emission time triggers
-//! the emission and belongs to the next window. One point triggers at most one emission, so gaps
-//! produce no empty windows. If `every` is 0, every point triggers one. In a cluster, windows are
-//! aligned even without `align`, so that all members emit at the same times.
+//! the emission and belongs to the next window. One point triggers at most one emission, so a time
+//! without points produces no empty windows. If `every` is 0, every point triggers one. In a
+//! cluster, windows are aligned even without `align`, so that all members emit at the same times.
 //!
 //! A point that comes too late for a batch counts only in the later batches that cover its time.
 //!
@@ -31,7 +31,7 @@ use crate::snapshot::codec::codec;
 use crate::snapshot::{Resumption, SnapshotOrigin, saves};
 use crate::task::{GroupState, StateVisitor};
 
-/// Older points are an import, whose times say nothing about the clock.
+/// A point that is older than this is part of an import, whose times say nothing about the clock.
 const MAX_LIVE_AGE: Duration = Duration::from_secs(300);
 
 /// The maximum `periodCount`.
@@ -92,7 +92,7 @@ impl NodeDefinition for Window {
             0 => Lookback::Time(Duration(
                 [self.period, self.every, self.every, Duration::from_secs(60)]
                     .iter()
-                    .fold(0, |sum, it| it.0.saturating_add(sum)),
+                    .fold(0, |sum, part| part.0.saturating_add(sum)),
             )),
             count => Lookback::Points(count),
         }
@@ -176,11 +176,12 @@ struct TimeWindow<H> {
     groups: Groups<Buffer<H>>,
     /// Points that came out of order. They move to their buffer before its next emission.
     late: Groups<Vec<BatchPoint>>,
-    /// The event time from which it has all points. Those of a filling window do not count.
+    /// The event time from which the window has all points. Points that derive from an earlier
+    /// window that is still filling do not count.
     origin: Option<Time>,
     /// A full batch has been emitted.
     is_full: bool,
-    /// [`crate::Settings::has_run`] when it began to fill.
+    /// The value of [`crate::Settings::has_run`] when the window began to fill.
     has_run: bool,
     /// The time between the last snapshot and the restart after a crash. A window that ended then
     /// may have been emitted with more points than the snapshot has, so it is not emitted again.
@@ -211,7 +212,8 @@ impl<H: Held> TimeWindow<H> {
             let is_live = out.is_ordered() && out.now().since(time) <= MAX_LIVE_AGE;
             self.origin = Some(if self.has_run && is_live { time.max(out.now()) } else { time });
         }
-        let (window, readings) = (&self.window, &self.readings);
+        let window = &self.window;
+        let readings = &self.readings;
         let empty = || Buffer {
             name: point.map(|point| point.name.clone()).unwrap_or_default(),
             next: window.first_emission(time),
@@ -258,7 +260,8 @@ impl<H: Held> TimeWindow<H> {
         if !has_interval {
             add(points);
             points.drop_oldest(points.count_old(|time| time <= start));
-            return emit(points, out);
+            emit(points, out);
+            return;
         }
         if is_full || !out.skips_partial_windows() {
             points.drop_oldest(points.count_old(|time| time < start));
@@ -302,7 +305,8 @@ impl<H: Held> RunningNode for TimeWindow<H> {
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let point = point.view();
         if out.is_ahead(point.time) {
-            return out.report_ahead(point.name, point.tags, point.time);
+            out.report_ahead(point.name, point.tags, point.time);
+            return;
         }
         self.advance(point.group, point.time, Some(point), out);
     }
@@ -345,7 +349,7 @@ struct CountWindow<H> {
     groups: Groups<Ring<H>>,
     /// A full batch has been emitted.
     is_full: bool,
-    /// [`crate::Settings::has_run`] when it began to fill.
+    /// The value of [`crate::Settings::has_run`] when the window began to fill.
     has_run: bool,
 }
 
@@ -356,7 +360,8 @@ struct Ring<H> {
     remaining: i64,
     /// The group began while the window was filling in a task that had run before.
     has_run: bool,
-    /// Up to an eighth more than the period, because dropping them one by one would be slow.
+    /// Up to an eighth more points than the period has, because dropping them one by one would be
+    /// slow.
     points: H,
 }
 
@@ -396,7 +401,8 @@ impl<H: Held> RunningNode for CountWindow<H> {
             *remaining = every_count;
             let filling = Filling { is_partial: points.count() < period, has_run: *has_run };
             self.is_full |= !filling.is_partial && !out.is_partial();
-            let (group, tmax) = (point.group, point.time);
+            let group = point.group;
+            let tmax = point.time;
             let emission = Emission { name, group, tmax, filling, is_last: false };
             points.emit(emission, &self.readings, out);
         }

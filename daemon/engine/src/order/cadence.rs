@@ -17,7 +17,8 @@ pub(super) const NEVER: Time = Time(i64::MIN);
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Cadence {
     pub(super) newest: Time,
-    /// The nanoseconds that led to `newest`, and those before; zero while there were none.
+    /// The last two steps between points, in nanoseconds. Each is zero until there has been such a
+    /// step.
     step: f32,
     previous_step: f32,
 }

@@ -55,12 +55,14 @@ impl Held {
         }
     }
 
-    /// Series decide between equal times, so that the order of their arrival does not.
+    /// Orders messages by time, and then by series, so that the order of their arrival does not
+    /// matter.
     fn sort_key(&self) -> impl Ord {
         (self.stamp.time, self.is_signal(), self.series())
     }
 
-    /// A rough estimate of its memory. Unlike a measurement, it does not change while it is held.
+    /// A rough estimate of the message's memory. Unlike a measurement, it does not change while the
+    /// message is held.
     pub(super) fn bytes(&self) -> usize {
         let text = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
         let of_fields = |fields: &Fields| -> usize {
@@ -81,7 +83,7 @@ impl Held {
 /// The messages of one lane. It is never empty.
 #[derive(Clone, Default)]
 struct Queue {
-    /// Those that were the newest when they came.
+    /// The messages that were the newest of the lane when they came.
     in_order: VecDeque<Held>,
     others: BTreeMap<Time, Vec<Held>>,
     /// By wall-clock time: the newest event time that is due then.

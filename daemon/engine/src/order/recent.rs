@@ -13,8 +13,8 @@ const MAX_POINTS: usize = 1 << 16;
 
 /// The points that were the newest of their series when they came, oldest first.
 ///
-/// Nearly all points are, so each takes only 8 bytes: its time in ticks, which wrap around, and
-/// half of its fingerprint. With the default interval and lateness, all fit inline.
+/// That is true of nearly all points, so each takes only 8 bytes: its time in ticks, which wrap
+/// around, and half of its fingerprint. With the default interval and lateness, all fit inline.
 #[derive(Clone, Default)]
 pub(super) struct InOrder(SmallVec<[(u32, u32); 4]>);
 
@@ -51,8 +51,9 @@ impl InOrder {
 
     pub(super) fn contains(&self, stamp: Stamp, newest: Time) -> bool {
         let wanted = shorten(stamp);
+        let (wanted_tick, _) = wanted;
         let later = &self.0[self.count_before(stamp.time, newest)..];
-        later.iter().take_while(|(tick, _)| *tick == wanted.0).any(|point| *point == wanted)
+        later.iter().take_while(|(tick, _)| *tick == wanted_tick).any(|point| *point == wanted)
     }
 
     fn count_before(&self, time: Time, newest: Time) -> usize {

@@ -9,7 +9,8 @@ use super::timeline::Verdict;
 use super::{DEFAULT_LATENESS, Held, Policy, Stamp, Timing};
 use crate::snapshot::codec::codec;
 
-/// A lag need not last longer than this for the sake of a slow series.
+/// A [`Lag`] must last for one step of its series before it counts, but a step counts for at most
+/// this long.
 const MAX_STEP: Duration = Duration::from_secs(600);
 
 /// The most stale points that a series keeps in case it begins anew with them.
@@ -45,8 +46,9 @@ pub(crate) struct Lag {
 codec!(Lag { arrived, time, kept });
 
 impl Lag {
-    /// Adds a stale point to the run, or begins another one. Takes the run once it has lasted for
-    /// twice the lateness, and for the `step` after which a live point would have ended it.
+    /// Adds a stale point to the run, or begins another run. Removes and returns the run once it
+    /// has lasted for twice the lateness, and for the `step` after which a live point would have
+    /// ended it.
     pub(crate) fn extend(
         run: &mut Option<Self>,
         now: Time,
@@ -64,14 +66,14 @@ impl Lag {
         run.take_if(|lag| now.since(lag.arrived) >= lasting)
     }
 
-    /// How far the clock was set back that had this cadence before the run.
+    /// How far the writer's clock was set back, given the cadence of its points `before` the run.
     pub(super) fn step_back(&self, before: &Cadence) -> Duration {
         before.newest.plus(before.usual_step()).since(self.time)
     }
 }
 
 impl Series {
-    /// A newer point ends a lag when it arrives, however long it then waits.
+    /// Ends a lag as soon as a newer point arrives, however long that point then waits.
     pub(super) fn note_arrival(&mut self, time: Time) {
         if let Some(disorder) = &mut self.disorder
             && time > self.cadence.newest
@@ -145,7 +147,7 @@ impl Series {
         self.disorder.is_some()
     }
 
-    /// The stale points that it has kept.
+    /// The stale points that the series has kept.
     pub(super) fn into_kept(self) -> Vec<Held> {
         self.disorder.and_then(|disorder| disorder.lag).map(|lag| lag.kept).unwrap_or_default()
     }

@@ -36,7 +36,7 @@ pub(super) enum Verdict {
     Stale,
     /// See [`Timeline::refuses`].
     Refused,
-    /// Its clock was set back. Admit the points that were `kept`, and then this one again.
+    /// The writer's clock was set back. Admit the points that were `kept`, and then this one again.
     Restart {
         /// The step of the clock, if it is that of the whole group.
         rewind: Option<Duration>,
@@ -55,7 +55,7 @@ pub(super) struct Several {
     series: FxHashMap<SeriesKey, Series>,
     /// The number of new series after which the idle ones are forgotten.
     until_sweep: usize,
-    /// That of all series together.
+    /// The cadence of all series together.
     cadence: Cadence,
     /// The series that first had the newest time.
     leader: SeriesKey,
@@ -97,8 +97,9 @@ impl Timeline {
         }
     }
 
-    /// True for a new series while memory is short, because nodes keep state for series, too. One
-    /// that replaces those of its group is taken, and so are all that are not grouped.
+    /// True for a new series while memory is short, because nodes keep state for series, too. There
+    /// are two exceptions: ungrouped data, and a series that begins after all others of its group
+    /// have stopped.
     pub(super) fn refuses(&self, data: &Arrival<'_>, policy: &Policy) -> bool {
         if policy.restriction.is_none() || !policy.role.is_first || data.group.tags().is_empty() {
             return false;
@@ -136,7 +137,7 @@ impl Timeline {
         }
     }
 
-    /// The newest time that it has admitted.
+    /// The newest time that the group has admitted.
     pub(super) fn newest(&self) -> Time {
         self.cadence().newest
     }
@@ -263,7 +264,7 @@ impl Several {
         }
     }
 
-    /// For a node that combines the series.
+    /// [`Timeline::is_next`] for a node that combines the series.
     fn is_next(&self, time: Time) -> bool {
         let takes_turns = !self.is_concurrent && self.cadence.newest != NEVER;
         time <= self.cadence.newest || (takes_turns && !self.cadence.has_hole_before(time))
@@ -312,7 +313,7 @@ impl Several {
         })
     }
 
-    /// All series have the clock that was set back, so they begin anew together.
+    /// Lets all series begin anew together, because they share the clock that was set back.
     #[cold]
     fn restart(&mut self, lag: &Lag) -> Verdict {
         let before = std::mem::take(&mut self.cadence);
@@ -333,7 +334,8 @@ impl Several {
         self.until_sweep = MIN_NEW_SERIES.max(self.series.len());
     }
 
-    /// A series for which there is no room passes without being remembered.
+    /// Admits the first point of a series. If there is no room for the series, the point passes
+    /// without being remembered.
     #[cold]
     fn admit_new(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> Verdict {
         if self.until_sweep == 0 {

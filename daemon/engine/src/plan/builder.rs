@@ -22,8 +22,8 @@ use crate::node::{
 };
 use crate::udf::Functions;
 
-/// The column of each selector may hold all fields. More of them can take more memory than whole
-/// points.
+/// The most selectors for which a window holds columns. The column of a selector may hold all
+/// fields, so more of them can take more memory than whole points.
 const MAX_SELECTORS: usize = 2;
 
 /// Maximum number of nodes in a script.
@@ -126,9 +126,11 @@ impl<'a> PlanBuilder<'a> {
 
     /// Adds the nodes of a `deadman`. Returns the id of its alert.
     fn add_deadman(&mut self, watched: usize, args: &[Value]) -> Result<usize, String> {
-        let nodes = deadman::expand(Args(args), &self.nodes[watched].name)?.into_iter();
-        Ok(nodes
-            .fold(watched, |parent, (kind, definition)| self.add(kind, definition, vec![parent])))
+        let mut last = watched;
+        for (kind, definition) in deadman::expand(Args(args), &self.nodes[watched].name)? {
+            last = self.add(kind, definition, vec![last]);
+        }
+        Ok(last)
     }
 
     /// Adds the nodes of a chain call. Returns the id of the last.
@@ -177,7 +179,8 @@ impl<'a> PlanBuilder<'a> {
     }
 
     fn id(&self, node: NodeRef) -> usize {
-        self.objects[node.0 as usize].0
+        let (id, _) = self.objects[node.0 as usize];
+        id
     }
 
     /// Adds the global `deadman` to the stream root or to each query, and validates every node.
@@ -213,7 +216,7 @@ impl<'a> PlanBuilder<'a> {
     }
 }
 
-/// `eval2`. Tasks share the names of their first nodes.
+/// The name of a node, such as `eval2`. To save memory, tasks share the names of their first nodes.
 fn name(label: &'static str, number: usize) -> Str {
     static NAMES: LazyLock<BTreeMap<&str, [Str; 8]>> = LazyLock::new(|| {
         let names = |label| std::array::from_fn(|number| format!("{label}{number}").into());
@@ -234,7 +237,7 @@ fn readings(node: &PlannedNode, nodes: &[PlannedNode]) -> Option<Box<[Reading]>>
     }
     let readings = node.children.iter().map(|child| nodes[child.node].definition.reading());
     let readings: BTreeSet<_> = readings.collect::<Option<_>>()?;
-    let selectors = readings.iter().filter(|it| it.selects != Selects::Nothing).count();
+    let selectors = readings.iter().filter(|reading| reading.selects != Selects::Nothing).count();
     (selectors <= MAX_SELECTORS).then(|| readings.into_iter().collect())
 }
 
@@ -268,11 +271,10 @@ impl tick::Builder for PlanBuilder<'_> {
 
     fn describe(&self, node: NodeRef) -> Description {
         let (id, part) = self.objects[node.0 as usize];
-        let mut description = DESCRIPTIONS[self.nodes[id].kind.go_type];
-        if let Some(alert) = self.nodes[id].get::<Alert>() {
-            (description.go_type, description.properties) = alert.describe(part);
-        }
-        description
+        let description = DESCRIPTIONS[self.nodes[id].kind.go_type];
+        let Some(alert) = self.nodes[id].get::<Alert>() else { return description };
+        let (go_type, properties) = alert.describe(part);
+        Description { go_type, properties, ..description }
     }
 
     fn has_dynamic(&self, name: &str) -> bool {
@@ -363,7 +365,8 @@ impl tick::Builder for PlanBuilder<'_> {
 fn order(nodes: &[PlannedNode]) -> Vec<usize> {
     /// Recurses at most [`MAX_NODES`] deep.
     fn visit(id: usize, nodes: &[PlannedNode], seen: &mut [bool], done: &mut Vec<usize>) {
-        if !std::mem::replace(&mut seen[id], true) {
+        if !seen[id] {
+            seen[id] = true;
             nodes[id].children.iter().for_each(|child| visit(child.node, nodes, seen, done));
             done.push(id);
         }

@@ -20,13 +20,13 @@ use crate::node::query::QueryDefinition;
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Calls {
     all: u32,
-    /// Those of an alert's levels.
+    /// The hash of an alert's calls of `info`, `warn` and `crit`.
     conditions: u32,
-    /// The tags of its `groupBy`, if it has one.
+    /// The hash of the tags in the node's `groupBy`, if it has one.
     pub(super) grouping: Option<u32>,
-    /// The measurement that it selects or sets, if any.
+    /// The hash of the measurement that the node selects or sets, if any.
     measurement: Option<u32>,
-    /// One of them may add a tag to the data.
+    /// One of the calls may add a tag to the data.
     pub(super) sets_tags: bool,
 }
 
@@ -40,7 +40,7 @@ impl Calls {
         };
         match name {
             "groupBy" => {
-                let tags = args.iter().filter(|it| matches!(it, Value::String(_) | Value::Star));
+                let tags = args.iter().filter(|arg| matches!(arg, Value::String(_) | Value::Star));
                 group_by(tags.map(of_value).fold(0, u64::wrapping_add) as u32);
             }
             "groupByMeasurement" | "byMeasurement" => group_by(1),
@@ -84,14 +84,16 @@ impl Fingerprints {
             // The counts by which a `deadman` knows its hosts depend only on which points there
             // are.
             "stats" => hash((first.selection, grouping)),
-            _ => chain(own, |it| it.output),
+            _ => chain(own, |input| input.output),
         };
         let queried = node.get::<QueryDefinition>().map(|query| hash(query.measurements()) as u32);
         Self {
             state,
             output: if matches!(label, "log" | "http_out") { first.output } else { state },
             selection: match label {
-                "from" | "query" | "where" | "join" | "union" => chain(own, |it| it.selection),
+                "from" | "query" | "where" | "join" | "union" => {
+                    chain(own, |input| input.selection)
+                }
                 _ => first.selection,
             },
             grouping,
@@ -137,21 +139,23 @@ impl Plan {
     }
 
     fn keys(&self, is_same_input: bool) -> Vec<Option<Key>> {
-        let key = |(node, it): (&PlannedNode, Fingerprints)| {
+        let key = |(node, fingerprints): (&PlannedNode, Fingerprints)| {
             let Some(alert) = node.get::<Alert>() else {
-                return is_same_input.then_some(Key { identity: it.state, traits: [0; 5] });
+                return is_same_input
+                    .then_some(Key { identity: fingerprints.state, traits: [0; 5] });
             };
-            let measurement = alert.id_has_measurement().then_some(it.measurement);
-            let handlers = alert.handlers.iter().map(|it| (it.kind.name, &it.options));
+            let measurement = alert.id_has_measurement().then_some(fingerprints.measurement);
+            let handlers =
+                alert.handlers.iter().map(|handler| (handler.kind.name, &handler.options));
             let receivers = hash((&alert.topic, handlers.collect::<Vec<_>>()));
             let Calls { conditions, all, .. } = node.calls;
             Some(Key {
-                identity: hash((alert.id_template(), it.grouping, measurement)),
+                identity: hash((alert.id_template(), fingerprints.grouping, measurement)),
                 traits: [
                     conditions.into(),
                     receivers,
                     hash(alert.judged_fields()),
-                    it.state,
+                    fingerprints.state,
                     all.into(),
                 ],
             })
@@ -165,7 +169,7 @@ impl Plan {
         let outline =
             |node: &PlannedNode| Some(node.get::<Alert>()?.outline(Str::clone(&node.name)));
         let pair = |node: &PlannedNode| {
-            let successor = predecessors.iter().position(|it| *it == Some(node.id));
+            let successor = predecessors.iter().position(|id| *id == Some(node.id));
             Some((outline(node)?, successor.and_then(|id| outline(&self.nodes[id]))))
         };
         old.nodes.iter().filter_map(pair).collect()
@@ -174,10 +178,10 @@ impl Plan {
 
 /// What a node is matched by.
 struct Key {
-    /// It continues only a node with the same.
+    /// A node can only continue one with the same identity.
     identity: u64,
-    /// Several alerts of a script may have the same ids. These decide between them, the most
-    /// telling one first.
+    /// Hashes that decide between several alerts of a script that have the same ids. The most
+    /// telling one comes first.
     traits: [u64; 5],
 }
 
@@ -202,7 +206,7 @@ fn of_value(value: &Value) -> u64 {
         Value::Lambda(lambda) => of_expression(&lambda.expr),
         Value::Regex(pattern) => hash(pattern.source()),
         Value::List(items) => hash(items.iter().map(of_value).collect::<Vec<_>>()),
-        // It is an input of the node.
+        // A node is an input, and inputs are fingerprinted separately.
         Value::Node(_) => 0,
         plain => hash(format!("{plain:?}")),
     }

@@ -36,14 +36,17 @@ impl Plan {
     /// The history that each node needs to build its own state. It is huge if the script does not
     /// tell.
     pub(crate) fn lookbacks(&self) -> Vec<Duration> {
-        // For each node: the history that it needs, and the time between two of its results.
-        let mut all: Vec<(i64, Duration)> = Vec::with_capacity(self.nodes.len());
+        // For each node: the nanoseconds of history that it and the nodes before it need.
+        let mut totals: Vec<i64> = Vec::with_capacity(self.nodes.len());
+        // For each node: the time between two of its results.
+        let mut intervals: Vec<Duration> = Vec::with_capacity(self.nodes.len());
         let mut lookbacks = Vec::with_capacity(self.nodes.len());
         for node in &*self.nodes {
-            let before = node.inputs.iter().map(|id| all[*id].0).max().unwrap_or(0);
+            let before = node.inputs.iter().map(|id| totals[*id]).max().unwrap_or(0);
             let interval =
-                node.inputs.iter().map(|id| all[*id].1).max().unwrap_or(ASSUMED_INTERVAL);
-            // A period moves on in tenths.
+                node.inputs.iter().map(|id| intervals[*id]).max().unwrap_or(ASSUMED_INTERVAL);
+            // `rate` keeps a reading for each tenth of its period, so it may reach back a tenth
+            // further.
             let rate = |period: Duration| {
                 period.0.saturating_add(period.0 / 10).saturating_add(interval.0)
             };
@@ -52,12 +55,13 @@ impl Plan {
             let total = before.saturating_add(own);
             lookbacks.push(Duration(if own > 0 { total } else { 0 }));
             let every = node.definition.interval().filter(|every| every.0 > 0);
-            all.push((total, every.unwrap_or(interval)));
+            totals.push(total);
+            intervals.push(every.unwrap_or(interval));
         }
         lookbacks
     }
 
-    /// The longest time for which the script says that data matters, or that results pause.
+    /// The longest time in the script for which data matters, or that lies between two results.
     pub(crate) fn longest_span(&self) -> Duration {
         let lookbacks = self.lookbacks().into_iter().filter(|lookback| lookback.0 < i64::MAX);
         let own = self.nodes.iter().flat_map(|node| {
@@ -102,12 +106,14 @@ impl Plan {
         Duration(known.saturating_add(node.rate_period.unwrap_or_default().0))
     }
 
-    /// In nanoseconds.
+    /// The history that a node needs in addition to that of its inputs, in nanoseconds. `interval`
+    /// is the time between two of its points.
     fn own_lookback(&self, node: &PlannedNode, interval: Duration) -> i64 {
         let gets_batches =
             node.parents().first().is_some_and(|id| self.nodes[*id].provides == Edge::Batch);
         match node.definition.lookback() {
-            // One more point begins that time, and the newest one may not be stored yet.
+            // Add two intervals: for the point that starts the timer, and because the newest point
+            // may not be stored yet.
             Lookback::Condition(time) => time.0.saturating_add(interval.0.saturating_mul(2)),
             // The other nodes compute each batch by itself.
             _ if gets_batches => 0,

@@ -36,7 +36,7 @@ impl Plan {
         before.all(|id| self.nodes[id].calls.grouping.is_none()).then(|| text.to_owned())
     }
 
-    /// A node needs the field that its parent has replaced with a result.
+    /// Returns advice if the node needs a field that its parent has replaced with a result.
     fn renamed_field(&self, node: &PlannedNode) -> Option<String> {
         let parent = &self.nodes[*node.parents().first()?];
         let label = parent.kind.label;
@@ -108,8 +108,9 @@ mod tests {
             let script = format!("var site = 'a'\nstream|from(){nodes}");
             let program = tick::parse(&script).expect(nodes);
             let found = plan(&script, &BTreeMap::new()).expect(nodes).likely_mistakes(&program);
-            let is_expected =
-                |it: &String| it.starts_with("line 2: ") && it.contains(expected.unwrap_or("?"));
+            let is_expected = |note: &String| {
+                note.starts_with("line 2: ") && note.contains(expected.unwrap_or("?"))
+            };
             assert_eq!(found.len(), expected.iter().count(), "{nodes}: {found:?}");
             assert!(found.iter().all(is_expected), "{nodes}: {found:?}");
         }

@@ -28,11 +28,11 @@ pub struct PathNode {
     /// As the script calls it: `stateCount`.
     pub kind: &'static str,
     pub line: u32,
-    /// For `from`.
+    /// The points that a `from` selects.
     pub source: Option<Filter>,
-    /// For `from` and `where`.
+    /// The condition of a `from` or `where`.
     pub filter: Option<Condition>,
-    /// Its result depends on earlier data.
+    /// The node's result depends on earlier data.
     pub remembers: bool,
     pub sets_tags: bool,
 }
@@ -54,7 +54,7 @@ pub struct AlertOptions {
 
 pub struct Condition {
     pub lambda: Lambda,
-    /// With the values of its vars.
+    /// The lambda as text, with the values of its vars filled in.
     pub text: String,
 }
 

@@ -11,22 +11,22 @@ use crate::task::Settings;
 /// How a node depends on the order of its stream, and what it does to that order.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ordering {
-    /// It handles each point by itself.
+    /// The node handles each point by itself.
     Ignores,
-    /// It handles each point by itself, and moves it to another group.
+    /// The node handles each point by itself, and moves it to another group.
     Regroups,
-    /// It remembers earlier points.
+    /// The node remembers earlier points.
     Follows,
-    /// It remembers earlier points, and emits data in an order of its own.
+    /// The node remembers earlier points, and emits data in an order of its own.
     Interleaves,
-    /// It computes one result from the series of a group.
+    /// The node computes one result from the series of a group.
     Combines,
 }
 
 /// What is known about the order of the messages on an edge, from the least to the most.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Order {
-    /// They come as they were written.
+    /// Messages come as they were written.
     Arrival,
     /// There are no repeats, but a group may have any order.
     Mixed,
@@ -34,7 +34,7 @@ enum Order {
     BySeries,
     /// Each group is in order.
     ByGroup,
-    /// All are in order, because a clock makes them.
+    /// All messages are in order, because a timer creates them.
     Total,
 }
 
@@ -89,7 +89,8 @@ impl Plan {
                 Ordering::Regroups
             }
             _ if gets_batches => Ordering::Ignores,
-            // Points lose their marks while they wait for its requests.
+            // Points lose their marks in the inbox of an `httpPost`, so later nodes need another
+            // stage.
             Ordering::Ignores if node.kind.label == "http_post" && branch.has_state => {
                 Ordering::Interleaves
             }
@@ -131,7 +132,7 @@ fn needs_stage(ordering: Ordering, input: Order, edge: Edge) -> bool {
     }
 }
 
-/// `input` is `None` for a root.
+/// The order of a node's output, given that of its `input`, which is `None` for a root.
 fn order_after(node: &PlannedNode, ordering: Ordering, input: Option<Order>) -> Order {
     let Some(input) = input else {
         return if node.get::<Stream>().is_some() { Order::Arrival } else { Order::Total };

@@ -94,10 +94,11 @@ impl Plan {
             .filter(|grouping| matches!(grouping, Grouping::Tags(_)))
     }
 
-    /// The names of all tags that its alerts in this topic can have, if the script tells. It does
-    /// for a query, which returns only the tags that it is grouped by.
+    /// The names of all tags that the task's alerts in this topic can have, if they follow from the
+    /// script. That is so for a query, which returns only the tags that it is grouped by.
     pub fn possible_tags(&self, topic: &str) -> Option<BTreeSet<Str>> {
-        let raises = |node: &&PlannedNode| node.get().is_some_and(|it: &Alert| *it.topic == *topic);
+        let raises =
+            |node: &&PlannedNode| node.get().is_some_and(|alert: &Alert| *alert.topic == *topic);
         let inputs = self.nodes.iter().filter(raises).flat_map(|alert| &alert.inputs);
         let mut names: Option<BTreeSet<Str>> = None;
         for node in inputs.flat_map(|id| lineage(&self.nodes, *id)).map(|id| &self.nodes[id]) {
@@ -119,7 +120,8 @@ impl Plan {
             let is_known = |name: &str| tags.get(name).is_some();
             let gets_none = !node.inputs.is_empty() && node.inputs.iter().all(|id| is_out[*id]);
             is_out.push(
-                gets_none || condition.is_some_and(|it| is_never_true(&it.expr, tags, &is_known)),
+                gets_none
+                    || condition.is_some_and(|lambda| is_never_true(&lambda.expr, tags, &is_known)),
             );
         }
         is_out[id]
@@ -130,7 +132,8 @@ impl Plan {
     /// points.
     pub fn out_of_reach(&self, old: &Self) -> impl Fn(&str, &Tags) -> bool + Send + Sync + use<> {
         let predecessors = self.predecessors(old, false);
-        let (new, old) = (self.clone(), old.clone());
+        let new = self.clone();
+        let old = old.clone();
         move |node, tags| {
             let Some(node) = old.node_named(node) else { return false };
             let successor = predecessors.iter().position(|id| *id == Some(node.id));

@@ -62,20 +62,18 @@ pub(crate) struct Encoder<'a> {
 
 impl<'w> Encoder<'w> {
     pub(super) fn new(write: &'w mut dyn FnMut(&[u8])) -> Self {
-        let (bytes, strings, tags, groups, group_count, last_tags) = Default::default();
-        let (texts, fields, points, batches) = Default::default();
         Self {
-            bytes,
+            bytes: Vec::new(),
             write,
-            strings,
-            tags,
-            groups,
-            group_count,
-            last_tags,
-            texts,
-            fields,
-            points,
-            batches,
+            strings: FxHashMap::default(),
+            tags: FxHashMap::default(),
+            groups: FxHashMap::default(),
+            group_count: 0,
+            last_tags: None,
+            texts: Addresses::default(),
+            fields: Addresses::default(),
+            points: Addresses::default(),
+            batches: Addresses::default(),
         }
     }
 
@@ -123,8 +121,16 @@ pub(crate) struct Decoder<'a> {
 
 impl<'a> Decoder<'a> {
     pub(super) fn new(rest: &'a [u8]) -> Self {
-        let (strings, tags, groups, texts, fields, points, batches) = Default::default();
-        Self { rest, strings, tags, groups, texts, fields, points, batches }
+        Self {
+            rest,
+            strings: Vec::new(),
+            tags: Vec::new(),
+            groups: Vec::new(),
+            texts: Vec::new(),
+            fields: Vec::new(),
+            points: Vec::new(),
+            batches: Vec::new(),
+        }
     }
 
     pub(crate) fn read<T: Codec>(&mut self) -> Decoded<T> {

@@ -56,10 +56,12 @@ impl Addresses {
     }
 }
 
-/// Writes the number of a shared value. Returns true if its content must follow.
-fn is_new(number: usize, to: &mut Encoder<'_>) -> bool {
+/// Writes the number of a shared value, and then its `content` if the value is new.
+fn write_shared(number: usize, to: &mut Encoder<'_>, content: impl FnOnce(&mut Encoder<'_>)) {
     to.plain(&number);
-    number == NEW
+    if number == NEW {
+        content(to);
+    }
 }
 
 /// Reads a shared value. `all` selects the values of its type that have been read.
@@ -69,7 +71,11 @@ fn read_shared<'a, T: Clone>(
     content: impl FnOnce(&mut Decoder<'a>) -> Decoded<T>,
 ) -> Decoded<T> {
     match from.plain()? {
-        NEW => content(from).inspect(|value| all(from).push(value.clone())),
+        NEW => {
+            let value = content(from)?;
+            all(from).push(value.clone());
+            Ok(value)
+        }
         number => known(all(from), number),
     }
 }
@@ -89,16 +95,20 @@ impl Codec for Hashes {
 
 impl Codec for Value {
     fn encode(&self, to: &mut Encoder<'_>) {
-        let Self::Str(text) = self else { return to.plain(self) };
+        let Self::Str(text) = self else {
+            to.plain(self);
+            return;
+        };
         to.plain(&Self::Str(Str::default()));
-        if is_new(to.texts.number_of(text), to) {
-            to.plain(text);
-        }
+        let number = to.texts.number_of(text);
+        write_shared(number, to, |to| to.plain(text));
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
         match from.plain()? {
-            Self::Str(_) => read_shared(from, |it| &mut it.texts, Decoder::plain).map(Self::Str),
+            Self::Str(_) => {
+                read_shared(from, |from| &mut from.texts, Decoder::plain).map(Self::Str)
+            }
             other => Ok(other),
         }
     }
@@ -110,13 +120,12 @@ impl Codec for Value {
 
 impl Codec for Arc<Point> {
     fn encode(&self, to: &mut Encoder<'_>) {
-        if is_new(to.points.number_of(self), to) {
-            Point::encode(self, to);
-        }
+        let number = to.points.number_of(self);
+        write_shared(number, to, |to| Point::encode(self, to));
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
-        read_shared(from, |it| &mut it.points, |from| from.read().map(Self::new))
+        read_shared(from, |from| &mut from.points, |from| from.read().map(Self::new))
     }
 
     fn heap_bytes(&self) -> usize {
@@ -126,13 +135,12 @@ impl Codec for Arc<Point> {
 
 impl Codec for Arc<[BatchPoint]> {
     fn encode(&self, to: &mut Encoder<'_>) {
-        if is_new(to.batches.number_of(self), to) {
-            to.list(self.iter());
-        }
+        let number = to.batches.number_of(self);
+        write_shared(number, to, |to| to.list(self.iter()));
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
-        read_shared(from, |it| &mut it.batches, |from| from.list().map(Self::from))
+        read_shared(from, |from| &mut from.batches, |from| from.list().map(Self::from))
     }
 
     fn heap_bytes(&self) -> usize {
@@ -140,7 +148,8 @@ impl Codec for Arc<[BatchPoint]> {
     }
 }
 
-/// Not a sample: one entry may be much larger than the others.
+/// One owner's part of a map's memory. All entries are measured, because one may be much larger
+/// than the others.
 fn map_bytes<V: Codec + Clone>(map: &SortedMap<V>) -> usize {
     let entries: usize = map.iter().map(|entry| size_of_val(entry) + entry.heap_bytes()).sum();
     size::share(entries, map.owners())
@@ -149,14 +158,16 @@ fn map_bytes<V: Codec + Clone>(map: &SortedMap<V>) -> usize {
 impl Codec for Str {
     fn encode(&self, to: &mut Encoder<'_>) {
         if let Some(number) = to.strings.get(self).copied() {
-            return to.plain(&number);
+            to.plain(&number);
+            return;
         }
-        to.plain(&(NEW, self));
+        to.plain(&NEW);
+        to.plain(self);
         to.strings.insert(self.clone(), to.strings.len() + 1);
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
-        read_shared(from, |it| &mut it.strings, Decoder::plain)
+        read_shared(from, |from| &mut from.strings, Decoder::plain)
     }
 
     fn heap_bytes(&self) -> usize {
@@ -166,8 +177,9 @@ impl Codec for Str {
 
 impl Codec for Tags {
     fn encode(&self, to: &mut Encoder<'_>) {
-        if let Some((_, number)) = to.last_tags.as_ref().filter(|(last, _)| last.is_same(self)) {
-            return to.plain(&{ *number });
+        if let Some(&(_, number)) = to.last_tags.as_ref().filter(|(last, _)| last.is_same(self)) {
+            to.plain(&number);
+            return;
         }
         let next = to.tags.len() + 1;
         let number = *to.tags.entry(self.clone()).or_insert(next);
@@ -181,7 +193,7 @@ impl Codec for Tags {
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
-        read_shared(from, |it| &mut it.tags, |from| from.list().map(Self::from_unsorted))
+        read_shared(from, |from| &mut from.tags, |from| from.list().map(Self::from_unsorted))
     }
 
     fn heap_bytes(&self) -> usize {
@@ -191,13 +203,12 @@ impl Codec for Tags {
 
 impl Codec for Fields {
     fn encode(&self, to: &mut Encoder<'_>) {
-        if is_new(to.fields.number(self.address(), self.owners()), to) {
-            to.list(self.iter());
-        }
+        let number = to.fields.number(self.address(), self.owners());
+        write_shared(number, to, |to| to.list(self.iter()));
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
-        read_shared(from, |it| &mut it.fields, |from| from.list().map(Self::from_unsorted))
+        read_shared(from, |from| &mut from.fields, |from| from.list().map(Self::from_unsorted))
     }
 
     fn heap_bytes(&self) -> usize {
@@ -210,9 +221,11 @@ impl Codec for Group {
         // Equality ignores a kept id, so such a group is never shared.
         let is_shared = self.kept_id().is_none();
         if let Some(number) = to.groups.get(self).copied().filter(|_| is_shared) {
-            return to.plain(&number);
+            to.plain(&number);
+            return;
         }
-        to.plain(&(NEW, self.kept_id()));
+        to.plain(&NEW);
+        to.plain(&self.kept_id());
         self.dimensions().encode(to);
         self.name().cloned().encode(to);
         self.tags().encode(to);
@@ -227,11 +240,15 @@ impl Codec for Group {
         if number != NEW {
             return known(&from.groups, number);
         }
-        let (id, dimensions): (Option<String>, Dimensions) = (from.plain()?, from.read()?);
-        let (name, tags): (Option<Str>, Tags) = from.read()?;
+        let id: Option<String> = from.plain()?;
+        let dimensions: Dimensions = from.read()?;
+        let name: Option<Str> = from.read()?;
+        let tags: Tags = from.read()?;
         let is_alike = |last: &&Self| {
-            (last.dimensions(), last.name(), last.kept_id(), &id)
-                == (&dimensions, name.as_ref(), None, &None)
+            *last.dimensions() == dimensions
+                && last.name() == name.as_ref()
+                && last.kept_id().is_none()
+                && id.is_none()
         };
         let group = match from.groups.last().filter(is_alike) {
             Some(last) => last.beside(&tags),
@@ -257,8 +274,15 @@ impl Codec for Message {
                 1_usize.encode(to);
                 batch.encode(to);
             }
-            Self::Barrier(group, time) => (2_usize, (group.clone(), *time)).encode(to),
-            Self::DeleteGroup(group) => (3_usize, group.clone()).encode(to),
+            Self::Barrier(group, time) => {
+                2_usize.encode(to);
+                group.encode(to);
+                time.encode(to);
+            }
+            Self::DeleteGroup(group) => {
+                3_usize.encode(to);
+                group.encode(to);
+            }
         }
     }
 

@@ -42,8 +42,9 @@ fn attributes(node: &NodeStats, labels: bool) -> String {
     all.extend(node.extra.iter().map(|(name, value)| (*name, value.to_string())));
     all.sort();
     if labels {
-        let parts: Vec<String> = all.iter().map(|(k, v)| format!("{k}={v}")).collect();
+        let parts: Vec<String> =
+            all.iter().map(|(name, value)| format!("{name}={value}")).collect();
         return format!("xlabel=\"{}\"", parts.join("\\r"));
     }
-    all.iter().map(|(k, v)| format!("{k}=\"{v}\" ")).collect()
+    all.iter().map(|(name, value)| format!("{name}=\"{value}\" ")).collect()
 }

@@ -26,13 +26,13 @@ const NAMED_FOR: Duration = Duration::from_secs(600);
 pub enum DropReason {
     /// An earlier write had the same point.
     Repeated,
-    /// It is older than the newest point of its series by more than the lateness.
+    /// The point is older than the newest one of its series by more than the lateness.
     Stale,
-    /// The result that it belongs to was already computed.
+    /// The result that the point belongs to was already computed.
     Late,
-    /// It is too far ahead of the clock.
+    /// The point is too far ahead of the clock.
     Ahead,
-    /// Its group or series is new, and memory is short.
+    /// The point's group or series is new, and memory is short.
     Refused,
 }
 
@@ -133,10 +133,10 @@ impl Streak {
 pub struct Dropped {
     counts: [u64; DropReason::ALL.len()],
     last: Option<DroppedSeries>,
-    /// The wall-clock time at which it last refused a group.
+    /// The wall-clock time at which the task last refused a group.
     pub refused_at: Option<Time>,
     streaks: Vec<Streak>,
-    /// Oldest first.
+    /// The last points that were left out, oldest first.
     recent: VecDeque<DroppedSeries>,
 }
 
@@ -186,7 +186,7 @@ impl Dropped {
         DropReason::ALL.into_iter().zip(self.counts)
     }
 
-    /// The last one, except for repeats and for nodes with `.quiet()`.
+    /// The last point that was left out, not counting repeats and nodes with `.quiet()`.
     pub fn last(&self) -> Option<&DroppedSeries> {
         self.last.as_ref()
     }
@@ -210,12 +210,13 @@ impl Task {
         self.graph.context.dropped.as_deref().unwrap_or(&NOTHING)
     }
 
-    /// Goes on counting where the task stopped that this one replaces.
+    /// Takes over the counts and named series of the task that this one replaces.
     pub fn keep_dropped(&mut self, replaced: &mut Self) {
         self.graph.context.dropped = replaced.graph.context.dropped.take();
     }
 
-    /// The time by which its results wait for the points of other series, on the slowest path.
+    /// The time by which the task's results wait for the points of other series, on the slowest
+    /// path.
     pub fn delay(&self) -> Duration {
         let mut delays = vec![0; self.graph.slots.len()];
         for (node, slot) in self.plan.nodes.iter().zip(&self.graph.slots) {

@@ -15,7 +15,7 @@ pub enum GroupState {
         points: usize,
         /// A point of this time or later triggers its next batch.
         next: Time,
-        /// Set until the node has emitted a whole period.
+        /// When the window will be full. `None` once it has emitted a whole period.
         full_at: Option<Time>,
         /// Its batches change no level, because it is not full.
         is_doubtful: bool,

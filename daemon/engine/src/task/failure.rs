@@ -70,7 +70,8 @@ impl Task {
     pub fn failure(&self) -> Option<Failure> {
         self.graph.slots.iter().find_map(|slot| {
             let info = &slot.info;
-            let failure = info.failed.as_ref().and_then(|it| it.failure(&info.name, info.done()));
+            let failure =
+                info.failed.as_ref().and_then(|failed| failed.failure(&info.name, info.done()));
             failure.or_else(|| slot.node.failure(&info.name))
         })
     }

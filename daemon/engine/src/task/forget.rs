@@ -22,11 +22,13 @@ impl Task {
     /// then read from the topics again, and a `deadman` says nothing about the group until it sends
     /// points again.
     pub fn forget_group(&mut self, now: Time, node: &str, group: &str, world: &dyn World) {
-        let Some(alert) = self.plan.nodes.iter().position(|it| *it.name == *node) else { return };
+        let Some(alert) = self.plan.nodes.iter().position(|planned| *planned.name == *node) else {
+            return;
+        };
         let mut path = vec![alert];
         // Parents have lower ids than their children.
         for id in (0..alert).rev() {
-            if self.plan.nodes[id].children.iter().any(|it| path.contains(&it.node)) {
+            if self.plan.nodes[id].children.iter().any(|child| path.contains(&child.node)) {
                 path.push(id);
             }
         }

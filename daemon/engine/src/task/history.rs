@@ -4,7 +4,8 @@ use model::{Duration, Time};
 
 use super::Task;
 
-/// A shorter wait is over before anyone could act on it.
+/// A wait for history is reported only if it is longer than this. A shorter one is over before
+/// anyone could act on it.
 const LONG_WAIT: Duration = Duration::from_secs(900);
 
 impl Task {
@@ -26,7 +27,7 @@ impl Task {
         nodes.filter(|(_, slot)| slot.info.is_empty).map(|(lookback, _)| lookback)
     }
 
-    /// The wall-clock time at which it got its first point.
+    /// The wall-clock time at which the task got its first point.
     pub fn first_input(&self) -> Option<Time> {
         self.first_input
     }

@@ -53,13 +53,14 @@ impl Task {
     pub fn outline(&self) -> Vec<NodeOutline> {
         let mut nodes = self.plan.outline();
         for (node, slot) in nodes.iter_mut().zip(&self.graph.slots) {
-            let alerts = slot.node.counters().into_iter().find(|it| it.0 == "alerts_triggered");
+            let alerts =
+                slot.node.counters().into_iter().find(|(name, _)| *name == "alerts_triggered");
             node.activity = Some(NodeActivity {
                 received: slot.info.collected,
                 emitted: slot.info.emitted,
                 errors: slot.info.errors,
                 alerts: alerts.map(|(_, count)| count as u64),
-                last_error: slot.info.failed.as_ref().and_then(|it| it.last_error()),
+                last_error: slot.info.failed.as_ref().and_then(|failed| failed.last_error()),
             });
         }
         nodes

@@ -1,6 +1,8 @@
-//! Keeps a task within the [`crate::Budget`]: it sheds the new, and keeps the old.
+//! Keeps a task within the [`crate::Budget`]: it forgets idle groups and refuses new ones, so that
+//! the established groups keep their state.
 //!
-//! A task does so by itself before each input, because a burst is faster than any observer.
+//! A task checks the budget before each input, because a burst can fill the memory before a
+//! periodic check would notice.
 
 use model::{Duration, Time};
 
@@ -24,9 +26,9 @@ const HELD_DIVISOR: usize = 4;
 /// The groups that a task is asked to forget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shed {
-    /// The idle ones, if the budget calls for that.
+    /// The idle groups, if the budget calls for that.
     Idle,
-    /// Those that came last, because the known groups have outgrown the limit.
+    /// The groups that came last, because the known groups have outgrown the limit.
     Newest,
 }
 
@@ -65,7 +67,8 @@ impl Task {
 
     /// Updates the budget, and decides whether the next input may add groups.
     pub(super) fn mind_budget(&mut self, now: Time, world: &dyn World) {
-        if self.account.estimate(self.rough_bytes()) {
+        let must_measure = self.account.estimate(self.rough_bytes());
+        if must_measure {
             self.forget_idle(now, world);
             let mut measurement = Measurement::default();
             while !measurement.is_complete() {
@@ -93,7 +96,8 @@ impl Task {
         for stage in self.graph.slots.iter_mut().flat_map(Slot::stages_mut) {
             stage.restrict(is_full.then(|| budget.share() / HELD_DIVISOR));
         }
-        // The margin keeps a task near the threshold from beginning again and again.
+        // The margin keeps a task near the threshold from turning its tracking on and off all the
+        // time.
         if pressure == Pressure::None && budget.used() < budget.limit() / 4 {
             self.graph.context.activity = None;
         }

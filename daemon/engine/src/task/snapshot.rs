@@ -53,8 +53,7 @@ impl Task {
         Ok(self)
     }
 
-    /// Adapts the state to a time in which the task has missed all points. The state is from
-    /// `taken`.
+    /// Adapts the state to a gap from `taken` until `now`, which is not going to be filled.
     pub fn skip(&mut self, origin: SnapshotOrigin, taken: Time, now: Time) {
         let resumption = Resumption { origin, taken, now, groups: &[] };
         self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));

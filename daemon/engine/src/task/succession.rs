@@ -71,11 +71,11 @@ impl Task {
         self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));
     }
 
-    /// Takes the nodes that have no state from `past`: a task of the same plan that has had the
-    /// history. With `None`, they go on without.
+    /// Replaces the nodes that have no state with those of `past`, a task of the same plan that has
+    /// read the history. With `None`, they go on without a history.
     pub fn take_history(&mut self, past: Option<Self>) {
         for (slot, past) in
-            self.graph.slots.iter_mut().zip(past.into_iter().flat_map(|it| it.graph.slots))
+            self.graph.slots.iter_mut().zip(past.into_iter().flat_map(|task| task.graph.slots))
         {
             if slot.info.is_empty {
                 slot.node = past.node;

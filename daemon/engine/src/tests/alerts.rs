@@ -161,7 +161,8 @@ fn a_group_goes_on_with_the_level_its_topics_had() {
     use alert::Level::{Critical, Info, Ok};
     let script = "stream|from().groupBy('k')|alert().crit(lambda: \"v\" > 20.0).topic('x')\
                   .stateChangesOnly().log('/x')";
-    let (anonymous, named) = ("main:t0:alert2", "x");
+    let anonymous = "main:t0:alert2";
+    let named = "x";
     for (known, wanted) in [
         (Known::default(), "main:t0:alert2 m:k=a CRITICAL 0s\nx m:k=a CRITICAL 0s\n"),
         (Known::default().with(anonymous, Critical, 1).with(named, Critical, 1), ""),
@@ -484,7 +485,10 @@ fn what_is_held_back_is_sent_when_the_reason_is_gone_and_topics_learn_that_it_is
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
         raised(&[big, small], &settings(), &super::Nowhere, &lines).replace("x cpu:nil ", "")
     };
-    let (on, off, bad, good) = ("host v=30", "host v=1", "cpu v=30", "cpu v=1");
+    let on = "host v=30";
+    let off = "host v=1";
+    let bad = "cpu v=30";
+    let good = "cpu v=1";
     for (levels, wanted) in [
         (&[on, bad, bad, off, bad, bad][..], "CRITICAL 3s\n"),
         (&[bad, on, good, good, off, good, good], "CRITICAL 0s\nOK 2s quiet\nOK 5s\n"),

@@ -138,7 +138,8 @@ fn an_edit_keeps_a_window_as_long_as_it_holds_the_same() {
         ("mean('v')", "max('v')", false),
         ("mean('v')", "log()|mean('v')", false),
     ] {
-        let (mut old, mut new) = (start(before), start(after));
+        let mut old = start(before);
+        let mut new = start(after);
         old.write(&["m v=1,w=2 0"]);
         new.task.inherit(&old.task, Time(0));
         new.write(&["m v=1,w=2 60000000000"]);

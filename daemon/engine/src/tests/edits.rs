@@ -132,8 +132,8 @@ fn a_task_needs_the_history_of_its_longest_chain() {
         ),
         (&format!("{streak}|httpOut('o')"), None),
     ] {
-        let expected =
-            minutes.map_or(model::Duration(i64::MAX), |it| model::Duration::from_secs(60 * it));
+        let expected = minutes
+            .map_or(model::Duration(i64::MAX), |minutes| model::Duration::from_secs(60 * minutes));
         assert_eq!(started(nodes, false).task.lookback(), expected, "{nodes}");
     }
 }
@@ -146,7 +146,8 @@ fn a_streak_needs_history_again_if_a_threshold_rises() {
         )
     };
     for (limit, minutes) in [(5, 0), (10, 0), (20, 21)] {
-        let (mut old, mut new) = (started(&rule(10), false), started(&rule(limit), true));
+        let mut old = started(&rule(10), false);
+        let mut new = started(&rule(limit), true);
         old.task.take_history(None);
         new.task.inherit(&old.task, Time(0));
         assert_eq!(new.task.lookback(), model::Duration::from_secs(60 * minutes), "{limit}");

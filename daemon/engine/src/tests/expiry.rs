@@ -17,7 +17,8 @@ fn play(bench: &mut Bench, minutes: &str) -> String {
     let step = |writers: char| {
         bench.restore(&bench.snapshot(), SnapshotOrigin::Peer);
         let time = Time(bench.clock.0 + MINUTE).truncate(model::Duration(MINUTE));
-        let pods = [('a', 9), ('b', 0)].into_iter().filter(|it| [it.0, '2'].contains(&writers));
+        let pods =
+            [('a', 9), ('b', 0)].into_iter().filter(|(pod, _)| [*pod, '2'].contains(&writers));
         let lines = pods.map(|(pod, value)| format!("m,pod={pod},team=db v={value} {}", time.0));
         bench.write_at(time, &lines.collect::<Vec<_>>());
         bench.pass_until(Time(time.0 + MINUTE / 2));

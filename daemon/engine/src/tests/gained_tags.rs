@@ -25,7 +25,8 @@ fn write(bench: &mut Bench, minutes: Range<i64>, lines: &[&str]) {
 fn sent(bench: &Bench) -> Vec<String> {
     let show = |(_, body): &(Str, Arc<alert::Body>)| {
         let tags = body.data.alert_tags().to_tags().without(alert::ALERT_NAME);
-        tags.iter().fold(body.level.to_string(), |text, (name, it)| format!("{text} {name}={it}"))
+        tags.iter()
+            .fold(body.level.to_string(), |text, (name, value)| format!("{text} {name}={value}"))
     };
     bench.topics.raised.iter().map(show).collect()
 }
@@ -143,7 +144,8 @@ fn an_edit_drops_the_alerts_that_its_filters_exclude() {
             write(&mut old, 0..1, &["host=db1,team=db v=9"]);
             let mut new = start(&format!("{FROM}.where(lambda: {filter}){nodes}{ALERT}"));
             let (_, event) = &old.topics.raised[0];
-            let (node, tags) = (event.source.node(), event.data.alert_tags().to_tags());
+            let node = event.source.node();
+            let tags = event.data.alert_tags().to_tags();
             assert_eq!(new.plan.out_of_reach(&old.plan)(node, &tags), is_out, "{filter}");
             new.task.inherit(&old.task, old.clock);
             assert_eq!(new.task.judged_values(node, &event.id).is_none(), is_out, "{filter}");

@@ -109,7 +109,7 @@ fn the_count_is_read_again_after_a_while_and_after_a_failure() {
 }
 
 #[test]
-fn changes_keep_the_pause_between_them() {
+fn changes_keep_the_cooldown_between_them() {
     check(
         ".resourceName('web').replicas(lambda: int(\"v\")).increaseCooldown(10s).decreaseCooldown(3s)",
         &["m v=2 1", "m v=3 5", "m v=1 6", "m v=2 9", "m v=1 10", "m v=3 11"],

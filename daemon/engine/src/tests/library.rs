@@ -29,7 +29,8 @@ impl Library {
     }
 
     fn parse(&mut self, lines: &str) -> Vec<Arc<Point>> {
-        let (database, policy) = (&"d".into(), &"r".into());
+        let database = &"d".into();
+        let policy = &"r".into();
         let interner = &mut self.interner;
         line_protocol::parse(
             lines.as_bytes(),
@@ -72,6 +73,7 @@ impl Library {
 }
 
 #[test]
+#[ignore = "takes minutes: e2e/test.sh slow"]
 fn three_thousand_hosts_fit_with_full_windows() {
     let mut library = Library::start();
     let disk = "used_percent=40,inodes_used=1i,inodes_total=10i";

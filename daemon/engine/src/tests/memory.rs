@@ -30,7 +30,8 @@ fn write(bench: &mut Bench, line: Line, drain: fn(&mut Bench)) {
     let lines: Vec<_> = (0..POINTS).map(|n| format!("{} {}", line(n), n * 10_000_000)).collect();
     let body = lines.join("\n");
     let mut interner = Interner::new();
-    let (database, policy) = ("d".into(), "r".into());
+    let database = "d".into();
+    let policy = "r".into();
     let points = line_protocol::parse(
         body.as_bytes(),
         Time(0),
@@ -57,7 +58,7 @@ pub(super) fn estimate(task: &Task) -> usize {
 fn filled(script: &str, line: Line) -> (Bench, i64) {
     let mut bench = Bench::start(script, &settings()).expect("starts");
     let counted =
-        measure(|| write(&mut bench, line, |it| while it.task.poll_effect().is_some() {}));
+        measure(|| write(&mut bench, line, |bench| while bench.task.poll_effect().is_some() {}));
     (bench, counted.bytes_current)
 }
 

@@ -43,7 +43,7 @@ fn a_level_is_entered_when_it_has_lasted_and_left_at_once() {
 }
 
 #[test]
-fn a_pause_resets_the_timer_unless_the_series_is_slow_or_irregular() {
+fn an_interruption_resets_the_timer_unless_the_series_is_slow_or_irregular() {
     // One character is a minute.
     for (values, expected) in [
         ("0009     90", "..........."),
@@ -196,7 +196,8 @@ fn a_barrier_ends_a_kept_level() {
     let mut bench = started("|barrier().idle(2s)", &format!("{WARN_AND_CRIT}.keepFor(5s)"));
     assert_eq!(play(&mut bench, 1, "90"), "C.");
     bench.pass_until(Time(60_000_000_000));
-    let sent: Vec<_> = bench.topics.raised.iter().map(|(_, it)| (it.level, it.time)).collect();
+    let sent: Vec<_> =
+        bench.topics.raised.iter().map(|(_, body)| (body.level, body.time)).collect();
     assert_eq!(sent, [(alert::Level::Ok, Time(7_000_000_000))]);
 }
 

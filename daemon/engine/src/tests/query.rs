@@ -206,7 +206,8 @@ fn the_queries_of_the_past_are_those_that_the_schedule_would_have_made() {
     ] {
         let script = format!("batch|query('SELECT v FROM d.r.m'){properties}|log()");
         let plan = plan_of(TaskType::Batch, &script, &BTreeMap::new()).expect("valid");
-        let (from, to) = (time("01:46:13"), time("01:56:13"));
+        let from = time("01:46:13");
+        let to = time("01:56:13");
         let mut past = plan.past_queries(&settings(), from, to).expect("it could start");
         let mut ranges = Vec::new();
         while let Some((_, query)) = past[0].next_query() {

@@ -53,14 +53,16 @@ fn close(a: &Json, b: &Json) -> bool {
                 };
                 o.iter().filter(|(_, v)| !empty(v)).map(|(k, v)| (k.clone(), v.clone())).collect()
             };
-            let (a, b) = (kept(a), kept(b));
+            let a = kept(a);
+            let b = kept(b);
             a.keys().eq(b.keys()) && a.iter().all(|(k, v)| close(v, &b[k]))
         }
         (Json::Number(a), Json::Number(b)) => {
             if let (Some(a), Some(b)) = (a.as_i64(), b.as_i64()) {
                 return a == b;
             }
-            let (a, b) = (a.as_f64().unwrap(), b.as_f64().unwrap());
+            let a = a.as_f64().unwrap();
+            let b = b.as_f64().unwrap();
             a == b || (a - b).abs() <= 1e-9 * a.abs().max(b.abs())
         }
         (a, b) => a == b,

@@ -39,7 +39,7 @@ impl Budget {
     pub(super) fn new(factor: usize, length: usize) -> Self {
         Self {
             left: factor.saturating_mul(length).saturating_add(ALLOWANCE),
-            // Random bytes cost only preallocated memory, so that never gets a larger factor.
+            // Random bytes can claim a long list, so preallocation never gets a larger factor.
             preallocation: FACTOR.min(factor).saturating_mul(length),
         }
     }

@@ -7,7 +7,7 @@ use serde::ser::{self, Impossible, Serialize, Serializer};
 
 type Written = Result<(), Error>;
 
-/// Most messages fit, so the buffer rarely grows.
+/// The initial size of the buffer in bytes. Most messages fit, so it rarely grows.
 const FIRST_CAPACITY: usize = 256;
 
 pub(super) struct Writer {
@@ -62,7 +62,7 @@ impl Flavor for Append<'_> {
 /// A struct or the content of a variant, while it is being written.
 pub(super) struct Block<'a> {
     writer: &'a mut Writer,
-    /// The place of its length.
+    /// The offset of the byte that is reserved for the block's length.
     start: usize,
 }
 

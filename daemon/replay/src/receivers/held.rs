@@ -19,7 +19,7 @@ struct Queue {
     handler: Arc<Handler>,
     /// Oldest first, each with the time of its arrival.
     events: Vec<(Arc<Event>, Time)>,
-    /// The end of the silence that they wait for.
+    /// The end of the silence that the events wait for.
     until: Option<Time>,
 }
 
@@ -75,11 +75,12 @@ impl Queue {
             if let ReleaseReason::SilenceEnds(end) | ReleaseReason::LevelUnchanged(end) = reason
                 && end > since_epoch(now)
             {
-                self.events.retain(|(it, _)| !superseded.contains(&it.body.position));
+                self.events.retain(|(held, _)| !superseded.contains(&held.body.position));
                 self.until = Some(Time(end.as_nanos() as i64));
                 return;
             }
-            let index = self.events.iter().position(|(it, _)| Arc::ptr_eq(&it.body, &event.body));
+            let index =
+                self.events.iter().position(|(held, _)| Arc::ptr_eq(&held.body, &event.body));
             self.events.drain(..=index.expect("the released event is one of the queue"));
             if !matches!(reason, ReleaseReason::LevelUnchanged(_)) {
                 let receiver = Receiver::Handler(Arc::clone(&self.handler));

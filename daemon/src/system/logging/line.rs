@@ -62,10 +62,16 @@ pub(super) fn level_name(level: tracing::Level) -> &'static str {
 }
 
 fn render(format: Format, now: Time, level: &str, fields: &Fields) -> String {
-    let (year, month, day, hour, minute, second, nanos) = now.civil();
+    let utc = now.civil();
     let ts = format!(
-        "{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{:03}Z",
-        nanos / 1_000_000
+        "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z",
+        utc.year(),
+        utc.month(),
+        utc.day(),
+        utc.hour(),
+        utc.minute(),
+        utc.second(),
+        utc.millisecond()
     );
     let mut line = String::with_capacity(192);
     match format {

@@ -59,7 +59,8 @@ impl<'a> Renderer<'a> {
         match &term.operand {
             Operand::Function(function) => self.function(function, term.span, dot, args),
             _ if args.count() > 0 => {
-                Err(self.error(format_args!("can't give argument to non-function {}", self.at.1)))
+                Err(self
+                    .error(format_args!("can't give argument to non-function {}", self.at.text)))
             }
             Operand::Dot => Ok(dot.clone()),
             Operand::Int(value) => Ok(Datum::Int(*value)),
@@ -151,7 +152,7 @@ impl<'a> Renderer<'a> {
         Err(self.error(match term.operand {
             Operand::Literal(Value::Nil) => "cannot assign nil to string".to_owned(),
             Operand::Literal(_) | Operand::Int(_) => {
-                format!("expected string; found {}", self.at.1)
+                format!("expected string; found {}", self.at.text)
             }
             _ => wrong_type,
         }))

@@ -12,10 +12,10 @@ pub(super) const TIME: Signature =
 /// Finds a method. The case of the first letter is ignored.
 pub(super) fn find(tables: &[&'static [Signature]], name: &str) -> Option<&'static Signature> {
     let (initial, rest) = name.split_at_checked(1)?;
-    let is_it = |it: &&Signature| {
-        it.name.strip_suffix(rest).is_some_and(|it| it.eq_ignore_ascii_case(initial))
+    let has_name = |signature: &&Signature| {
+        signature.name.strip_suffix(rest).is_some_and(|first| first.eq_ignore_ascii_case(initial))
     };
-    tables.iter().flat_map(|table| table.iter()).find(is_it)
+    tables.iter().flat_map(|table| table.iter()).find(has_name)
 }
 
 /// Checks the number and types of arguments. `called` names the method: `period of WindowNode`.

@@ -16,7 +16,8 @@ impl Evaluator<'_> {
         Ok(Lambda { expr: Arc::new(resolved) })
     }
 
-    /// An unknown name in a lambda is usually a field.
+    /// Adds a hint to the error for an unknown name, which in a lambda is usually a field without
+    /// its quotes.
     fn with_quoting_hint(&self, error: Diagnostic, lambda: &Expr) -> Diagnostic {
         let pos = Pos { line: error.line, column: error.column };
         let unknown = lambda.walk().find_map(|expr| match &expr.kind {

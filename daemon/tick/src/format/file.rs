@@ -1,6 +1,6 @@
-//! Formats a script that people edit. The style is that of [`format`], but the result is final, and
-//! a comment at the end of a line stays there: moved to a line of its own, it would seem to be
-//! about the next line.
+//! Formats a script that people edit. The style is that of [`format`], with two differences: a
+//! second pass changes nothing, and a comment at the end of a line stays there. On a line of its
+//! own, it would seem to be about the next line.
 
 use std::ops::Range;
 
@@ -51,7 +51,7 @@ fn settle(mut text: String) -> Option<String> {
     None
 }
 
-/// `script` must be free of syntax errors.
+/// Finds the end of each line that has code. `script` must be free of syntax errors.
 fn line_ends(script: &str) -> Vec<LineEnd> {
     let mut lexer = Lexer::new(script);
     let mut ends = Vec::new();

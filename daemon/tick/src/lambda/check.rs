@@ -34,7 +34,8 @@ pub(super) fn binary(
     sides: [&Node; 2],
     scope: &impl Scope,
 ) -> Result<LKind, EvalError> {
-    let (left, right) = (kind_of(sides[0], scope)?, kind_of(sides[1], scope)?);
+    let left = kind_of(sides[0], scope)?;
+    let right = kind_of(sides[1], scope)?;
     operator::result(op, left, right).ok_or_else(|| invalid_operands(op, sides, [left, right]))
 }
 

@@ -40,7 +40,8 @@ impl<S: Scope> Evaluation<'_, S> {
                 if first == (*op == BinaryOp::And) {
                     return self.truth(right);
                 }
-                check::skipped(*op, [left, right], true, self.scope).map(|()| first)
+                check::skipped(*op, [left, right], true, self.scope)?;
+                Ok(first)
             }
             Node::Not(operand) if operand.kind() == Some(LKind::Bool) => Ok(!self.truth(operand)?),
             _ => match self.eval(node)? {

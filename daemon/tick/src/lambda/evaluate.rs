@@ -75,7 +75,8 @@ impl<S: Scope> Evaluation<'_, S> {
     ) -> Result<bool, EvalError> {
         let kinds = match self.eval(left)? {
             LValue::Bool(first) if first == (op == BinaryOp::Or) => {
-                return check::skipped(op, [left, right], checked, self.scope).map(|()| first);
+                check::skipped(op, [left, right], checked, self.scope)?;
+                return Ok(first);
             }
             LValue::Bool(_) => match self.eval(right)? {
                 LValue::Bool(second) => return Ok(second),
@@ -144,10 +145,14 @@ impl<S: Scope> Evaluation<'_, S> {
             return Err(check::invalid_call(function, &kinds, source, self.scope));
         }
         if matches!(function.body, Body::Rate) {
-            let period = if let [_, LValue::Duration(it)] = args[..] { it } else { Duration(0) };
-            let is_it =
-                |it: &Counter| Some(&*it.field) == nodes[0].reference() && it.period == period;
-            if let Some((_, rate)) = self.rates.iter().find(|(counter, _)| is_it(counter)) {
+            let period = match args[..] {
+                [_, LValue::Duration(period)] => period,
+                _ => Duration(0),
+            };
+            let is_of_call = |counter: &Counter| {
+                Some(&*counter.field) == nodes[0].reference() && counter.period == period
+            };
+            if let Some((_, rate)) = self.rates.iter().find(|(counter, _)| is_of_call(counter)) {
                 return Ok(LValue::Float(*rate));
             }
         }

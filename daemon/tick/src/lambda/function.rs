@@ -115,10 +115,12 @@ impl Function {
             }
             (Body::Text(body), [V::Str(s)]) => body(s),
             (Body::Texts(body), [V::Str(s), V::Str(t)]) => {
-                env.work.spend(s.len() + t.len()).map(|()| body(s, t))?
+                env.work.spend(s.len() + t.len())?;
+                body(s, t)
             }
             (Body::CharSet(body), [V::Str(s), V::Str(set)]) => {
-                env.work.spend(s.len() * set.len()).map(|()| body(s, set))?
+                env.work.spend(s.len() * set.len())?;
+                body(s, set)
             }
             (Body::TimePart(body), [V::Time(time)]) => {
                 V::Int(body(env.zone.to_datetime(time.to_timestamp())))

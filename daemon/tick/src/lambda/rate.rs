@@ -26,7 +26,7 @@ pub(super) const ALL: &[Function] = &[function(
     Body::Rate,
 )];
 
-/// A period moves on in this many steps, which bounds its memory.
+/// A counter keeps about this many readings for its period, which bounds its memory.
 const STEPS: i64 = 10;
 
 /// True if data that spans `covered` is enough to judge a period: three quarters of it. Less would
@@ -35,11 +35,11 @@ pub fn covers_most(covered: Duration, period: Duration) -> bool {
     covered.0 >= period.0 - period.0 / 4
 }
 
-/// The arguments of a call.
+/// The arguments of a call of `rate`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Counter {
     pub(super) field: Str,
-    /// Zero for the time since the previous point.
+    /// The span over which the rate is taken. Zero means since the previous point.
     pub(super) period: Duration,
 }
 
@@ -150,7 +150,7 @@ pub(super) fn read<'a>(
     for counter @ Counter { field: name, period } in counters {
         let value = match scope.lookup(name) {
             Found::Value(value) => value.as_float(),
-            Found::Computed(value) => value.clone().into_field().and_then(|it| it.as_float()),
+            Found::Computed(value) => value.clone().into_field().and_then(|field| field.as_float()),
             _ => None,
         };
         let Some((value, time)) = value.zip(scope.time()) else { continue };

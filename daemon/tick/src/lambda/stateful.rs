@@ -17,11 +17,12 @@ impl FunctionState {
         self.0.is_none()
     }
 
-    /// The memory that it owns beyond its own `size_of`.
+    /// The memory that the state owns beyond its own `size_of`.
     pub fn heap_bytes(&self) -> usize {
         self.0.as_deref().map_or(0, |memory| {
             // The nodes of a B-tree are about half full.
-            let of_reading = |it: &Reading| 2 * size_of::<(u64, Reading)>() + it.heap_bytes();
+            let of_reading =
+                |reading: &Reading| 2 * size_of::<(u64, Reading)>() + reading.heap_bytes();
             size_of_val(memory) + memory.readings.values().map(of_reading).sum::<usize>()
         })
     }
@@ -77,7 +78,8 @@ fn sigma(args: &[LValue], memory: &mut Memory, _: &Env<'_>) -> Outcome {
 fn spread(args: &[LValue], memory: &mut Memory, _: &Env<'_>) -> Outcome {
     let [LValue::Float(x)] = args else { return Err(invalid_arguments()) };
     let (min, max) = memory.range.get_or_insert((f64::INFINITY, f64::NEG_INFINITY));
-    (*min, *max) = (min.min(*x), max.max(*x));
+    *min = min.min(*x);
+    *max = max.max(*x);
     Ok(LValue::Float(*max - *min))
 }
 

@@ -275,7 +275,8 @@ fn conversions_follow_go() {
 /// Hostile expressions must fail before they exhaust the memory.
 #[test]
 fn texts_that_grow_without_end_are_errors() {
-    let (ones, names) = ("$1".repeat(6_000), "a$0${0}".repeat(3_000));
+    let ones = "$1".repeat(6_000);
+    let names = "a$0${0}".repeat(3_000);
     let of = |text: &str, by: &str| format!("regexReplace(/(.*)/, {text}, '{by}')");
     let once = of("\"s\"", &ones);
     for text in [

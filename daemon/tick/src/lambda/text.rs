@@ -122,7 +122,8 @@ fn substring(args: &[LValue]) -> Outcome {
             return Err(format!("found negative index for strSubstring: {index}"));
         }
     }
-    let (from, to) = (*start as usize, *stop as usize);
+    let from = *start as usize;
+    let to = *stop as usize;
     if to >= s.len() {
         return Err(format!("stop index too large for string in strSubstring: {stop}"));
     }
@@ -177,7 +178,8 @@ mod tests {
             let by = long(c, 1_000);
             format!("strReplace('{thousand}', 'a', '{by}', -1)")
         };
-        let (x, y) = (million("x"), million("y"));
+        let x = million("x");
+        let y = million("y");
         for text in [
             format!("strIndexAny({x}, {y}) >= 0"),
             format!("strTrim({x}, {y}) == ''"),

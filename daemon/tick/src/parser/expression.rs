@@ -99,7 +99,8 @@ impl<'a> Parser<'a> {
             }
             self.next();
         }
-        self.expect(Token::Symbol(close)).map(|_| items)
+        self.expect(Token::Symbol(close))?;
+        Ok(items)
     }
 
     fn list_item(&mut self) -> Parsed {
@@ -190,7 +191,8 @@ impl<'a> Parser<'a> {
 
 fn node(pos: Pos, kind: ExprKind, comment: Option<Box<Comment>>) -> Parsed {
     let expr = Expr { comment, ..Expr::new(pos, kind) };
-    check_depth(expr.depth, MAX_DEPTH, pos).map(|()| expr)
+    check_depth(expr.depth, MAX_DEPTH, pos)?;
+    Ok(expr)
 }
 
 fn check_depth(depth: u32, limit: u32, pos: Pos) -> Result<(), Diagnostic> {

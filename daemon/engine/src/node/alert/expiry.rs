@@ -7,9 +7,9 @@ use model::{Duration, Group, Time};
 use crate::group::Groups;
 use crate::snapshot::codec::codec;
 
-/// A pause of all groups counts for at most the limit divided by this. So an outage ends no alert,
-/// and yet time passes between the points of slow series.
-const PAUSE_DIVISOR: i64 = 3;
+/// A time in which no group has data counts for at most the limit divided by this. So an outage
+/// ends no alert, and yet time passes between the points of slow series.
+const IDLE_DIVISOR: i64 = 3;
 
 /// A search visits all groups, so the next one waits for the limit divided by this.
 const SEARCH_DIVISOR: i64 = 100;
@@ -40,8 +40,8 @@ codec!(Heard { at, newest });
 impl Expiry {
     /// Records data with this `time`, which has arrived `now`.
     pub(super) fn note_data(&mut self, group: &Group, time: Time, now: Time, limit: Duration) {
-        let pause = now.since(self.arrived).clamp(Duration(0), Duration(limit.0 / PAUSE_DIVISOR));
-        self.clock = self.clock.plus(pause);
+        let idle = now.since(self.arrived).clamp(Duration(0), Duration(limit.0 / IDLE_DIVISOR));
+        self.clock = self.clock.plus(idle);
         self.arrived = now;
         let at = self.clock;
         let heard = self.groups.entry(group, || Heard { at, newest: time });
@@ -54,7 +54,7 @@ impl Expiry {
         self.groups.entry(group, || Heard { at, newest });
     }
 
-    /// An edit may have shortened the limit.
+    /// Makes the next search due at once, because an edit may have shortened the limit.
     pub(super) fn search_soon(&mut self) {
         self.next_search = self.clock;
     }

@@ -37,7 +37,8 @@ impl Additions {
             (&self.duration_field, event.duration.0.into()),
         ];
         let added = added.into_iter().filter(|(name, _)| !name.is_empty());
-        let fields = added.fold(point.fields.clone(), |all, (name, it)| all.with(name.clone(), it));
+        let fields =
+            added.fold(point.fields.clone(), |all, (name, value)| all.with(name.clone(), value));
         BatchPoint { fields, tags: self.tags(point.tags, event), time: point.time }
     }
 

@@ -55,12 +55,17 @@ impl InlineHandler {
 
     /// Sets a property. Returns false if the handler has no such property.
     pub(super) fn set(&mut self, name: &str, args: Args<'_>) -> bool {
-        let option =
-            self.kind.options.iter().find(|it| it.script.is_some_and(|it| it.name == name));
-        option.inspect(|option| option.set(&mut self.options, args.0)).is_some()
+        let option = self
+            .kind
+            .options
+            .iter()
+            .find(|option| option.script.is_some_and(|signature| signature.name == name));
+        let Some(option) = option else { return false };
+        option.set(&mut self.options, args.0);
+        true
     }
 
-    /// Everything else is checked when the task starts.
+    /// Rejects a reserved header. All other options are checked when the task starts.
     pub(super) fn validate(&self) -> Result<(), String> {
         let mut headers =
             self.options.get("headers").and_then(Value::as_object).into_iter().flatten();
@@ -81,7 +86,8 @@ impl InlineHandler {
                 "log" => format!("failed to create log alert handler: {e}"),
                 _ => e.to_string(),
             })?;
-        let (url, cluster) = (action.options.text("url"), action.options.text("cluster"));
+        let url = action.options.text("url");
+        let cluster = action.options.text("cluster");
         match self.kind.name {
             _ if settings.sections.element(self.kind, &action.options).is_ok() => Ok(()),
             "post" if url.is_empty() => {

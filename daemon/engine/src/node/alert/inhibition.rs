@@ -14,7 +14,8 @@ pub(super) struct Inhibition {
     /// The tags of the alert's data.
     tags: Tags,
     pub(super) is_on: bool,
-    /// Shared with the copy in a snapshot, which would otherwise prolong the inhibition.
+    /// The inhibitors that are on. A snapshot shares this list, because a copy of its own would
+    /// prolong the inhibition.
     active: Arc<Mutex<Vec<Inhibitor>>>,
 }
 
@@ -33,7 +34,9 @@ impl Inhibition {
             for Inhibit { category, tags: names } in &*alert.inhibits {
                 let tags = names.iter().map(tag).collect();
                 let is_mutual = *category == alert.category;
-                active.push_mut(inhibitors.register(category.clone(), tags, is_mutual)).set(true);
+                let mut inhibitor = inhibitors.register(category.clone(), tags, is_mutual);
+                inhibitor.set(true);
+                active.push(inhibitor);
             }
         }
     }
@@ -41,11 +44,13 @@ impl Inhibition {
 
 impl Codec for Inhibition {
     fn encode(&self, to: &mut Encoder<'_>) {
-        (self.tags.clone(), self.is_on).encode(to);
+        self.tags.encode(to);
+        self.is_on.encode(to);
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
-        let (tags, is_on) = from.read()?;
+        let tags = from.read()?;
+        let is_on = from.read()?;
         Ok(Self { is_on, ..Self::new(tags) })
     }
 

@@ -146,7 +146,8 @@ fn number_in(point: PointView<'_>, field: &str) -> Option<f64> {
 /// The numbers in comparisons such as `"field" > 90`, also within `AND` and `OR`.
 pub(crate) fn thresholds(condition: &Expr, field: &str) -> Vec<f64> {
     use BinaryOp::{And, Greater, GreaterEqual, Less, LessEqual, Or};
-    let is_field = |it: &Expr| matches!(&it.kind, ExprKind::Reference(name) if **name == *field);
+    let is_field =
+        |operand: &Expr| matches!(&operand.kind, ExprKind::Reference(name) if **name == *field);
     let mut open = vec![condition];
     let mut found = Vec::new();
     while let Some(expr) = open.pop() {

@@ -42,7 +42,8 @@ impl Keeping {
         &self,
         kept: &mut Option<Box<Kept>>,
         current: Level,
-        (judged, time): (Level, Time),
+        judged: Level,
+        time: Time,
         out: &Out<'_>,
     ) -> Level {
         let mut since = [None; 3];

@@ -1,4 +1,5 @@
-//! The last data of an alert, by which it can end without any, or say since when it has had none.
+//! The last data of an alert. It provides the measurement and tags if the alert ends without data,
+//! and tells since when data is missing.
 
 use model::{Duration, Str, Tags, Time};
 
@@ -15,9 +16,9 @@ pub(super) struct LastData {
     pub(super) name: Str,
     pub(super) tags: Tags,
     pub(super) time: Time,
-    /// The wall-clock time at which it reached the node.
+    /// The wall-clock time at which the data reached the node.
     arrived: Time,
-    /// The time since the data before it.
+    /// The event time between the data and the data before it.
     step: Duration,
 }
 
@@ -39,7 +40,7 @@ impl LastData {
         self.arrived = now;
     }
 
-    /// The time of its arrival, if the next data is overdue.
+    /// The time at which the last data arrived, if the next data is overdue.
     pub(super) fn no_data_since(&self, now: Time) -> Option<Time> {
         let usual = Duration(self.step.0.saturating_mul(MISSED_STEPS)).max(MIN_SILENCE);
         (now.since(self.arrived) > usual).then_some(self.arrived)

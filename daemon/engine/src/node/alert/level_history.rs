@@ -30,13 +30,14 @@ pub(super) struct LevelHistory {
     ring: Box<[Level]>,
     newest: usize,
     flapping: bool,
-    /// When it last left OK, if known.
+    /// When the alert last left OK, if known.
     first: Option<Time>,
+    /// The time of the last event.
     last: Time,
-    /// If `last` lies in the future: the first time since then that did not. Reminders count from
-    /// it.
+    /// Set if `last` is in the future: the time of the first later message that was not. Reminders
+    /// count from this time instead.
     present: Option<Time>,
-    /// The level that its topics have.
+    /// The level that the alert has in its topics.
     published: Level,
     /// The topics have the level, but some receivers have not been notified.
     is_unsent: bool,
@@ -75,13 +76,17 @@ impl LevelHistory {
         let first = restored.map(|(_, time)| time);
         let length = if rules.flapping.is_some() { rules.history.max(2) } else { 0 };
         let ring = (0..length).map(|i| if i == 0 { level } else { Level::Ok }).collect();
-        let last = first.unwrap_or(Time(0));
-        let published = level;
-        let is_unsent = false;
-        let newest = 0;
-        let flapping = false;
-        let present = None;
-        Self { level, ring, newest, flapping, first, last, present, published, is_unsent }
+        Self {
+            level,
+            ring,
+            newest: 0,
+            flapping: false,
+            first,
+            last: first.unwrap_or(Time(0)),
+            present: None,
+            published: level,
+            is_unsent: false,
+        }
     }
 
     pub(super) fn level(&self) -> Level {
@@ -100,7 +105,7 @@ impl LevelHistory {
         differs
     }
 
-    /// Adapts the history to the rules of an edited node. If that `has_new_topic`, the level is
+    /// Adapts the history to the rules of an edited node. If the node has a new topic, the level is
     /// sent again.
     pub(super) fn adapt(&mut self, rules: &Rules, has_new_topic: bool) {
         let length = if rules.flapping.is_some() { rules.history.max(2) } else { 0 };
@@ -118,7 +123,7 @@ impl LevelHistory {
         self.present = None;
     }
 
-    /// The time of its last event.
+    /// The time of the alert's last event.
     pub(super) fn last(&self) -> Time {
         self.last
     }
@@ -164,7 +169,7 @@ impl LevelHistory {
         self.level == Level::Ok && is_published && self.ring.is_empty()
     }
 
-    /// The level that its topics have.
+    /// The level that the alert has in its topics.
     pub(super) fn published(&self) -> Level {
         self.published
     }
@@ -180,7 +185,7 @@ impl LevelHistory {
         self.is_unsent = !sent;
     }
 
-    /// The time since it last left OK.
+    /// The time since the alert last left OK.
     pub(super) fn duration(&self, time: Time) -> Duration {
         time.since(self.first.unwrap_or(time))
     }

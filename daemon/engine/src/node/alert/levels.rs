@@ -20,7 +20,7 @@ const CONTEXT: &str = "error evaluating expression for level";
 pub(super) struct Conditions {
     enter: [Option<Box<Expression>>; 3],
     reset: [Option<Box<Expression>>; 3],
-    /// One of them calls `rate`.
+    /// One of the conditions calls `rate`.
     has_counters: bool,
 }
 
@@ -32,7 +32,7 @@ pub(super) struct Judgement {
     pub(super) undecided: [bool; 3],
 }
 
-/// The state of their functions in one group.
+/// The state of the stateful functions in the conditions, for one alert.
 #[derive(Clone, Default)]
 pub(super) struct ConditionState {
     enter: [FunctionState; 3],
@@ -49,10 +49,11 @@ impl ConditionState {
     /// Drops the state of each condition for which `keeps` is false, in the order of
     /// [`Alert::function_calls`].
     pub(super) fn retain(&mut self, keeps: &[bool]) {
-        for (state, _) in
-            self.enter.iter_mut().chain(&mut self.reset).zip(keeps).filter(|(_, it)| !**it)
-        {
-            *state = FunctionState::default();
+        let states = self.enter.iter_mut().chain(&mut self.reset);
+        for (state, is_kept) in states.zip(keeps) {
+            if !is_kept {
+                *state = FunctionState::default();
+            }
         }
     }
 }
@@ -70,16 +71,16 @@ impl Conditions {
             let Some(lambda) = &alert.conditions[i] else { continue };
             conditions.enter[i] = Some(compile(lambda, "")?);
             conditions.reset[i] =
-                alert.resets[i].as_ref().map(|it| compile(it, "Reset")).transpose()?;
+                alert.resets[i].as_ref().map(|reset| compile(reset, "Reset")).transpose()?;
         }
         let mut all = conditions.enter.iter().chain(&conditions.reset).flatten();
-        conditions.has_counters = all.any(|it| it.has_counters());
+        conditions.has_counters = all.any(|condition| condition.has_counters());
         Ok(conditions)
     }
 
     /// The fields and tags that the conditions refer to, highest level first, with repetitions.
     pub(super) fn references(&self) -> impl Iterator<Item = &Str> {
-        self.enter.iter().rev().flatten().flat_map(|it| it.references())
+        self.enter.iter().rev().flatten().flat_map(|condition| condition.references())
     }
 
     /// Like [`Self::next_level`], and tells which conditions had no result.
@@ -127,7 +128,9 @@ impl Conditions {
         }
         let mut test =
             |condition: &Option<Box<Expression>>, state: &mut FunctionState, unset: bool| {
-                condition.as_ref().map_or(Some(unset), |it| it.test(point, state, CONTEXT, out))
+                condition
+                    .as_ref()
+                    .map_or(Some(unset), |condition| condition.test(point, state, CONTEXT, out))
             };
         let i = above - 1;
         if test(&self.enter[i], &mut state.enter[i], false)?

@@ -62,32 +62,35 @@ impl OutageWatch {
         let is_silent = fields.get("emitted").and_then(Value::as_float) == Some(0.0);
         let began = time.minus(self.interval);
         // In a batch task, a single failed query makes all counts 0.
-        let matters = |it: &Outage| {
-            let length = it.end.unwrap_or(*time).since(it.reached_elsewhere);
+        let matters = |outage: &Outage| {
+            let length = outage.end.unwrap_or(*time).since(outage.reached_elsewhere);
             matches!(self.input, TaskInput::Queries(_)) || length >= Duration(self.interval.0 / 10)
         };
-        let reason = out.outage(&self.input, began.minus(self.interval)).filter(matters).and_then(
-            |outage| {
-                let lasts = outage.end.is_none() && outage.since <= began;
-                // Points from its last interval may only show that InfluxDB was back.
-                let is_before_end =
-                    |at: Time| outage.end.is_some_and(|end| at.plus(self.interval) < end);
-                self.flowed =
-                    self.flowed.filter(|at| *at > outage.since && (lasts || is_before_end(*at)));
-                let flows = self.flowed.is_some_and(|at| at < *time);
-                if lasts && !is_silent {
-                    self.flowed.get_or_insert(*time);
-                }
-                (!flows).then_some(outage.why)
-            },
-        );
-        let reason: Str = reason.unwrap_or_default();
+        let outage = out.outage(&self.input, began.minus(self.interval)).filter(matters);
+        let reason = outage
+            .and_then(|outage| self.reason_to_ignore(outage, *time, is_silent))
+            .unwrap_or_default();
         let admitted = reason.is_empty();
-        if (admitted || is_silent) && self.reported.replace(*time) != Some(*time) {
+        if (admitted || is_silent) && self.reported != Some(*time) {
+            self.reported = Some(*time);
             let fields = fields.with(REASON.into(), Value::Str(reason));
             let point = Point { tags: Tags::empty(), fields, ..(*count.point).clone() };
             self.alert.point(&GroupedPoint { point: point.into(), group: Group::none() }, out);
         }
         admitted
+    }
+
+    /// The reason for ignoring the count at `time`, or `None` if points keep arriving in spite of
+    /// the outage. Updates `flowed`.
+    fn reason_to_ignore(&mut self, outage: Outage, time: Time, is_silent: bool) -> Option<Str> {
+        let lasts = outage.end.is_none() && outage.since <= time.minus(self.interval);
+        // Points from the last interval of an outage may only show that InfluxDB was back.
+        let is_before_end = |at: Time| outage.end.is_some_and(|end| at.plus(self.interval) < end);
+        self.flowed = self.flowed.filter(|at| *at > outage.since && (lasts || is_before_end(*at)));
+        let flows = self.flowed.is_some_and(|at| at < time);
+        if lasts && !is_silent {
+            self.flowed.get_or_insert(time);
+        }
+        (!flows).then_some(outage.why)
     }
 }

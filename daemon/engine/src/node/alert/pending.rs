@@ -22,12 +22,12 @@ pub(super) struct Pending {
 codec!(Pending { id, since, point });
 
 impl Pending {
-    /// The highest level that it waits for.
+    /// The highest level that the alert waits for.
     pub(super) fn level(&self) -> Level {
         self.since.iter().rposition(Option::is_some).map_or(Level::Ok, |i| Level::ALL[i + 1])
     }
 
-    /// The next level that it will enter, and since when it has waited for that.
+    /// Since when the alert has waited for the next level that it will enter, and that level.
     pub(super) fn next(&self) -> Option<(Time, Level)> {
         let levels = self.since.iter().zip(&Level::ALL[1..]).rev();
         let waiting = levels.filter_map(|(since, level)| Some(((*since)?, *level)));
@@ -39,11 +39,11 @@ impl Pending {
     }
 }
 
-/// A pause is a time without data that is longer than `for` by more than this many seconds.
-const PAUSE_MARGIN_SECONDS: u32 = 60;
+/// An interruption is a time without data that is longer than `for` by more than this many seconds.
+const INTERRUPTION_MARGIN_SECONDS: u32 = 60;
 
-/// The time in which an alert has had data without a pause. It is in seconds since 1970, because
-/// every alert has one, also while it is OK.
+/// The span in which an alert has had data without an interruption. Every alert has one, even while
+/// it is OK, so its times are seconds since 1970 to save memory.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Presence {
     first: u32,
@@ -64,15 +64,15 @@ pub(super) struct Delay {
 }
 
 impl Delay {
-    /// Records data of this time. Returns true if it ends a pause that resets the timers.
+    /// Records data of this time. Returns true if it ends an interruption that resets the timers.
     ///
-    /// A pause does so only if the data before it lasted for the whole delay. Otherwise a slow or
-    /// irregular series could never alert.
+    /// An interruption resets them only if the data before it lasted for the whole delay. Otherwise
+    /// a slow or irregular series could never alert.
     pub(super) fn is_interrupted(&self, presence: &mut Presence, time: Time) -> bool {
         let delay = seconds(self.duration.0);
         let Presence { first, last } = *presence;
         presence.last = seconds(time.0).max(last);
-        if presence.last - last <= delay.saturating_add(PAUSE_MARGIN_SECONDS) {
+        if presence.last - last <= delay.saturating_add(INTERRUPTION_MARGIN_SECONDS) {
             return false;
         }
         presence.first = presence.last;
@@ -85,11 +85,12 @@ impl Delay {
         &self,
         pending: &mut Option<Box<Pending>>,
         current: Level,
-        (judgement, time): (Judgement, Time),
+        judgement: Judgement,
+        time: Time,
         id: impl FnOnce() -> Str,
         out: &Out<'_>,
     ) -> Level {
-        let mut since = pending.as_ref().map_or([None; 3], |it| it.since);
+        let mut since = pending.as_ref().map_or([None; 3], |pending| pending.since);
         let mut entered = judgement.level.min(current);
         for (i, since) in since.iter_mut().enumerate() {
             let level = Level::ALL[i + 1];

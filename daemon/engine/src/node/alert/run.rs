@@ -48,21 +48,22 @@ const MAX_HISTORY: i64 = 100_000;
 
 pub(super) struct AlertNode {
     states: States,
-    /// `None` while the topics have the same levels. It concerns only this member, and is not
-    /// saved.
+    /// The alerts that have another level in their topics; `None` if there are none. They concern
+    /// only this member, and are not saved.
     differences: Option<Box<Differences>>,
     outage: Option<Box<OutageWatch>>,
     /// `None` without `.expire()`.
     expiry: Option<Box<Expiry>>,
     mistakes: Option<Box<Mistakes>>,
-    /// It gets computed results, and observes the points behind them.
+    /// The node gets computed results, and observes the points behind them.
     is_observer: bool,
     /// Finds the group of an observed point, if a `groupBy` lies in between.
     grouper: Option<Box<Grouper>>,
-    /// It belongs to a `deadman`, and its next count has to look for an alert that there is no data
-    /// at all.
+    /// For a `deadman`: the next count with tags must call [`Evaluator::end_no_data`], in case the
+    /// alert that there is no data at all is still on.
     checks_no_data: bool,
-    /// Barriers let the time of `.for()` and `.keepFor()` pass. Those that end their group do not.
+    /// Barriers let the time of `.for()` and `.keepFor()` pass. False if the only barriers are
+    /// those that delete their group.
     follows_barriers: bool,
     evaluator: Evaluator,
 }
@@ -75,7 +76,7 @@ pub(super) struct Evaluator {
     blank: Box<ConditionState>,
     pub(super) delay: Option<Delay>,
     keeping: Option<Keeping>,
-    /// `None` until it observes a point.
+    /// `None` until the node observes a point.
     shared_tags: Option<Box<SharedTags>>,
     rules: Rules,
     pub(super) templates: Templates,
@@ -86,7 +87,7 @@ pub(super) struct Evaluator {
     inhibitors: Inhibitors,
     /// `None` until the first event.
     positions: Option<Box<Positions>>,
-    /// `None` unless the task sends nothing.
+    /// The events that are held back while the task reads its history; otherwise `None`.
     withheld: Option<Box<Withheld>>,
     /// The children that can get the data of a withheld event again without counting it twice.
     stateless_children: Box<[usize]>,
@@ -106,7 +107,7 @@ struct Subject<'a> {
     /// For a batch: the tags of its group, and the fields of its worst point.
     point: PointView<'a>,
     batch: Option<&'a Batch>,
-    /// The alert has had newer data, so this can only raise its level.
+    /// The alert has had newer data, so this data can only raise its level.
     is_late: bool,
 }
 
@@ -175,16 +176,20 @@ impl RunningNode for AlertNode {
     }
 
     fn save(&self) -> SavedFields {
-        let mut fields = self.outage.as_ref().map(|it| it.alert.save()).unwrap_or_default();
-        fields.push(Box::new((self.states.clone(), self.evaluator.positions.clone())));
-        fields.push(Box::new((self.expiry.clone(), self.evaluator.shared_tags.clone())));
+        let mut fields = self.outage.as_ref().map(|outage| outage.alert.save()).unwrap_or_default();
+        fields.push(Box::new(self.states.clone()));
+        fields.push(Box::new(self.evaluator.positions.clone()));
+        fields.push(Box::new(self.expiry.clone()));
+        fields.push(Box::new(self.evaluator.shared_tags.clone()));
         fields
     }
 
     fn restore(&mut self, from: &mut Decoder<'_>) -> Decoded<()> {
         self.outage.iter_mut().try_for_each(|outage| outage.alert.restore(from))?;
-        (self.states, self.evaluator.positions) = from.read()?;
-        (self.expiry, self.evaluator.shared_tags) = from.read()?;
+        self.states = from.read()?;
+        self.evaluator.positions = from.read()?;
+        self.expiry = from.read()?;
+        self.evaluator.shared_tags = from.read()?;
         Ok(())
     }
 
@@ -206,17 +211,25 @@ impl RunningNode for AlertNode {
             }
         }
         self.adapt_expiry();
-        self.evaluator.shared_tags.take_if(|_| !self.is_observer);
+        if !self.is_observer {
+            self.evaluator.shared_tags = None;
+        }
         let Evaluator { alert, rules, .. } = &self.evaluator;
         let calls = alert.function_calls().into_iter().zip(old.function_calls());
         let keeps: Vec<bool> = calls.map(|(new, old)| new == old).collect();
         let has_new_topic = !alert.topic.is_empty() && alert.topic != old.topic;
         for state in self.states.iter_mut().filter_map(|tracked| tracked.slot.as_mut()) {
             state.conditions.retain(&keeps);
-            state.pending.take_if(|_| alert.delay.is_none());
-            state.kept.take_if(|_| alert.keep.is_none());
+            if alert.delay.is_none() {
+                state.pending = None;
+            }
+            if alert.keep.is_none() {
+                state.kept = None;
+            }
             state.history.adapt(rules, has_new_topic);
-            state.inhibition.take_if(|_| alert.inhibits.is_empty());
+            if alert.inhibits.is_empty() {
+                state.inhibition = None;
+            }
         }
     }
 
@@ -362,7 +375,7 @@ impl RunningNode for AlertNode {
         self.states.is_on_or_pending(group)
     }
 
-    /// The topics and handlers of the member need this memory.
+    /// The memory that the member's topics and handlers need for the alerts that are on or pending.
     fn reserved(&self) -> usize {
         self.states.count_on_or_pending() * crate::node::stats::ALERT_BYTES
     }
@@ -461,9 +474,10 @@ impl Evaluator {
             return self.conditions.judge(point, state.history.level(), &mut state.conditions, out);
         }
         let judgement = self.conditions.judge(point, Level::Ok, &mut self.blank, out);
-        if judgement.is_some_and(|it| it.level != Level::Ok) || !self.blank.is_empty() {
-            slot.insert(self.new_state(owner, out.now())).conditions =
-                std::mem::take(&mut *self.blank);
+        if judgement.is_some_and(|judgement| judgement.level != Level::Ok) || !self.blank.is_empty()
+        {
+            let state = slot.insert(self.new_state(owner, out.now()));
+            state.conditions = std::mem::take(&mut *self.blank);
         }
         judgement
     }
@@ -503,10 +517,10 @@ impl Evaluator {
             let end = subject.batch.map_or(time, |batch| out.plausible(batch.tmax));
             if let Some(delay) = &self.delay {
                 let id = || self.id(point);
-                level = delay.apply(&mut state.pending, current, (judgement, end), id, out);
+                level = delay.apply(&mut state.pending, current, judgement, end, id, out);
             }
             if let Some(keeping) = &self.keeping {
-                level = keeping.apply(&mut state.kept, current, (level, end), out);
+                level = keeping.apply(&mut state.kept, current, level, end, out);
             }
         }
         let names = self.conditions.references();

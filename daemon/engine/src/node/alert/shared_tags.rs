@@ -18,8 +18,9 @@ pub(super) struct SharedTags {
 
 codec!(SharedTags { groups });
 
-/// The last two minutes in which a group had points. In one alone, some of its series may not have
-/// reported yet. For a single series, both share the memory of its points' tags.
+/// The tags that a group's points shared in each of the last two minutes in which it had points.
+/// One minute is not enough, because some series may not have reported in it yet. For a single
+/// series, both sets share the memory of its points' tags.
 #[derive(Clone)]
 struct Latest {
     /// In minutes since 1970.

@@ -30,7 +30,7 @@ pub(super) struct AlertState {
     pub(super) pending: Option<Box<Pending>>,
     pub(super) kept: Option<Box<Kept>>,
     pub(super) last: LastData,
-    /// The tags that it has gained. They do not change while it is on.
+    /// The tags that the alert has gained. They do not change while it is on.
     pub(super) gained: Tags,
     pub(super) history: LevelHistory,
     pub(super) texts: GroupTexts,
@@ -93,7 +93,8 @@ type StatesById = FxHashMap<Str, Tracked>;
 codec!(States { name, groups, ids });
 
 impl States {
-    /// Returns the state for the alert id of this data. A pause before it resets `.for()`.
+    /// Returns the state for the alert id of this data. An interruption before the data resets
+    /// `.for()`.
     pub(super) fn of(
         &mut self,
         point: PointView<'_>,
@@ -103,8 +104,8 @@ impl States {
         let first = self.name.get_or_insert_with(|| point.name.clone());
         let id = (!node.templates.group_determines_id(point, first)).then(|| node.id(point));
         let has_level = self.entry(point.group, id.clone()).has_level;
-        // A new group must not end the alert of another one with the same id, if that would
-        // not raise it again.
+        // Two groups may share an alert id. A new group must not take over and end the alert of the
+        // other one, which sends only changes and would not raise it again.
         let reads_topics = !has_level
             && !node.other_owner(point, out).is_some_and(|owner| self.is_on_or_pending(&owner));
         let tracked = self.entry(point.group, id);
@@ -121,7 +122,8 @@ impl States {
         &mut tracked.slot
     }
 
-    /// `id` is `None` if the group determines it.
+    /// Returns the state of an alert id, and creates it if it is new. `id` is `None` if the group
+    /// determines it.
     #[inline]
     fn entry(&mut self, group: &Group, id: Option<Str>) -> &mut Tracked {
         let Some(id) = id else { return self.groups.entry(group, Tracked::default) };

@@ -62,7 +62,13 @@ impl Text {
         match self {
             Self::Default => None,
             Self::Constant(text) => Some(text.clone()),
-            Self::Template(it) => it.render(data).map(Str::from).map_err(|e| errors.push(e)).ok(),
+            Self::Template(template) => match template.render(data) {
+                Ok(text) => Some(text.into()),
+                Err(error) => {
+                    errors.push(error);
+                    None
+                }
+            },
         }
     }
 }
@@ -87,7 +93,8 @@ impl GroupTexts {
         let name = data.point.name;
         self.id.take_if(|(cached, _)| !same(cached, name));
         let render = || (name.clone(), format!("{name}:{}", data.group()).into());
-        self.id.get_or_insert_with(render).1.clone()
+        let (_, id) = self.id.get_or_insert_with(render);
+        id.clone()
     }
 }
 
@@ -119,7 +126,11 @@ impl Templates {
         Ok(Self {
             id,
             id_has_name: reads.iter().any(|(field, _)| field == "Name"),
-            id_tags: reads.into_iter().filter(|it| it.0 == "Tags").map(|(_, key)| key).collect(),
+            id_tags: reads
+                .into_iter()
+                .filter(|(field, _)| field == "Tags")
+                .map(|(_, key)| key)
+                .collect(),
             message: parse("message", &alert.message, DEFAULT_MESSAGE, Mode::Text)?,
             details: parse("details", &alert.details, DEFAULT_DETAILS, Mode::Html)?,
             annotations: annotations.collect::<Result<_, String>>()?,
@@ -128,21 +139,28 @@ impl Templates {
 
     /// Renders each template with an empty point, and fails if one names an unknown field.
     pub(super) fn check_fields(&self) -> Result<(), String> {
-        let (text, group) = (&Str::default(), &Group::none());
-        let (tags, fields) = (&Tags::empty(), &Fields::empty());
+        let text = &Str::default();
+        let group = &Group::none();
+        let tags = &Tags::empty();
+        let fields = &Fields::empty();
         let point = PointView { name: text, group, tags, fields, time: Time(0) };
         let server = &Arc::default();
         let check = |template: &Text, event, message| match template {
-            Text::Template(it) => {
-                it.check(&TemplateData { point, task: text, group: "", server, event, message })
-            }
+            Text::Template(template) => template.check(&TemplateData {
+                point,
+                task: text,
+                group: "",
+                server,
+                event,
+                message,
+            }),
             Text::Default | Text::Constant(_) => Ok(()),
         };
         let event = Some(EventData { id: text, level: Level::Critical, duration: Duration(0) });
         check(&self.id, None, None)?;
         check(&self.message, event, None)?;
         check(&self.details, event, Some(text))?;
-        self.annotations.iter().try_for_each(|(_, it)| check(it, event, Some(text)))
+        self.annotations.iter().try_for_each(|(_, annotation)| check(annotation, event, Some(text)))
     }
 
     /// True if the point's group alone determines its id, so that the id need not be rendered.
@@ -233,14 +251,16 @@ impl Object for TemplateData<'_> {
             ("TaskName", _) => Value::Str(self.task.clone()),
             ("Group", _) => Value::Str(self.group().into()),
             ("Tags", _) => {
-                let tags = tags.iter().map(|(k, v)| (k.to_string(), Value::Str(v.clone())));
+                let tags =
+                    tags.iter().map(|(key, value)| (key.to_string(), Value::Str(value.clone())));
                 Value::Tags(tags.collect::<BTreeMap<_, _>>().into())
             }
             ("ServerInfo", _) => Value::Object(Arc::new(Server(Arc::clone(self.server)))),
             ("Message", _) => Value::Str(self.message?.clone()),
             ("ID", Some(event)) => Value::Str(event.id.clone()),
             ("Fields", Some(_)) => {
-                let fields = fields.iter().map(|(n, v)| (n.to_string(), template_value(v)));
+                let fields =
+                    fields.iter().map(|(name, value)| (name.to_string(), template_value(value)));
                 Value::Map(fields.collect::<BTreeMap<_, _>>().into())
             }
             ("Level", Some(event)) => Value::Str(event.level.name().into()),

@@ -47,15 +47,17 @@ impl AggregateNode {
     /// selected one.
     fn reduce(
         &mut self,
-        (name, group, tmax): (&Str, &Group, Time),
+        name: &Str,
+        group: &Group,
+        tmax: Time,
         compute: impl FnOnce(&Aggregator, &mut Out<'_>) -> Option<Outcome<usize>>,
         point_at: impl FnOnce(usize) -> (Fields, Tags),
         out: &mut Out<'_>,
     ) {
         let aggregator = &self.aggregator;
         let outcome = compute(aggregator, out);
-        // A line through the first few points would turn any noise into a steep trend. Its errors
-        // are still reported.
+        // A forecast from the first few points would turn any noise into a steep trend. It is
+        // computed all the same, so that errors in its input are reported.
         if matches!(aggregator.function, Aggregate::Forecast { .. }) && out.is_partial() {
             return;
         }
@@ -78,7 +80,7 @@ impl Aggregator {
         out: &mut Out<'_>,
     ) {
         if let Some(value) = self.call.input(point, &mut accumulator.kind, out) {
-            accumulator.add(self.function, (value, point.time, point.tags), selected);
+            accumulator.add(self.function, value, point.time, point.tags, selected);
         }
     }
 
@@ -101,17 +103,18 @@ impl Aggregator {
         let mut accumulator = Accumulator::default();
         if let Some(Shortlist { function, indexes }) = shortlist::of(self.function, column) {
             for Entry { index, time, tags, value } in column.entries_at(&indexes) {
-                accumulator.add(function, (&value?, time, tags), || index);
+                accumulator.add(function, &value?, time, tags, || index);
             }
             return accumulator.finish(function);
         }
         column.entries().for_each(|Entry { index, time, tags, value }| {
             let Some(value) = value else {
                 let point = PointView { name, group, tags, fields: &column.fields(index), time };
-                return self.add(&mut accumulator, point, || index, out);
+                self.add(&mut accumulator, point, || index, out);
+                return;
             };
             if self.call.accepts(value.kind(), &mut accumulator.kind, out) {
-                accumulator.add(self.function, (&value, time, tags), || index);
+                accumulator.add(self.function, &value, time, tags, || index);
             }
         });
         accumulator.finish(self.function)
@@ -144,8 +147,9 @@ impl Aggregator {
                 let name = state.name.clone();
                 let group = group.clone();
                 let points: Vec<BatchPoint> = samples.into_iter().map(point).collect();
-                let tmax = points.iter().map(|p| p.time).fold(state.time, Time::max);
-                return out.batch(&Batch { name, group, tmax, points: points.into() });
+                let tmax = points.iter().map(|point| point.time).fold(state.time, Time::max);
+                out.batch(&Batch { name, group, tmax, points: points.into() });
+                return;
             }
         };
         out.point(&out.new_point(&state.name, group, result));
@@ -161,12 +165,13 @@ impl RunningNode for AggregateNode {
         let fresh = || GroupState { name: point.name.clone(), time: point.time, open: None };
         let state = self.groups.entry(point.group, fresh);
         if out.is_too_late(point.time, state.time) {
-            return out.report_late(point);
+            out.report_late(point);
+            return;
         }
         if state.time != point.time {
             let open = state.open.take().filter(|open| open.kind.is_some());
             if let Some(outcome) = open.and_then(|open| open.finish(aggregator.function)) {
-                aggregator.emit(outcome, |it| it, point.group, state, out);
+                aggregator.emit(outcome, |selected| selected, point.group, state, out);
             }
             *state = fresh();
         }
@@ -180,8 +185,10 @@ impl RunningNode for AggregateNode {
             (fields, tags)
         };
         self.reduce(
-            (&batch.name, &batch.group, batch.tmax),
-            |it, out| it.of_batch(batch, out),
+            &batch.name,
+            &batch.group,
+            batch.tmax,
+            |aggregator, out| aggregator.of_batch(batch, out),
             point_at,
             out,
         );
@@ -191,7 +198,14 @@ impl RunningNode for AggregateNode {
         let ColumnBatch { name, group, tmax, .. } = *batch;
         let column = batch.column(&self.aggregator.reading);
         let point_at = |index| (column.fields(index), column.tags(index).clone());
-        self.reduce((name, group, tmax), |it, out| it.of_column(batch, out), point_at, out);
+        self.reduce(
+            name,
+            group,
+            tmax,
+            |aggregator, out| aggregator.of_column(batch, out),
+            point_at,
+            out,
+        );
     }
 
     fn rewind(&mut self, group: &Group, by: Duration) {

@@ -5,8 +5,8 @@ use tick::lambda::covers_most;
 
 use super::reduce::Sample;
 
-/// True if the samples cover most of the period. Each one stands for the average time between two,
-/// so that a slow series can do that, too.
+/// True if the samples cover most of the period. Each sample counts for the average time between
+/// two, so that the few samples of a slow series can be enough.
 pub(super) fn has_enough(samples: &[Sample], period: Duration) -> bool {
     let times = || samples.iter().map(|sample| sample.time);
     let Some((first, last)) = times().min().zip(times().max()) else { return false };
@@ -21,9 +21,9 @@ pub(super) fn linear(samples: &[Sample], ahead: Duration) -> Option<f64> {
     // Seconds since 1970 would lose precision when squared.
     let latest = samples.iter().map(|sample| sample.time).max()?;
     let points = || {
-        samples
-            .iter()
-            .filter_map(|it| Some((it.time.since(latest).as_secs_f64(), it.value.as_float()?)))
+        samples.iter().filter_map(|sample| {
+            Some((sample.time.since(latest).as_secs_f64(), sample.value.as_float()?))
+        })
     };
     let count = samples.len() as f64;
     let mean_time = points().map(|(time, _)| time).sum::<f64>() / count;

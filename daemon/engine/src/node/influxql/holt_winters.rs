@@ -39,7 +39,8 @@ pub(super) struct HoltWinters {
 
 impl HoltWinters {
     pub(super) fn parse(args: Args<'_>, with_fit: bool) -> Result<Aggregate, String> {
-        let (horizon, season) = (args.int(1).max(0) as usize, args.int(2).max(0) as usize);
+        let horizon = args.int(1).max(0) as usize;
+        let season = args.int(2).max(0) as usize;
         let error =
             format!("at most {MAX_POINTS} points and seasons of {MAX_SEASON} are supported");
         ensure(horizon <= MAX_POINTS && season <= MAX_SEASON, error)?;
@@ -144,7 +145,8 @@ impl Model<'_> {
             for (i, factor) in start[..4].iter_mut().enumerate() {
                 *factor = GUESSES[(guess >> (3 - i)) & 1];
             }
-            let (error, found) = simplex::minimise(&start, EPSILON, rounds, |p| self.error(p));
+            let (error, found) =
+                simplex::minimise(&start, EPSILON, rounds, |parameters| self.error(parameters));
             if best.as_ref().is_none_or(|(least, _)| error < *least) {
                 best = Some((error, found));
             }

@@ -60,10 +60,10 @@ impl Aggregate {
 /// A point that a selector may pass on.
 #[derive(Clone)]
 pub(super) struct Selected<P> {
-    /// That of the function's field.
+    /// The value of the function's field.
     pub(super) value: Value,
     pub(super) time: Time,
-    /// Its fields and tags, or where to find them.
+    /// The point's fields and tags, or its index in the batch.
     pub(super) point: P,
 }
 
@@ -194,7 +194,9 @@ impl<P> Accumulator<P> {
     pub(super) fn add(
         &mut self,
         function: Aggregate,
-        (value, time, tags): (&Value, Time, &Tags),
+        value: &Value,
+        time: Time,
+        tags: &Tags,
         point: impl FnOnce() -> P,
     ) {
         let sample = || Sample::new(value.clone(), time);
@@ -223,7 +225,10 @@ impl<P> Accumulator<P> {
                 self.samples.push(sample());
             }
             Aggregate::Distinct => {
-                self.samples.extend(self.seen.insert(Key::of(value)).then(sample));
+                let is_new = self.seen.insert(Key::of(value));
+                if is_new {
+                    self.samples.push(sample());
+                }
             }
             Aggregate::Select(selector) => {
                 let beats =

@@ -48,9 +48,14 @@ impl GroupState {
                 let (_, then) = self.previous.replace((Value::Nil, time))?;
                 Some(Value::Int(time.since(then).0 / unit.0))
             }
-            Running::Difference if self.previous.as_ref().is_some_and(|it| it.1 == time) => None,
+            Running::Difference
+                if self.previous.as_ref().is_some_and(|(_, then)| *then == time) =>
+            {
+                None
+            }
             Running::Difference => {
-                subtract(value, &self.previous.replace((value.clone(), time))?.0)
+                let (previous, _) = self.previous.replace((value.clone(), time))?;
+                subtract(value, &previous)
             }
             Running::MovingAverage(count) => {
                 if self.window.len() == count {

@@ -1,8 +1,8 @@
 //! Finds the few points of a column that decide a function which sorts or selects.
 //!
 //! A sliding window visits each point many times, and comparing integers is much faster than an
-//! [`Accumulator`](super::reduce::Accumulator). That still computes the result, so ties are broken
-//! in one place.
+//! [`Accumulator`](super::reduce::Accumulator). An accumulator still computes the result from these
+//! few points, so ties are broken in one place.
 
 use super::reduce::{Aggregate, percentile_rank};
 use crate::column::Column;
@@ -44,7 +44,12 @@ fn positions(keys: &[i64], matches: impl Fn(i64) -> bool) -> impl Iterator<Item 
 
 /// The key that has this index in sorted order.
 fn nth_key(keys: &[i64], rank: usize) -> Option<i64> {
-    (rank < keys.len()).then(|| *keys.to_vec().select_nth_unstable(rank).1)
+    if rank >= keys.len() {
+        return None;
+    }
+    let mut reordered = keys.to_vec();
+    let (_, key, _) = reordered.select_nth_unstable(rank);
+    Some(*key)
 }
 
 /// The smallest key and the greatest one.
@@ -75,7 +80,7 @@ fn greatest(mut keys: Vec<i64>, count: usize) -> Option<Vec<usize>> {
     smallest(&keys, count)
 }
 
-/// Equal keys rank in order of arrival.
+/// The index of the key with this rank. Equal keys rank in order of arrival.
 fn at_rank(keys: &[i64], rank: usize) -> Option<usize> {
     let wanted = nth_key(keys, rank)?;
     let below = keys.iter().filter(|key| **key < wanted).count();

@@ -46,7 +46,7 @@ impl Simplex {
             start.iter().enumerate().map(moved).collect()
         };
         let mut corners: Vec<Vec<f64>> = (0..=start.len()).map(corner).collect();
-        let values = corners.iter_mut().map(|c| f(c)).collect();
+        let values = corners.iter_mut().map(|corner| f(corner)).collect();
         Self { corners, values }
     }
 

@@ -41,7 +41,7 @@ struct OnGroup {
     /// By input: the time of its last message. It can move backwards.
     marks: Vec<Option<Time>>,
     specific: Specific,
-    /// At most one for each input.
+    /// The matched data of each time: at most one message for each input.
     matched: BTreeMap<Time, Vec<Arrival>>,
     /// With more than two inputs: how many messages each has sent for a specific group.
     received: BTreeMap<Time, Groups<Vec<usize>>>,
@@ -129,7 +129,8 @@ impl Matching {
             }
         } else if !matched.iter().any(|known| known.input == input) {
             for waiting in state.specific.at(time) {
-                if !std::mem::replace(&mut waiting.is_sent, true) {
+                if !waiting.is_sent {
+                    waiting.is_sent = true;
                     out.push(waiting.arrival.clone());
                 }
                 out.push(moved(&arrival, &waiting.arrival.group));
@@ -171,7 +172,9 @@ impl Matching {
             }
         } else if let Some(state) = self.state.groups.get_mut(&on) {
             self.state.held -= state.specific.delete(group);
-            state.received.values_mut().for_each(|groups| _ = groups.remove(group));
+            for groups in state.received.values_mut() {
+                groups.remove(group);
+            }
         }
         if all {
             self.state.groups.iter_mut().for_each(|(_, state)| state.marks.fill(None));

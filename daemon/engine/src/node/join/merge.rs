@@ -97,11 +97,14 @@ impl Merger {
         });
         let mut inputs = inputs.collect::<Vec<_>>();
         let mut points = Vec::new();
-        let Some(like) = inputs.iter_mut().find_map(|it| it.peek().copied()) else { return points };
+        let Some(like) = inputs.iter_mut().find_map(|input| input.peek().copied()) else {
+            return points;
+        };
         let tolerance = self.tolerance;
         let rounded = |point: &&BatchPoint| point.time.round(tolerance);
-        while let Some(time) = inputs.iter_mut().filter_map(|it| it.peek().map(rounded)).min() {
-            let next = inputs.iter_mut().map(|it| it.next_if(|point| rounded(point) == time));
+        while let Some(time) = inputs.iter_mut().filter_map(|input| input.peek().map(rounded)).min()
+        {
+            let next = inputs.iter_mut().map(|input| input.next_if(|point| rounded(point) == time));
             let next: Vec<_> = next.map(|point| point.map(|point| &point.fields)).collect();
             let fields = self.fields(next.into_iter(), &like.fields);
             points.extend(fields.map(|fields| BatchPoint {

@@ -1,7 +1,7 @@
 //! Makes up the queries that fell due while InfluxDB was unreachable.
 //!
-//! After a query that fails in an outage, the node waits for the end of that. Then it makes the
-//! missed queries in order. If one of them fails, or they take too long, it skips to the present.
+//! If a query fails in an outage, the node waits until the outage is over. Then it makes the missed
+//! queries in order. If one of them fails, or they take too long, it skips to the present.
 
 use model::{Duration, Str, Time};
 
@@ -13,7 +13,7 @@ use crate::graph::{Out, Sending};
 /// Writers get this long to send their buffers when InfluxDB is back: three flushes of Telegraf.
 const REFILL: Duration = Duration::from_secs(30);
 
-/// The present waits no longer than this for missed queries.
+/// The longest time that the node spends on missed queries before it skips to the present.
 const BUDGET: Duration = Duration::from_secs(20);
 
 /// Chooses the next query.
@@ -41,7 +41,8 @@ impl Recovery {
         sent: Time,
         out: &Out<'_>,
     ) -> Next {
-        let was_live = self.deadline.take().is_none() && out.sending() == Sending::All;
+        let was_live = !self.is_making_up() && out.sending() == Sending::All;
+        self.deadline = None;
         if was_live && self.max_age.0 > 0 && out.outage(&self.input(), sent).is_some() {
             return Next::Influxdb { tick, check_at: out.now() };
         }
@@ -51,10 +52,10 @@ impl Recovery {
     /// Begins with the query for `tick` if InfluxDB has been back for long enough.
     pub(super) fn check(&mut self, schedule: &Schedule, tick: Time, out: &mut Out<'_>) -> Next {
         let now = out.now();
-        // A `deadman` would take a pause of more than one interval for silence.
-        let pause = schedule.after(tick).map_or(REFILL, |next| next.since(tick).min(REFILL));
-        if let Some(outage) = out.outage(&self.input(), now.minus(pause)) {
-            return Next::Influxdb { tick, check_at: outage.end.unwrap_or(now).plus(pause) };
+        // A `deadman` would take a wait of more than one interval for silence.
+        let wait = schedule.after(tick).map_or(REFILL, |next| next.since(tick).min(REFILL));
+        if let Some(outage) = out.outage(&self.input(), now.minus(wait)) {
+            return Next::Influxdb { tick, check_at: outage.end.unwrap_or(now).plus(wait) };
         }
         self.deadline = Some(now.plus(BUDGET));
         let oldest = now.minus(self.max_age);

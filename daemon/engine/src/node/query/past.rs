@@ -98,7 +98,7 @@ mod tests {
             ("SELECT t INTO d.r.n FROM d.r.m", None),
         ] {
             let found = UserQuery::parse(statement).ok();
-            let found = found.as_ref().map(|it| (&*it.database, &*it.retention_policy));
+            let found = found.as_ref().map(|query| (&*query.database, &*query.retention_policy));
             assert_eq!(found, expect, "{statement}");
         }
     }

@@ -24,7 +24,8 @@ pub(super) fn check(statement: &str) -> Result<(), String> {
     ensure(!upper.contains(';'), error)?;
     // A preceding digit may be the end of a number.
     let is_into = |(at, word): (usize, &str)| {
-        let (before, after) = (&upper[..at], &upper[at + word.len()..]);
+        let before = &upper[..at];
+        let after = &upper[at + word.len()..];
         !before.ends_with(|c: char| c.is_ascii_alphabetic() || c == '_')
             && !after.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
     };

@@ -176,7 +176,7 @@ fn sources(text: &str, tokens: &[Token]) -> Result<Vec<(String, String)>, String
         found.push(match &parts[..] {
             [database, policy, _] => (database.clone(), policy.clone()),
             [policy, _] => (String::new(), policy.clone()),
-            _ => <_>::default(),
+            _ => (String::new(), String::new()),
         });
     }
     Ok(found)

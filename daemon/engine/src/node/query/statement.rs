@@ -33,7 +33,7 @@ pub(super) struct Statement {
     fill: String,
     /// With `fill(NUMBER)`: the groups that have had rows.
     pub(super) filled: Groups<Filled>,
-    /// For the filled rows of each query.
+    /// The memory that the filled rows of one query may take.
     allowance: Allowance,
 }
 
@@ -141,7 +141,8 @@ impl Statement {
 
     fn batch(&self, series: Series, tick: Time) -> Batch {
         let last = series.points.last().map(|point| point.time).filter(|_| self.interval.is_some());
-        let tmax = last.unwrap_or(self.range(tick).1);
+        let (_, stop) = self.range(tick);
+        let tmax = last.unwrap_or(stop);
         let tags = series.tags.iter().map(|(key, _)| key.clone()).collect();
         series.into_batch(&Dimensions { by_name: self.definition.by_name, tags }, tmax)
     }

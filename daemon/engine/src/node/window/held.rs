@@ -8,10 +8,11 @@ use crate::graph::{Filling, Out};
 use crate::message::PointView;
 use crate::snapshot::codec::Codec;
 
-/// Inline, because tasks with very many groups mostly have few points in each.
+/// The points of a group with all their fields. One fits inline, because tasks with very many
+/// groups mostly have few points in each.
 pub(super) type WholePoints = SmallVec<[BatchPoint; 1]>;
 
-/// One for each reading, once there has been a point.
+/// One column for each reading. It is empty until the group's first point or batch.
 pub(super) type Columns = SmallVec<[Column; 1]>;
 
 /// A batch that is due.
@@ -49,8 +50,8 @@ impl Held for WholePoints {
     /// caches, each point brings its own copy, which would take most of the memory of a window and
     /// most of the time of a snapshot.
     fn add(&mut self, point: PointView<'_>, _: &[Reading], _: &mut Fields) {
-        let previous = self.last().map(|it| &it.tags);
-        let shared = previous.filter(|it| it.is_equal(point.tags));
+        let previous = self.last().map(|last| &last.tags);
+        let shared = previous.filter(|tags| tags.is_equal(point.tags));
         let tags = shared.unwrap_or(point.tags).clone();
         self.push(BatchPoint { fields: point.fields.clone(), tags, time: point.time });
     }

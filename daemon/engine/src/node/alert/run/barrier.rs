@@ -27,8 +27,9 @@ impl Evaluator {
         let mut previous = None;
         while let Some((point, judgement)) = self.next_due(slot)
             && point.point.time <= until
-            && previous.replace(point.point.time) < Some(point.point.time)
+            && previous < Some(point.point.time)
         {
+            previous = Some(point.point.time);
             let subject = Subject { point: point.view(), batch: None, is_late: false };
             if let Some(event) = self.advance(slot, judgement, subject, out) {
                 self.forward(&point, &event, out);

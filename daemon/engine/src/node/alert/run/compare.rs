@@ -18,7 +18,7 @@ use crate::message::PointView;
 
 /// After this many comparisons, a difference is not due to an event that is under way.
 const LASTING: u8 = 2;
-/// After this many, its correction no longer waits for data.
+/// After this many comparisons, a difference is corrected without waiting for data.
 const OVERDUE: u8 = 4;
 /// Maximum number of differences per node and topic. The rest wait until these are corrected.
 const MAX_DIFFERENCES: usize = 10_000;
@@ -137,7 +137,7 @@ impl AlertNode {
         self.differences = Some(differences);
     }
 
-    /// The event has no fields, so it gets the default message.
+    /// Corrects an overdue difference. The event has no fields, so it gets the default message.
     fn correct_without_data(
         &self,
         topic: &Str,

@@ -68,19 +68,25 @@ impl Evaluator {
             tags: tags.clone(),
             fields: fields.clone(),
             recoverable: !self.alert.no_recoveries,
-            series: of
-                .batch
-                .map_or(Series::Point, |it| Series::Rows(Arc::new([SeriesRow::of_batch(it)]))),
+            series: of.batch.map_or(Series::Point, |batch| {
+                Series::Rows(Arc::new([SeriesRow::of_batch(batch)]))
+            }),
             annotations,
             gained_tags: state.gained.clone(),
         };
-        let source = self.source.clone();
-        let position = Position::default();
-        let quiet = false;
-        (
-            Body { id, message, details, time, duration, level, data, quiet, source, position },
-            errors,
-        )
+        let body = Body {
+            id,
+            message,
+            details,
+            time,
+            duration,
+            level,
+            data,
+            quiet: false,
+            source: self.source.clone(),
+            position: Position::default(),
+        };
+        (body, errors)
     }
 
     /// Sends an event to the node's topics.

@@ -19,7 +19,7 @@ impl AlertNode {
         }
     }
 
-    /// An edit may have added, changed or removed `.expire()`.
+    /// Adapts the timers to an edit, which may have added, changed or removed `.expire()`.
     pub(super) fn adapt_expiry(&mut self) {
         if self.evaluator.alert.expire.is_none() {
             self.expiry = None;
@@ -32,8 +32,8 @@ impl AlertNode {
         }
     }
 
-    /// Takes on the alerts that only the topics know, because the task has lost its state. Their
-    /// groups may never have data again.
+    /// Starts the timers of the alerts that only the topics know, because the task has lost its
+    /// state. Their groups may never have data again.
     pub(super) fn watch_orphans(&mut self, levels: &TopicLevels, out: &mut Out<'_>) {
         let Self { states, evaluator, expiry: Some(expiry), .. } = self else { return };
         let Some(example) = states.iter().next().map(|(group, _)| group.clone()) else { return };
@@ -41,7 +41,8 @@ impl AlertNode {
         let known: FxHashSet<_> = all.map(|state| state.texts.group.clone()).collect();
         for on in levels.of(&evaluator.source).iter().filter(|on| !known.contains(&on.group)) {
             let Some(state) = out.topic_state(&on.topic, &on.id) else { continue };
-            let (name, tags) = (&state.origin.name, &state.origin.tags);
+            let name = &state.origin.name;
+            let tags = &state.origin.tags;
             let group = &Group::of(example.dimensions(), name, tags);
             if state.level != Level::Ok && group.id() == *on.group {
                 let fields = &Fields::empty();

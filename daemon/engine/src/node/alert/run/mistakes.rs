@@ -7,13 +7,21 @@ use crate::Failure;
 use crate::graph::Out;
 use crate::message::PointView;
 
-/// It concerns only this member, and is not saved.
+/// What a node remembers in order to notice these mistakes. It concerns only this member, and is
+/// not saved.
 #[derive(Default)]
 pub(super) struct Mistakes {
     /// A group whose last result the conditions could not judge.
     pub(super) unjudged: Option<(Group, Failure)>,
     /// The last point that has started or reset the timer of `.for()`.
-    turn: Option<(Group, Time, Tags)>,
+    turn: Option<Turn>,
+}
+
+/// A point that has started or reset the timer of `.for()`.
+struct Turn {
+    group: Group,
+    time: Time,
+    tags: Tags,
 }
 
 impl Mistakes {
@@ -38,10 +46,10 @@ impl Mistakes {
 impl AlertNode {
     /// Reports two series of one alert, of which one starts the timer and the other resets it.
     pub(super) fn note_turn(&mut self, point: PointView<'_>, out: &mut Out<'_>) {
-        let turn = (point.group.clone(), point.time, point.tags.clone());
+        let turn = Turn { group: point.group.clone(), time: point.time, tags: point.tags.clone() };
         let before = self.mistakes.get_or_insert_default().turn.replace(turn);
-        let before = before.filter(|(group, time, _)| group == point.group && *time == point.time);
-        let Some((_, _, tags)) = before else { return };
+        let before = before.filter(|turn| turn.group == *point.group && turn.time == point.time);
+        let Some(Turn { tags, .. }) = before else { return };
         let differing = point.tags.iter().filter(|(name, value)| tags.get(name) != Some(value));
         let names: Vec<_> = differing.map(|(name, _)| format!("'{name}'")).collect();
         let id = self.evaluator.id(point);

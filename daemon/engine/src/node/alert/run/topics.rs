@@ -32,7 +32,9 @@ impl Evaluator {
                 (Some(own), self.named().cloned())
             }
             (Some(own), _) => (Some(own), None),
-            (None, named) => (named.filter(|it| it.level != Level::Ok), self.anonymous().cloned()),
+            (None, named) => {
+                (named.filter(|state| state.level != Level::Ok), self.anonymous().cloned())
+            }
         };
         let active = state.as_ref().filter(|state| state.level != Level::Ok);
         let gained = active.map(|state| state.origin.gained_tags.clone());
@@ -43,11 +45,11 @@ impl Evaluator {
         if let Some(gained) = gained {
             slot.get_or_insert_with(|| self.new_state(point, out.now())).gained = gained;
         }
-        if let Some(state) = slot
-            && state.history.catch_up(&self.rules, active)
-        {
+        let Some(state) = slot else { return };
+        let has_started_over = state.history.catch_up(&self.rules, active);
+        if has_started_over {
             state.kept = None;
-            // It inhibits at once: its next event may be a long time away.
+            // The alert inhibits at once, because its next event may be a long time away.
             self.inhibit(state, active.is_some());
         }
     }
