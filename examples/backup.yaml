@@ -2,7 +2,8 @@
 # It tries each member in turn. If there are more than three, add them to the loop and the Role.
 #   kubectl apply -f examples/backup.yaml
 #   kubectl create job backup-now --from=cronjob/demo-backup
-# A job with the variable RESTORE restores that file instead: see "Backup and restore" in docs/kubernetes.md.
+# A job with the variable RESTORE restores that file instead: see "Backup and restore" in
+# docs/kubernetes.md.
 apiVersion: batch/v1
 kind: CronJob
 metadata: {name: demo-backup}

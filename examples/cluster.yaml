@@ -1,5 +1,6 @@
-# Three members that an InfluxDB feeds. It signs in with the keys of a Secret:
-#   kubectl create secret generic influxdb --from-literal=influxdb-user=kapacitor --from-literal=influxdb-password=…
+# Three members that an InfluxDB feeds. They log in to it with the keys of a Secret:
+#   kubectl create secret generic influxdb --from-literal=influxdb-user=kapacitor \
+#     --from-literal=influxdb-password=…
 apiVersion: kapacitor.dev/v1alpha1
 kind: KapacitorCluster
 metadata:

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Prints the path of a C compiler with musl's headers, which cross-building needs besides Rust.
-# Installs zig from PyPI into target/zig, unless already installed. Nothing is installed system-wide.
+# Installs zig from PyPI into target/zig, unless already installed. Nothing is installed
+# system-wide.
 #   cross.sh TARGET    as printed by target.sh
 set -euo pipefail
 cd "$(dirname "$0")/.."

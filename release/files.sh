@@ -1,5 +1,5 @@
-# Writes the files of a release so that they depend only on the commit. Sourced in the project's root, never run.
-# The caller prepares folders in $work, and the results collect in $files.
+# Writes the files of a release so that they depend only on the commit. Sourced in the project's
+# root, never run. The caller prepares folders in $work, and the results collect in $files.
 version=$(release/version.sh)
 commit=$(git rev-parse HEAD)
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)

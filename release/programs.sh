@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Builds the programs as they are shipped: release, static musl, stripped. Prints the folder they are in.
+# Builds the programs as they are shipped: release, static musl, stripped. Prints the folder they
+# are in.
 #   programs.sh [amd64|arm64]    default: the architecture of this machine
-# That one needs only Rust and musl-tools. The other one is cross-built, which also needs Python.
+# A native build needs only Rust and musl-tools. A cross build also needs Python.
 # WITH_SIMULATOR=1 also builds `simulate`, which is not shipped.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -10,7 +11,8 @@ release/toolchain.sh "${1-}"
 packages=(-p kapacitord -p cli -p kapacitor-operator)
 [ -z "${WITH_SIMULATOR-}" ] || packages+=(-p sim)
 
-# The same commit must give the same bytes, so neither a path of this machine nor the date (mimalloc) may get in.
+# The same commit must give the same bytes, so neither a path of this machine nor the date
+# (mimalloc) may get in.
 crates=${CARGO_HOME:-$HOME/.cargo}/registry/src
 library=$(rustc --print sysroot)/lib/rustlib/src/rust=/rustc/$(rustc -vV | sed -n 's/^commit-hash: //p')
 paths="--remap-path-prefix=$crates=/cargo --remap-path-prefix=$library"
@@ -27,7 +29,8 @@ export CARGO_TARGET_X86_64_UNKNOWN_LINUX_MUSL_RUSTFLAGS="$paths -Clink-arg=-zpac
 # Rust supplies the C library.
 export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_MUSL_RUSTFLAGS="$paths -Clink-self-contained=yes"
 
-# Shown by `version`. Only the `main` of each program reads it, so a new commit alone compiles next to nothing.
+# Shown by `version`. Only the `main` of each program reads it, so a new commit alone compiles next
+# to nothing.
 KAPACITOR_GIT_COMMIT=$(git rev-parse HEAD 2>/dev/null || echo unknown) \
     cargo build --locked --release --target "$target" "${packages[@]}"
 echo "${CARGO_TARGET_DIR:-target}/$target/release"

@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# Pushes and signs the images and charts of target/release-VERSION. Standard output is the commands that install them.
+# Pushes and signs the images and charts of target/release-VERSION. Standard output is the commands
+# that install them.
 #   publish.sh REGISTRY    such as ghcr.io/owner/repository
-# The files for download go to target/published-VERSION: charts and Kustomize base name the registry, and the checksums are signed.
-# Signs with COSIGN_KEY (a file or a KMS address). Without it, a GitHub workflow signs with its identity, and others get a new key.
+# The files for download go to target/published-VERSION: charts and Kustomize base name the
+# registry, and the checksums are signed. Signs with COSIGN_KEY (a file or a KMS address). Without
+# it, a GitHub workflow signs with its identity, and others get a new key.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 registry=${1-}

@@ -3,7 +3,8 @@
 
 sbom.py NAME VERSION ARCH PACKAGE...
 
-ARCH is amd64 or arm64. Lists what is linked into the packages, from Cargo.lock; no test and build tools.
+ARCH is amd64 or arm64. Lists what is linked into the packages, from Cargo.lock;
+no test and build tools.
 """
 
 import json

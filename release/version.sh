@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Prints the version, or sets it everywhere. CHANGELOG.md must begin with the section of a new version.
+# Prints the version, or sets it everywhere. CHANGELOG.md must begin with the section of a new
+# version.
 #   version.sh [X.Y.Z]
 set -euo pipefail
 cd "$(dirname "$0")/.."

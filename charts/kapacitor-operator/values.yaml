@@ -22,19 +22,24 @@ replicas: 2
 # Logins for the registry of the operator's image, such as [{name: login}].
 imagePullSecrets: []
 
-# Watch these namespaces only, with a Role in each of them. Empty: all, with a ClusterRole that amounts to cluster-admin.
+# Watch these namespaces only, with a Role in each of them. Empty: all, with a ClusterRole that
+# amounts to cluster-admin.
 watchNamespaces: []
 
-# Namespaces whose clusters may select the tasks and handlers of other namespaces, and so receive their Secrets.
+# Namespaces whose clusters may select the tasks and handlers of other namespaces, and so receive
+# their Secrets.
 sharedClusterNamespaces: []
 
-# Let kubectl apply refuse invalid tasks, templates and handlers. This creates a ClusterRole. null: true unless watchNamespaces is set.
+# Let kubectl apply refuse invalid tasks, templates and handlers. This creates a ClusterRole. null:
+# true unless watchNamespaces is set.
 webhook: null
 
-# Allow a podTemplate with access to the node: privileged containers, host paths and namespaces, other ServiceAccounts.
+# Allow a podTemplate with access to the node: privileged containers, host paths and namespaces,
+# other ServiceAccounts.
 allowUnsafePods: false
 
-# Let the built-in role view read clusters, tasks, templates and handlers, and edit and admin change them (but not clusters if allowUnsafePods is set). null: true unless watchNamespaces is set.
+# Let the built-in role view read clusters, tasks, templates and handlers, and edit and admin change
+# them (but not clusters if allowUnsafePods is set). null: true unless watchNamespaces is set.
 aggregateRoles: null
 
 rights:
@@ -83,7 +88,8 @@ prometheusRule:
   enabled: false
   # Names of alerts to leave out.
   disabled: []
-  # URL of docs/alerts.md, such as https://git.example.com/kapacitor/docs/alerts.md: each alert gets a runbook_url to its section.
+  # URL of docs/alerts.md, such as https://git.example.com/kapacitor/docs/alerts.md: each alert gets
+  # a runbook_url to its section.
   runbookUrl: ""
   # Labels by which Prometheus selects it.
   labels: {}
@@ -112,7 +118,8 @@ affinity: {}
 topologySpreadConstraints: []
 # Priority class of the pod.
 priorityClassName: ""
-# Security context of the pod. It names no user, so the image's 65532 applies, or the one that OpenShift assigns.
+# Security context of the pod. It names no user, so the image's 65532 applies, or the one that
+# OpenShift assigns.
 podSecurityContext:
   runAsNonRoot: true
   seccompProfile:

@@ -2,7 +2,8 @@
 # characters of a-z, 0-9 and -, starting with a letter.
 nameOverride: ""
 
-# Number of members; 0 stops the cluster and keeps its data. null: 3 at first, and then what `kubectl scale` sets.
+# Number of members; 0 stops the cluster and keeps its data. null: 3 at first, and then what
+# `kubectl scale` sets.
 replicas: null
 
 # Stop all members without losing the number.
@@ -49,18 +50,21 @@ load:
 # De-duplication: redundancy, delayPerMember, fullSyncInterval.
 alert: {}
 
-# Spreading tasks, and gossip: taskMembers, gossipMembers, gossipInterval, gossipSyncInterval, keysSecretRef.
+# Spreading tasks, and gossip: taskMembers, gossipMembers, gossipInterval, gossipSyncInterval,
+# keysSecretRef.
 cluster: {}
 
-# Certificate of the HTTP API: api, as {secretName, caSecretName}. Its Secret holds tls.crt, tls.key and ca.crt.
+# Certificate of the HTTP API: api, as {secretName, caSecretName}. Its Secret holds tls.crt, tls.key
+# and ca.crt.
 # Or certManager, as {issuerRef: {name}}, which makes one.
 tls: {}
 
 # The HTTP API: authEnabled and usersSecretRef, to require a login; adminKeySecretRef.
 http: {}
 
-# Secret with the keys username and password (such as one of type kubernetes.io/basic-auth): the login of Prometheus
-# and of `helm test` where http.authEnabled is set. Its user needs the permission read.
+# Secret with the keys username and password (such as one of type kubernetes.io/basic-auth): the
+# login of Prometheus and of `helm test` where http.authEnabled is set. Its user needs the
+# permission read.
 loginSecret: ""
 
 # Further options of kapacitor.conf, TOML. No secrets: it is stored in a ConfigMap.
@@ -95,25 +99,29 @@ affinity: {}
 topologySpreadConstraints: []
 # Priority class of the pods.
 priorityClassName: ""
-# Changes to the security context of the pods. They run as 65532, or as the user that OpenShift assigns.
+# Changes to the security context of the pods. They run as 65532, or as the user that OpenShift
+# assigns.
 podSecurityContext: {}
-# Any other change to the pods, as metadata and spec to merge into theirs; overrides the values above.
+# Any other change to the pods, as metadata and spec to merge into theirs; overrides the values
+# above.
 podTemplate: {}
 
-# Address at which people open the status page, such as https://kapacitor.example.com. Silences and acknowledgements
-# work under that name, and messages link to it.
+# Address at which people open the status page, such as https://kapacitor.example.com. Silences and
+# acknowledgements work under that name, and messages link to it.
 externalUrl: ""
 
-# The Service for clients: type, labels, annotations, nodePort, externalTrafficPolicy, loadBalancerClass,
-# loadBalancerSourceRanges.
+# The Service for clients: type, labels, annotations, nodePort, externalTrafficPolicy,
+# loadBalancerClass, loadBalancerSourceRanges.
 service: {}
 
 ingress:
-  # Create an Ingress for the host of externalUrl. It leads to the status page and the whole HTTP API.
+  # Create an Ingress for the host of externalUrl. It leads to the status page and the whole HTTP
+  # API.
   enabled: false
   # Ingress class; empty: the default one.
   className: ""
-  # Secret with the certificate, if externalUrl begins with https; empty: the default of the ingress controller.
+  # Secret with the certificate, if externalUrl begins with https; empty: the default of the ingress
+  # controller.
   tlsSecretName: ""
   # Labels to add.
   labels: {}
@@ -137,15 +145,16 @@ podDisruptionBudget:
 networkPolicy:
   # Let only members reach each other's ports.
   enabled: true
-  # Further clients that may reach the HTTP API, such as InfluxDB and the ingress controller; empty: all.
+  # Further clients that may reach the HTTP API, such as InfluxDB and the ingress controller; empty:
+  # all.
   peers: []
 
 # Any other field of the KapacitorCluster's spec; overrides the values above.
 spec: {}
 
 podMonitor:
-  # Have Prometheus Operator scrape the members; needs its PodMonitor, and rights.podMonitors in the chart of
-  # the operator.
+  # Have Prometheus Operator scrape the members; needs its PodMonitor, and rights.podMonitors in the
+  # chart of the operator.
   enabled: false
   # Labels by which Prometheus selects it.
   labels: {}
@@ -153,12 +162,13 @@ podMonitor:
   interval: 30s
 
 prometheusRule:
-  # Alerts about the members, for Prometheus Operator; needs its PrometheusRule. One release with them
-  # is enough for all clusters that a Prometheus watches.
+  # Alerts about the members, for Prometheus Operator; needs its PrometheusRule. One release with
+  # them is enough for all clusters that a Prometheus watches.
   enabled: false
   # Names of alerts to leave out, such as [KapacitorDiskFailing].
   disabled: []
-  # URL of docs/alerts.md, such as https://git.example.com/kapacitor/docs/alerts.md: each alert gets a runbook_url to its section.
+  # URL of docs/alerts.md, such as https://git.example.com/kapacitor/docs/alerts.md: each alert gets
+  # a runbook_url to its section.
   runbookUrl: ""
   # Labels by which Prometheus selects it.
   labels: {}

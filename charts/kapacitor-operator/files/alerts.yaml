@@ -1,4 +1,5 @@
-# Alerts about the operator and the clusters that it runs, as Prometheus reads them. docs/alerts.md says what to do.
+# Alerts about the operator and the clusters that it runs, as Prometheus reads them. docs/alerts.md
+# says what to do.
 groups:
   - name: kapacitor-operator
     rules:

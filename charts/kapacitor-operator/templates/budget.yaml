@@ -1,4 +1,4 @@
-{{- /* A single pod has none: it would block the drain of its node. */}}
+{{- /* A single pod has no budget: it would block the drain of its node. */}}
 {{- if and .Values.podDisruptionBudget.enabled (gt (int .Values.replicas) 1) }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -99,7 +99,8 @@ spec:
         {{- with .Values.topologySpreadConstraints }}
         {{- toYaml . | nindent 8 }}
         {{- else }}
-        {{- /* This counts only the nodes that accept the pod, so a single node takes all operators. */}}
+        {{- /* This counts only the nodes that accept the pod, so a single node takes all
+               operators. */}}
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule

@@ -1,4 +1,5 @@
-{{- /* Extends the built-in roles view, edit and admin. An installation for some namespaces creates no ClusterRole by default. */}}
+{{- /* Extends the built-in roles view, edit and admin. An installation for some namespaces creates
+       no ClusterRole by default. */}}
 {{- $enabled := .Values.aggregateRoles }}
 {{- if kindIs "invalid" $enabled }}{{ $enabled = empty .Values.watchNamespaces }}{{ end }}
 {{- if $enabled }}

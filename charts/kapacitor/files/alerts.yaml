@@ -1,4 +1,5 @@
-# Alerts about the members of clusters, as Prometheus reads them. A cluster is what one job of one namespace scrapes. docs/alerts.md says what to do.
+# Alerts about the members of clusters, as Prometheus reads them. A cluster is what one job of one
+# namespace scrapes. docs/alerts.md says what to do.
 groups:
   - name: kapacitor
     rules:

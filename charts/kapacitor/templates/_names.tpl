@@ -41,7 +41,8 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- printf "%s-0.%s-members.%s.svc.%s" $name $name .Release.Namespace $domain }}
 {{- end }}
 
-{{- /* The parts of externalUrl, as a map: scheme, hostname, and path without a slash at its end. */}}
+{{- /* The parts of externalUrl, as a map: scheme, hostname, and path without a slash at its
+       end. */}}
 {{- define "kapacitor.externalUrl" -}}
 {{- $url := (include "kapacitor.spec" . | fromYaml).externalUrl }}
 {{- $url = required "ingress and httpRoute take their host from externalUrl: set it" $url }}
@@ -62,7 +63,8 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- toYaml $template }}
 {{- end }}
 
-{{- /* The spec, as a map: the values, overridden by `spec`. Empty values are left to the operator. */}}
+{{- /* The spec, as a map: the values, overridden by `spec`. Empty values are left to the
+       operator. */}}
 {{- define "kapacitor.spec" -}}
 {{- $v := .Values }}
 {{- $name := include "kapacitor.name" . }}

@@ -1,6 +1,7 @@
 {{- $authority := include "kapacitor.authority" . }}
 {{- $login := ternary "$(USERNAME):$(PASSWORD)@" "" (ne .Values.loginSecret "") }}
-# `helm test`: the Service answers and the members list one another. It says nothing of readiness: kubectl get kc does.
+# `helm test`: the Service answers and the members list one another. It says nothing of readiness:
+# kubectl get kc does.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -15,7 +16,8 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   {{- if not .Values.test.image }}
-  # The chart cannot know the operator's memberImage. The operator puts in the members' image, and opens this gate.
+  # The chart cannot know the operator's memberImage. The operator puts in the members' image, and
+  # opens this gate.
   schedulingGates:
     - name: kapacitor.dev/member-image
   {{- end }}

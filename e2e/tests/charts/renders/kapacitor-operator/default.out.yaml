@@ -114,7 +114,8 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, create, patch, delete]
-  # Pods are deleted to replace a member, or to restart one that is stuck. The pod of `helm test` is patched with the members' image.
+  # Pods are deleted to replace a member, or to restart one that is stuck. The pod of `helm test` is
+  # patched with the members' image.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, patch, delete]

@@ -27,7 +27,8 @@ spec:
     size: 8Gi
 ---
 # Source: kapacitor/templates/tests/members.yaml
-# `helm test`: the Service answers and the members list one another. It says nothing of readiness: kubectl get kc does.
+# `helm test`: the Service answers and the members list one another. It says nothing of readiness:
+# kubectl get kc does.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -41,7 +42,8 @@ metadata:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
-  # The chart cannot know the operator's memberImage. The operator puts in the members' image, and opens this gate.
+  # The chart cannot know the operator's memberImage. The operator puts in the members' image, and
+  # opens this gate.
   schedulingGates:
     - name: kapacitor.dev/member-image
   restartPolicy: Never

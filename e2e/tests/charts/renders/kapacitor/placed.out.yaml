@@ -49,7 +49,8 @@ spec:
     size: 8Gi
 ---
 # Source: kapacitor/templates/tests/members.yaml
-# `helm test`: the Service answers and the members list one another. It says nothing of readiness: kubectl get kc does.
+# `helm test`: the Service answers and the members list one another. It says nothing of readiness:
+# kubectl get kc does.
 apiVersion: v1
 kind: Pod
 metadata:
