@@ -23,6 +23,14 @@ fn generated_definitions_are_fresh() {
 }
 
 #[test]
+fn descriptions_lose_their_line_breaks_and_keep_their_paragraphs() {
+    let parse = |text| serde_yaml::from_str::<serde_yaml::Value>(text).expect("YAML");
+    let mut crd = parse(r#"versions: [{description: "a\nb\n\nc\nd", default: "e\nf"}]"#);
+    join_wrapped_lines(&mut crd);
+    assert_eq!(crd, parse(r#"versions: [{description: "a b\n\nc d", default: "e\nf"}]"#));
+}
+
+#[test]
 fn an_empty_spec_has_working_defaults() {
     let spec: KapacitorClusterSpec = serde_json::from_str("{}").expect("all have defaults");
     assert_eq!(spec, KapacitorClusterSpec::default());
