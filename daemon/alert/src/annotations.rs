@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use model::{Str, Tags};
 use serde::{Deserialize, Serialize};
 
-use crate::event::pair;
+use crate::event::pair_weight;
 use crate::{head, json};
 
 /// Maximum number of annotations of one alert.
@@ -37,21 +37,22 @@ impl Annotations {
         self.0.get(name).filter(|text| is_link(name, text)).map(|text| percent_encode(text))
     }
 
-    /// The names and texts of those that are not links.
+    /// The names and texts of the annotations that are not links.
     pub fn notes(&self) -> impl Iterator<Item = &(Str, Str)> {
         self.0.iter().filter(|(name, text)| !is_link(name, text))
     }
 
-    /// Those that have the same text in all of `others`.
+    /// The annotations that have the same text in all of `others`.
     #[must_use]
     pub fn shared_with<'a>(&self, others: impl Iterator<Item = &'a Self> + Clone) -> Self {
-        let is_shared =
-            |(name, text): &&(Str, Str)| others.clone().all(|it| it.0.get(name) == Some(text));
+        let is_shared = |(name, text): &&(Str, Str)| {
+            others.clone().all(|other| other.0.get(name) == Some(text))
+        };
         Self(self.0.iter().filter(is_shared).cloned().collect())
     }
 
     pub(crate) fn weight(&self) -> usize {
-        self.0.iter().map(|(name, text)| pair(name, text)).sum()
+        self.0.iter().map(|(name, text)| pair_weight(name, text)).sum()
     }
 
     pub(crate) fn write_json(&self, out: &mut String) {

@@ -42,7 +42,9 @@ impl Event {
         if let Some(group) = &self.group {
             out.push_str(",\"alerts\":[");
             for (i, alert) in group.alerts.iter().take(MAX_LISTED).enumerate() {
-                out.extend((i > 0).then_some(','));
+                if i > 0 {
+                    out.push(',');
+                }
                 alert.event.write_alert_data(out);
             }
             let _ = write!(out, r#"],"omitted":{}"#, group.alerts.len().saturating_sub(MAX_LISTED));

@@ -16,7 +16,7 @@ pub struct ServerInfo {
     pub server_id: Str,
 }
 
-/// Read them with [`Body::details`].
+/// The HTML details of an event. [`Body::details`] returns their text.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Details {
     Text(Str),

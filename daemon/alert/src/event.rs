@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     AlertGroup, Annotations, Details, EventState, Level, Position, Series, SeriesRow, Source,
 };
-pub(crate) use cut::pair;
+pub(crate) use cut::pair_weight;
 pub use cut::{MAX_EVENT_BYTES, head, text_of};
 
 /// Stands between the id and the reason in the message of a recovery that no data has caused.
@@ -32,25 +32,25 @@ pub struct Event {
     /// The previous level of the event's id in this *topic*; OK if unknown. Set by
     /// [`Topics::collect`](crate::Topics::collect).
     pub previous: Level,
-    /// The number of times it was republished.
+    /// How often the event has been published to another topic.
     pub hops: u8,
-    /// A hash of the script and vars of the task that raised it; 0 without a task.
+    /// A hash of the script and vars of the task that raised the event; 0 without a task.
     pub version: u64,
     pub body: Arc<Body>,
     /// Set for a recovery that no task raised.
     pub forced: Option<Forced>,
-    /// The time of the event that brought its id to this level, if that was an earlier one. Set
-    /// like `previous`.
+    /// The time of the event that brought the alert to this level; `None` if this event did. Set by
+    /// [`Topics::collect`](crate::Topics::collect).
     #[serde(default)]
     pub level_since: Option<Time>,
-    /// Set for a message of a handler with `notify`. Each member composes its own, so it is never
-    /// sent or stored.
+    /// The alerts that a message of a handler with `notify` is about. Each member composes its own
+    /// messages, so this field is never stored or sent to other members.
     #[serde(skip)]
     pub group: Option<Arc<AlertGroup>>,
 }
 
-/// Marks a recovery that is due to a change of its task, or to a request. Its script may be gone,
-/// so it carries the inline handlers that it is for, and any member can deliver it.
+/// Marks a recovery that is due to a change of the alert's task, or to a request. The script may be
+/// gone by then, so the recovery carries its inline handlers, and any member can deliver it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Forced {
     /// The id and the JSON of each handler.
@@ -63,7 +63,7 @@ pub struct Body {
     /// Identifies the monitored thing, such as `cpu:host=a`.
     pub id: Str,
     pub message: Str,
-    /// Read them with [`Body::details`].
+    /// The HTML details. [`Body::details`] returns their text.
     pub details: Details,
     pub time: Time,
     /// How long the alert has been active, in event time. Late data can make it negative.
@@ -228,8 +228,8 @@ impl Event {
         EventOrigin { version: self.version, hops: self.hops, ..self.body.origin() }
     }
 
-    /// What it inhibits, if anything. A published copy inhibits nothing, because its topic may
-    /// never get the recovery.
+    /// The `.inhibit()` calls that this event puts into effect, if any. A published copy inhibits
+    /// nothing, because its topic may never get the recovery.
     pub fn inhibits(&self) -> Option<&Arc<[Inhibit]>> {
         let Body { level, data, source, .. } = &*self.body;
         let is_live = *level != Level::Ok && self.hops == 0 && !source.is_replay();
@@ -247,8 +247,13 @@ impl Event {
         let tags = body.data.tags.iter().chain(&body.data.gained_tags);
         512 + texts.iter().map(|text| text.len()).sum::<usize>()
             + body.details.weight()
-            + body.data.fields.iter().map(|(name, value)| pair(name, text_of(value))).sum::<usize>()
-            + tags.map(|(key, value)| pair(key, value)).sum::<usize>()
+            + body
+                .data
+                .fields
+                .iter()
+                .map(|(name, value)| pair_weight(name, text_of(value)))
+                .sum::<usize>()
+            + tags.map(|(key, value)| pair_weight(key, value)).sum::<usize>()
             + body.data.annotations.weight()
             + rows
     }
@@ -260,8 +265,9 @@ impl Body {
         self.details.text(self)
     }
 
-    /// True if no one's template has made the message, so nothing in it is meant as markup: it is
-    /// the default of `alert` or `deadman`, a forced end, or no alert of a task.
+    /// True if the message does not come from a user's template, so that nothing in it is meant as
+    /// markup. That holds for the default messages of `alert` and `deadman`, for forced recoveries,
+    /// and for events that no task raised.
     pub fn has_plain_message(&self) -> bool {
         let rest = self.message.strip_prefix(&*self.id).unwrap_or_default();
         // The errors of templates follow the message.
@@ -290,7 +296,7 @@ impl Body {
         }
     }
 
-    /// A body does not know the version of its task, so that is 0.
+    /// Where the event came from. `version` and `hops` are 0; [`Event::origin`] fills them in.
     pub fn origin(&self) -> EventOrigin {
         let Data { task, name, group, tags, recoverable, annotations, gained_tags, .. } =
             &self.data;

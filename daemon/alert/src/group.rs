@@ -24,19 +24,20 @@ pub struct AlertGroup {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct GroupedAlert {
-    /// Its current state. `previous` is its level in the last message.
+    /// The alert's current state. `previous` is its level in the last message.
     pub event: Arc<Event>,
-    /// True if it came and went before any message could report it.
+    /// True if the alert came and went before any message could report it.
     pub was_missed: bool,
-    /// True if it is OK only for this handler, whose `match` no longer takes it.
+    /// True if the alert is still on, but the handler's `match` no longer takes it, so the message
+    /// shows it as OK.
     pub has_left: bool,
-    /// Who has acknowledged it.
+    /// Who has acknowledged the alert.
     pub acknowledged_by: Option<Str>,
 }
 
 impl AlertGroup {
-    /// Such as `40 alerts for switch=a (2 more have ended)`, or the first line of its only alert.
-    /// Returns `None` for an alert that is sent by itself.
+    /// The subject line: `40 alerts for switch=a (2 more have ended)`, or the first line of the
+    /// group's only alert. Returns `None` for an alert that is sent by itself.
     pub fn subject(&self) -> Option<String> {
         let key = self.key.as_ref()?;
         if let Some(line) = self.only_message().and_then(|message| message.lines().next()) {

@@ -26,18 +26,17 @@ pub struct HandlerSpec {
     /// Makes the handler remember what it has sent: see `notify::Policy`. Sorted by key.
     #[serde(deserialize_with = "read_notify", skip_serializing_if = "Option::is_none")]
     pub notify: Option<Map<String, Value>>,
-    /// True if its author had the permission `exec`. The member that accepts the handler sets this,
-    /// and ignores the value that the author sent.
+    /// True if the handler's author had the permission `exec`. The member that accepts the handler
+    /// sets this field, `modified_by` and `set`, and ignores the values that the author sent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub privileged: bool,
-    /// The user or address that changed it last; empty for a handler from a file. The member sets
-    /// this, too.
+    /// The user or address that changed the handler last; empty for a handler from a file.
     #[serde(rename = "modified-by", skip_serializing_if = "String::is_empty")]
     pub modified_by: String,
     /// Set if a controller manages the handler.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub managed: Option<ManagedHandler>,
-    /// The set of `kapacitor apply` that it belongs to, or empty. The member sets this, too.
+    /// The set of `kapacitor apply` that the handler belongs to, or empty.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub set: String,
     /// Values among the options that must never be shown.
@@ -65,7 +64,7 @@ impl fmt::Display for HandlerName {
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ManagedHandler {
-    /// Empty after a change by hand.
+    /// The controller's revision of the handler. Empty after a change by hand.
     pub revision: String,
 }
 
@@ -139,8 +138,8 @@ impl HandlerSpec {
         let mut secrets = self.secrets();
         // One secret may contain another.
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
-        // Marked first: a secret that occurs in the replacement would multiply the text in each
-        // pass.
+        // All secrets are marked before any is replaced. Otherwise a secret that occurs in
+        // `REDACTED` would multiply the text in each pass.
         let marked = secrets.into_iter().fold(text.to_owned(), |text, secret| {
             let quoted = format!("{secret:?}");
             [&quoted, secret].into_iter().fold(text, |text, form| mark(&text, form))

@@ -11,12 +11,13 @@ use serde::{Deserialize, Serialize};
 /// of its next event.
 const REMEMBERED: usize = 8_192;
 
-/// A position that is further ahead than this ends its round. One that is less far ahead may come
-/// from a member that got the same points a moment earlier.
+/// A position that lies more than this far in the future ends its round. A smaller lead is normal:
+/// another member may have got the same points a moment earlier.
 const MAX_AHEAD: Duration = Duration::from_secs(10);
 
-/// Late events do not take over a time that is further ahead than this. It is far above
-/// [`MAX_AHEAD`], so that such an event is sure to begin a new round.
+/// A late event inherits the time of the position before it, unless that lies more than this far in
+/// the future. The limit is far above [`MAX_AHEAD`], so that an event which does not inherit is
+/// sure to begin a new round.
 const MAX_INHERITED: Duration = Duration::from_secs(600);
 
 /// The position of an event among those with the same id. Events are delivered in this order, and a
@@ -35,7 +36,7 @@ pub struct Position {
 }
 
 impl Position {
-    /// Before all others.
+    /// The position before all others.
     pub const FIRST: Self = Self::at(Time(i64::MIN));
 
     /// The first position with this time.
@@ -60,7 +61,7 @@ impl Position {
         Self { round: self.round.max(last.round.saturating_add(is_over.into())), ..self }
     }
 
-    /// True if it is more than `margin` ahead of both an event's time and the clock.
+    /// True if this position is more than `margin` ahead of both an event's time and the clock.
     fn is_ahead(self, margin: Duration, time: Time, now: Time) -> bool {
         self.time > time.max(now).plus(margin)
     }
@@ -69,6 +70,7 @@ impl Position {
 /// Assigns positions to the events of one alert node or aggregate.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Positions {
+    /// The last position of each id. When this map is full, it replaces `older`.
     recent: FxHashMap<Str, Position>,
     older: FxHashMap<Str, Position>,
 }
@@ -90,7 +92,7 @@ impl Positions {
         position
     }
 
-    /// The ids that it remembers.
+    /// The ids whose positions are remembered.
     pub fn ids(&self) -> [impl ExactSizeIterator<Item = &Str>; 2] {
         [self.recent.keys(), self.older.keys()]
     }

@@ -25,8 +25,8 @@ pub struct Report {
     pub at: Time,
     /// The alerts that are on, and those that have ended recently, sorted by id.
     pub alerts: Vec<ReportedAlert>,
-    /// The time of each member's last message among this one and those that it is known to follow.
-    /// Sorted, and none is [`Report::MAX_AGE`] older than the report.
+    /// For each member, the time of its last message that this report is or is known to follow.
+    /// Sorted by member. Entries that are [`Report::MAX_AGE`] older than the report are dropped.
     #[serde(default)]
     pub senders: Vec<(MemberId, Time)>,
     /// True if the receiver has got different messages in an unknown order, so it needs another.
@@ -40,9 +40,9 @@ pub struct ReportedAlert {
     pub level: Level,
     /// The position of the event that was reported.
     pub position: Position,
-    /// When it was last in a message.
+    /// When the alert was last in a message.
     pub at: Time,
-    /// The tags that it was sent with, if the receiver identifies alerts by them.
+    /// The tags that the alert was sent with, if the receiver identifies alerts by their tags.
     #[serde(default)]
     pub tags: Option<Tags>,
 }
@@ -109,6 +109,7 @@ impl Report {
         merged
     }
 
+    /// True if the sender of this report knew of all recent messages that `earlier` knows of.
     fn follows(&self, earlier: &Self) -> bool {
         earlier.senders.iter().filter(|(_, at)| self.is_recent(*at)).all(|(member, at)| {
             self.senders.iter().any(|(sender, last)| sender == member && at <= last)

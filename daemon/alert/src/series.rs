@@ -6,7 +6,7 @@ use std::sync::Arc;
 use model::{Batch, Fields, Point, Str, Tags, Time, Value};
 use serde::{Deserialize, Serialize};
 
-use crate::event::{pair, text_of};
+use crate::event::{pair_weight, text_of};
 use crate::json;
 
 /// The data of an event, as handlers receive it.
@@ -136,7 +136,7 @@ impl SeriesRow {
     /// The size without the lines.
     pub(crate) fn head_weight(&self) -> usize {
         let columns: usize = self.columns.iter().map(|column| 16 + column.len()).sum();
-        let tags: usize = self.tags.iter().map(|(key, value)| pair(key, value)).sum();
+        let tags: usize = self.tags.iter().map(|(key, value)| pair_weight(key, value)).sum();
         64 + self.name.len() + columns + tags
     }
 

@@ -11,7 +11,7 @@ pub const ALERT_NAME: &str = "alertname";
 
 static ALERT_NAME_KEY: LazyLock<Str> = LazyLock::new(|| ALERT_NAME.into());
 
-/// The tags of an alert: [`ALERT_NAME`], those that it has gained, and those of its data. If a name
+/// The tags of an alert: [`ALERT_NAME`], then [`Data::gained_tags`], then [`Data::tags`]. If a name
 /// is in several of these, the first counts.
 #[derive(Clone, Copy, Debug)]
 pub struct AlertTags<'a> {
@@ -29,7 +29,7 @@ impl<'a> AlertTags<'a> {
         self.gained.get(name).or_else(|| self.of_data.get(name))
     }
 
-    /// Each name once, with its value. They are not sorted; those of [`Self::to_tags`] are.
+    /// Each name once, with its value, unsorted. [`Self::to_tags`] sorts them.
     pub fn iter(self) -> impl Iterator<Item = (&'a Str, &'a Str)> {
         let task = (!self.task.is_empty()).then(|| (&*ALERT_NAME_KEY, self.task));
         let of_data = self.of_data.iter().filter(move |(name, _)| self.gained.get(name).is_none());
@@ -80,7 +80,8 @@ mod tests {
                 gained_tags: tags(gained),
                 ..EventOrigin::default()
             };
-            let (all, expected) = (origin.alert_tags(), tags(expected));
+            let all = origin.alert_tags();
+            let expected = tags(expected);
             assert_eq!(all.to_tags(), expected);
             assert_eq!(all.iter().count(), expected.len());
             for name in [ALERT_NAME, "host", "team"] {

@@ -24,7 +24,9 @@ const MAX_OK_STATES: usize = 10_000;
 
 #[derive(Clone, Copy, Debug)]
 struct Limits {
+    /// The maximum number of states per topic.
     states: usize,
+    /// The maximum number of OK states per topic.
     ok: usize,
 }
 
@@ -39,7 +41,7 @@ pub struct EventState {
     pub duration: Duration,
     /// Empty for a state that was imported from another Kapacitor.
     pub origin: EventOrigin,
-    /// The time of the event that brought it to this level, if that was not the last one.
+    /// The time of the event that brought the alert to this level; `None` if the last event did.
     #[serde(default)]
     pub level_since: Option<Time>,
 }
@@ -270,7 +272,7 @@ impl Topics {
     pub fn events(&self, topic: &str, min: Level) -> Option<Vec<(Str, EventState)>> {
         let states = self.open.get(topic)?.states.iter().filter(|(_, entry)| entry.level() >= min);
         let mut states: Vec<_> = states.map(|(id, entry)| (id.clone(), entry.state())).collect();
-        states.sort_by(|a, b| a.0.cmp(&b.0));
+        states.sort_by(|(left, _), (right, _)| left.cmp(right));
         Some(states)
     }
 
@@ -317,20 +319,20 @@ impl Topic {
             self.states.insert(id, entry);
         }
         self.levels[level as usize] += 1;
-        let is_much = self.levels[0] > limits.ok;
-        Some(if is_much { self.forget_ok(limits.ok / 2) } else { 0 })
+        let has_too_many_ok = self.levels[Level::Ok as usize] > limits.ok;
+        Some(if has_too_many_ok { self.forget_ok(limits.ok / 2) } else { 0 })
     }
 
     /// Forgets all OK states except the `keep` newest. Returns their number.
     fn forget_ok(&mut self, keep: usize) -> usize {
-        if self.levels[0] <= keep {
+        if self.levels[Level::Ok as usize] <= keep {
             return 0;
         }
         let ok = self.states.iter().filter(|(_, entry)| entry.level() == Level::Ok);
         let mut ok: Vec<(Time, Str)> = ok.map(|(id, entry)| (entry.time(), id.clone())).collect();
         ok.sort_unstable();
         ok.truncate(ok.len().saturating_sub(keep));
-        self.levels[0] -= ok.len();
+        self.levels[Level::Ok as usize] -= ok.len();
         for (_, id) in &ok {
             self.states.remove(id);
         }

@@ -8,13 +8,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::silence::time;
 
-/// It applies to an alert id in all topics, until the alert ends or gets worse.
+/// Someone has taken an alert. This applies to the alert's id in all topics, until the alert ends
+/// or gets worse.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Acknowledgement {
     pub alert: Str,
     /// The level that was acknowledged.
     pub level: Level,
-    /// The time of the alert's last event then. An alert that begins later is another one.
+    /// The time of the alert's last event when it was acknowledged. An alert with the same id that
+    /// begins later is not covered.
     #[serde(with = "time")]
     pub event_time: Time,
     /// When it was acknowledged.
@@ -79,8 +81,8 @@ impl Acknowledgements {
     /// The acknowledgement that applies to an alert in this state.
     pub fn covering(&self, event: &Event) -> Option<&Acknowledgement> {
         let Body { id, level, time, duration, .. } = &*event.body;
-        self.get(id).filter(|it| {
-            it.covers_level(
+        self.get(id).filter(|acknowledgement| {
+            acknowledgement.covers_level(
                 *level,
                 *time,
                 time.minus(*duration),

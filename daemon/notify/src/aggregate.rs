@@ -116,7 +116,11 @@ impl Aggregate {
             return None;
         }
         let summary = Summary { count: window.count, interval: self.interval };
-        let message = self.message.as_ref().map_err(Clone::clone).and_then(|t| t.render(&summary));
+        let message = self
+            .message
+            .as_ref()
+            .map_err(Clone::clone)
+            .and_then(|template| template.render(&summary));
         let mut body = Body {
             position: self.positions.next(&self.id, window.end, now),
             message: message.unwrap_or_else(|error| error).into(),

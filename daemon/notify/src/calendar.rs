@@ -174,7 +174,9 @@ fn parse_days(text: &str) -> Result<[bool; 7], String> {
         let (first, last) = range.split_once('-').unwrap_or((range, range));
         let first = number(first)?;
         let count = (number(last)? + 7 - first) % 7 + 1;
-        (first..first + count).for_each(|day| days[day % 7] = true);
+        for day in first..first + count {
+            days[day % 7] = true;
+        }
     }
     Ok(days)
 }

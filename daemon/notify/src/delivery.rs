@@ -9,7 +9,7 @@
 //! The first attempts of a handler start in the order of the offers. Events with different ids are
 //! sent concurrently, events with the same id one at a time. Failed attempts are retried with
 //! exponential backoff in separate slots, so they delay only later events with the same id. An
-//! event is given up after the timeout. A receiver that asks for a pause gets no attempt
+//! event is given up after the timeout. A receiver that asks for a delay gets no attempt
 //! until that is over. The caller limits how many events it offers.
 
 mod queue;
@@ -57,9 +57,9 @@ impl Default for DeliveryLimits {
     }
 }
 
-/// Pause before the second attempt. It doubles with each further attempt.
-const MIN_PAUSE: Duration = Duration::from_millis(500);
-const MAX_PAUSE: Duration = Duration::from_mins(1);
+/// The backoff before the second attempt. It doubles with each further attempt.
+const MIN_BACKOFF: Duration = Duration::from_millis(500);
+const MAX_BACKOFF: Duration = Duration::from_mins(1);
 
 /// Identifies an attempt until its outcome is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -273,9 +273,9 @@ impl Delivery {
     }
 }
 
-/// The pause after attempt number `attempt` (1, 2, …), randomly shortened by up to half.
+/// The delay after attempt number `attempt` (1, 2, …), randomly shortened by up to half.
 fn backoff(attempt: u32, seed: u64) -> Duration {
-    let half = MIN_PAUSE.saturating_mul(2u32.saturating_pow(attempt - 1)).min(MAX_PAUSE) / 2;
+    let half = MIN_BACKOFF.saturating_mul(2u32.saturating_pow(attempt - 1)).min(MAX_BACKOFF) / 2;
     let random = xxh3_64_with_seed(&attempt.to_le_bytes(), seed);
     half + Duration::from_nanos(random % half.as_nanos() as u64)
 }

@@ -44,7 +44,7 @@ pub enum HandlerError {
     Match(String),
     #[error(transparent)]
     Policy(#[from] InvalidPolicy),
-    /// It would publish to the topic that it listens to.
+    /// The handler would publish to the topic that it listens to.
     #[error("handler {handler:?} would publish events of topic {topic:?} to the same topic")]
     Cycle { handler: String, topic: String },
     #[error("publish and aggregate cannot use secrets: topics and their events are listed openly")]
@@ -106,13 +106,13 @@ impl Handler {
         self.policy.as_deref()
     }
 
-    /// True if it matches an alert in this state, whatever came before. The state of its `match`
-    /// does not change.
+    /// True if the handler matches an alert in this state, regardless of earlier events. The state
+    /// of the functions in its `match` does not change.
     pub fn takes(&self, event: &Event) -> bool {
         self.matching.as_ref().is_none_or(|matching| matching.takes(event))
     }
 
-    /// True if it would match the alert at a lower level, apart from OK.
+    /// True if the handler would match the alert at a lower level other than OK.
     pub(crate) fn takes_lower_level(&self, event: &Event) -> bool {
         let lower = [Level::Info, Level::Warning].into_iter();
         lower.filter(|level| *level < event.body.level).any(|level| {
@@ -126,7 +126,7 @@ impl Handler {
         self.matching.is_some()
     }
 
-    /// True if the messages of both go to the same place, whatever they look like.
+    /// True if both handlers send to the same place, even if their messages look different.
     pub(crate) fn shares_receiver_with(&self, other: &Self) -> bool {
         let is_equal = |name: &&str| self.spec.options.get(*name) == other.spec.options.get(*name);
         self.spec.kind == other.spec.kind && ADDRESSES.iter().all(is_equal)
@@ -182,7 +182,7 @@ fn ungrouped_address_tag(spec: &HandlerSpec, group_by: &[Str]) -> Option<(&'stat
         });
         let ungrouped = names
             .filter(|name| !name.is_empty())
-            .find(|name| !group_by.iter().any(|it| **it == **name))?;
+            .find(|name| !group_by.iter().any(|tag| **tag == **name))?;
         Some((option, ungrouped.to_owned()))
     })
 }
@@ -217,8 +217,10 @@ mod tests {
             (publish, r#""notify": {}"#, "publish and aggregate send nothing"),
         ] {
             let compiled = handler(&format!(r#"{{"id": "h", "topic": "a", {kind}, {fields}}}"#));
-            let said =
-                compiled.map_or_else(|error| error, |it| it.advice().unwrap_or("fine").to_owned());
+            let said = compiled.map_or_else(
+                |error| error,
+                |handler| handler.advice().unwrap_or("fine").to_owned(),
+            );
             assert!(said.contains(expect), "{fields}: {said}");
         }
     }

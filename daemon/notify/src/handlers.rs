@@ -132,14 +132,18 @@ impl Handlers {
 
     /// The topics with an `aggregate` handler, and those that publish to such a topic.
     pub fn aggregated_topics(&self) -> BTreeSet<Str> {
-        let mut topics: BTreeSet<Str> = self.aggregates.keys().map(|it| it.topic.clone()).collect();
+        let mut topics: BTreeSet<Str> =
+            self.aggregates.keys().map(|name| name.topic.clone()).collect();
         let mut found = topics.len();
         while found > 0 {
             let feeds = |handler: &&Arc<Handler>| {
                 handler.action().targets().into_iter().any(|target| topics.contains(target))
             };
-            let sources: Vec<_> = self.iter().filter(feeds).map(|it| it.name().topic).collect();
-            found = sources.into_iter().filter(|topic| topics.insert(topic.clone())).count();
+            let sources: Vec<_> =
+                self.iter().filter(feeds).map(|handler| handler.name().topic).collect();
+            let known = topics.len();
+            topics.extend(sources);
+            found = topics.len() - known;
         }
         topics
     }

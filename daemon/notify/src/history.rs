@@ -141,8 +141,8 @@ impl DeliveryRecord {
 impl AlertUpdate {
     pub fn record(&self) -> AlertRecord {
         let position = self.body.position;
-        // A state from another member does not say if it was forced. Only then is it later than its
-        // position.
+        // A state from another member does not say if it is a forced recovery. But only those have
+        // a time that is later than the time of their position.
         let is_forced = self.is_forced || (position.number > 0 && position.time < self.body.time);
         let ends = is_forced.then_some(position.time.0);
         AlertRecord { ends, ..AlertRecord::new(&self.body, self.deliveries.clone()) }
@@ -153,8 +153,8 @@ impl AlertRecord {
     /// The stored part of an alert.
     pub fn new(body: &Body, deliveries: Vec<DeliveryRecord>) -> Self {
         let raised = deliveries.first().map_or(body.time, |delivery| delivery.at);
-        let mut tags = MAX_DATA;
-        let mut fields = MAX_DATA;
+        let mut room_for_tags = MAX_DATA;
+        let mut room_for_fields = MAX_DATA;
         let data = &body.data;
         Self {
             raised,
@@ -167,27 +167,26 @@ impl AlertRecord {
             tags: data
                 .alert_tags()
                 .iter()
-                .take_while(|(name, value)| fit_in(&mut tags, name, value))
+                .take_while(|(name, value)| fit_in(&mut room_for_tags, name, value))
                 .map(|(name, value)| (name.clone(), value.clone()))
                 .collect(),
             fields: data
                 .fields
                 .iter()
-                .take_while(|(name, value)| fit_in(&mut fields, name, text_of(value)))
+                .take_while(|(name, value)| fit_in(&mut room_for_fields, name, text_of(value)))
                 .map(|(name, value)| (name.clone(), json_of(value)))
                 .collect(),
             deliveries,
         }
     }
 
-    /// Appends the record as a line of JSON. Serializing it in the daemon, which is optimized for
-    /// size, is much slower.
+    /// Appends the record as a line of JSON.
     pub fn write_line(&self, lines: &mut Vec<u8>) {
         serde_json::to_writer(&mut *lines, self).expect("plain data");
         lines.push(b'\n');
     }
 
-    /// Equal for records of the same alert.
+    /// Identifies the alert by time, level, task and id. The key is equal in all of its records.
     pub fn key(&self) -> (Time, Level, Str, Str) {
         let time = self.ends.map_or(self.time, |ends| Time(ends.saturating_add(1)));
         (time, self.level, self.task.clone(), self.id.clone())
@@ -284,11 +283,14 @@ impl History {
         let asked = query.since..=query.until;
         let mut latest = BTreeMap::new();
         let mut is_change = |record: &AlertRecord| {
-            let id = (record.task.clone(), record.id.clone());
-            let new = (record.key().0, record.level);
+            let (time, level, task, id) = record.key();
+            let alert = (task, id);
             // An older record only reports a delivery of an alert that was left out.
-            let is_news = latest.get(&id).is_none_or(|(time, _)| *time <= new.0);
-            is_news && latest.insert(id, new).is_none_or(|(_, level)| level != record.level)
+            if latest.get(&alert).is_some_and(|(latest_time, _)| *latest_time > time) {
+                return false;
+            }
+            let previous = latest.insert(alert, (time, level));
+            previous.is_none_or(|(_, previous_level)| previous_level != level)
         };
         for record in records.into_iter().filter(|record| query.matches(record)) {
             match found.entry(record.key()) {

@@ -1,7 +1,7 @@
 //! The alerts that inhibit others, by the states of all topics.
 //!
-//! An alert node raises no event while it is inhibited. This covers the symptom that was raised
-//! before its cause, and whose message is not due yet.
+//! An alert node raises no event while it is inhibited. This module covers the other case: a
+//! symptom that was raised before its cause, and whose message is not due yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +26,7 @@ struct Rule {
 #[derive(Debug, Default)]
 pub struct Inhibitions {
     by_cause: BTreeMap<Cause, BTreeMap<Rule, Values>>,
-    /// It has no empty entries.
+    /// The reverse of `by_cause`. None of its maps and sets is empty.
     by_rule: BTreeMap<Rule, BTreeMap<Values, BTreeSet<Cause>>>,
 }
 
@@ -39,7 +39,8 @@ impl Inhibitions {
         if self.by_cause.get(&cause) == Some(&new) {
             return false;
         }
-        let is_change = self.remove(&cause) || !new.is_empty();
+        let was_cause = self.remove(&cause);
+        let is_change = was_cause || !new.is_empty();
         if !new.is_empty() {
             for (rule, values) in new.clone() {
                 self.by_rule

@@ -3,17 +3,20 @@
 //! Layer 4; imports `model`, `tick`, `template`, `alert` and `receiver`. It does no I/O, and knows
 //! nothing about other members. An event arrives here once its alert node has raised it and its
 //! topic has stored it. It then passes these stages in order, and each of them names the reason for
-//! what it does:
+//! what it does (in parentheses):
 //!
-//! | | stage | decides | reason |
-//! |---|---|---|---|
-//! | 1 | [`route`] | which handlers of the topic match | [`Verdict`] |
-//! | 2 | [`Publisher`] | which other topics get the event, or a summary | [`Unpublished`] |
-//! | 3 | [`release`], without `notify` | whether a [`Silence`] holds it back, and what is sent when that ends | [`ReleaseReason`] |
-//! | 3 | [`Reporter`], with `notify` | its group, and when a message is due: fallback, [`Inhibitions`], silences, hours, acknowledgements, timers | [`WaitReason`] |
-//! | | the crate `dedup` | which member sends it | |
-//! | 4 | [`Delivery`] | when it is attempted, retried or given up | [`End`] |
-//! | 5 | [`AlertRecord`] | what the history says about all of this | [`DeliveryState`] |
+//! 1. [`route`] decides which handlers of the topic match ([`Verdict`]).
+//! 2. [`Publisher`] decides which other topics get the event, or a summary ([`Unpublished`]).
+//! 3. For a handler without `notify`, [`release`] decides whether a [`Silence`] holds the event
+//!    back, and what is sent when that ends ([`ReleaseReason`]).
+//!
+//!    For a handler with `notify`, [`Reporter`] finds the event's group, and decides when a message
+//!    is due, by fallback, [`Inhibitions`], silences, hours, acknowledgements and timers
+//!    ([`WaitReason`]).
+//!
+//!    After either, the crate `dedup` decides which member sends it.
+//! 4. [`Delivery`] decides when it is attempted, retried or given up ([`End`]).
+//! 5. [`AlertRecord`] is what the history says about all of this ([`DeliveryState`]).
 //!
 //! `member::events` runs the stages in a member, and `replay::Receivers` runs them in a rule test.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]

@@ -57,7 +57,8 @@ impl Match {
         self.test(&mut FunctionState::default(), event, true) == Ok(true)
     }
 
-    /// A missing tag counts as empty. It must be missing at first, for `isPresent`.
+    /// Evaluates the lambda. Missing tags are first left missing, for `isPresent`. If that fails,
+    /// the lambda is evaluated again with empty strings in their place.
     fn test(
         &self,
         state: &mut FunctionState,

@@ -35,14 +35,15 @@ pub struct Policy {
     pub interval: Duration,
     /// The time after which an alert that is on and not acknowledged is reported again.
     pub repeat: Option<Duration>,
-    /// The time after which the receiver gets the alerts that it has again, whatever holds back
+    /// The time after which the reported alerts are sent again, even if something holds back
     /// reminders. See [`receiver::HandlerKind::refresh`].
     pub(crate) refresh: Option<Duration>,
     /// The time for which an alert must stay unacknowledged after it could first have been sent.
     pub after: Option<Duration>,
     during: Calendar,
     except: Calendar,
-    /// True if it takes only alerts that no other handler of the topic tells anyone of.
+    /// True if the handler takes only the alerts that no other handler of the topic sends to a
+    /// person.
     pub is_fallback: bool,
     pub(crate) message: Option<Template>,
 }

@@ -19,7 +19,8 @@ use crate::{Handlers, Verdict};
 #[derive(Default)]
 pub struct Publisher {
     events: VecDeque<Event>,
-    /// Without this, events would multiply wherever several paths lead from one topic to another.
+    /// The topics that each event has reached since `events` was last empty. An event enters a
+    /// topic only once, or it would multiply wherever several paths lead from one topic to another.
     visited: BTreeSet<Visit>,
     collected: VecDeque<CollectedEvent>,
 }
@@ -71,7 +72,8 @@ impl Publisher {
         is_silenced: bool,
     ) -> Vec<Unpublished> {
         let mut unpublished = Vec::new();
-        let internal = handlers.of_topic(&event.topic).filter(|it| it.action().is_internal());
+        let internal =
+            handlers.of_topic(&event.topic).filter(|handler| handler.action().is_internal());
         for handler in internal.cloned().collect::<Vec<_>>() {
             self.visited.insert(Visit::of(event));
             match handler.judge(event) {
@@ -99,10 +101,15 @@ impl Publisher {
                 continue;
             }
             for target in handler.action().targets() {
-                let event = event.published_to(target.into());
-                match event.filter(|event| self.visited.insert(Visit::of(event))) {
-                    Some(event) => self.events.push_back(event),
-                    None => unpublished.push(Unpublished::Loop),
+                let Some(event) = event.published_to(target.into()) else {
+                    unpublished.push(Unpublished::Loop);
+                    continue;
+                };
+                let is_first_visit = self.visited.insert(Visit::of(&event));
+                if is_first_visit {
+                    self.events.push_back(event);
+                } else {
+                    unpublished.push(Unpublished::Loop);
                 }
             }
         }

@@ -27,9 +27,9 @@ use self::deleted::Deleted;
 use self::group::Group;
 use crate::{Acknowledgements, Handler, Handlers, Inhibitions, Policy, Silences};
 
-/// A change makes a group look at all of its alerts. A large group waits this long for each of them
-/// first, so that a flood takes a bounded share of the processor.
-const PAUSE_PER_ALERT: Duration = Duration(10_000);
+/// After a change, a group checks all of its alerts. That check is delayed by this much for each
+/// alert beyond [`SMALL_GROUP`], so that a flood takes a bounded share of the processor.
+const CHECK_DELAY_PER_ALERT: Duration = Duration(10_000);
 const SMALL_GROUP: usize = 100;
 
 /// While a handler has more alerts than this, those that end before their message are forgotten.
@@ -53,6 +53,7 @@ pub struct Reporter {
     timers: BTreeSet<(Time, GroupKey)>,
     /// XOR of the hashes of all reports.
     digest: u64,
+    /// The time of the last [`Reporter::handle_timeout`], to notice a clock that was set back.
     last_timeout: Time,
     outputs: VecDeque<ReporterOutput>,
 }
@@ -98,14 +99,16 @@ impl Reporter {
         let mut new = BTreeMap::new();
         for handler in handlers.of_topic(topic).filter(|handler| handler.policy().is_some()) {
             let id = handler.name().handler;
-            let group_of = old.remove(&id).map(|it| it.group_of).unwrap_or_default();
+            let group_of = old.remove(&id).map(|tracked| tracked.group_of).unwrap_or_default();
             new.insert(id, Tracked { handler: Arc::clone(handler), group_of });
         }
         if new.is_empty() && old.is_empty() {
             return false;
         }
         // The reports of a deleted handler stay, because they say what it has to resolve.
-        for (key, group) in self.groups.iter_mut().filter(|(_, it)| it.handler.topic == *topic) {
+        for (key, group) in
+            self.groups.iter_mut().filter(|(_, group)| group.handler.topic == *topic)
+        {
             if old.contains_key(&group.handler.handler) {
                 let forgotten = std::mem::take(&mut group.candidates).into_keys();
                 let saves = forgotten.map(|id| SavedAlert::none(&group.handler, id));
@@ -129,7 +132,8 @@ impl Reporter {
     /// Takes the new state of an alert.
     pub fn observe(&mut self, facts: &Facts<'_>, event: &Arc<Event>) {
         let Some(all) = self.handlers.get(&event.topic) else { return };
-        for handler in all.values().map(|it| Arc::clone(&it.handler)).collect::<Vec<_>>() {
+        for handler in all.values().map(|tracked| Arc::clone(&tracked.handler)).collect::<Vec<_>>()
+        {
             let name = handler.name();
             self.count_own_duration(facts, &name, event);
             if event.body.level != Level::Ok && self.matches(&name, event) {
@@ -165,26 +169,29 @@ impl Reporter {
 
     /// Call this when [`Inhibitions::observe`] returns true.
     pub fn inhibitions_changed(&mut self, now: Time) {
-        let delay = pause_for(self.inhibitable.len());
+        let delay = check_delay_for(self.inhibitable.len());
         for key in std::mem::take(&mut self.inhibitable) {
             let Some(group) = self.groups.get_mut(&key) else { continue };
-            group.wake_by(now.plus(delay).plus(pause(group)), key, &mut self.timers);
+            group.wake_by(now.plus(delay).plus(check_delay(group)), key, &mut self.timers);
         }
     }
 
     /// Drops an alert whose state was withdrawn or deleted. If it was reported, its end is sent.
     pub fn forget(&mut self, now: Time, topic: &Str, id: &Str) {
         let all = self.handlers.get(topic).into_iter().flat_map(BTreeMap::values);
-        for name in all.map(|it| it.handler.name()).collect::<Vec<_>>() {
+        for name in all.map(|tracked| tracked.handler.name()).collect::<Vec<_>>() {
             if self.remove_candidate(now, &name, id).is_some() {
                 self.outputs.push_back(ReporterOutput::Save(SavedAlert::none(&name, id.clone())));
             }
         }
     }
 
-    /// The states of a topic were deleted. None that its reports mention will arrive any more.
+    /// Call this when the states of a topic were deleted, so that its groups stop waiting for the
+    /// states that their reports mention.
     pub fn topic_deleted(&mut self, now: Time, topic: &Str) {
-        for (key, group) in self.groups.iter_mut().filter(|(_, it)| it.handler.topic == *topic) {
+        for (key, group) in
+            self.groups.iter_mut().filter(|(_, group)| group.handler.topic == *topic)
+        {
             group.trust_states();
             group.wake_by(now, *key, &mut self.timers);
         }
@@ -194,13 +201,15 @@ impl Reporter {
     /// observed.
     pub fn restore(&mut self, now: Time, saved: SavedAlert) {
         let name = HandlerName { topic: saved.topic.clone(), handler: saved.handler.clone() };
-        let Some(handler) = self.tracked(&name).map(|it| Arc::clone(&it.handler)) else { return };
+        let Some(handler) = self.tracked(&name).map(|tracked| Arc::clone(&tracked.handler)) else {
+            return;
+        };
         if let Some(candidate) = saved.candidate {
             self.insert_candidate(now, &handler, candidate);
         }
     }
 
-    /// What must stay saved of an alert: nothing once it is reported.
+    /// The record of an alert that must survive a restart. It is empty once the alert is reported.
     pub fn saved(&self, name: &HandlerName, id: &Str) -> SavedAlert {
         let candidate = self.group_of(name, id).and_then(|group| group.unreported(id));
         SavedAlert { candidate: candidate.cloned(), ..SavedAlert::none(name, id.clone()) }
@@ -246,8 +255,10 @@ impl Reporter {
 
     pub fn handle_timeout(&mut self, facts: &Facts<'_>) {
         let now = facts.now;
-        if now < std::mem::replace(&mut self.last_timeout, now) {
-            // The clock was set back. No timer may run longer for that.
+        let was_clock_set_back = now < self.last_timeout;
+        self.last_timeout = now;
+        if was_clock_set_back {
+            // Without this, the timers would run longer by the size of the step.
             self.groups.values_mut().for_each(|group| group.rewind(now));
             self.reconsider(now);
         }
@@ -292,7 +303,7 @@ impl Reporter {
     pub fn is_cause(&self, name: &HandlerName, event: &Event) -> bool {
         let id = &event.body.id;
         let candidate = self.group_of(name, id).and_then(|group| group.candidates.get(id));
-        candidate.is_some_and(|it| it.cause.body.position == event.body.position)
+        candidate.is_some_and(|candidate| candidate.cause.body.position == event.body.position)
     }
 
     /// True if the handler has last reported an alert as on. The alert must be on, or have just
@@ -301,7 +312,8 @@ impl Reporter {
         let Some(policy) = self.policy(name) else { return false };
         let (group, _) = group_for(name, policy, event);
         let report = self.report(GroupKey::of(&name.topic, &name.handler, &group));
-        report.and_then(|it| it.alert(&event.body.id)).is_some_and(|it| it.level != Level::Ok)
+        let reported = report.and_then(|report| report.alert(&event.body.id));
+        reported.is_some_and(|alert| alert.level != Level::Ok)
     }
 
     /// The ids of the alerts in a group whose current level is not in its report.
@@ -328,7 +340,7 @@ impl Reporter {
         self.groups.range(from..).filter_map(|(key, group)| Some((*key, group.report.as_ref()?)))
     }
 
-    /// Equal on members that have the same reports.
+    /// A hash of all reports. It is equal on members that have the same reports.
     pub fn digest(&self) -> u64 {
         self.digest
     }
@@ -361,7 +373,9 @@ impl Reporter {
         }
     }
 
-    /// Takes back the alerts that had got worse here before a report of them arrived.
+    /// Makes reported alerts candidates again if the handler still has them, by [`Self::matches`].
+    /// This member drops an alert that rises above the handler's `match` before the report about it
+    /// arrives.
     fn keep_worsened(&mut self, facts: &Facts<'_>, key: GroupKey) {
         let group = &self.groups[&key];
         let Some(Tracked { handler, group_of }) = self.tracked(&group.handler) else { return };
@@ -381,7 +395,8 @@ impl Reporter {
         let policy = handler.policy().expect("only handlers with notify are tracked");
         let (group_id, _) = group_for(&name, policy, event);
         let key = GroupKey::of(&name.topic, &name.handler, &group_id);
-        let known = self.groups.get_mut(&key).and_then(|it| it.candidates.get_mut(&event.body.id));
+        let known =
+            self.groups.get_mut(&key).and_then(|group| group.candidates.get_mut(&event.body.id));
         if let Some(known) = known
             && known.is_repeated_by(event)
             && taken(facts, policy, &known.event, &known.failed)
@@ -401,28 +416,33 @@ impl Reporter {
         candidate.advance(&Situation::new(facts, policy), reported);
         self.insert_candidate(facts.now, handler, candidate);
         let saved = self.saved(&name, &event.body.id);
-        self.outputs.extend(saved.candidate.is_some().then_some(ReporterOutput::Save(saved)));
+        if saved.candidate.is_some() {
+            self.outputs.push_back(ReporterOutput::Save(saved));
+        }
     }
 
     /// Notes that an alert is OK for a handler. If a message about it is overdue, it is remembered.
     fn end(&mut self, facts: &Facts<'_>, name: &HandlerName, id: &Str) {
-        let Some(key) = self.tracked(name).and_then(|it| it.group_of.get(id)).copied() else {
+        let Some(key) = self.tracked(name).and_then(|tracked| tracked.group_of.get(id)).copied()
+        else {
             return;
         };
-        let has_room = self.tracked(name).is_some_and(|it| it.group_of.len() <= MAX_REMEMBERED);
+        let has_room =
+            self.tracked(name).is_some_and(|tracked| tracked.group_of.len() <= MAX_REMEMBERED);
         let group = self.groups.get_mut(&key).expect("a candidate keeps its group");
-        let unreported =
-            group.unreported(id).map(|it| (has_room && it.due.is_some(), Arc::clone(&it.cause)));
-        if let Some((true, _)) = unreported {
+        let unreported = group.unreported(id);
+        let is_overdue = unreported.is_some_and(|candidate| candidate.due.is_some());
+        if is_overdue && has_room {
             group.candidates.get_mut(id).expect("it was just found").remember();
         } else {
+            let never_sent = unreported.map(|candidate| Arc::clone(&candidate.cause));
             self.remove_candidate(facts.now, name, id);
-        }
-        if let Some((false, event)) = unreported
-            && self.is_for(facts, name, &event)
-        {
-            self.outputs
-                .push_back(ReporterOutput::NeverDue { handler: name.handler.clone(), event });
+            if let Some(event) = never_sent
+                && self.is_for(facts, name, &event)
+            {
+                let handler = name.handler.clone();
+                self.outputs.push_back(ReporterOutput::NeverDue { handler, event });
+            }
         }
         self.outputs.push_back(ReporterOutput::Save(self.saved(name, id)));
     }
@@ -436,14 +456,14 @@ impl Reporter {
         self.tracked_mut(&name).expect("the handler is tracked").group_of.insert(id.clone(), key);
         let group = self.groups.entry(key).or_insert_with(|| Group::new(name, group_id, tags));
         group.candidates.insert(id, candidate);
-        group.wake_by(now.plus(pause(group)), key, &mut self.timers);
+        group.wake_by(now.plus(check_delay(group)), key, &mut self.timers);
     }
 
     fn remove_candidate(&mut self, now: Time, name: &HandlerName, id: &Str) -> Option<Candidate> {
         let key = self.tracked_mut(name)?.group_of.remove(id)?;
         let group = self.groups.get_mut(&key)?;
         let removed = group.candidates.remove(id);
-        group.wake_by(now.plus(pause(group)), key, &mut self.timers);
+        group.wake_by(now.plus(check_delay(group)), key, &mut self.timers);
         removed
     }
 
@@ -462,9 +482,11 @@ impl Reporter {
         } else {
             self.inhibitable.remove(&key);
         }
-        let tracked =
-            self.handlers.get(&group.handler.topic).and_then(|it| it.get(&group.handler.handler));
-        let policy = tracked.and_then(|it| it.handler.policy());
+        let tracked = self
+            .handlers
+            .get(&group.handler.topic)
+            .and_then(|by_id| by_id.get(&group.handler.handler));
+        let policy = tracked.and_then(|tracked| tracked.handler.policy());
         let is_finished =
             group.candidates.is_empty() && (group.level == Level::Ok || policy.is_none());
         let is_resolving = group.is_due && self.deleted.contains_key(&group.handler);
@@ -503,12 +525,12 @@ impl Reporter {
     }
 }
 
-fn pause(group: &Group) -> Duration {
-    pause_for(group.candidates.len())
+fn check_delay(group: &Group) -> Duration {
+    check_delay_for(group.candidates.len())
 }
 
-fn pause_for(alerts: usize) -> Duration {
-    Duration(PAUSE_PER_ALERT.0 * alerts.saturating_sub(SMALL_GROUP) as i64)
+fn check_delay_for(alerts: usize) -> Duration {
+    Duration(CHECK_DELAY_PER_ALERT.0 * alerts.saturating_sub(SMALL_GROUP) as i64)
 }
 
 /// The id of an alert's group, such as `alerts/pager:switch=a`, and its values of the `group-by`

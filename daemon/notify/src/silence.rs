@@ -82,7 +82,7 @@ impl Silence {
         Calendar::parse(&self.during).unwrap_or_default()
     }
 
-    /// The last time range in which it has held by `now`.
+    /// The latest period of the silence that has begun by `now`.
     fn latest(&self, calendar: &Calendar, now: Time) -> Option<Range<Time>> {
         let period = if self.during.is_empty() {
             self.begin..self.end
@@ -229,7 +229,8 @@ mod tests {
             silences.put(&n.to_string().into(), silence);
         }
         let all = silence(r#""topic": "*""#);
-        let (begin, end) = (all.begin, all.end);
+        let begin = all.begin;
+        let end = all.end;
         silences.put(&"all".into(), all);
         for (id, expect) in [("a".to_owned(), Some(end)), ("a".repeat(960_000), None)] {
             let event = event("t", &id, Level::Critical, 5);

@@ -20,13 +20,13 @@ impl Action {
         Ok(Self { kind, options })
     }
 
-    /// True if it only moves events between topics. Such handlers run on every member and bypass
-    /// delivery.
+    /// True if the handler only moves events between topics. Such handlers run on every member and
+    /// bypass delivery.
     pub fn is_internal(&self) -> bool {
         matches!(self.kind.work, Work::Collect)
     }
 
-    /// The topics that it publishes to.
+    /// The topics that the handler publishes to.
     pub fn targets(&self) -> Vec<&str> {
         match self.kind.work {
             Work::Collect => {

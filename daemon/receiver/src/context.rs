@@ -43,8 +43,8 @@ impl<'a> Context<'a> {
         Cow::Borrowed(&*body.message)
     }
 
-    /// The message for a receiver that reads markup. Only a template of the user can have any: with
-    /// `notify` that of the handler, and otherwise that of the script.
+    /// The message for a receiver that reads markup. It is escaped unless it comes from a user's
+    /// template: the handler's template with `notify`, and the script's without.
     pub(crate) fn marked_up_message(&self, escape: fn(&str) -> String) -> String {
         let body = self.body();
         let is_plain = match &self.event.group {
@@ -64,7 +64,8 @@ impl<'a> Context<'a> {
     /// The URL to send `secret` to. A secret from the section may only go to the section's host:
     /// the author of a handler can choose another URL, and may not be allowed to know the secret.
     pub(crate) fn url_for(&self, secret: &str) -> Result<&'a str, String> {
-        let (url, own) = (self.text("url"), self.section.text("url"));
+        let url = self.text("url");
+        let own = self.section.text("url");
         let is_configured =
             self.options.text(secret).is_empty() && !self.section.text(secret).is_empty();
         if is_configured && origin(url) != origin(own) {
@@ -177,7 +178,7 @@ pub fn render(template: &Template, event: &Arc<Event>) -> Result<String, String>
 struct HandlerData(Arc<Event>);
 
 impl HandlerData {
-    /// The alerts of a message that have such a level.
+    /// The alerts of a message whose level is wanted. `None` for a handler without `notify`.
     fn alerts(&self, is_wanted: fn(Level) -> bool) -> Option<Value> {
         let events = self.0.group.as_ref()?.alerts.iter().map(|alert| &alert.event);
         let wanted = events.filter(|event| is_wanted(event.body.level));
@@ -221,7 +222,10 @@ impl Object for HandlerData {
             "Group" => Value::Str(data.group.clone()),
             "Tags" => template_tags(&data.tags),
             "Fields" => {
-                let fields = data.fields.iter().map(|(k, v)| (k.to_string(), template_value(v)));
+                let fields = data
+                    .fields
+                    .iter()
+                    .map(|(name, value)| (name.to_string(), template_value(value)));
                 Value::Map(Arc::new(fields.collect::<BTreeMap<_, _>>()))
             }
             "Result" => return AlertData(Arc::clone(&self.0)).field("Data"),

@@ -80,7 +80,8 @@ pub fn sections() -> impl Iterator<Item = &'static ConfigSection> + Clone {
     KINDS.iter().filter_map(|kind| kind.section.as_ref())
 }
 
-/// Create one with `HandlerKind::sender` or `HandlerKind::new`.
+/// One kind of handler, such as `slack`. Create it with `HandlerKind::sender` or
+/// `HandlerKind::new`.
 #[derive(Debug)]
 pub struct HandlerKind {
     /// Its name in topic handlers, `-disable-handlers` and `service-tests`.
@@ -98,7 +99,7 @@ pub struct HandlerKind {
     /// The options of its service test, with the original's names. The test is named after the
     /// section.
     pub(crate) test: &'static [Sample],
-    /// For a receiver that forgets alerts: how often to send those that it has again. Such a
+    /// For a receiver that forgets alerts: how often the alerts that are on are sent again. Such a
     /// handler always has `notify`.
     pub refresh: Option<Duration>,
     pub work: Work,

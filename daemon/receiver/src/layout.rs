@@ -147,7 +147,9 @@ fn describe(alert: &GroupedAlert) -> String {
     let text = fit(&body.message, MAX_TEXT).replace('\n', " ");
     let mut text =
         if text.contains(body.level.name()) { text } else { format!("{}: {text}", body.level) };
-    text.extend(alert.was_missed.then_some(" (came and went)"));
+    if alert.was_missed {
+        text.push_str(" (came and went)");
+    }
     text.extend(
         alert.acknowledged_by.as_ref().map(|name| format!(" (taken by {})", fit(name, 50))),
     );
@@ -186,9 +188,10 @@ fn utc(time: Time) -> String {
     time.to_timestamp().strftime("%a %-d %b %H:%M UTC").to_string()
 }
 
-/// The number of shared tags that the link to a silence has besides those of the group, and their
-/// length in bytes.
+/// The link that creates a silence has the `group-by` tags, and at most this many other tags that
+/// the alerts share.
 const MAX_LINKED_TAGS: usize = 5;
+/// A shared tag that is longer than this, in bytes, is left out of that link.
 const MAX_LINKED_TAG: usize = 64;
 
 /// Makes the addresses of the status page.
@@ -226,7 +229,7 @@ impl<'a> Page<'a> {
                 } else {
                     ("Show all", self.url("alerts", &selection))
                 };
-                // The key alone would also silence the alerts of other handlers.
+                // The `group-by` tags alone would also silence the alerts of other handlers.
                 selection.extend(shared.iter().map(|tag| ("tag", tag.as_str())));
                 open
             }
@@ -288,7 +291,7 @@ mod tests {
         let page = Page { base: "http://k", topic: "t" };
         let group = AlertGroup { key: Some(Tags::empty()), ..AlertGroup::default() };
         let urls: Vec<_> =
-            page.actions(&sample::body(), &group).into_iter().filter_map(|it| it.url).collect();
+            page.actions(&sample::body(), &group).into_iter().filter_map(|link| link.url).collect();
         assert_eq!(
             urls,
             [

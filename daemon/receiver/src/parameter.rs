@@ -7,7 +7,7 @@ use tick::{ArgType, Signature};
 
 use crate::context::check_template;
 
-/// Create one with the functions below.
+/// One option of a handler. Create it with the functions below.
 #[derive(Debug)]
 pub struct Parameter {
     /// The option name in topic handlers. A section key with the same name provides its default.
@@ -114,7 +114,8 @@ impl Parameter {
             }
             (Form::Records(members), args) => {
                 let mut list = old.and_then(|old| old.as_array().cloned()).unwrap_or_default();
-                let record = members.iter().zip(args).map(|(m, arg)| ((*m).to_owned(), json(arg)));
+                let record =
+                    members.iter().zip(args).map(|(member, arg)| ((*member).to_owned(), json(arg)));
                 list.push(Value::Object(record.collect()));
                 Value::Array(list)
             }
@@ -188,7 +189,9 @@ fn check_texts(name: &str, value: &Value) -> Result<(), String> {
     match value {
         Value::String(text) => check_template(name, text),
         Value::Array(items) => items.iter().try_for_each(|item| check_texts(name, item)),
-        Value::Object(members) => members.iter().try_for_each(|(name, it)| check_texts(name, it)),
+        Value::Object(members) => {
+            members.iter().try_for_each(|(name, member)| check_texts(name, member))
+        }
         _ => Ok(()),
     }
 }
@@ -205,7 +208,9 @@ pub fn written_duration(value: &Value) -> Option<Duration> {
         return Some(Duration(0));
     }
     let text = value.as_str()?;
-    Duration::parse_go(text).or_else(|| Duration::parse_influx(text)).filter(|it| it.0 >= 0)
+    Duration::parse_go(text)
+        .or_else(|| Duration::parse_influx(text))
+        .filter(|duration| duration.0 >= 0)
 }
 
 fn is_map(value: &Value, fits: impl Fn(&str, &Value) -> bool) -> bool {

@@ -53,7 +53,9 @@ impl HandlerKind {
 
     /// True if its section is a `[table]` with this key.
     fn has_key(&self, name: &str) -> bool {
-        self.section.as_ref().is_some_and(|it| it.id_key.is_none() && it.key(name).is_some())
+        self.section
+            .as_ref()
+            .is_some_and(|section| section.id_key.is_none() && section.key(name).is_some())
     }
 
     /// Builds the event and handler options of a service test. Options missing from `given` have

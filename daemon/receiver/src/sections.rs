@@ -10,7 +10,8 @@ use crate::{HandlerKind, KINDS, Options};
 #[derive(Clone, Debug, Default)]
 pub struct Sections {
     by_name: BTreeMap<&'static str, Vec<Options>>,
-    /// Every alert node asks for these two when it starts, so they are computed once.
+    /// The kinds with `global = true`. Every alert node asks for this field and the next when it
+    /// starts, so both are computed once.
     global: Vec<&'static HandlerKind>,
     state_changes_only: bool,
 }

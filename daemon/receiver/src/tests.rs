@@ -98,9 +98,9 @@ fn shown(request: HandlerRequest) -> String {
             format!("{}{hash}\n{}\n{}", record.topic, record.key, record.value)
         }
         HandlerRequest::Mail(mail) => {
-            let login = mail.login.map(|it| match it.token_request {
-                Some(request) => format!("{}:({} {})", it.user, request.url, request.body),
-                None => format!("{}:{}", it.user, it.password),
+            let login = mail.login.map(|login| match login.token_request {
+                Some(request) => format!("{}:({} {})", login.user, request.url, request.body),
+                None => format!("{}:{}", login.user, login.password),
             });
             let server = format!("{}@{}:{}", login.unwrap_or(":".to_owned()), mail.host, mail.port);
             let head = format!("{} -> {}\n{}", mail.from, mail.to.join(", "), mail.subject);
@@ -336,7 +336,8 @@ fn texts_are_cut_to_what_the_receiver_takes() {
                 .unwrap_or_else(|e| panic!("{kind}: {e}: {request}"));
             sent.pointer(field).and_then(Value::as_str).expect(field).to_owned()
         };
-        let (one, other) = (text("a"), text("b"));
+        let one = text("a");
+        let other = text("b");
         assert_eq!(one.chars().count(), most, "{kind} {field}");
         // Truncated keys remain distinct.
         assert_eq!(one != other, !one.ends_with('…'), "{kind} {field}");

@@ -30,11 +30,16 @@ impl Event {
         body.details.cut(SHARE);
         let data = &mut body.data;
         let mut room = SHARE;
-        data.tags =
-            data.tags.iter().filter(|(k, v)| fits(&mut room, pair(k, v))).cloned().collect();
+        data.tags = data
+            .tags
+            .iter()
+            .filter(|(key, value)| fits(&mut room, pair_weight(key, value)))
+            .cloned()
+            .collect();
         let mut room = SHARE;
-        let weight = |(name, value): &(Str, Value)| pair(name, text_of(value));
-        data.fields = data.fields.iter().filter(|f| fits(&mut room, weight(f))).cloned().collect();
+        let weight = |(name, value): &(Str, Value)| pair_weight(name, text_of(value));
+        data.fields =
+            data.fields.iter().filter(|field| fits(&mut room, weight(field))).cloned().collect();
         if let Series::Rows(rows) = &data.series {
             let mut room = 3 * SHARE;
             data.series = Series::Rows(rows.iter().map_while(|row| row.cut(&mut room)).collect());
@@ -57,6 +62,7 @@ impl SeriesRow {
     }
 }
 
+/// Deducts `weight` from `room` if that much is left. Returns true if it was.
 fn fits(room: &mut usize, weight: usize) -> bool {
     let left = room.checked_sub(weight);
     *room = left.unwrap_or(*room);
@@ -69,7 +75,7 @@ pub fn head(text: &Str, most: usize) -> Str {
 }
 
 /// Approximate size of a tag or field in memory.
-pub(crate) fn pair(name: &str, text: &str) -> usize {
+pub(crate) fn pair_weight(name: &str, text: &str) -> usize {
     48 + name.len() + text.len()
 }
 

@@ -13,9 +13,9 @@ pub struct CurrentAlert {
     pub id: Str,
     pub level: Level,
     pub message: Str,
-    /// The event time at which it left OK or, if it is OK, at which it recovered.
+    /// The event time at which the alert left OK or, if it is OK, at which it recovered.
     pub since: Time,
-    /// The event time at which it reached its level.
+    /// The event time at which the alert reached its level.
     pub level_since: Time,
     /// The time of its last event.
     pub time: Time,
@@ -36,7 +36,7 @@ impl CurrentAlert {
             })
     }
 
-    /// Equal for the states of one alert in all of its topics.
+    /// Identifies the alert across topics: its source (or else its topic), and its id.
     pub fn key(&self) -> (&Str, &Str) {
         let source = self.origin.source.name();
         (if source.is_empty() { &self.topic } else { source }, &self.id)
@@ -71,7 +71,8 @@ impl Topics {
     pub fn alerts(&self, min: Level) -> impl Iterator<Item = CurrentAlert> {
         let levels = Level::ALL.into_iter().rev().filter(move |level| *level >= min);
         levels.flat_map(move |level| {
-            let topics = self.open.iter().filter(move |(_, it)| it.levels[level as usize] > 0);
+            let topics =
+                self.open.iter().filter(move |(_, topic)| topic.levels[level as usize] > 0);
             topics.flat_map(move |(name, topic)| {
                 let states = topic.states.iter().filter(move |(_, entry)| entry.level() == level);
                 states.map(move |(id, entry)| entry.current(name, id))
@@ -113,7 +114,7 @@ mod tests {
             topics.collect(event(topic, id, level, 1));
         }
         topics.close("closed");
-        let ids = |min| topics.alerts(min).map(|it| it.id.to_string()).collect::<Vec<_>>();
+        let ids = |min| topics.alerts(min).map(|alert| alert.id.to_string()).collect::<Vec<_>>();
         assert_eq!(ids(Level::Ok), ["hot", "warm", "fine"]);
         assert_eq!(ids(Level::Info), ["hot", "warm"]);
     }

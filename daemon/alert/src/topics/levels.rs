@@ -1,4 +1,5 @@
-//! The levels that topics have, for tasks to compare with their own, and a task's answer.
+//! The levels of alerts as the topics have them. Tasks compare these with their own levels, and
+//! report each lasting difference as a [`Correction`].
 
 use std::sync::Arc;
 

@@ -6,8 +6,8 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use super::{EventState, Topics};
 
-/// The only owner that may change the topics. So its reads, however long, never block a
-/// [`TopicReader`].
+/// The owner of the topics, which alone can change them. No write can be waiting while the owner
+/// reads, so even a long read never blocks a [`TopicReader`].
 #[derive(Debug)]
 pub struct SharedTopics(Arc<RwLock<Topics>>);
 

@@ -9,7 +9,7 @@ use model::Str;
 use rustc_hash::FxHashMap;
 
 use super::{
-    Attempt, DeliveryCounters, DeliveryLimits, End, Finished, HandlerName, MIN_PAUSE, Outcome,
+    Attempt, DeliveryCounters, DeliveryLimits, End, Finished, HandlerName, MIN_BACKOFF, Outcome,
     Shared, Token, backoff,
 };
 
@@ -29,12 +29,13 @@ pub(super) struct Queue {
     /// Heads whose backoff is over.
     due: BTreeSet<u64>,
     /// Heads in backoff, sorted by its end.
-    pausing: BTreeSet<(Duration, u64)>,
+    backing_off: BTreeSet<(Duration, u64)>,
     pacing: Pacing,
     retries_running: usize,
-    /// The end of the pause that the receiver has asked for.
+    /// The end of the delay that the receiver has asked for with [`Outcome::Busy`].
     busy_until: Option<Duration>,
-    /// True from such a request until nothing is pending. Meanwhile there is one attempt at a time.
+    /// True from an [`Outcome::Busy`] until nothing is pending. Meanwhile there is one attempt at a
+    /// time.
     is_throttled: bool,
     counters: DeliveryCounters,
 }
@@ -57,7 +58,7 @@ struct Pacing {
 struct Entry {
     key: u128,
     event: Arc<Event>,
-    /// An attempt that fails later than the timeout after this time is the last one.
+    /// The start of the delivery timeout. An attempt that fails after that timeout is the last one.
     since: Duration,
     /// At this time the event is given up, even if it was never attempted.
     deadline: Duration,
@@ -65,8 +66,14 @@ struct Entry {
     /// Start of the running attempt.
     started: Option<Duration>,
     cancelled: bool,
-    /// End of the last backoff, and the error that caused it.
-    paused: Option<(Duration, String)>,
+    last_backoff: Option<Backoff>,
+}
+
+/// The wait after a failed attempt.
+#[derive(Debug)]
+struct Backoff {
+    until: Duration,
+    error: String,
 }
 
 impl Queue {
@@ -80,7 +87,7 @@ impl Queue {
             by_id: FxHashMap::default(),
             fresh: BTreeSet::new(),
             due: BTreeSet::new(),
-            pausing: BTreeSet::new(),
+            backing_off: BTreeSet::new(),
             pacing: Pacing::default(),
             retries_running: 0,
             busy_until: None,
@@ -89,24 +96,34 @@ impl Queue {
         }
     }
 
-    pub(super) fn push(&mut self, key: u128, event: Arc<Event>, since: Duration, s: &mut Shared) {
+    pub(super) fn push(
+        &mut self,
+        key: u128,
+        event: Arc<Event>,
+        since: Duration,
+        shared: &mut Shared,
+    ) {
         if self.by_key.contains_key(&key) {
             return;
         }
-        s.last_token += 1;
-        let token = s.last_token;
+        shared.last_token += 1;
+        let token = shared.last_token;
         let same_id = self.by_id.entry(event.body.id.clone()).or_default();
         if same_id.is_empty() {
             self.fresh.insert(token);
         }
         same_id.push_back(token);
         self.by_key.insert(key, token);
-        let deadline = s.now + s.limits.timeout;
-        let attempts = 0;
-        let started = None;
-        let cancelled = false;
-        let paused = None;
-        let entry = Entry { key, event, since, deadline, attempts, started, cancelled, paused };
+        let entry = Entry {
+            key,
+            event,
+            since,
+            deadline: shared.now + shared.limits.timeout,
+            attempts: 0,
+            started: None,
+            cancelled: false,
+            last_backoff: None,
+        };
         self.entries.insert(token, entry);
     }
 
@@ -128,43 +145,45 @@ impl Queue {
         self.pacing.ordered_until.filter(|_| is_short).max(self.pacing.staggered_until)
     }
 
-    pub(super) fn start_next(&mut self, s: &Shared) -> Attempt {
+    pub(super) fn start_next(&mut self, shared: &Shared) -> Attempt {
         let token = self.next_token().expect("the queue is runnable");
         let entry = self.entries.get_mut(&token).expect("heads are pending");
-        entry.started = Some(s.now);
+        entry.started = Some(shared.now);
         entry.attempts += 1;
         if self.fresh.remove(&token) {
-            let end_of = |stagger: Duration| (!stagger.is_zero()).then(|| s.now + stagger);
+            let end_of = |stagger: Duration| (!stagger.is_zero()).then(|| shared.now + stagger);
             let pacing = &mut self.pacing;
             pacing.running += 1;
             // With a slow receiver, a start that replaces a finished attempt leaves the stagger
             // running. Otherwise concurrency could never grow.
             if pacing.credits == 0 || !pacing.is_slow {
-                pacing.staggered_until = end_of(s.limits.stagger);
+                pacing.staggered_until = end_of(shared.limits.stagger);
             }
-            pacing.ordered_until = end_of(s.limits.ordered_stagger);
+            pacing.ordered_until = end_of(shared.limits.ordered_stagger);
             pacing.credits = pacing.credits.saturating_sub(1);
         } else {
             self.due.remove(&token);
             self.retries_running += 1;
             self.counters.retries += 1;
         }
-        let handler = self.name.clone();
-        let event = Arc::clone(&entry.event);
-        let key = entry.key;
-        let since = entry.since;
-        let number = entry.attempts;
-        Attempt { token: Token(token), handler, key, event, since, number }
+        Attempt {
+            token: Token(token),
+            handler: self.name.clone(),
+            key: entry.key,
+            event: Arc::clone(&entry.event),
+            since: entry.since,
+            number: entry.attempts,
+        }
     }
 
     /// Frees the slot of a running attempt. Returns false if there is none.
-    fn stop_attempt(&mut self, token: u64, s: &Shared) -> bool {
+    fn stop_attempt(&mut self, token: u64, shared: &Shared) -> bool {
         let Some(entry) = self.entries.get_mut(&token) else { return false };
         let Some(started) = entry.started.take() else { return false };
         if entry.attempts == 1 {
             let pacing = &mut self.pacing;
             pacing.running -= 1;
-            pacing.is_slow = s.now > started + s.limits.stagger;
+            pacing.is_slow = shared.now > started + shared.limits.stagger;
             pacing.credits = if pacing.running == 0 { 0 } else { pacing.credits + 1 };
         } else {
             self.retries_running -= 1;
@@ -172,59 +191,68 @@ impl Queue {
         true
     }
 
-    pub(super) fn abandon(&mut self, token: u64, s: &mut Shared) {
-        if self.stop_attempt(token, s) {
-            self.end(token, End::Cancelled, s);
+    pub(super) fn abandon(&mut self, token: u64, shared: &mut Shared) {
+        let was_running = self.stop_attempt(token, shared);
+        if was_running {
+            self.end(token, End::Cancelled, shared);
         }
     }
 
-    pub(super) fn end_attempt(&mut self, token: u64, outcome: Outcome, s: &mut Shared) {
-        if !self.stop_attempt(token, s) {
+    pub(super) fn end_attempt(&mut self, token: u64, outcome: Outcome, shared: &mut Shared) {
+        let was_running = self.stop_attempt(token, shared);
+        if !was_running {
             return;
         }
         if let Outcome::Busy { after, .. } = &outcome {
-            self.busy_until = self.busy_until.max(Some(s.now + MIN_PAUSE.max(*after)));
+            self.busy_until = self.busy_until.max(Some(shared.now + MIN_BACKOFF.max(*after)));
             self.is_throttled = true;
         }
         let entry = self.entries.get_mut(&token).expect("its attempt has just ended");
-        self.counters.last_attempt = s.now;
-        let (pause, text) = match outcome {
+        self.counters.last_attempt = shared.now;
+        let (delay, text) = match outcome {
             Outcome::Delivered => {
                 self.counters.last_error = None;
-                return self.end(token, End::Delivered, s);
+                self.end(token, End::Delivered, shared);
+                return;
             }
             Outcome::Failed { retryable: false, text } => (None, text),
-            Outcome::Failed { text, .. } => (Some(backoff(entry.attempts, s.seed ^ token)), text),
-            Outcome::Busy { after, text } => (Some(after.max(MIN_PAUSE)), text),
+            Outcome::Failed { text, .. } => {
+                (Some(backoff(entry.attempts, shared.seed ^ token)), text)
+            }
+            Outcome::Busy { after, text } => (Some(after.max(MIN_BACKOFF)), text),
         };
         self.counters.last_error = Some(text.clone());
-        match pause {
-            // Even if it was cancelled, so that the next member does not repeat the request.
-            None => self.end(token, End::Refused(text), s),
-            Some(_) if entry.cancelled => self.end(token, End::Cancelled, s),
-            Some(_) if s.now >= entry.since + s.limits.timeout => {
-                self.end(token, End::GivenUp(text), s);
+        match delay {
+            // A refusal counts even for a cancelled event, so that the next member does not repeat
+            // the request.
+            None => self.end(token, End::Refused(text), shared),
+            Some(_) if entry.cancelled => self.end(token, End::Cancelled, shared),
+            Some(_) if shared.now >= entry.since + shared.limits.timeout => {
+                self.end(token, End::GivenUp(text), shared);
             }
-            Some(pause) => {
-                entry.paused = Some((s.now + pause, text));
-                self.pausing.insert((s.now + pause, token));
+            Some(delay) => {
+                entry.last_backoff = Some(Backoff { until: shared.now + delay, error: text });
+                self.backing_off.insert((shared.now + delay, token));
             }
         }
     }
 
     /// Ends staggers and backoffs, and gives up old events.
-    pub(super) fn handle_timeout(&mut self, s: &mut Shared) {
-        let now = s.now;
+    pub(super) fn handle_timeout(&mut self, shared: &mut Shared) {
+        let now = shared.now;
         self.busy_until.take_if(|until| *until <= now);
         self.pacing.staggered_until.take_if(|until| *until <= now);
         self.pacing.ordered_until.take_if(|until| *until <= now);
-        while let Some((&token, entry)) = self.oldest_idle().filter(|(_, e)| e.deadline <= now) {
+        while let Some((&token, entry)) =
+            self.oldest_idle().filter(|(_, entry)| entry.deadline <= now)
+        {
             let never_tried = "no attempt within the delivery timeout";
-            let text = entry.paused.as_ref().map_or(never_tried, |(_, error)| error).to_owned();
-            self.end(token, End::GivenUp(text), s);
+            let last_backoff = entry.last_backoff.as_ref();
+            let text = last_backoff.map_or(never_tried, |backoff| &backoff.error).to_owned();
+            self.end(token, End::GivenUp(text), shared);
         }
-        while let Some(&(_, token)) = self.pausing.first().filter(|(until, _)| *until <= now) {
-            self.pausing.pop_first();
+        while let Some(&(_, token)) = self.backing_off.first().filter(|(until, _)| *until <= now) {
+            self.backing_off.pop_first();
             self.due.insert(token);
         }
     }
@@ -236,28 +264,28 @@ impl Queue {
 
     /// When [`Queue::handle_timeout`] has work to do.
     pub(super) fn next_timer(&self) -> Option<Duration> {
-        let pause = self.pausing.first().map(|(until, _)| *until);
+        let next_retry = self.backing_off.first().map(|(until, _)| *until);
         let deadline = self.oldest_idle().map(|(_, entry)| entry.deadline);
         let is_waiting = !self.fresh.is_empty() && self.pacing.running < self.parallel;
-        [pause, deadline, self.busy_until, self.stagger_end().filter(|_| is_waiting)]
+        [next_retry, deadline, self.busy_until, self.stagger_end().filter(|_| is_waiting)]
             .into_iter()
             .flatten()
             .min()
     }
 
-    pub(super) fn cancel(&mut self, key: u128, s: &mut Shared) -> bool {
+    pub(super) fn cancel(&mut self, key: u128, shared: &mut Shared) -> bool {
         let Some(&token) = self.by_key.get(&key) else { return false };
         let entry = self.entries.get_mut(&token).expect("keys belong to entries");
         entry.cancelled = true;
         if entry.started.is_none() {
-            self.end(token, End::Cancelled, s);
+            self.end(token, End::Cancelled, shared);
         }
         true
     }
 
-    pub(super) fn cancel_all(&mut self, s: &mut Shared) {
+    pub(super) fn cancel_all(&mut self, shared: &mut Shared) {
         while let Some(&token) = self.entries.keys().next() {
-            self.end(token, End::Cancelled, s);
+            self.end(token, End::Cancelled, shared);
         }
     }
 
@@ -272,15 +300,17 @@ impl Queue {
     }
 
     /// Removes an entry and reports its end. If it was a head, the next event of its id follows.
-    fn end(&mut self, token: u64, end: End, s: &mut Shared) {
-        let Entry { key, event, attempts, paused, .. } =
+    fn end(&mut self, token: u64, end: End, shared: &mut Shared) {
+        let Entry { key, event, attempts, last_backoff, .. } =
             self.entries.remove(&token).expect("an entry ends once");
         self.by_key.remove(&key);
-        self.is_throttled &= !self.entries.is_empty();
+        if self.entries.is_empty() {
+            self.is_throttled = false;
+        }
         self.fresh.remove(&token);
         self.due.remove(&token);
-        if let Some((until, _)) = paused {
-            self.pausing.remove(&(until, token));
+        if let Some(Backoff { until, .. }) = last_backoff {
+            self.backing_off.remove(&(until, token));
         }
         let same_id = self.by_id.get_mut(&event.body.id).expect("entries are listed by id");
         match same_id.pop_front_if(|head| *head == token) {
@@ -296,6 +326,12 @@ impl Queue {
             End::GivenUp(_) => self.counters.given_up += 1,
             End::Cancelled => self.counters.cancelled += 1,
         }
-        s.finished.push_back(Finished { handler: self.name.clone(), key, event, end, attempts });
+        shared.finished.push_back(Finished {
+            handler: self.name.clone(),
+            key,
+            event,
+            end,
+            attempts,
+        });
     }
 }

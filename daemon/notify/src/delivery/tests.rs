@@ -247,10 +247,10 @@ fn a_final_failure_ends_at_once() {
 }
 
 #[test]
-fn pauses_grow_to_the_limit_and_keep_at_least_half() {
+fn backoffs_grow_to_the_limit_and_keep_at_least_half() {
     for (attempt, full) in [(1, 500), (2, 1000), (5, 8000), (8, 60_000), (40, 60_000)] {
-        let pause = backoff(attempt, 7).as_millis();
-        assert!((full / 2..=full).contains(&pause), "{attempt}: {pause}");
+        let delay = backoff(attempt, 7).as_millis();
+        assert!((full / 2..=full).contains(&delay), "{attempt}: {delay}");
     }
 }
 
@@ -262,7 +262,7 @@ fn a_busy_receiver_is_left_alone_for_as_long_as_it_says() {
             None => w.wait(),
         }
     };
-    for (failures, pause) in [(0, secs(120)), (7, secs(4))] {
+    for (failures, delay) in [(0, secs(120)), (7, secs(4))] {
         let mut w = World::new(limits());
         w.offer(1, "a");
         for _ in 0..failures {
@@ -271,10 +271,10 @@ fn a_busy_receiver_is_left_alone_for_as_long_as_it_says() {
         }
         let attempt = next(&mut w);
         let began = w.now;
-        let busy = Outcome::Busy { after: pause, text: "429".into() };
+        let busy = Outcome::Busy { after: delay, text: "429".into() };
         w.machine.handle_outcome(w.now, attempt.token, busy);
         next(&mut w);
-        assert_eq!(w.now.saturating_sub(began), pause);
+        assert_eq!(w.now.saturating_sub(began), delay);
     }
 }
 

@@ -11,24 +11,26 @@ use super::Facts;
 use crate::Policy;
 use crate::route::responsible_for;
 
+/// An alert that a handler with `notify` matches, with its timers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Candidate {
-    /// Its last event that the handler matched.
+    /// The alert's last event that the handler matched.
     pub(super) event: Arc<Event>,
-    /// The event that brought it to its level. The history says what became of that one.
+    /// The event that brought the alert to its level. The history records deliveries under this
+    /// event.
     pub(super) cause: Arc<Event>,
-    /// An earlier event with a higher level that was due, and that no message has had.
+    /// An earlier event with a higher level that was due, but has not been in any message.
     pub(super) peak: Option<Arc<Event>>,
     /// When `after` and `wait` began to run, by this member's clock.
     pub(super) since: Time,
-    /// When this member found that it had outlasted `wait`, with nothing holding it back.
+    /// When this member found that the alert had outlasted `wait`, with nothing holding it back.
     pub(super) due: Option<Time>,
-    /// True if it has ended while it was due. It is kept until a message has reported it.
+    /// True if the alert has ended while it was due. It is kept until a message has reported it.
     pub(super) has_ended: bool,
     /// True while `after` and `wait` do not run, so that `since` follows the clock.
     #[serde(default)]
-    pub(super) is_paused: bool,
-    /// Like `since`, but by the times of its events.
+    pub(super) is_suspended: bool,
+    /// When `wait` began to run, in event time.
     #[serde(default)]
     began: Time,
     /// For a fallback: the handlers whose receivers have not taken the alert.
@@ -56,21 +58,22 @@ pub struct SavedAlert {
 /// What a message about an alert waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WaitReason {
-    /// `fallback`, and this other handler has the alert, until this time at least or for good.
+    /// The handler is a `fallback`, and the named handler sends the alert. That may change at the
+    /// given time, if there is one.
     Taken(Str, Option<Time>),
     /// The alert with this id inhibits it.
     Inhibited(Str),
     /// A silence, which ends at this time.
     Silenced(Time),
-    /// `during` or `except`, until this time at least or for good.
+    /// `during` or `except` rules out messages. That may change at the given time, if there is one.
     OffDuty(Option<Time>),
-    /// `after`, and this person has acknowledged the alert.
+    /// The handler has `after`, and the named person has acknowledged the alert.
     Acknowledged(Str),
-    /// `after`, until this time.
+    /// `after` ends at this time.
     Escalation(Time),
-    /// `wait`, until this time.
+    /// `wait` ends at this time.
     Wait(Time),
-    /// `interval`, until this time.
+    /// `interval` ends at this time.
     Interval(Time),
     /// The message is due.
     Delivery,
@@ -83,7 +86,7 @@ impl<'a> Situation<'a> {
         Self { facts, policy, off_duty }
     }
 
-    /// A silence, or the handler's hours.
+    /// Returns a reason if the event is silenced, or the handler is outside its hours.
     fn muted(&self, event: &Event) -> Option<WaitReason> {
         let silenced = self.facts.silences.active_until(event, self.facts.now);
         silenced.map(WaitReason::Silenced).or_else(|| self.off_duty.clone())
@@ -114,7 +117,7 @@ impl Candidate {
             since: now,
             due: None,
             has_ended: false,
-            is_paused: false,
+            is_suspended: false,
             began: event.body.time,
             failed: Vec::new(),
         }
@@ -122,7 +125,8 @@ impl Candidate {
 
     /// True if the event changes nothing that a decision depends on.
     pub(super) fn is_repeated_by(&self, event: &Event) -> bool {
-        let (old, new) = (&self.event.body, &event.body);
+        let old = &self.event.body;
+        let new = &event.body;
         !self.has_ended
             && old.level == new.level
             && old.data.tags == new.data.tags
@@ -134,14 +138,14 @@ impl Candidate {
     /// a message about it is overdue.
     pub(super) fn changed_to(self, event: &Arc<Event>, is_owed: bool) -> Self {
         let is_same_level = !self.has_ended && self.event.body.level == event.body.level;
-        let peak =
-            Some(Arc::clone(self.worst())).filter(|it| is_owed && it.body.level > event.body.level);
+        let peak = Some(Arc::clone(self.worst()))
+            .filter(|worst| is_owed && worst.body.level > event.body.level);
         let due = self.due.filter(|_| is_owed);
         let cause = if is_same_level { self.cause } else { Arc::clone(event) };
         Self { event: Arc::clone(event), cause, peak, due, has_ended: false, ..self }
     }
 
-    /// Keeps it in its worst state until a message has had that.
+    /// Marks the alert as ended, and keeps its worst state for the next message.
     pub(super) fn remember(&mut self) {
         if let Some(peak) = self.peak.take() {
             self.event = Arc::clone(&peak);
@@ -154,14 +158,14 @@ impl Candidate {
         self.peak.as_ref().unwrap_or(&self.cause)
     }
 
-    /// True if a report with this entry for its id has told the receiver of it, and of its worst
-    /// level.
+    /// True if `reported`, the alert's entry in a report, shows that the receiver has been told of
+    /// the alert's worst level.
     pub(super) fn is_listed_as(&self, reported: Option<&ReportedAlert>) -> bool {
         let worst = &self.worst().body;
-        reported.is_some_and(|it| it.level >= worst.level || it.position >= worst.position)
+        reported.is_some_and(|entry| entry.level >= worst.level || entry.position >= worst.position)
     }
 
-    /// The time from which it may be in a message.
+    /// The earliest time at which the alert may be in a message.
     pub(super) fn eligible(&self, policy: &Policy) -> Time {
         self.since.plus(policy.after.unwrap_or_default())
     }
@@ -186,13 +190,14 @@ impl Candidate {
         if let Some(acknowledgement) = acknowledgement.filter(|_| policy.after.is_some()) {
             return Some(WaitReason::Acknowledged(acknowledgement.author.clone()));
         }
-        let since = if self.is_paused { facts.now } else { self.since };
+        let since = if self.is_suspended { facts.now } else { self.since };
         let escalation = policy.after.map(|after| since.plus(after));
         let escalation = escalation.filter(|at| reported == Level::Ok && *at > facts.now);
         situation.muted(&self.event).or(escalation.map(WaitReason::Escalation))
     }
 
-    /// Starts or pauses its timers, and sets or clears [`Self::due`]. Returns true after a change.
+    /// Starts or suspends the alert's timers, and sets or clears [`Self::due`]. Returns true after
+    /// a change.
     ///
     /// Escalation begins when the alert can first be sent. The end of an inhibition starts all
     /// timers anew, because a symptom usually ends a moment after its cause.
@@ -201,26 +206,28 @@ impl Candidate {
         if self.has_ended {
             return false;
         }
-        let before = (self.is_paused, self.due);
-        let has_not_begun = self.is_paused || self.since == facts.now;
-        if self.is_paused {
+        let was_suspended = self.is_suspended;
+        let old_due = self.due;
+        let has_not_begun = self.is_suspended || self.since == facts.now;
+        if self.is_suspended {
             self.since = facts.now;
             self.began = facts.now;
         }
         let is_inhibited = facts.inhibitions.cause_of(&self.event).is_some();
         let delays_escalation =
             has_not_begun && policy.after.is_some() && situation.muted(&self.event).is_some();
-        self.is_paused = reported == Level::Ok && (is_inhibited || delays_escalation);
+        self.is_suspended = reported == Level::Ok && (is_inhibited || delays_escalation);
         let has_waited =
             reported != Level::Ok || self.eligible(policy).plus(policy.wait) <= facts.now;
         let due = self.due.or(has_waited.then_some(facts.now));
         self.due = due.filter(|_| self.hold(situation, reported).is_none());
-        before != (self.is_paused, self.due)
+        self.is_suspended != was_suspended || self.due != old_due
     }
 
-    /// Makes it due if it has outlasted `wait` by the time of the event that improves it. An
-    /// incident that is caught up takes no time by the clock. It does not escalate: no one could
-    /// have taken it.
+    /// Makes the alert due if it has outlasted `wait` in event time. `end` is the time of the event
+    /// that lowers its level. This matters when a task catches up, because a whole incident then
+    /// passes in an instant. It does not apply with `after`: no one could have acknowledged the
+    /// alert.
     pub(super) fn count_own_duration(
         &mut self,
         situation: &Situation<'_>,
@@ -231,7 +238,7 @@ impl Candidate {
         let silence_end = facts.silences.end_for(&self.cause, facts.now, facts.now);
         let began = silence_end.map_or(self.began, |silence_end| silence_end.max(self.began));
         let has_waited =
-            policy.after.is_none() && !self.is_paused && began.plus(policy.wait) <= end;
+            policy.after.is_none() && !self.is_suspended && began.plus(policy.wait) <= end;
         if has_waited && self.hold(situation, reported).is_none() {
             self.due.get_or_insert(self.since.plus(policy.wait).min(facts.now));
         }

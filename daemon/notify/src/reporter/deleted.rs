@@ -9,10 +9,12 @@ use super::group::Group;
 use super::{Facts, Message, Reporter, message};
 use crate::Handler;
 
-/// The handler may be defined again within this time, under the same name or another.
+/// A deleted handler waits this long before it resolves anything, because it may be defined again,
+/// under the same name or another.
 const GRACE: Duration = Duration::from_secs(3);
 
-/// It gives up after this time: it may have been deleted because its receiver is gone.
+/// A deleted handler gives up after this time: it may have been deleted because its receiver is
+/// gone.
 const MAX_TIME: Duration = Duration::from_secs(60);
 
 pub(super) struct Deleted {

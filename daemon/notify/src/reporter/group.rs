@@ -8,12 +8,12 @@ use model::{Duration, Str, Tags, Time};
 
 use super::candidate::Candidate;
 
-/// A report may be ahead of this member's states. They are believed once they have had this long to
-/// arrive.
+/// A report may mention states that this member has not got yet. It waits this long for them, and
+/// then goes by its own states.
 pub(super) const MAX_LAG: Duration = Duration::from_secs(5 * 60);
 
-/// A message that was delivered this long after an alert became due was composed after that, and
-/// had it.
+/// A message that was delivered this long after an alert became due must have been composed after
+/// that moment, so it included the alert.
 const MAX_ATTEMPT: Duration = Duration::from_secs(60);
 
 pub(super) struct Group {
@@ -35,7 +35,9 @@ pub(super) struct Group {
     /// the difference vanishes, because an attempt that seemed to fail may have told the receiver
     /// of it.
     pub(super) is_due: bool,
+    /// No message becomes due before this time. See [`super::Reporter::postpone`].
     pub(super) not_before: Time,
+    /// The time of the group's entry in the reporter's timers.
     pub(super) timer: Option<Time>,
 }
 
@@ -57,7 +59,7 @@ impl Group {
         }
     }
 
-    /// Sets the timer to `at`, unless it is earlier.
+    /// Sets the timer to `at`, unless it is already set to an earlier time.
     pub(super) fn wake_by(
         &mut self,
         at: Time,
@@ -81,8 +83,9 @@ impl Group {
         self.improved_at = None;
         self.is_due = false;
         self.not_before = Time::default();
-        let is_settled =
-            |(id, it): &(&Str, &Candidate)| it.has_ended && self.unreported(id).is_none();
+        let is_settled = |(id, candidate): &(&Str, &Candidate)| {
+            candidate.has_ended && self.unreported(id).is_none()
+        };
         self.candidates.iter().filter(is_settled).map(|(id, _)| id.clone()).collect()
     }
 
@@ -90,7 +93,8 @@ impl Group {
     pub(super) fn rewind(&mut self, now: Time) {
         let times = [&mut self.reported_at, &mut self.heard_at, &mut self.not_before];
         let times = times.into_iter().chain(&mut self.improved_at);
-        for time in times.chain(self.candidates.values_mut().map(|it| &mut it.since)) {
+        for time in times.chain(self.candidates.values_mut().map(|candidate| &mut candidate.since))
+        {
             *time = now.min(*time);
         }
     }
@@ -100,7 +104,7 @@ impl Group {
     }
 
     pub(super) fn reported_level(&self, id: &str) -> Level {
-        self.reported(id).map_or(Level::Ok, |it| it.level)
+        self.reported(id).map_or(Level::Ok, |alert| alert.level)
     }
 
     /// The candidate with this id, if no message has had its worst level.
@@ -114,31 +118,33 @@ impl Group {
 
     /// The worse state that an alert had before its current one, if that is still to be reported.
     pub(super) fn peak<'a>(&self, alert: &'a Candidate) -> Option<&'a Arc<Event>> {
-        alert.peak.as_ref().filter(|it| self.unreported(&it.body.id).is_some())
+        alert.peak.as_ref().filter(|peak| self.unreported(&peak.body.id).is_some())
     }
 
-    /// Believes this member's states at once, although the report may have later ones.
+    /// Stops waiting for the states that the report mentions. See [`MAX_LAG`].
     pub(super) fn trust_states(&mut self) {
         self.heard_at = Time::default();
     }
 
     /// True if the report has a later state of an alert than this member, which may still arrive.
     pub(super) fn is_ahead(&self, now: Time, id: &str, own: Option<Position>) -> bool {
-        self.reported(id).is_some_and(|it| own < Some(it.position))
+        self.reported(id).is_some_and(|alert| own < Some(alert.position))
             && now < self.heard_at.plus(MAX_LAG)
     }
 
     /// The alerts that were reported as on, and that the handler no longer matches.
     pub(super) fn gone(&self) -> impl Iterator<Item = &ReportedAlert> {
         let reported = self.report.iter().flat_map(|report| &report.alerts);
-        reported.filter(|it| it.level != Level::Ok && !self.candidates.contains_key(&it.id))
+        reported
+            .filter(|alert| alert.level != Level::Ok && !self.candidates.contains_key(&alert.id))
     }
 
     pub(super) fn differences(&self) -> Vec<Str> {
-        let differs =
-            |(id, it): &(&Str, &Candidate)| it.event.body.level != self.reported_level(id);
+        let differs = |(id, candidate): &(&Str, &Candidate)| {
+            candidate.event.body.level != self.reported_level(id)
+        };
         let changed = self.candidates.iter().filter(differs).map(|(id, _)| id);
-        changed.chain(self.gone().map(|it| &it.id)).cloned().collect()
+        changed.chain(self.gone().map(|alert| &alert.id)).cloned().collect()
     }
 }
 

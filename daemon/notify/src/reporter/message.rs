@@ -17,7 +17,7 @@ const NAMED: usize = 5;
 /// The details of a message have the texts of this many alerts.
 const DETAILED: usize = 200;
 
-/// A message, and what follows if the receiver takes it.
+/// A message, and the report that results if the receiver takes it.
 #[derive(Clone, Debug)]
 pub struct Message {
     pub event: Event,
@@ -36,7 +36,8 @@ impl Message {
 /// An alert in a message.
 struct Line {
     event: Arc<Event>,
-    /// The event that the history knows, if the receiver learns something new.
+    /// The event under which the history records the delivery. `None` if the receiver already has
+    /// this level.
     news: Option<Arc<Event>>,
     was_missed: bool,
 }
@@ -44,7 +45,7 @@ struct Line {
 impl Line {
     /// Gives the alert all of its tags, or those that the receiver identifies it by.
     fn set_tags(&mut self, group: &Group, keeps_tags: bool) {
-        let reported = group.reported(&self.event.body.id).filter(|it| it.level != Level::Ok);
+        let reported = group.reported(&self.event.body.id).filter(|alert| alert.level != Level::Ok);
         let kept = reported.filter(|_| keeps_tags).and_then(|alert| alert.tags.clone());
         let data = &mut Arc::make_mut(&mut Arc::make_mut(&mut self.event).body).data;
         data.tags = kept.unwrap_or_else(|| data.alert_tags().to_tags());
@@ -68,7 +69,7 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
         state.is_some_and(|state| state.body.level != Level::Ok)
     };
     let listed = |line: Line| GroupedAlert {
-        acknowledged_by: facts.acknowledgements.covering(&line.event).map(|it| it.author.clone()),
+        acknowledged_by: facts.acknowledgements.covering(&line.event).map(|ack| ack.author.clone()),
         was_missed: line.was_missed,
         has_left: line.event.body.level == Level::Ok && is_on(&line.event),
         event: Arc::new(Event {
@@ -106,7 +107,7 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
 fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
     let situation = Situation::new(facts, policy);
     let (missed, on): (Vec<&Candidate>, Vec<_>) =
-        group.candidates.values().partition(|it| it.has_ended);
+        group.candidates.values().partition(|candidate| candidate.has_ended);
     let mut lines = Vec::new();
     for alert in on {
         let body = &alert.event.body;
@@ -128,7 +129,7 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
     for alert in group.gone() {
         let state = (facts.state)(&group.handler.topic, &alert.id);
         let is_ahead =
-            group.is_ahead(facts.now, &alert.id, state.as_ref().map(|it| it.body.position));
+            group.is_ahead(facts.now, &alert.id, state.as_ref().map(|state| state.body.position));
         let state = state.unwrap_or_else(|| unknown(facts.now, group, alert));
         lines.extend(if is_ahead { as_reported(group, &state) } else { Some(end(&state, false)) });
     }
@@ -151,7 +152,7 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
 
 /// The alert as the receiver has it, if that is on.
 fn as_reported(group: &Group, event: &Arc<Event>) -> Option<Line> {
-    let reported = group.reported(&event.body.id).filter(|it| it.level != Level::Ok)?;
+    let reported = group.reported(&event.body.id).filter(|alert| alert.level != Level::Ok)?;
     let body =
         Body { level: reported.level, position: reported.position, ..Body::clone(&event.body) };
     let event = Arc::new(Event { body: Arc::new(body), ..Event::clone(event) });
@@ -186,15 +187,16 @@ fn unknown(now: Time, group: &Group, alert: &ReportedAlert) -> Arc<Event> {
 
 fn report(now: Time, group: &Group, lines: &[Line], keeps_tags: bool) -> Report {
     let previous = group.report.as_ref();
-    let at = previous.map_or(now, |it| it.at.plus(Duration(1)).max(now));
+    let at = previous.map_or(now, |report| report.at.plus(Duration(1)).max(now));
     let listed = lines.iter().map(|line| {
         let Body { id, level, position, data, .. } = &*line.event.body;
         let tags = keeps_tags.then(|| data.tags.clone());
         ReportedAlert { id: id.clone(), level: *level, position: *position, at, tags }
     });
     // Members that lag behind must still learn that these have ended.
-    let is_recent = |it: &&ReportedAlert| it.level == Level::Ok && at < it.at.plus(MAX_LAG);
-    let ended = previous.iter().flat_map(|it| &it.alerts).filter(is_recent).cloned();
+    let is_recent =
+        |alert: &&ReportedAlert| alert.level == Level::Ok && at < alert.at.plus(MAX_LAG);
+    let ended = previous.iter().flat_map(|report| &report.alerts).filter(is_recent).cloned();
     let mut alerts: Vec<_> = listed.chain(ended).collect();
     alerts.sort_by(|a, b| a.id.cmp(&b.id));
     alerts.dedup_by(|later, earlier| later.id == earlier.id);
@@ -222,13 +224,13 @@ fn summary(now: Time, id: &Str, key: &Tags, content: &AlertGroup) -> Body {
         }
     };
     let is_common =
-        |(name, value): &&(Str, Str)| bodies().all(|it| it.data.tags.get(name) == Some(value));
+        |(name, value): &&(Str, Str)| bodies().all(|body| body.data.tags.get(name) == Some(value));
     let mut body = Body::of_rows(id, "", now, Vec::new());
     body.level = first.level;
     body.duration =
-        bodies().map(|it| now.since(it.time.minus(it.duration))).max().unwrap_or_default();
+        bodies().map(|body| now.since(body.time.minus(body.duration))).max().unwrap_or_default();
     body.message = headline(first.level, content).into();
-    let texts: Vec<&str> = bodies().take(DETAILED).map(|it| &*it.message).collect();
+    let texts: Vec<&str> = bodies().take(DETAILED).map(|body| &*body.message).collect();
     body.details = Details::of_plain(&texts.join("\n"));
     body.source = first.source.clone();
     body.data.name = common(|body| &body.data.name);
@@ -237,7 +239,7 @@ fn summary(now: Time, id: &Str, key: &Tags, content: &AlertGroup) -> Body {
     let tags = first.data.tags.iter().filter(is_common);
     body.data.tags = tags.map(|(name, value)| (name.clone(), value.clone())).collect();
     body.data.annotations =
-        first.data.annotations.shared_with(bodies().map(|it| &it.data.annotations));
+        first.data.annotations.shared_with(bodies().map(|body| &body.data.annotations));
     body
 }
 

@@ -69,10 +69,11 @@ impl World {
     /// inhibits the hosts of its rack. With an `M`, it does so although it is a host itself.
     fn raise(&mut self, id: &str, level: Level) {
         let time = self.now.minus(self.lag);
-        let last = self.states.get(id).map(|it| &it.body);
-        let since =
-            last.filter(|it| it.level != Level::Ok).map_or(time, |it| it.time.minus(it.duration));
-        let position = last.map_or(Position::FIRST, |it| it.position).next(time);
+        let last = self.states.get(id).map(|event| &event.body);
+        let since = last
+            .filter(|body| body.level != Level::Ok)
+            .map_or(time, |body| body.time.minus(body.duration));
+        let position = last.map_or(Position::FIRST, |body| body.position).next(time);
         let mut body = Body {
             id: id.into(),
             level,
@@ -88,8 +89,8 @@ impl World {
                 [Inhibit { category: "host".into(), tags: vec!["rack".into()] }].into();
         }
         body.data.gained_tags = [("rack".into(), id[..1].into())].into_iter().collect();
-        let same = self.states.get(id).filter(|it| it.body.level == level);
-        let level_since = same.map(|it| it.level_since.unwrap_or(it.body.time));
+        let same = self.states.get(id).filter(|event| event.body.level == level);
+        let level_since = same.map(|event| event.level_since.unwrap_or(event.body.time));
         let event = Arc::new(Event { level_since, ..Event::new("t".into(), Arc::new(body)) });
         self.states.insert(id.into(), Arc::clone(&event));
         if self.inhibitions.observe(&event.topic, &event.body.id, Some(&event)) {
@@ -137,15 +138,16 @@ impl World {
     /// missed.
     fn send(&mut self, key: GroupKey) {
         let Some(message) = self.with(|reporter, facts| reporter.compose(facts, key)) else {
-            return self.reporter.postpone(key, self.now);
+            self.reporter.postpone(key, self.now);
+            return;
         };
         let alerts = message.event.group.as_ref().expect("a group").alerts.iter();
-        let alerts = alerts.map(|it| {
+        let alerts = alerts.map(|alert| {
             format!(
                 " {}={}{}",
-                it.event.body.id,
-                &it.event.body.level.name()[..1],
-                if it.was_missed { "!" } else { "" }
+                alert.event.body.id,
+                &alert.event.body.level.name()[..1],
+                if alert.was_missed { "!" } else { "" }
             )
         });
         let report = message.report(self.now);
@@ -160,16 +162,15 @@ impl World {
         match words {
             ["ack", id] => {
                 let Body { level, time, .. } = *self.states[*id].body;
-                let (author, comment) = Default::default();
-                let it = Acknowledgement {
+                let acknowledgement = Acknowledgement {
                     alert: (*id).into(),
                     level,
                     event_time: time,
                     at: self.now,
-                    author,
-                    comment,
+                    author: "".into(),
+                    comment: "".into(),
                 };
-                self.acknowledgements.set(&(*id).into(), Some(it));
+                self.acknowledgements.set(&(*id).into(), Some(acknowledgement));
                 self.reporter.reconsider(self.now);
             }
             ["silence", id, length] => {
@@ -205,7 +206,9 @@ impl World {
                 self.outage.take().into_iter().flatten().for_each(|key| self.send(key));
             }
             changes => {
-                for (id, level) in changes.iter().map(|it| it.split_once('=').expect("ID=LEVEL")) {
+                for (id, level) in
+                    changes.iter().map(|change| change.split_once('=').expect("ID=LEVEL"))
+                {
                     self.raise(id, Level::ALL["OIWC".find(level).expect("a level")]);
                 }
             }

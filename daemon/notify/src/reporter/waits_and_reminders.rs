@@ -35,12 +35,13 @@ impl Group {
     ) -> Option<Time> {
         let situation = &Situation::new(facts, policy);
         self.note_due_alerts(situation, outputs);
-        let is_better =
-            |it: &Candidate| it.event.body.level < self.reported_level(&it.event.body.id);
+        let is_better = |candidate: &Candidate| {
+            candidate.event.body.level < self.reported_level(&candidate.event.body.id)
+        };
         let has_improved = self.gone().next().is_some() || self.candidates.values().any(is_better);
         self.improved_at = self.improved_at.or(Some(facts.now)).filter(|_| has_improved);
-        let on = self.candidates.values().map(|it| self.next_for(situation, it));
-        let ended = self.gone().map(|it| self.next_for_gone(facts, policy, it));
+        let on = self.candidates.values().map(|candidate| self.next_for(situation, candidate));
+        let ended = self.gone().map(|alert| self.next_for_gone(facts, policy, alert));
         let refresh = policy.refresh.filter(|_| self.level != Level::Ok);
         let refresh = refresh.map(|every| Next::Message(self.reported_at.plus(every)));
         let is_uncertain = self.report.as_ref().is_some_and(|report| report.is_uncertain);
@@ -58,12 +59,16 @@ impl Group {
         if is_due {
             self.become_due(key, outputs);
         }
-        // Each new alert must be seen when it has outlasted `wait`, but a flood needs no look for
-        // each.
-        let waiting = self.candidates.values().filter(|it| it.due.is_none() && !it.is_paused);
-        let waited =
-            waiting.map(|it| it.eligible(policy).plus(policy.wait)).filter(|at| *at > facts.now);
-        let waited = waited.min().map(|at| at.max(facts.now.plus(super::pause(self))));
+        // The group must be checked when a new alert has outlasted `wait`. In a flood, the delay
+        // lets one check serve many alerts.
+        let waiting = self
+            .candidates
+            .values()
+            .filter(|candidate| candidate.due.is_none() && !candidate.is_suspended);
+        let waited = waiting
+            .map(|candidate| candidate.eligible(policy).plus(policy.wait))
+            .filter(|at| *at > facts.now);
+        let waited = waited.min().map(|at| at.max(facts.now.plus(super::check_delay(self))));
         look_at.into_iter().chain(waited).min()
     }
 
@@ -120,9 +125,9 @@ impl Group {
         self.reported_at.plus(policy.interval)
     }
 
-    /// The earliest time of a message about better levels. The hosts of a flood come back together,
-    /// but not at once, and a message about the first would delay that about the rest by a whole
-    /// interval.
+    /// The earliest time of a message about better levels. The hosts of a flood recover within
+    /// moments of each other. A message about the first of them would delay the news of the rest by
+    /// a whole interval, so improvements wait, too.
     fn next_improvement(&self, policy: &Policy) -> Time {
         let waited = self.improved_at.unwrap_or_default().plus(policy.wait.min(policy.interval));
         waited.max(self.next_message(policy))

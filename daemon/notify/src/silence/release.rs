@@ -18,13 +18,13 @@ pub struct Release {
 /// Times are monotonic, and may be in the past.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReleaseReason {
-    /// No silence holds it back.
+    /// No silence holds the event back.
     NotSilenced,
-    /// It ends an alert that the receiver has, and no silence holds that back.
+    /// The event ends an alert that the receiver has. Silences do not hold such recoveries back.
     Recovery,
-    /// It is the newest event of a silence, which ends at this time.
+    /// The event is the newest under a silence, which ends at this time.
     SilenceEnds(Duration),
-    /// The same, but the receiver already has its level, so it is not sent.
+    /// Like `SilenceEnds`, but the receiver already has the event's level, so nothing is sent.
     LevelUnchanged(Duration),
 }
 
@@ -47,7 +47,8 @@ pub fn release<'a>(
         };
         silenced.push((event, end));
     }
-    // The first event knows the receiver's level, and the last one the alert's.
+    // Two silenced events must be kept: the first, whose `previous` is the level that the receiver
+    // has, and the last, which has the alert's current level.
     let still_silenced = silenced.iter().take_while(|(_, end)| *end > now).count();
     let between = silenced.iter().take(still_silenced.saturating_sub(1)).skip(1);
     let superseded = between.map(|(event, _)| event.body.position).collect();
@@ -57,7 +58,8 @@ pub fn release<'a>(
         let event = Arc::clone(unsilenced?);
         return Some(Release { event, reason: ReleaseReason::NotSilenced, superseded });
     };
-    let last_sent = silenced[0].0.previous;
+    let (oldest, _) = silenced[0];
+    let last_sent = oldest.previous;
     let mut event = Arc::clone(newest);
     if event.previous != last_sent {
         Arc::make_mut(&mut event).previous = last_sent;

@@ -71,7 +71,8 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         texts if texts.is_empty() => Ok(vec![data.name.to_string()]),
         texts => texts.into_iter().map(|text| c.render(name, text)).collect(),
     };
-    let (resource, event) = (or("resource", "{{ .Name }}")?, or("event", "{{ .ID }}")?);
+    let resource = or("resource", "{{ .Name }}")?;
+    let event = or("event", "{{ .ID }}")?;
     if resource.is_empty() || event.is_empty() {
         return Err("Resource and Event are required to send an alert".to_owned());
     }
@@ -100,7 +101,8 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     }
     let url = format!("{}/alert", c.section.text("url").trim_end_matches('/'));
     let http = Http::json("Alerta", &url, &body);
-    let (token, prefix) = (c.text("token"), c.text("token-prefix"));
+    let token = c.text("token");
+    let prefix = c.text("token-prefix");
     if token.is_empty() {
         return Ok(http.into());
     }

@@ -44,7 +44,9 @@ fn check(options: &Options) -> Result<(), String> {
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let events = match &c.event.group {
-        Some(group) if group.key.is_some() => group.alerts.iter().map(|it| &it.event).collect(),
+        Some(group) if group.key.is_some() => {
+            group.alerts.iter().map(|alert| &alert.event).collect()
+        }
         _ => vec![c.event],
     };
     let mut alerts = Vec::new();
@@ -56,11 +58,12 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     Ok(http.login(c.text("username"), c.text("password")).bearer(c.text("token")).into())
 }
 
-/// The alert if it is on, and the end of the one that Alertmanager has for its previous level.
+/// Up to two alerts for Alertmanager: one for the current level unless that is OK, and the end of
+/// the previous level's alert if that had other labels.
 fn alerts_of(c: &Context<'_>) -> Result<Vec<Value>, String> {
     let body = c.body();
     let current = labels(c, body.level)?;
-    let previous = labels(c, c.event.previous)?.filter(|it| Some(it) != current.as_ref());
+    let previous = labels(c, c.event.previous)?.filter(|labels| Some(labels) != current.as_ref());
     let alert = |labels, key: &str, time: Time| {
         // Alertmanager refuses an alert that starts after its timeout, and waits for an end in the
         // future.
@@ -108,7 +111,8 @@ fn annotations(body: &Body) -> Map<String, Value> {
     all
 }
 
-/// Before version 0.27, Alertmanager refuses an alert with any other character in a name.
+/// Makes a name consist of letters, digits and `_`, and not begin with a digit. Before version
+/// 0.27, Alertmanager refuses an alert with any other label name.
 fn label_name(name: &str) -> String {
     let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
     if name.starts_with(|c: char| c.is_ascii_digit()) { format!("_{name}") } else { name }
@@ -133,7 +137,8 @@ mod tests {
     fn tags_become_labels_with_valid_names() {
         let mut body = body();
         let tags = [("1st.bay", "a"), ("none", "")];
-        body.data.tags = tags.into_iter().map(|(name, it)| (name.into(), it.into())).collect();
+        body.data.tags =
+            tags.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
         let expect = json!({
             "labels": {
                 "_1st_bay": "a", "alertname": "al", "alert_id": "kiln:bay=a", "severity": "critical",

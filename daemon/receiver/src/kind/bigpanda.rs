@@ -66,7 +66,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     }
     // BigPanda drops an alert without a primary property: docs.bigpanda.io/reference/alerts
     let is_set =
-        |name: &str| alert.get(name).and_then(Value::as_str).is_some_and(|it| !it.is_empty());
+        |name: &str| alert.get(name).and_then(Value::as_str).is_some_and(|text| !text.is_empty());
     if !["host", "service", "application", "device", "primary_property"].into_iter().any(is_set) {
         alert.insert("primary_property".to_owned(), "check".into());
     }
@@ -81,11 +81,10 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     });
     alert.extend(own.as_object().cloned().unwrap_or_default());
     let details = unescaped(&c.body().details());
-    let properties = ["primary-property", "secondary-property"].map(|name| c.options.text(name));
     for (name, text) in [
         ("details", if details.starts_with('{') { "" } else { &details }),
-        ("primary_property", properties[0]),
-        ("secondary_property", properties[1]),
+        ("primary_property", c.options.text("primary-property")),
+        ("secondary_property", c.options.text("secondary-property")),
     ] {
         if !text.is_empty() {
             alert.insert(name.to_owned(), text.into());

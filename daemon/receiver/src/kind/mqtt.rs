@@ -58,8 +58,8 @@ pub(super) static MQTT: HandlerKind = HandlerKind {
     ..HandlerKind::sender("mqtt", render)
 };
 
-/// Default ports without and with TLS.
-const PORTS: [u16; 2] = [1883, 8883];
+const DEFAULT_PORT: u16 = 1883;
+const DEFAULT_TLS_PORT: u16 = 8883;
 
 /// Returns host, port, and true for TLS.
 fn address(section: &Options) -> Result<(String, u16, bool), String> {
@@ -78,7 +78,8 @@ fn address(section: &Options) -> Result<(String, u16, bool), String> {
     let place = rest.trim_end_matches('/');
     let (host, port) = match place.rsplit_once(':') {
         Some((host, port)) if !port.ends_with(']') => (host, port.parse().map_err(|_| wrong())?),
-        _ => (place, PORTS[usize::from(is_encrypted)]),
+        _ if is_encrypted => (place, DEFAULT_TLS_PORT),
+        _ => (place, DEFAULT_PORT),
     };
     let host = host.trim_matches(['[', ']']);
     if host.is_empty() { Err(wrong()) } else { Ok((host.to_owned(), port, is_encrypted)) }

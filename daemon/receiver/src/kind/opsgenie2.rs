@@ -155,15 +155,15 @@ mod tests {
         {
             let event = Event { previous, ..Event::new("t".into(), Arc::new(body())) };
             let sent = sent_event("opsgenie2", json!({}), &section, event);
-            let puts: Vec<&str> = sent.lines().filter(|it| it.starts_with("Put ")).collect();
+            let puts: Vec<&str> = sent.lines().filter(|line| line.starts_with("Put ")).collect();
             assert_eq!(puts, expect, "from {previous}");
         }
     }
 
     #[test]
     fn a_recovery_closes_the_alert_by_default() {
-        let key = OPSGENIE2.section.as_ref().and_then(|it| it.key("recovery_action"));
-        let Some(KeyType::Text(default)) = key.map(|it| it.kind) else { panic!("not a text") };
+        let key = OPSGENIE2.section.as_ref().and_then(|section| section.key("recovery_action"));
+        let Some(KeyType::Text(default)) = key.map(|key| key.kind) else { panic!("not a text") };
         let section = json!({"enabled": true, "url": "http://og", "recovery_action": default});
         for (options, action) in
             [(json!({}), "close"), (json!({"recovery_action": "notes"}), "notes")]

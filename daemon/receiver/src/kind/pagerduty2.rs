@@ -57,7 +57,8 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let links = c.options.get("links").and_then(Value::as_array).into_iter().flatten();
     let links = links.map(|link| {
         let text = |member: &str| c.render("link", link[member].as_str().unwrap_or_default());
-        let (href, text) = (text("href")?, text("text")?);
+        let href = text("href")?;
+        let text = text("text")?;
         Ok(json!({"href": &href, "text": if text.is_empty() { &href } else { &text }}))
     });
     let mut links = links.collect::<Result<Vec<Value>, String>>()?;
@@ -65,13 +66,15 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let rows = if c.result_text().len() > 400_000 { Value::Null } else { c.result() };
     let mut details = json!({"result": rows});
     if let Some(layout) = Layout::of(c) {
-        links.extend(layout.actions.iter().map(|it| json!({"href": it.url, "text": it.text})));
+        links
+            .extend(layout.actions.iter().map(|link| json!({"href": link.url, "text": link.text})));
         for (name, value) in layout.facts {
             details[name] = value.into();
         }
         if !layout.alerts.is_empty() {
             let more = (layout.more > 0).then(|| format!("and {} more", layout.more));
-            details["alerts"] = layout.alerts.into_iter().map(|it| it.text).chain(more).collect();
+            details["alerts"] =
+                layout.alerts.into_iter().map(|alert| alert.text).chain(more).collect();
         }
     }
     // Limits: developer.pagerduty.com/docs/events-api-v2/trigger-events
@@ -101,7 +104,8 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
 
 fn refusal(service: &str, status: u16, body: &str) -> String {
     let answer: Value = serde_json::from_str(body).unwrap_or_default();
-    let (state, message) = (answer["status"].as_str(), answer["message"].as_str());
+    let state = answer["status"].as_str();
+    let message = answer["message"].as_str();
     let (Some(state), Some(message)) = (state, message) else {
         return request::refusal(service, status, body);
     };

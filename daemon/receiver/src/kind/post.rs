@@ -69,7 +69,7 @@ fn check(options: &Options) -> Result<(), String> {
     if options.text("url").is_empty() && options.text("endpoint").is_empty() {
         return refuse("Either URL or endpoint must be non-empty");
     }
-    is_url(AlertData::check_template("url", options.text("url"), Mode::TextWithJson))?;
+    name_url_in_error(AlertData::check_template("url", options.text("url"), Mode::TextWithJson))?;
     if !options.text("url").starts_with("{{") {
         options.check_url("url")?;
     }
@@ -105,7 +105,7 @@ pub fn check_header_for_endpoint(name: &str) -> Result<(), String> {
     Ok(())
 }
 
-fn is_url(checked: Result<(), String>) -> Result<(), String> {
+fn name_url_in_error(checked: Result<(), String>) -> Result<(), String> {
     checked.map_err(|text| format!("invalid URL template: {text}"))
 }
 
@@ -114,7 +114,7 @@ fn check_endpoint(element: &Options) -> Result<(), String> {
         element.need_url("url", "must specify url")?;
     }
     // Only parse it: alerts and `httpPost` nodes render it over different data.
-    is_url(Template::parse("url", element.text("url"), Mode::TextWithJson).map(drop))?;
+    name_url_in_error(Template::parse("url", element.text("url"), Mode::TextWithJson).map(drop))?;
     for (key, file) in
         [("alert-template", "alert-template-file"), ("row-template", "row-template-file")]
     {

@@ -108,7 +108,11 @@ mod tests {
             (r#"{"status":1,"request":"r"}"#, None),
             (r#"{"status":0,"errors":["no"]}"#, Some("Pushover did not accept the message: no")),
         ] {
-            assert_eq!(super::check(body).map(|it| it.text).as_deref(), expect, "{body}");
+            assert_eq!(
+                super::check(body).map(|rejection| rejection.text).as_deref(),
+                expect,
+                "{body}"
+            );
         }
     }
 }

@@ -135,7 +135,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
 
 fn login(server: &Options) -> Option<MailLogin> {
     let [user, password, url] =
-        ["username", "password", "oauth-token-url"].map(|it| server.text(it));
+        ["username", "password", "oauth-token-url"].map(|key| server.text(key));
     let fields = [
         ("client_id", server.text("oauth-client-id")),
         ("client_secret", password),
@@ -159,7 +159,8 @@ fn page(c: &Context<'_>, layout: &Layout) -> String {
     let items: String =
         items.map(|item| format!(r#"<li style="margin:4px 0">{item}</li>"#)).collect();
     let fact = |(name, value): &(String, String)| {
-        let (name, value) = (escape_html(name), escape_html(value));
+        let name = escape_html(name);
+        let value = escape_html(value);
         format!(
             r#"<tr><td style="padding:2px 16px 2px 0;color:#5c636a">{name}</td><td>{value}</td></tr>"#
         )

@@ -20,7 +20,9 @@ pub(super) static SNMPTRAP: HandlerKind = HandlerKind {
         option("data-list", Form::Records(&["oid", "type", "value"]))
             .called(Signature::method("data", &[S, S, S])),
     ],
-    check: |o| check(o).map_err(|e| format!("invalid SNMP trap {:?}: {e}", o.text("trap-oid"))),
+    check: |options| {
+        check(options).map_err(|e| format!("invalid SNMP trap {:?}: {e}", options.text("trap-oid")))
+    },
     section: Some(ConfigSection {
         keys: keys! {
             [ENABLED]
@@ -57,8 +59,10 @@ mod tag {
     pub(super) const TRAP: u8 = 0xa7;
 }
 
-/// `sysUpTime.0` and the value that the original sends, in hundredths of a second.
-const UP_TIME: (&str, i128) = ("1.3.6.1.2.1.1.3.0", 1000);
+/// `sysUpTime.0`
+const UP_TIME_OID: &str = "1.3.6.1.2.1.1.3.0";
+/// The uptime that the original sends, in hundredths of a second.
+const UP_TIME: i128 = 1000;
 /// `snmpTrapOID.0`
 const TRAP_OID: &str = "1.3.6.1.6.3.1.1.4.1.0";
 /// The version number of v2c.
@@ -88,9 +92,9 @@ fn text_of<'a>(entry: &'a Value, name: &str) -> &'a str {
 }
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
-    let ticks = element(tag::TIME_TICKS, &integer(UP_TIME.1));
+    let ticks = element(tag::TIME_TICKS, &integer(UP_TIME));
     let mut values =
-        vec![binding(UP_TIME.0, ticks)?, binding(TRAP_OID, identifier(c.text("trap-oid"))?)?];
+        vec![binding(UP_TIME_OID, ticks)?, binding(TRAP_OID, identifier(c.text("trap-oid"))?)?];
     for [oid, kind, template] in data(c.options) {
         let text = c.render("data", template)?;
         let value = typed(kind, &text).map_err(|why| format!("{oid}: {text:?} {why}"))?;

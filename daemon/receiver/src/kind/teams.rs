@@ -40,7 +40,7 @@ const TEXT: usize = 6000;
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let url = c.text("channel-url");
     let (title, text) = match Layout::of(c) {
-        // Teams joins lines that no empty one separates.
+        // Teams joins lines unless an empty line separates them.
         Some(layout) => (
             escape_markdown(&layout.title),
             layout.body(&Markup { line_break: "\n\n", ..Markup::MARKDOWN }, TEXT),
@@ -63,7 +63,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
 fn check(body: &str) -> Option<Rejection> {
     let status = body.split_once("returned HTTP error ").map(|(_, rest)| rest);
     let is_failure = status.is_some() || body.starts_with("Webhook message delivery failed");
-    let is_permanent = status.is_some_and(|it| it.starts_with('4') && !it.starts_with("429"));
+    let is_permanent = status.is_some_and(|code| code.starts_with('4') && !code.starts_with("429"));
     is_failure.then(|| Rejection { text: body.trim().to_owned(), is_temporary: !is_permanent })
 }
 

@@ -76,7 +76,11 @@ mod tests {
                 Some("VictorOps did not accept the alert: no"),
             ),
         ] {
-            assert_eq!(super::check(body).map(|it| it.text).as_deref(), expect, "{body}");
+            assert_eq!(
+                super::check(body).map(|rejection| rejection.text).as_deref(),
+                expect,
+                "{body}"
+            );
         }
     }
 }

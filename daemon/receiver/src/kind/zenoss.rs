@@ -157,7 +157,11 @@ mod tests {
             (r#"{"result":{"success":false,"msg":"Failed to create event: down"}}"#, Some(true)),
             (r#"{"type":"exception","message":"TypeError"}"#, Some(false)),
         ] {
-            assert_eq!(super::check(body).map(|it| it.is_temporary), expect, "{body}");
+            assert_eq!(
+                super::check(body).map(|rejection| rejection.is_temporary),
+                expect,
+                "{body}"
+            );
         }
     }
 }
