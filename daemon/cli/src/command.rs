@@ -83,7 +83,7 @@ pub(crate) struct Output {
 }
 
 impl Output {
-    /// Only a member's notes about a definition.
+    /// An output that has nothing but a member's notes about a definition.
     pub(crate) fn notes(notes: Vec<String>) -> Self {
         let note = notes.iter().map(|note| format!("Note: {note}\n")).collect();
         Self { out: String::new(), note }

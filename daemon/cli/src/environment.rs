@@ -19,7 +19,9 @@ pub(crate) struct Environment {
 impl Environment {
     pub(crate) fn of_process(commit: Option<&'static str>) -> Self {
         let vars = std::env::vars_os();
-        let vars = vars.filter_map(|(k, v)| Some((k.into_string().ok()?, v.into_string().ok()?)));
+        let vars = vars.filter_map(|(name, value)| {
+            Some((name.into_string().ok()?, value.into_string().ok()?))
+        });
         let mut this =
             Self { vars: vars.collect(), zone: TimeZone::system(), config_places: vec![], commit };
         this.config_places.extend(this.home().map(|home| home.join("kapacitor.conf")));

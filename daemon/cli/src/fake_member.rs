@@ -52,7 +52,9 @@ impl FakeMember {
         let request = self.request.lock().expect("no panic");
         request
             .iter()
-            .map(|a| format!("{} {}", a.line, a.body).trim_end().to_owned() + "\n")
+            .map(|request| {
+                format!("{} {}", request.line, request.body).trim_end().to_owned() + "\n"
+            })
             .collect()
     }
 
@@ -103,9 +105,9 @@ fn respond(stream: TcpStream, responder: Responder, log: &Mutex<Vec<ReceivedRequ
 
 /// Runs a tool with only these environment variables.
 pub(crate) fn run(tool: &'static Tool, words: &[&str], vars: &[(&str, &str)]) -> Outcome {
-    let vars = vars.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
+    let vars = vars.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
     let environment =
         Environment { vars, zone: TimeZone::UTC, config_places: Vec::new(), commit: None };
-    let words = words.iter().map(|w| (*w).to_owned()).collect();
+    let words = words.iter().map(|word| (*word).to_owned()).collect();
     tool.run(words, environment)
 }

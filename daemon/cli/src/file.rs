@@ -84,7 +84,7 @@ pub(crate) fn decode_definition<T: DeserializeOwned>(
 
 /// Parses JSON if the file name ends in `.json`, and YAML (a superset of JSON) otherwise.
 pub(crate) fn parse<T: DeserializeOwned>(name: &str, text: &str) -> Result<T, String> {
-    if Path::new(name).extension().is_some_and(|e| e.eq_ignore_ascii_case("json")) {
+    if Path::new(name).extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
         serde_json::from_str(text).map_err(|e| format!("failed to decode {name}: {e}"))
     } else {
         serde_yaml::from_str(text).map_err(|e| format!("failed to decode {name}: {e}"))

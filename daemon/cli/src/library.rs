@@ -136,7 +136,8 @@ fn the_kubernetes_resources_are_those_of_the_folder() {
     for rule in names("templates") {
         let task: Json = serde_yaml::from_str(&read(&format!("tasks/{rule}.yaml"))).expect("YAML");
         assert!(task["vars"].is_null(), "{rule}: defaults belong in the template");
-        let (db, rp) = task["dbrps"][0].as_str().and_then(|it| it.split_once('.')).expect("db.rp");
+        let (db, rp) =
+            task["dbrps"][0].as_str().and_then(|dbrp| dbrp.split_once('.')).expect("db.rp");
         let task = json!({
             "template": task["template-id"],
             "dbrps": [{"db": db, "rp": rp}],

@@ -47,7 +47,9 @@ pub(crate) async fn change_alerts(
     for selector in call.selectors()? {
         selector.validate()?;
         let ids = change(&selector).await?;
-        unmatched.extend(ids.is_empty().then(|| selector.to_string()));
+        if ids.is_empty() {
+            unmatched.push(selector.to_string());
+        }
         changed.extend(ids.iter().map(|id| format!("{done} {id}\n")));
     }
     if unmatched.is_empty() {

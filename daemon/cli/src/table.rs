@@ -7,16 +7,17 @@ use crate::terminal::escape;
 #[derive(Clone, Copy)]
 pub(crate) struct Column {
     title: &'static str,
-    /// Minimum width in characters, including the gap to the next column. The title always fits.
+    /// Minimum width in characters, including the spacing to the next column. The title always
+    /// fits.
     min: usize,
     /// Spaces after the longest value.
-    gap: usize,
+    spacing: usize,
     is_right_aligned: bool,
 }
 
 /// A left-aligned column.
 pub(crate) const fn left(title: &'static str, min: usize) -> Column {
-    Column { title, min, gap: 1, is_right_aligned: false }
+    Column { title, min, spacing: 1, is_right_aligned: false }
 }
 
 /// A right-aligned column.
@@ -25,8 +26,8 @@ pub(crate) const fn right(title: &'static str, min: usize) -> Column {
 }
 
 impl Column {
-    pub(crate) const fn gap(self, gap: usize) -> Self {
-        Self { gap, ..self }
+    pub(crate) const fn spacing(self, spacing: usize) -> Self {
+        Self { spacing, ..self }
     }
 }
 
@@ -39,9 +40,9 @@ pub(crate) fn render<const N: usize>(
     let cell = |value: String| escape(&value.replace(['\n', '\t'], " "));
     let rows: Vec<[String; N]> = rows.into_iter().map(|row| row.map(cell)).collect();
     let widths: [usize; N] = array::from_fn(|at| {
-        let Column { title, min, gap, is_right_aligned } = columns[at];
+        let Column { title, min, spacing, is_right_aligned } = columns[at];
         let least = min.max(title.len() + usize::from(!is_right_aligned));
-        rows.iter().map(|row| row[at].chars().count() + gap).fold(least, usize::max)
+        rows.iter().map(|row| row[at].chars().count() + spacing).fold(least, usize::max)
     });
     let line = |row: &[String; N]| {
         let padded = |at: usize| {

@@ -88,7 +88,8 @@ pub(crate) fn progress(text: &str) {
 
 /// Removes the progress line for good. Commands that print as they run call this first.
 pub(crate) fn stop_progress() {
-    if progress_state().take().is_some_and(|(start, _)| start.elapsed() >= PROGRESS_DELAY) {
+    let stopped = progress_state().take();
+    if stopped.is_some_and(|(start, _)| start.elapsed() >= PROGRESS_DELAY) {
         let _ = write!(io::stderr(), "{CLEAR_LINE}");
     }
 }

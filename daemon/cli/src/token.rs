@@ -18,6 +18,7 @@ use crate::file;
 
 const DEFAULT_DATA_DIR: &str = "/var/lib/kapacitor";
 const TOKEN_FILE: &str = "admin.token";
+/// How long [`wait_for_first_start`] waits for the token.
 const FIRST_START: Duration = Duration::from_secs(2);
 
 /// Maximum size of a configuration or token file, in bytes.
@@ -106,8 +107,9 @@ fn read_config(
     flag: Option<&str>,
     environment: &Environment,
 ) -> Result<Option<toml::Table>, String> {
-    let has_content =
-        |path: &&PathBuf| fs::metadata(path).is_ok_and(|m| m.is_file() && m.len() > 0);
+    let has_content = |path: &&PathBuf| {
+        fs::metadata(path).is_ok_and(|metadata| metadata.is_file() && metadata.len() > 0)
+    };
     let path = match flag.or_else(|| environment.var("KAPACITOR_CONFIG_PATH")) {
         Some("/dev/null") => None,
         Some(named) => Some(PathBuf::from(named)),
@@ -139,7 +141,7 @@ fn other_listener(port: u16, owner: u32, sockets: &str) -> Option<u32> {
     sockets.lines().find_map(|line| {
         // Columns: number, local address, remote address, state, queues, timer, retransmits, uid.
         let mut fields = line.split_whitespace().skip(1);
-        let at = fields.next()?.rsplit_once(':')?.1;
+        let (_, at) = fields.next()?.rsplit_once(':')?;
         let listens = fields.nth(1)? == LISTEN && u16::from_str_radix(at, 16) == Ok(port);
         let user = fields.nth(3)?.parse().ok()?;
         (listens && user != owner && user != 0).then_some(user)
@@ -149,7 +151,7 @@ fn other_listener(port: u16, owner: u32, sockets: &str) -> Option<u32> {
 /// True if the name resolves only to addresses of this host. Only those can be bound.
 fn is_this_host(address: &Address) -> bool {
     let Ok(mut all) = (address.host(), address.port()).to_socket_addrs() else { return false };
-    all.len() > 0 && all.all(|a| UdpSocket::bind((a.ip(), 0)).is_ok())
+    all.len() > 0 && all.all(|resolved| UdpSocket::bind((resolved.ip(), 0)).is_ok())
 }
 
 #[cfg(test)]

@@ -136,7 +136,8 @@ impl Tool {
     /// Finds the command that the arguments start with, and removes its name from them.
     pub(crate) fn take_command(&self, arguments: &mut Vec<String>) -> Option<&'static Command> {
         let words = |command: &Command| command.name.split(' ');
-        let is_named = |c: &&Command| words(c).eq(arguments.iter().take(words(c).count()));
+        let is_named =
+            |command: &&Command| words(command).eq(arguments.iter().take(words(command).count()));
         let command = self.commands().filter(is_named).max_by_key(|command| command.name.len())?;
         arguments.drain(..words(command).count());
         Some(command)
@@ -145,7 +146,8 @@ impl Tool {
     /// Lists all commands, or those of a group if the line starts with one, such as `member`.
     fn without_command(&self, line: &CommandLine, parsed: Result<(), String>) -> Outcome {
         let group = line.arguments.first().map(|word| format!("{word} "));
-        let group = group.filter(|group| self.commands().any(|c| c.name.starts_with(group)));
+        let group =
+            group.filter(|group| self.commands().any(|command| command.name.starts_with(group)));
         let known_words = usize::from(group.is_some());
         let help = self.overview(&group.unwrap_or_default());
         let code = self.codes.unknown_command;

@@ -75,7 +75,7 @@ impl AlertState {
         Self::Recovered,
     ];
 
-    /// True if only its task knows such an alert.
+    /// True for the states of alerts that are in no topic, so that only their task knows them.
     pub fn is_held(self) -> bool {
         matches!(self, Self::Pending | Self::Inhibited)
     }

@@ -10,7 +10,7 @@ use crate::{Client, Error};
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Restored {
     pub added: Vec<String>,
-    /// Those that exist already, and were left as they are.
+    /// The definitions that exist already, and were left as they are.
     pub kept: Vec<String>,
 }
 

@@ -47,7 +47,10 @@ impl Client {
     /// The elements of every section, by section name.
     pub async fn config(&self) -> Result<BTreeMap<String, Vec<ConfigElement>>, Error> {
         let Sections { sections } = self.get(&["config"], &[]).await?;
-        Ok(sections.into_iter().map(|(name, s)| (name, s.elements.unwrap_or_default())).collect())
+        Ok(sections
+            .into_iter()
+            .map(|(name, section)| (name, section.elements.unwrap_or_default()))
+            .collect())
     }
 
     /// Overrides options of the element at [`ConfigElement::path`].

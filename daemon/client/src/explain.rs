@@ -3,15 +3,15 @@
 use model::Time;
 use serde::{Deserialize, Serialize};
 
-/// Times within its texts are in UTC: see [`split_times`].
+/// The response of `/explain`. Times within its texts are in UTC: see [`split_times`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Explanation {
     pub task: String,
-    /// That of the last series, if there is one.
+    /// The verdict on the task. If there are series, it is the verdict on the last of them.
     #[serde(flatten)]
     pub verdict: Verdict,
-    /// The one that has come furthest is the last.
+    /// The series that has come furthest towards a receiver is the last.
     pub series: Vec<SeriesExplanation>,
     pub notes: Vec<String>,
     /// What a request with a longer `wait` would wait for, such as `the next point`.

@@ -26,7 +26,7 @@ pub const SUBFOLDERS: [(&str, &[&str]); 3] = [
 
 /// True if the subfolder takes files with the extension of `file`.
 pub fn takes(subfolder: &str, file: &Path) -> bool {
-    let extension = file.extension().and_then(|it| it.to_str()).unwrap_or_default();
+    let extension = file.extension().and_then(|extension| extension.to_str()).unwrap_or_default();
     SUBFOLDERS.iter().any(|(name, known)| *name == subfolder && known.contains(&extension))
 }
 

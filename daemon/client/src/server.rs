@@ -39,7 +39,8 @@ impl Client {
     /// Returns the member's version.
     pub async fn ping(&self) -> Result<String, Error> {
         let response = self.call(Method::GET, &["ping"], &[], None).await?;
-        let version = response.headers.get("x-kapacitor-version").and_then(|v| v.to_str().ok());
+        let version =
+            response.headers.get("x-kapacitor-version").and_then(|value| value.to_str().ok());
         let missing = || Error::not_the_api(self.address(), "is not a Kapacitor server");
         version.map(str::to_owned).ok_or_else(missing)
     }

@@ -90,15 +90,16 @@ impl Usage {
     }
 }
 
-/// What a running task has done to compute by the times of its points.
+/// The delay and the dropped points that result from putting a task's points in the order of their
+/// times.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct EventTime {
     /// How long results wait for the points of other series, such as `30s`.
     pub delay: Option<String>,
-    /// The points that it has left out since it started, by reason. No count is zero.
+    /// The points that the task has left out since it started, by reason. No count is zero.
     pub dropped: BTreeMap<String, u64>,
-    /// A sentence about the last of them that was not a repeat.
+    /// A sentence about the last dropped point that was not a repeat.
     pub last_dropped: Option<String>,
 }
 

@@ -75,7 +75,9 @@ impl Guard {
         }
         let (host, port) = host_and_port(url)?;
         // A proxy may be able to resolve a name that this host cannot.
-        let is_named = |it: &(String, u16)| it.0 == host.trim_end_matches('.') && it.1 == port;
+        let is_named = |(influxdb_host, influxdb_port): &(String, u16)| {
+            influxdb_host == host.trim_end_matches('.') && *influxdb_port == port
+        };
         if self.influxdbs.iter().any(is_named) {
             return Err(format!("{host}:{port} {IS_INFLUXDB}"));
         }
@@ -89,7 +91,9 @@ impl Guard {
         let is_name = address.parse::<SocketAddr>().is_err();
         // Few names are link-local, and connecting catches them. That saves a look-up for each
         // request.
-        if is_name && self.blacklist.is_empty() && !port.is_some_and(|it| self.is_influxdb_port(it))
+        if is_name
+            && self.blacklist.is_empty()
+            && !port.is_some_and(|port| self.is_influxdb_port(port))
         {
             return Ok(());
         }
@@ -162,8 +166,8 @@ fn is_link_local(ip: IpAddr) -> bool {
     }
 }
 
-/// A server on this host usually listens on all of the host's addresses. Those are the ones that
-/// can be bound.
+/// True if the addresses are equal, or both belong to this host: a local server usually listens on
+/// all of them. An address belongs to this host if it can be bound.
 fn is_same_host(a: IpAddr, b: IpAddr) -> bool {
     let is_local = |ip: IpAddr| ip.is_loopback() || UdpSocket::bind((ip, 0)).is_ok();
     a == b || is_local(a) && is_local(b)

@@ -61,7 +61,8 @@ pub async fn send(client: &Client, mut request: Request) -> reqwest::Result<Resp
 impl Moved {
     /// True if the request may be repeated at the new address.
     fn allows(&self, method: &Method) -> bool {
-        let (from, to) = (&self.from, &self.to);
+        let from = &self.from;
+        let to = &self.to;
         let port = |url: &Url| url.port_or_known_default();
         let same = from.scheme() == to.scheme() && port(from) == port(to);
         let upgraded = (from.scheme(), to.scheme()) == ("http", "https") && !self.is_influxdb_port;

@@ -22,7 +22,9 @@ impl TrustRoots {
     fn is_root(&self, certificate: &CertificateDer<'_>) -> bool {
         let mut own = RootCertStore::empty();
         own.add_parsable_certificates([certificate.clone()]);
-        own.roots.iter().any(|it| it.name_constraints.is_none() && self.roots.roots.contains(it))
+        own.roots
+            .iter()
+            .any(|root| root.name_constraints.is_none() && self.roots.roots.contains(root))
     }
 }
 
@@ -44,7 +46,7 @@ impl ServerCertVerifier for TrustRoots {
             now,
             algorithms.all,
         ) {
-            // The dates are checked before this.
+            // rustls checks the dates first, so a certificate with this error has not expired.
             Err(Error::InvalidCertificate(CertificateError::Other(why)))
                 if format!("{why:?}").contains("CaUsedAsEndEntity") =>
             {

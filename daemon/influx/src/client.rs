@@ -128,7 +128,8 @@ impl Error {
     pub fn dropped(&self) -> Option<u64> {
         let Self::Refused { text, .. } = self else { return None };
         let (_, reason) = text.split_once("partial write:")?;
-        reason.rsplit_once(" dropped=")?.1.split_whitespace().next()?.parse().ok()
+        let (_, count) = reason.rsplit_once(" dropped=")?;
+        count.split_whitespace().next()?.parse().ok()
     }
 }
 
@@ -215,7 +216,8 @@ impl Client {
     pub async fn ping(&self) -> Result<Version, Error> {
         let ping = |url: &str| self.http.get(format!("{url}/ping")).timeout(PING_LIMIT);
         let response = self.send(ping).await?;
-        let version = response.headers().get("x-influxdb-version").and_then(|it| it.to_str().ok());
+        let version =
+            response.headers().get("x-influxdb-version").and_then(|value| value.to_str().ok());
         Ok(Version::parse(version.unwrap_or_default()))
     }
 

@@ -2,7 +2,8 @@
 //!
 //! The rules follow Kapacitor's `services/influxdb`. A subscription with the member's name is
 //! dropped if it is wrong or not needed, a missing one is created, and all others are left alone.
-//! Subscriptions named by very old releases (`kapacitor`, or the bare cluster id) are replaced.
+//! Subscriptions named by very old releases of the original (`kapacitor`, or the bare cluster id)
+//! are replaced.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -69,7 +70,7 @@ impl Subscription {
 pub struct DesiredSubscriptions {
     /// `kapacitor-` followed by the cluster id or the server id, depending on `subscription-mode`.
     pub name: String,
-    /// Names that old releases used for the same subscription.
+    /// Names that old releases of the original used for the same subscription.
     pub legacy_names: Vec<String>,
     /// Where InfluxDB should send points: `http://host:port` and a path. Port 0 matches any port
     /// and leaves the check to the caller.
@@ -101,7 +102,7 @@ pub enum DropReason {
     /// The member would reject its writes: the credentials are wrong or missing, or the port is not
     /// open.
     Rejected,
-    /// It has a name from an old release.
+    /// It has a name from an old release of the original.
     LegacyName,
     /// It sends the same points to this member, under the id of an earlier cluster or member at
     /// this address.
@@ -118,8 +119,10 @@ pub fn plan(
     present: &[Subscription],
     accepts: impl Fn(&Subscription) -> bool,
 ) -> Vec<SubscriptionChange> {
-    let needed: BTreeSet<&Source> = sources.iter().filter(|s| desired.includes(s)).collect();
-    let (mut first, mut last) = (Vec::new(), Vec::new());
+    let needed: BTreeSet<&Source> =
+        sources.iter().filter(|source| desired.includes(source)).collect();
+    let mut first = Vec::new();
+    let mut last = Vec::new();
     let mut in_place = BTreeSet::new();
     for subscription in present {
         let is_ours = subscription.name == desired.name;
@@ -156,8 +159,8 @@ pub fn plan(
             reason,
         });
     }
-    let missing = needed.into_iter().filter(|s| !in_place.contains(*s));
-    first.extend(missing.map(|s| SubscriptionChange::Create { source: s.clone() }));
+    let missing = needed.into_iter().filter(|source| !in_place.contains(*source));
+    first.extend(missing.map(|source| SubscriptionChange::Create { source: source.clone() }));
     first.append(&mut last);
     first
 }
@@ -240,7 +243,8 @@ pub async fn observe(client: &Client) -> Result<(BTreeSet<Source>, Vec<Subscript
 
 fn mark_stale(subscriptions: &mut [Subscription], writers: &[WriterStats]) {
     for Subscription { source, name, destinations, is_stale } in subscriptions {
-        let mut own = writers.iter().filter(|it| it.name == *name && it.source == *source);
+        let mut own =
+            writers.iter().filter(|writer| writer.name == *name && writer.source == *source);
         *is_stale = own.any(|writer| !destinations.contains(&writer.destination));
     }
 }
@@ -274,13 +278,17 @@ pub async fn list(client: &Client) -> Result<Vec<Subscription>, Error> {
 /// Parses the result of `SHOW SUBSCRIPTIONS`, which has one series per database.
 fn parse(series: &[Series]) -> Vec<Subscription> {
     let mut all = Vec::new();
-    for s in series {
-        for row in &s.values {
-            let cell = |name: &str| row.get(s.columns.iter().position(|column| column == name)?);
+    for database in series {
+        for row in &database.values {
+            let cell =
+                |name: &str| row.get(database.columns.iter().position(|column| column == name)?);
             let text = |name| cell(name).and_then(Value::as_str).unwrap_or_default().to_owned();
             let urls = cell("destinations").and_then(Value::as_array).into_iter().flatten();
             all.push(Subscription {
-                source: Source { database: s.name.clone(), policy: text("retention_policy") },
+                source: Source {
+                    database: database.name.clone(),
+                    policy: text("retention_policy"),
+                },
                 name: text("name"),
                 destinations: urls.filter_map(|url| url.as_str()?.parse().ok()).collect(),
                 is_stale: false,

@@ -77,7 +77,7 @@ fn short_table<const N: usize>(
     if shown == 0 { String::new() } else { format!("\n{table}{more}") }
 }
 
-/// People know a member by its API address. Falls back to the id.
+/// The API address of a member, by which people know it. Falls back to the id.
 pub(super) fn address_of(cluster: &Cluster, id: MemberId) -> String {
     let found = cluster.members.iter().find(|member| member.id == id);
     found.map_or_else(|| id.to_string(), |member| member.api_address.clone())

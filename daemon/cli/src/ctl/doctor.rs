@@ -36,8 +36,8 @@ pub(crate) const COMMAND: Command = Command {
 /// One member's health check.
 struct Checked {
     check: MemberCheck,
-    /// The member's clock minus ours. It reads its clock last, so this is measured at the end of
-    /// the request.
+    /// The member's clock minus ours. The member reads its clock at the end of its check, so ours
+    /// is read when the response arrives.
     skew: Option<SignedDuration>,
     /// The duration of the request, which is the margin of error of `skew`.
     took: SignedDuration,
@@ -105,7 +105,9 @@ async fn run(call: Call) -> CommandResult {
     let members = cluster.members.len();
     let data = json!({"members": members, "responded": responded, "findings": findings});
     let output = call.show(&data, || {
-        let list = findings.iter().map(|f| format!("\n✗ {}\n  → {}\n", f.text, f.remedy));
+        let list = findings
+            .iter()
+            .map(|finding| format!("\n✗ {}\n  → {}\n", finding.text, finding.remedy));
         let list =
             if findings.is_empty() { "nothing is wrong\n".to_owned() } else { list.collect() };
         let scope = "known problems, names, ports, clocks, keys";
@@ -155,8 +157,9 @@ fn ports(cluster: &Cluster, checked: &[Checked]) -> Vec<Finding> {
     let checks = checked.iter().map(|checked| &checked.check);
     let all = checks.flat_map(|check| check.ports.iter().map(|port| (check.member_id, port)));
     // A member with the wrong key is ignored by gossip, too. That is not a problem with UDP.
-    let is_locked_out =
-        |from, to| all.clone().any(|(id, p)| (id, p.member) == (from, to) && is_wrong_key(p));
+    let is_locked_out = |from, to| {
+        all.clone().any(|(id, port)| (id, port.member) == (from, to) && is_wrong_key(port))
+    };
     let mut reporters: BTreeMap<(String, &str), Vec<String>> = BTreeMap::new();
     for (from, port) in all.clone() {
         let PortCheck { member, address, service, status, .. } = port;
@@ -188,7 +191,9 @@ fn is_wrong_key(port: &PortCheck) -> bool {
 
 /// Compares each clock with the one that is furthest behind.
 fn clocks(cluster: &Cluster, checked: &[Checked]) -> Vec<Finding> {
-    let known = checked.iter().filter_map(|c| Some((c.skew?, c.took, c.check.member_id)));
+    let known = checked
+        .iter()
+        .filter_map(|checked| Some((checked.skew?, checked.took, checked.check.member_id)));
     let Some((base, base_error, slowest)) = known.clone().min() else { return Vec::new() };
     let remedy =
         "synchronize the clocks with NTP: tasks that use now(), deadman or barrier depend on them";

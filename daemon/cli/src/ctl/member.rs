@@ -53,9 +53,9 @@ async fn list(call: Call) -> CommandResult {
 pub(super) fn render(cluster: &Cluster) -> String {
     let columns = [
         left("Member ID", 40),
-        left("Gossip Address", 15).gap(3),
-        left("RPC Address", 12).gap(3),
-        left("API Address", 12).gap(3),
+        left("Gossip Address", 15).spacing(3),
+        left("RPC Address", 12).spacing(3),
+        left("API Address", 12).spacing(3),
         left("Roles", 6),
         left("Zone", 0),
         left("Status", 0),
@@ -132,10 +132,12 @@ async fn remove(call: Call) -> CommandResult {
     Ok(text.into())
 }
 
-/// An address can be ambiguous: a new member may have reused that of a failed one.
+/// Finds the member with this address. There may be several: a new member may have reused the
+/// address of a failed one.
 fn find_by_address(cluster: &Cluster, address: &str) -> Result<MemberId, String> {
-    let has_address =
-        |m: &&Member| [&*m.gossip_address, &m.rpc_address, &m.api_address].contains(&address);
+    let has_address = |member: &&Member| {
+        [&*member.gossip_address, &member.rpc_address, &member.api_address].contains(&address)
+    };
     let who = match cluster.members.iter().filter(has_address).collect::<Vec<_>>()[..] {
         [member] => return Ok(member.id),
         [] => "no member has",

@@ -37,14 +37,14 @@ async fn run(call: Call) -> CommandResult {
     if comment.is_none() && call.selectors()?.iter().all(Selector::is_empty) {
         let all = client.get_list(&["acknowledgements"], &[]).await?;
         let columns = ["Alert", "Level", "Time", "Author", "Comment"].map(|title| left(title, 0));
-        return Ok(call.show_list("acknowledgements", all, columns, |it: Acknowledgement| {
-            let time = rfc822(&it.at.to_string(), &call.environment.zone);
+        return Ok(call.show_list("acknowledgements", all, columns, |ack: Acknowledgement| {
+            let time = rfc822(&ack.at.to_string(), &call.environment.zone);
             [
-                it.alert.to_string(),
-                it.level.to_string(),
+                ack.alert.to_string(),
+                ack.level.to_string(),
                 time,
-                it.author.to_string(),
-                it.comment.to_string(),
+                ack.author.to_string(),
+                ack.comment.to_string(),
             ]
         }));
     }

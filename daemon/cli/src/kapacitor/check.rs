@@ -197,7 +197,7 @@ impl Checker {
     }
 
     fn note_functions(&mut self, source: &Source<'_>, script: &str) {
-        if let Some(udf) = tick::parse(script).ok().and_then(|it| it.udfs().pop_first()) {
+        if let Some(udf) = tick::parse(script).ok().and_then(|program| program.udfs().pop_first()) {
             self.notes.push(format!(
                 "{}: only the syntax was checked, because @{udf}() is a user-defined function",
                 source.name

@@ -21,7 +21,7 @@ pub(crate) fn parse(text: &str) -> Result<DbRp, &'static str> {
 pub(crate) fn show(all: &[DbRp]) -> String {
     let quoted = |name: &str| format!("\"{}\"", name.replace('\\', "\\\\").replace('"', "\\\""));
     let shown: Vec<String> =
-        all.iter().map(|d| format!("{}.{}", quoted(&d.db), quoted(&d.rp))).collect();
+        all.iter().map(|dbrp| format!("{}.{}", quoted(&dbrp.db), quoted(&dbrp.rp))).collect();
     format!("[{}]", shown.join(" "))
 }
 

@@ -49,7 +49,8 @@ pub(crate) const HANDLER: Command = Command {
 const TICK: Flag = Flag::value("tick", "FILE", "the TICKscript");
 const TYPE: Flag = Flag::value("type", "TYPE", "stream or batch (default: taken from the script)");
 
-/// Plain or with types. The member knows the script, and so gives plain ones their types.
+/// Values of vars, plain or with their types. The member adds the types of plain values, because it
+/// knows the script.
 type Vars = BTreeMap<String, Json>;
 
 /// The content of `-file`.

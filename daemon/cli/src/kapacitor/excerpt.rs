@@ -46,7 +46,7 @@ fn lines(text: &str, error: &Diagnostic) -> Option<String> {
     let line = text.split('\n').nth((error.line as usize).checked_sub(1)?)?;
     let at = line.floor_char_boundary((error.column as usize).saturating_sub(1));
     let advice = syntax_advice(&line[at..]).filter(|_| error.message.starts_with("parser: "));
-    let advice = advice.map(|it| format!(" {it}")).unwrap_or_default();
+    let advice = advice.map(|advice| format!(" {advice}")).unwrap_or_default();
     let mut before = visible(&line[..at]);
     let mut after = visible(line[at..].trim_end());
     if before.len() > AROUND {
@@ -71,7 +71,8 @@ fn syntax_advice(rest: &str) -> Option<&'static str> {
         (&["||", "or "], "write OR"),
         (&["“", "”", "‘", "’"], "write straight quotes: \" or '"),
     ];
-    if rest.strip_prefix('[').is_some_and(|it| it.starts_with(|c: char| c.is_ascii_digit())) {
+    if rest.strip_prefix('[').is_some_and(|inside| inside.starts_with(|c: char| c.is_ascii_digit()))
+    {
         return Some(r#"write rate("field", 5m)"#);
     }
     let matches = |starts: &[&str]| starts.iter().any(|start| rest.starts_with(start));

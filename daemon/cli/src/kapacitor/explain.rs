@@ -72,8 +72,8 @@ async fn run(call: Call) -> CommandResult {
 fn render(Explanation { task, verdict, series, notes, .. }: &Explanation) -> String {
     let mut text: String = notes.iter().map(|note| format!("Note: {note}\n")).collect();
     for series in series {
-        let gap = if text.is_empty() { "" } else { "\n" };
-        let _ = writeln!(text, "{gap}{task} for {}", series.tags);
+        let blank_line = if text.is_empty() { "" } else { "\n" };
+        let _ = writeln!(text, "{blank_line}{task} for {}", series.tags);
         let lengths = series.steps.iter().map(|step| step.subject.chars().count());
         let width = lengths.filter(|length| *length <= SUBJECT_CHARS).max().unwrap_or(0);
         for Step { place, subject, result } in &series.steps {

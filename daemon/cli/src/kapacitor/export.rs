@@ -61,7 +61,8 @@ impl Definitions {
     async fn read(client: &Client) -> Result<Self, Failure> {
         let mut all = Self::default();
         let raw = [("script-format", "raw")];
-        // Old releases do not support all fields in a list, so each definition is read separately.
+        // Old releases of the original do not support all fields in a list, so each definition is
+        // read separately.
         for Template { id, .. } in client.list("templates", "", &["id"]).await? {
             let template = client.get(&["templates", &id], &raw).await?;
             all.templates.push(Template { id, ..template });
@@ -182,17 +183,19 @@ impl Export {
     /// Returns an unused name that Kubernetes accepts.
     fn name(&mut self, kind: &'static str, id: &str) -> String {
         let lower = id.to_ascii_lowercase();
-        let words = lower.split(|c: char| !c.is_ascii_alphanumeric()).filter(|it| !it.is_empty());
+        let words =
+            lower.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
         let mut base = words.collect::<Vec<_>>().join("-");
         base.truncate(MAX_NAME);
         let base =
-            Some(base.trim_end_matches('-')).filter(|it| !it.is_empty()).unwrap_or("unnamed");
+            Some(base.trim_end_matches('-')).filter(|base| !base.is_empty()).unwrap_or("unnamed");
         let mut name = base.to_owned();
         let mut number = 1;
-        while !self.names.insert((kind, name.clone())) {
+        while self.names.contains(&(kind, name.clone())) {
             number += 1;
             name = format!("{base}-{number}");
         }
+        self.names.insert((kind, name.clone()));
         if name != id {
             self.notes.push(format!("{id} becomes {kind} {name}"));
         }
@@ -218,7 +221,9 @@ fn mark_booleans(value: Json) -> Json {
     match value {
         Json::String(text) => mark(text).into(),
         Json::Array(items) => items.into_iter().map(mark_booleans).collect(),
-        Json::Object(map) => map.into_iter().map(|(k, v)| (mark(k), mark_booleans(v))).collect(),
+        Json::Object(map) => {
+            map.into_iter().map(|(key, value)| (mark(key), mark_booleans(value))).collect()
+        }
         other => other,
     }
 }
@@ -231,9 +236,11 @@ fn plain(var: Var) -> Json {
             Some(ns) if ns >= 0 && ns % 1000 == 0 => Duration(ns).to_string().into(),
             _ => json!({"type": "duration", "value": ns}),
         },
-        ("list", Json::Array(items)) => {
-            items.into_iter().filter_map(|it| serde_json::from_value(it).ok()).map(plain).collect()
-        }
+        ("list", Json::Array(items)) => items
+            .into_iter()
+            .filter_map(|item| serde_json::from_value(item).ok())
+            .map(plain)
+            .collect(),
         (_, value) => value,
     }
 }

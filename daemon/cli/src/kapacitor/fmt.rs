@@ -93,7 +93,8 @@ mod tests {
             let outcome = fake_member::run(&KAPACITOR, &[words, &[&*root]].concat(), &[]);
             (outcome.code, (outcome.out + &outcome.err).replace(&format!("{root}/"), ""))
         };
-        let (plain, formatted) = ("stream|log() // all", "stream\n    |log() // all\n");
+        let plain = "stream|log() // all";
+        let formatted = "stream\n    |log() // all\n";
         for (name, text) in [("a.tick", plain), ("b.tick", formatted), ("target", plain)] {
             fs::write(path(name), text).expect("written");
         }

@@ -100,27 +100,27 @@ fn describe(alert: &AlertRecord, zone: &TimeZone) -> [String; 4] {
 }
 
 /// Omits the anonymous topic of handlers that are defined in a script.
-fn handler(of: &DeliveryRecord) -> String {
-    match &*of.topic {
-        topic if of.handler.is_empty() => topic.to_owned(),
-        topic if AnonymousTopic::is(topic) => of.handler.to_string(),
-        topic => format!("{topic}/{}", of.handler),
+fn handler(delivery: &DeliveryRecord) -> String {
+    match &*delivery.topic {
+        topic if delivery.handler.is_empty() => topic.to_owned(),
+        topic if AnonymousTopic::is(topic) => delivery.handler.to_string(),
+        topic => format!("{topic}/{}", delivery.handler),
     }
 }
 
-fn result(of: &DeliveryRecord, zone: &TimeZone) -> String {
-    let at = reformat(&of.at.to_string(), "%H:%M:%S", zone);
-    let by = if of.member.is_empty() { "another member" } else { &of.member };
-    let mut text = match of.state {
+fn result(delivery: &DeliveryRecord, zone: &TimeZone) -> String {
+    let at = reformat(&delivery.at.to_string(), "%H:%M:%S", zone);
+    let by = if delivery.member.is_empty() { "another member" } else { &delivery.member };
+    let mut text = match delivery.state {
         DeliveryState::Unhandled => "not sent: the topic has no handler".to_owned(),
-        DeliveryState::Published => return format!("passed on to topic {}", of.reason),
-        DeliveryState::Waiting if !of.reason.is_empty() => "waiting".to_owned(),
+        DeliveryState::Published => return format!("passed on to topic {}", delivery.reason),
+        DeliveryState::Waiting if !delivery.reason.is_empty() => "waiting".to_owned(),
         DeliveryState::Waiting => "waiting to be sent".to_owned(),
-        DeliveryState::Unchanged if !of.reason.is_empty() => "not sent".to_owned(),
+        DeliveryState::Unchanged if !delivery.reason.is_empty() => "not sent".to_owned(),
         DeliveryState::Unchanged => "not sent: nothing new for the receiver".to_owned(),
         DeliveryState::Failing => format!("failing since {at}, still retrying"),
         DeliveryState::Done => format!("handled at {at} by {by}, result unknown"),
-        DeliveryState::Filtered if of.is_withdrawn() => "not sent".to_owned(),
+        DeliveryState::Filtered if delivery.is_withdrawn() => "not sent".to_owned(),
         DeliveryState::Filtered => "not sent: filtered by the handler's match".to_owned(),
         DeliveryState::Silenced => "silenced".to_owned(),
         DeliveryState::Inhibited => "not sent: inhibited by another alert".to_owned(),
@@ -129,10 +129,10 @@ fn result(of: &DeliveryRecord, zone: &TimeZone) -> String {
         DeliveryState::Sent => format!("sent at {at} by {by}"),
         DeliveryState::Unknown => format!("recorded at {at} by a later release"),
     };
-    if of.attempts > 1 {
-        let _ = write!(text, " after {} attempts", of.attempts);
+    if delivery.attempts > 1 {
+        let _ = write!(text, " after {} attempts", delivery.attempts);
     }
-    match (of.state, &*of.reason) {
+    match (delivery.state, &*delivery.reason) {
         (_, "") => text,
         (DeliveryState::Silenced, until) => format!("{text} {until}"),
         (_, reason) => format!("{text}: {reason}"),

@@ -63,7 +63,8 @@ async fn run(call: Call) -> CommandResult {
             .to_owned()
             .into());
     }
-    let (dry_run, allow_exec) = (call.line.is_on("dry-run"), call.line.is_on("allow-exec"));
+    let dry_run = call.line.is_on("dry-run");
+    let allow_exec = call.line.is_on("allow-exec");
     let mut import = Import { old, new, dry_run, allow_exec, report: Report::default() };
     import.config().await?;
     import.templates().await?;
@@ -93,7 +94,8 @@ async fn run(call: Call) -> CommandResult {
 
 async fn has_same_id(one: &Client, other: &Client) -> bool {
     let id = async |client: &Client| client.statistics().await.map(|all| all.server_id).ok();
-    let (one, other) = (id(one).await, id(other).await);
+    let one = id(one).await;
+    let other = id(other).await;
     one == other && one.is_some_and(|id| !id.is_empty())
 }
 
@@ -121,7 +123,8 @@ struct Report {
 
 impl Report {
     fn render(&self, dry_run: bool) -> String {
-        let counts: Vec<String> = self.counts.iter().map(|(kind, n)| counted(*n, kind)).collect();
+        let counts: Vec<String> =
+            self.counts.iter().map(|(kind, count)| counted(*count, kind)).collect();
         let counts = if counts.is_empty() { "nothing".to_owned() } else { counts.join(", ") };
         let mut text = format!("{}imported: {counts}\n", if dry_run { "would be " } else { "" });
         for (title, list) in [
@@ -180,14 +183,17 @@ impl Import {
             let reason = format!("{item}: {text}");
             client = self.new.clone();
             checked = client.dry_run(path, definition).await;
-            self.report.privileged.extend(checked.is_ok().then_some(reason));
+            if checked.is_ok() {
+                self.report.privileged.push(reason);
+            }
         }
         Ok(self.report.record(item, checked)?.then_some(client))
     }
 
     async fn templates(&mut self) -> Result<(), Failure> {
-        let list =
-            async |of: &Client| of.list::<Template>("templates", "", &["id", "script"]).await;
+        let list = async |server: &Client| {
+            server.list::<Template>("templates", "", &["id", "script"]).await
+        };
         let here = list(&self.new).await?;
         for Template { id, script, .. } in list(&self.old).await? {
             let existing = here.iter().find(|template| template.id == id);
@@ -233,7 +239,8 @@ impl Import {
         let here = self.new.tasks("", &["id", "executing"]).await?;
         let templates = self.new.list::<Template>("templates", "", &["id"]).await?;
         let mut running = Vec::new();
-        // Old releases do not support all fields in a list, so each task is read separately.
+        // Old releases of the original do not support all fields in a list, so each task is read
+        // separately.
         for Task { id, status, .. } in self.old.tasks("", &["id", "status"]).await? {
             let existing = here.iter().find(|task| task.id == id);
             if existing.is_none_or(|task| !task.executing) {
@@ -254,7 +261,9 @@ impl Import {
                 }
             }
             self.report.count("task", 1);
-            running.extend((status == "enabled").then_some(id));
+            if status == "enabled" {
+                running.push(id);
+            }
         }
         Ok(running)
     }
@@ -272,7 +281,11 @@ impl Import {
             }
             // The API also lists the databases that the script declares, and rejects them if they
             // are sent back.
-            if program.statements.iter().any(|s| matches!(s.kind, StatementKind::Dbrp { .. })) {
+            if program
+                .statements
+                .iter()
+                .any(|statement| matches!(statement.kind, StatementKind::Dbrp { .. }))
+            {
                 dbrps.clear();
             }
         }
@@ -305,7 +318,9 @@ impl Import {
                 // Unlike a new task, one that is reloaded does not change levels for lack of
                 // history.
                 let started = self.new.reload_task(id).await;
-                if !self.report.record(format!("task {id} keeps running there"), started)? {
+                let has_started =
+                    self.report.record(format!("task {id} keeps running there"), started)?;
+                if !has_started {
                     self.new.set_task_enabled(id, false).await?;
                     continue;
                 }
@@ -349,11 +364,17 @@ impl Import {
     /// This sends no alerts, and does not overwrite newer states.
     async fn copy_alert_states(&mut self, task: &str) -> Result<(), Failure> {
         let topics = self.old.topics("", Level::Info).await?.into_iter().map(|topic| topic.id);
-        for topic in topics.filter(|id| AnonymousTopic::task_of(id).is_none_or(|of| of == task)) {
+        for topic in
+            topics.filter(|id| AnonymousTopic::task_of(id).is_none_or(|owner| owner == task))
+        {
             // Only summaries of `aggregate` handlers have no id. They are sent regardless of any
             // previous state.
-            for event in
-                self.old.events(&topic, Level::Info).await?.iter().filter(|e| !e.id.is_empty())
+            for event in self
+                .old
+                .events(&topic, Level::Info)
+                .await?
+                .iter()
+                .filter(|event| !event.id.is_empty())
             {
                 let path = ["alerts", "topics", &topic, "events", &event.id];
                 let copied = self.new.replace(&path, &event.state).await;

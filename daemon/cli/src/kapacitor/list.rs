@@ -35,8 +35,9 @@ async fn run(call: Call) -> CommandResult {
         "topics" => topics(&call, &client, patterns).await,
         "topic-handlers" => handlers(&call, &client, patterns).await,
         "service-tests" => {
-            let found = find_all(patterns, async |p| client.services(p).await).await?;
-            Ok(call.show_list("services", found, [left("Service Name", 0)], |s| [s.name]))
+            let found = find_all(patterns, async |pattern| client.services(pattern).await).await?;
+            Ok(call
+                .show_list("services", found, [left("Service Name", 0)], |service| [service.name]))
         }
         _ => {
             let kinds =
@@ -68,7 +69,7 @@ async fn tasks(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult
     found.sort_by(|a, b| a.id.cmp(&b.id));
     found.dedup_by(|a, b| a.id == b.id);
     let has_usage = found.iter().any(|task| task.usage.is_some());
-    let of_usage = |title| right(if has_usage { title } else { "" }, 7).gap(2);
+    let of_usage = |title| right(if has_usage { title } else { "" }, 7).spacing(2);
     let columns = [
         left("ID", 3),
         left("Type", 10),
@@ -99,7 +100,8 @@ async fn templates(call: &Call, client: &Client, patterns: &[&str]) -> CommandRe
 }
 
 async fn recordings(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult {
-    let found = find_all(patterns, async |p| client.list("recordings", p, &[]).await).await?;
+    let found =
+        find_all(patterns, async |pattern| client.list("recordings", pattern, &[]).await).await?;
     let columns = [("ID", 3), ("Type", 8), ("Status", 10), ("Size", 10), ("Date", 23)];
     let row = |Recording { job, kind, size: bytes }| {
         [job.id, kind, job.status, size(bytes), rfc822(&job.date, &call.environment.zone)]
@@ -108,7 +110,8 @@ async fn recordings(call: &Call, client: &Client, patterns: &[&str]) -> CommandR
 }
 
 async fn replays(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult {
-    let found = find_all(patterns, async |p| client.list("replays", p, &[]).await).await?;
+    let found =
+        find_all(patterns, async |pattern| client.list("replays", pattern, &[]).await).await?;
     let columns =
         [("ID", 3), ("Task", 5), ("Recording", 10), ("Status", 9), ("Clock", 8), ("Date", 23)];
     let row = |Replay { job, task, recording, clock }| {
@@ -127,7 +130,7 @@ fn size(bytes: u64) -> String {
 }
 
 async fn topics(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult {
-    let found = find_all(patterns, async |p| client.topics(p, Level::Ok).await).await?;
+    let found = find_all(patterns, async |pattern| client.topics(pattern, Level::Ok).await).await?;
     let columns = [left("ID", 3), left("Level", 9), right("Collected", 10)];
     Ok(call.show_list("topics", found, columns, |topic| {
         [topic.id, topic.level.to_string(), topic.collected.to_string()]
@@ -138,7 +141,9 @@ async fn handlers(call: &Call, client: &Client, patterns: &[&str]) -> CommandRes
     let (topics, patterns) = patterns.split_first().unwrap_or((&"", &[]));
     let mut found = Vec::new();
     for topic in client.topics(topics, Level::Ok).await? {
-        found.extend(find_all(patterns, async |p| client.handlers(&topic.id, p).await).await?);
+        found.extend(
+            find_all(patterns, async |pattern| client.handlers(&topic.id, pattern).await).await?,
+        );
     }
     let columns = [left("Topic", 11), left("ID", 11), left("Kind", 11)];
     Ok(call.show_list("handlers", found, columns, |spec| [spec.topic, spec.id, spec.kind]))

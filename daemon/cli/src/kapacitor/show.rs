@@ -26,7 +26,7 @@ pub(crate) const TEMPLATE: Command = Command {
     run: |call| Box::pin(template(call)),
 };
 
-/// Pending alerts that are named.
+/// The maximum number of pending alerts that are listed.
 const MAX_PENDING: usize = 10;
 
 async fn task(call: Call) -> CommandResult {
@@ -53,8 +53,10 @@ pub(super) fn render_task(task: &Task) -> String {
         names if names.is_empty() => names,
         names => format!("Members: {names}\n"),
     };
-    let memory =
-        task.memory.map(|it| format!("Memory: {}\n", model::ByteSize(it))).unwrap_or_default();
+    let memory = task
+        .memory
+        .map(|bytes| format!("Memory: {}\n", model::ByteSize(bytes)))
+        .unwrap_or_default();
     let event_time = task.event_time.iter().flat_map(EventTime::describe);
     let event_time: String = event_time.map(|(label, text)| format!("{label}: {text}\n")).collect();
     let pending = render_pending(task);

@@ -44,7 +44,8 @@ pub(super) fn render(
     mut events: Vec<TopicEvent>,
     zone: &TimeZone,
 ) -> String {
-    events.sort_by_cached_key(|e| (e.state.time.parse::<Timestamp>().ok(), e.id.clone()));
+    events
+        .sort_by_cached_key(|event| (event.state.time.parse::<Timestamp>().ok(), event.id.clone()));
     let rows = events.into_iter().map(|TopicEvent { id, state }| {
         [id, state.level.to_string(), state.message, rfc822(&state.time, zone)]
     });
@@ -62,8 +63,11 @@ async fn handler(call: Call) -> CommandResult {
     let spec = HandlerSpec { topic: topic.to_owned(), ..spec };
     let HandlerSpec { id, kind, matching, .. } = &spec;
     let options = json!(spec.options);
-    let notify =
-        spec.notify.as_ref().map(|it| format!("Notify: {}\n", json!(it))).unwrap_or_default();
+    let notify = spec
+        .notify
+        .as_ref()
+        .map(|notify| format!("Notify: {}\n", json!(notify)))
+        .unwrap_or_default();
     Ok(call.show(&spec, || {
         format!("ID: {id}\nTopic: {topic}\nKind: {kind}\nMatch: {matching}\nOptions: {options}\n{notify}")
     }))

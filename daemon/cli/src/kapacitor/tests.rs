@@ -32,7 +32,8 @@ fn member(request: &ReceivedRequest) -> (u16, &'static str, String) {
             status == "enabled"
         )
     };
-    let (oven, saw) = (task("oven", "enabled"), task("saw", "disabled"));
+    let oven = task("oven", "enabled");
+    let saw = task("saw", "disabled");
     let handler = r#"{"id":"hh","kind":"log","match":"","options":{"path":"/x"}}"#;
     let answer = match path.as_str() {
         "PATCH tasks/oven" | "POST tasks/oven/reload" => {

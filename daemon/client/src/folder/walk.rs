@@ -59,7 +59,8 @@ pub fn walk(
     found
 }
 
-/// Resolves the links in a path, and fails if they lead where those of `root` must not.
+/// Resolves the links in a path. Fails if they lead out of `root` or to a hidden file, unless the
+/// target is a template or a folder of templates.
 pub fn confine(root: &Path, path: &Path) -> Result<PathBuf, Unreadable> {
     let root = root.canonicalize().map_err(|error| unreadable(root, error))?;
     let target = path.canonicalize().map_err(|error| unreadable(path, error))?;

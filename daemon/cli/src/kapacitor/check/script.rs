@@ -13,7 +13,10 @@ use crate::kapacitor::test::Script;
 /// Checks a script that is not in a folder of definitions.
 pub(super) fn check_alone(script: &str) -> Result<(), Diagnostic> {
     let statements = tick::parse(script)?.statements;
-    if statements.iter().any(|it| matches!(it.kind, StatementKind::TypeDeclaration { .. })) {
+    if statements
+        .iter()
+        .any(|statement| matches!(statement.kind, StatementKind::TypeDeclaration { .. }))
+    {
         check_template(script)
     } else {
         check_task(script, &BTreeMap::new(), &[])

@@ -59,7 +59,7 @@ pub(super) fn write(dir: &Path, all: Definitions) -> Result<Vec<String>, String>
 /// YAML.
 fn task_file(task: Task, templates: &[Template]) -> (String, String) {
     let Task { id, mut template_id, mut script, vars, dbrps, status, .. } = task;
-    if templates.iter().any(|it| it.id == template_id && it.script == script) {
+    if templates.iter().any(|template| template.id == template_id && template.script == script) {
         script.clear();
     } else if status == "enabled" && vars.is_empty() && dbrps.is_empty() {
         return (format!("{id}.tick"), script);

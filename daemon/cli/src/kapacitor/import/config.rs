@@ -27,8 +27,11 @@ impl Import {
         };
         for (section, elements) in old {
             for element in elements.iter().filter(|element| element.is_enabled()) {
-                let here =
-                    new.get(&section).into_iter().flatten().find(|e| e.path() == element.path());
+                let here = new
+                    .get(&section)
+                    .into_iter()
+                    .flatten()
+                    .find(|other| other.path() == element.path());
                 self.element(&section, element, here).await?;
             }
         }
@@ -66,7 +69,9 @@ impl Import {
                         self.report.lacking_secrets.insert(name.clone());
                     }
                 }
-                _ => drop(options.insert(option.clone(), value.clone())),
+                _ => {
+                    options.insert(option.clone(), value.clone());
+                }
             }
         }
         let count = options.len();
@@ -82,7 +87,8 @@ impl Import {
             Some(_) => self.new.set_options(old.path(), options.into()).await,
             None => self.new.add_element(section, options.into()).await,
         };
-        if self.report.record(&name, result)? {
+        let is_imported = self.report.record(&name, result)?;
+        if is_imported {
             self.report.count("configuration option", count);
             self.report.options.push(format!("{name} {names}"));
         }
@@ -90,12 +96,13 @@ impl Import {
     }
 }
 
-/// The two servers may represent an unset option differently.
+/// True for each way in which one of the two servers may show an unset option.
 fn is_empty(value: &Json) -> bool {
     value.is_null() || *value == json!([]) || *value == json!({})
 }
 
-/// Numbers do not count, because many have defaults other than zero.
+/// True for `true`, and for a string that is not empty. Numbers do not count, because many have
+/// defaults other than zero.
 fn is_in_use(scalar: &Json) -> bool {
     *scalar == true || scalar.as_str().is_some_and(|text| !text.is_empty())
 }

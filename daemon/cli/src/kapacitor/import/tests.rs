@@ -147,7 +147,8 @@ fn with_secrets(request: &ReceivedRequest) -> (u16, &'static str, String) {
 
 /// Returns the requests that changed something, and the command's output.
 fn run(new: Responder, flags: &[&str]) -> (String, String) {
-    let (old, new) = (FakeMember::start(old), FakeMember::start(new));
+    let old = FakeMember::start(old);
+    let new = FakeMember::start(new);
     let url = old.url();
     let outcome = new.run(&KAPACITOR, &[&["import", &*url][..], flags].concat());
     assert_eq!((outcome.code, &*outcome.err), (3, ""), "some items are skipped");
@@ -224,7 +225,7 @@ fn imported_tasks_are_disabled() {
 fn tasks_are_started_here_with_their_states_and_then_stopped_there() {
     let (changes, output) = run(with_secrets, &["-switch-over"]);
     let is_move =
-        |line: &&str| [" PATCH ", "/reload", "/events/"].iter().any(|it| line.contains(it));
+        |line: &&str| [" PATCH ", "/reload", "/events/"].iter().any(|part| line.contains(part));
     let moves = changes.lines().filter(is_move);
     let moves: String = moves.map(|line| format!("{line}\n")).collect();
     expect![[r#"

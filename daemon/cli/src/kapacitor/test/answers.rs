@@ -36,7 +36,10 @@ impl Answers {
                     tags: tags.clone(),
                     time: point.time,
                 };
-                match answer.iter_mut().find(|s| s.name == point.name && s.tags == tags) {
+                match answer
+                    .iter_mut()
+                    .find(|series| series.name == point.name && series.tags == tags)
+                {
                     Some(series) => series.points.push(row),
                     None => {
                         answer.push(Series { name: point.name.clone(), tags, points: vec![row] });

@@ -183,7 +183,7 @@ fn show(title: &str, tally: &Tally, (from, to): (Time, Time)) -> String {
     }
     if !tally.messages.is_empty() {
         let rows = tally.messages.iter().map(|(name, count)| [name.clone(), count.to_string()]);
-        let messages = render([left("Handler", 0).gap(2), right("Messages", 8)], rows);
+        let messages = render([left("Handler", 0).spacing(2), right("Messages", 8)], rows);
         let _ = write!(text, "\n{messages}\nFirst messages:\n");
         text.extend(tally.first_messages.iter().map(|sent| in_full(sent, from)));
     }
@@ -195,7 +195,7 @@ fn show(title: &str, tally: &Tally, (from, to): (Time, Time)) -> String {
 
 /// The number of alerts by id and level.
 fn table(counts: &BTreeMap<Str, [u64; 4]>) -> String {
-    let id = left("ID", 3).gap(2);
+    let id = left("ID", 3).spacing(2);
     let columns = [id, right("CRITICAL", 8), right("WARNING", 9), right("INFO", 6), right("OK", 6)];
     let row = |(id, counts): (&Str, &[u64; 4])| {
         let [ok, info, warning, critical] = counts.map(|count| count.to_string());

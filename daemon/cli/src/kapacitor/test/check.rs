@@ -77,7 +77,7 @@ pub(super) fn check(
     length = test.alerts.iter().map(|alert| last(alert.when)).fold(length, Duration::max);
     let written = test.written.iter().flat_map(|written| &written.0).flat_map(|(_, lines)| lines);
     length = written.map(|line| last(line.when)).fold(length, Duration::max);
-    length = test.acknowledge.iter().map(|it| it.at).fold(length, Duration::max);
+    length = test.acknowledge.iter().map(|ack| ack.at).fold(length, Duration::max);
     let checks = checks(test, script, start, &mut length)?;
 
     let sideloads = Arc::new(suite.sideload.with(&test.sideload));
@@ -90,9 +90,9 @@ pub(super) fn check(
     }
     let mut rows = Vec::new();
     let mut points = points.iter().peekable();
-    let acknowledgements = test.acknowledge.iter().map(|it| (it.at, Step::Acknowledge(&it.id)));
+    let acknowledgements = test.acknowledge.iter().map(|ack| (ack.at, Step::Acknowledge(&ack.id)));
     let mut steps: Vec<_> =
-        checks.iter().map(|it| (it.at, Step::Check(it))).chain(acknowledgements).collect();
+        checks.iter().map(|check| (check.at, Step::Check(check))).chain(acknowledgements).collect();
     steps.sort_by_key(|(at, _)| *at);
     for (at, step) in steps {
         while let Some(arrival) = points.next_if(|arrival| arrival.at <= start.plus(at)) {

@@ -48,7 +48,7 @@ pub(super) fn read(
             }
             Source::File(source) => {
                 let file = read_file(source, folder, start, place)?;
-                end = file.iter().map(|p| p.time.since(start)).fold(end, Duration::max);
+                end = file.iter().map(|point| point.time.since(start)).fold(end, Duration::max);
                 points.extend(file.into_iter().map(|point| Arrival::after(Duration(0), point)));
             }
         }
@@ -74,7 +74,8 @@ fn read_file(
         let text = file::read(&name)?;
         let precision = Precision::Nanos;
         let interner = &mut Interner::default();
-        let parsed = parse(text.as_bytes(), Time(0), precision, interner, &place.0, &place.1);
+        let (database, policy) = place;
+        let parsed = parse(text.as_bytes(), Time(0), precision, interner, database, policy);
         parsed.map_err(|errors| first_error(&text, &errors))
     };
     let points = points.map_err(|why| format!("{name}: {why}"))?;

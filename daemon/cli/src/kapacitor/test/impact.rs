@@ -26,8 +26,8 @@ pub(in crate::kapacitor) async fn table(
     let handlers = [member.all_handlers().await?, comparison.handlers];
     let handlers = handlers.map(|specs| specs.into_iter().map(with_stand_ins).collect());
     let influx = InfluxDb::OfMember(Box::new(member));
-    let mut text =
-        format!("From {} to {}, before → after, including recoveries:\n\n", range.0, range.1);
+    let (from, to) = range;
+    let mut text = format!("From {from} to {to}, before → after, including recoveries:\n\n");
     text += "| Task | Alerts | Messages | Notes |\n|---|---|---|---|\n";
     for (id, versions) in comparison.tasks {
         let cells = compare(&influx, &id, versions, &handlers, range).await;

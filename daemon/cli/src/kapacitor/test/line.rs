@@ -22,8 +22,12 @@ pub(super) struct Line {
 #[derive(Clone, Debug, PartialEq)]
 enum Piece {
     Text(String),
-    /// The first value, the value at the end of the range, and the suffix (`i` for an integer).
-    Ramp(f64, f64, &'static str),
+    /// A value that changes linearly over the line's range. `suffix` is `i` for an integer.
+    Ramp {
+        from: f64,
+        to: f64,
+        suffix: &'static str,
+    },
 }
 
 impl Line {
@@ -77,7 +81,7 @@ impl Line {
         for piece in &self.pieces {
             let _ = match piece {
                 Piece::Text(text) => write!(line, "{text}"),
-                Piece::Ramp(from, to, suffix) => {
+                Piece::Ramp { from, to, suffix } => {
                     let value = from + (to - from) * part;
                     let value = if suffix.is_empty() { value } else { value.round() };
                     write!(line, "{value}{suffix}")
@@ -124,7 +128,7 @@ fn values(text: &str) -> Vec<(usize, usize)> {
     let mut start = None;
     for (at, c) in text.char_indices().chain([(text.len(), ' ')]) {
         match c {
-            _ if std::mem::take(&mut is_escaped) => {}
+            _ if is_escaped => is_escaped = false,
             '\\' => is_escaped = true,
             '"' if in_fields => is_quoted = !is_quoted,
             _ if is_quoted => {}
@@ -147,7 +151,8 @@ fn ramp(value: &str) -> Option<Piece> {
         let text = if is_whole { text.trim_end_matches('i') } else { text };
         text.parse::<f64>().ok().filter(|n| n.is_finite())
     };
-    Some(Piece::Ramp(number(from)?, number(to)?, if is_whole { "i" } else { "" }))
+    let suffix = if is_whole { "i" } else { "" };
+    Some(Piece::Ramp { from: number(from)?, to: number(to)?, suffix })
 }
 
 impl<'de> Deserialize<'de> for Line {

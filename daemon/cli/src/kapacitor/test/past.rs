@@ -12,10 +12,10 @@ use replay::{Backtest, Tally};
 use super::script::Script;
 use crate::terminal;
 
-/// The progress line is updated after this much of the past.
+/// The progress line is updated each time this much past data has been replayed.
 const PROGRESS_STEP: Duration = Duration::from_secs(60);
 
-/// The way to the past data.
+/// How InfluxDB is reached.
 pub(super) enum InfluxDb {
     Direct(Box<influx::Client>),
     OfMember(Box<client::Client>),

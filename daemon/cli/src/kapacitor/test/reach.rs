@@ -95,7 +95,7 @@ pub(super) fn causes(
 /// Reports alert nodes that raised alerts but have no handler or topic.
 fn without_handler(stats: &TaskStats) -> Vec<String> {
     let has_triggered = |node: &&NodeStats| {
-        node.extra.iter().any(|(name, n)| *name == "alerts_triggered" && *n > 0)
+        node.extra.iter().any(|(name, count)| *name == "alerts_triggered" && *count > 0)
     };
     let text = |node: &NodeStats| {
         format!(
@@ -134,7 +134,9 @@ pub(super) fn hints(script: &Script, observed: &Observations, stats: &TaskStats)
 /// Describes the measurements that the script reads, and those of the points. Includes databases
 /// and retention policies if they differ.
 fn both_sides(script: &Script, points: &[Arc<Point>]) -> [String; 2] {
-    let place = |p: &Arc<Point>| (p.database.clone(), p.retention_policy.clone(), p.name.clone());
+    let place = |point: &Arc<Point>| {
+        (point.database.clone(), point.retention_policy.clone(), point.name.clone())
+    };
     let sides = [script.measurements(), points.iter().map(place).collect()];
     let places: BTreeSet<_> = sides.iter().flatten().map(|(db, rp, _)| (db, rp)).collect();
     let shown = |(db, rp, name): &(Str, Str, Str)| {
@@ -218,7 +220,9 @@ fn ancestors<'a>(node: &NodeStats, stats: &'a TaskStats) -> Vec<&'a NodeStats> {
     let mut line: Vec<&NodeStats> = Vec::new();
     // Parents are listed before their children.
     for one in stats.nodes.iter().rev() {
-        let leads_to = |child: &Str| *child == node.name || line.iter().any(|n| n.name == *child);
+        let leads_to = |child: &Str| {
+            *child == node.name || line.iter().any(|ancestor| ancestor.name == *child)
+        };
         if stats.edges.iter().any(|edge| edge.parent == one.name && leads_to(&edge.child)) {
             line.push(one);
         }

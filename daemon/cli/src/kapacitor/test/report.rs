@@ -60,7 +60,8 @@ impl Outcome {
 /// Lists all results, failures last.
 pub(super) fn render(outcomes: &[Outcome], took: Elapsed) -> String {
     let mut text = String::new();
-    let (passed, failed): (Vec<_>, Vec<_>) = outcomes.iter().partition(|o| o.has_passed());
+    let (passed, failed): (Vec<_>, Vec<_>) =
+        outcomes.iter().partition(|outcome| outcome.has_passed());
     if outcomes.len() <= MAX_LISTED {
         for outcome in &passed {
             let _ = writeln!(text, "ok      {}", outcome.title());
@@ -92,7 +93,8 @@ fn timeline(rows: &[TimelineRow]) -> String {
     let cells: Vec<Cells> = runs.iter().take(MAX_ROWS).map(|run| Cells::of(run)).collect();
     let length = |text: &String| text.chars().count();
     let times = cells.iter().map(|cells| length(&cells.at)).max().unwrap_or(0);
-    let width = cells.iter().flat_map(|c| &c.expected).map(length).max().unwrap_or(0).max(8);
+    let width =
+        cells.iter().flat_map(|cells| &cells.expected).map(length).max().unwrap_or(0).max(8);
     let mut text = format!("\n    {:times$}  {:width$}  got\n", "", "expected");
     for Cells { mark, at, expected, got } in &cells {
         for line in 0..expected.len().max(got.len()) {
@@ -135,7 +137,8 @@ impl Cells {
             [] => vec!["-".to_owned()],
             lines => lines.iter().flat_map(|line| wrap(line)).collect(),
         };
-        let (first, last) = (&run[0], &run[run.len() - 1]);
+        let first = &run[0];
+        let last = &run[run.len() - 1];
         let mut expected = cell(&first.expected);
         let mut got = cell(&first.got);
         if run.len() > 1 {
@@ -160,7 +163,8 @@ fn log(all: &[LogLine]) -> String {
             texts.push((logged, 0));
             texts.len() - 1
         });
-        texts[at].1 += 1;
+        let (_, times) = &mut texts[at];
+        *times += 1;
     }
     let mut text = String::new();
     for (LogLine { at, text: said, .. }, times) in texts.iter().take(MAX_LOGGED) {

@@ -44,7 +44,7 @@ impl Script {
         Self::new(task, &program, compile::task(text, &given)?, places).map_err(unplaced)
     }
 
-    /// Makes up the configuration that a plan needs. Fails if it cannot start all the same.
+    /// Invents the configuration that a plan needs. Fails if the task cannot start even with that.
     pub(in crate::kapacitor) fn new(
         task: &str,
         program: &Program,
@@ -88,7 +88,7 @@ impl Script {
         self.plan.task_type()
     }
 
-    /// Never empty.
+    /// The task's databases and retention policies. Never empty.
     pub(super) fn dbrps(&self) -> &[(Str, Str)] {
         &self.settings.dbrps
     }
@@ -98,7 +98,8 @@ impl Script {
     pub(super) fn measurements(&self) -> BTreeSet<(Str, Str, Str)> {
         let is_in = |wanted: &Str, name: &Str| wanted.is_empty() || wanted == name;
         let wanted = self.plan.measurements();
-        let places = self.dbrps().iter().flat_map(|place| wanted.iter().map(move |w| (place, w)));
+        let places =
+            self.dbrps().iter().flat_map(|place| wanted.iter().map(move |filter| (place, filter)));
         let read = places.filter(|((database, policy), wanted)| {
             is_in(&wanted.database, database) && is_in(&wanted.retention_policy, policy)
         });
@@ -120,7 +121,10 @@ fn default_dbrp(plan: &Plan) -> (Str, Str) {
         let named = wanted.iter().map(names).find(|name| !name.is_empty());
         named.cloned().unwrap_or_else(|| usual.into())
     };
-    (first(|w| &w.database, "telegraf"), first(|w| &w.retention_policy, "autogen"))
+    (
+        first(|filter| &filter.database, "telegraf"),
+        first(|filter| &filter.retention_policy, "autogen"),
+    )
 }
 
 /// Makes up the sections of `kapacitor.conf` that the script needs: endpoints for `httpPost` and

@@ -33,7 +33,9 @@ impl When {
 /// Splits `at`, `every` and `for` off the end of a line.
 pub(super) fn read(sentence: &str) -> Result<(&str, When), String> {
     let mut what = sentence.trim();
-    let [mut at, mut every, mut length] = [None; 3];
+    let mut at = None;
+    let mut every = None;
+    let mut length = None;
     while let Some((word, time, before)) = last_words(what) {
         let place = match word {
             "at" => &mut at,
@@ -42,9 +44,10 @@ pub(super) fn read(sentence: &str) -> Result<(&str, When), String> {
             _ => break,
         };
         let Some(time) = duration(time) else { break };
-        if place.replace(time).is_some() {
+        if place.is_some() {
             return Err(format!("`{word}` appears twice"));
         }
+        *place = Some(time);
         what = before;
     }
     let range = match (every, length) {

@@ -34,14 +34,14 @@ pub(super) struct Subject {
     /// The id of the task, which the ids of alerts often contain.
     pub(super) id: String,
     pub(super) rule: Rule,
-    /// What errors call the script.
+    /// The name of the script in error messages.
     pub(super) name: String,
     /// The file of the script, if a task file names a template.
     pub(super) template: Option<PathBuf>,
 }
 
 impl Subject {
-    /// A member's task may still have values for the vars of an earlier script.
+    /// A task of a member. Its values for the vars of an earlier script are dropped.
     pub(super) fn of_task(id: &str, rule: Rule) -> Self {
         Self { id: id.to_owned(), rule, name: format!("task {id}"), template: None }
             .without_unknown_vars()
@@ -58,7 +58,9 @@ impl Subject {
         let name = search::shown(path);
         let root = folder::locate(path).map(|(root, _)| root);
         match &root {
-            Some(root) => drop(folder::confine(root, path)?),
+            Some(root) => {
+                folder::confine(root, path)?;
+            }
             None if folder::is_script(path) => file::require_extension(path, &["tick"])?,
             None => {
                 return Err(format!(

@@ -170,7 +170,7 @@ fn row<'a>(
         expected
             .fields
             .iter()
-            .all(|(name, value)| got.fields.get(name).is_some_and(|g| is_like(g, value)))
+            .all(|(name, value)| got.fields.get(name).is_some_and(|got| is_like(got, value)))
     });
     let is_match = right.is_some();
     let line = |point: &Point| format!("{what}: {}", line_of(point));
