@@ -1,7 +1,7 @@
 //! The controller of KapacitorClusters.
 //!
 //! ```text
-//! reconcile: read → validate → apply objects → add and remove members → drop subscriptions → status
+//! read → validate → apply objects → add and remove members → drop subscriptions → write status
 //! ```
 //!
 //! Each reconcile starts from live objects and from the member lists, and each step can be
@@ -97,7 +97,7 @@ async fn reconcile(cached: Arc<KapacitorCluster>, state: Arc<State>) -> Result<A
         Box::pin(Reconciler { context, memory, cluster, names }.run()).await
     };
     let result = result.await.unwrap_or_else(Some);
-    let failed = result.as_ref().is_some_and(|it| it.reason == Reason::ReconcileFailed);
+    let failed = result.as_ref().is_some_and(|outcome| outcome.reason == Reason::ReconcileFailed);
     state.context.metrics.reconciled("kapacitorcluster", failed, start.elapsed());
     tracing::debug!(failed, duration = ?start.elapsed(), "reconciled");
     match result {
@@ -119,7 +119,8 @@ impl Reconciler<'_> {
     /// Returns `None` if the operator has finished with the resource.
     async fn run(mut self) -> Result<Option<Outcome>, Outcome> {
         let is_deleted = self.cluster.metadata.deletion_timestamp.is_some();
-        let has_finalizer = self.cluster.finalizers().iter().any(|it| it == name::FINALIZER);
+        let has_finalizer =
+            self.cluster.finalizers().iter().any(|finalizer| finalizer == name::FINALIZER);
         if is_deleted && !has_finalizer {
             return Ok(None);
         }
@@ -166,17 +167,20 @@ impl Reconciler<'_> {
         self.change_membership(snapshot).await?;
         snapshot.check_progress()?;
         self.reconcile_claims(snapshot).await?;
-        // Last, since members work without it.
+        // The PodMonitor comes last, since members work without it.
         self.apply_optional(objects.pod_monitor, "Prometheus Operator", "podMonitors").await?;
         let mistake = Selection::of(&self.cluster, options).mistake;
-        Ok(mistake.map_or_else(|| snapshot.settled(), |it| Reason::InvalidSpec.because(it)))
+        Ok(mistake
+            .map_or_else(|| snapshot.settled(), |mistake| Reason::InvalidSpec.because(mistake)))
     }
 
     /// Adds or removes the operator's finalizer, and keeps all others.
     async fn set_finalizer(&mut self, present: bool) -> Result<(), Outcome> {
         let mut finalizers = self.cluster.finalizers().to_vec();
         finalizers.retain(|finalizer| finalizer != name::FINALIZER);
-        finalizers.extend(present.then(|| name::FINALIZER.to_owned()));
+        if present {
+            finalizers.push(name::FINALIZER.to_owned());
+        }
         let version = self.cluster.resource_version();
         let patch = json!({"metadata": {"resourceVersion": version, "finalizers": finalizers}});
         let api = self.context.api(&self.names.namespace);

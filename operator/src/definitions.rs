@@ -1,7 +1,9 @@
 //! Keeps the tasks, templates and handlers of each cluster equal to the resources that it selects.
 //!
 //! ```text
-//! watch resources → check each → for each cluster: select → compare with its members → send changes → write statuses
+//! watch resources → check each
+//!   → for each cluster: select → compare with its members → send changes
+//!   → write statuses
 //! ```
 //!
 //! Each cluster has a separate loop ([`sync`]), so one that hangs delays no other. Members remember
@@ -72,20 +74,31 @@ pub async fn run(context: Arc<Context>) {
     let mut watches = Vec::new();
     for scope in context.scopes() {
         watches.extend([
-            shared.watch(&shared.clusters, scope, |it: KapacitorCluster, _| Some(it)),
-            shared.watch(&shared.templates, scope, |it: KapacitorTemplate, old| {
-                Definition::new(&it, DefinitionSpec::Template(it.spec.clone()), &it.status, old)
+            shared.watch(&shared.clusters, scope, |cluster: KapacitorCluster, _| Some(cluster)),
+            shared.watch(&shared.templates, scope, |template: KapacitorTemplate, old| {
+                Definition::new(
+                    &template,
+                    DefinitionSpec::Template(template.spec.clone()),
+                    &template.status,
+                    old,
+                )
             }),
-            shared.watch(&shared.tasks, scope, |it: KapacitorTask, old| {
-                Definition::new(&it, DefinitionSpec::Task(it.spec.clone()), &it.status, old)
+            shared.watch(&shared.tasks, scope, |task: KapacitorTask, old| {
+                Definition::new(&task, DefinitionSpec::Task(task.spec.clone()), &task.status, old)
             }),
-            shared.watch(&shared.handlers, scope, |it: KapacitorHandler, old| {
-                Definition::new(&it, DefinitionSpec::Handler(it.spec.clone()), &it.status, old)
+            shared.watch(&shared.handlers, scope, |handler: KapacitorHandler, old| {
+                Definition::new(
+                    &handler,
+                    DefinitionSpec::Handler(handler.spec.clone()),
+                    &handler.status,
+                    old,
+                )
             }),
         ]);
         if scope.is_none() {
             let api = Api::<Namespace>::all(context.client.clone());
-            let labels = |it: Namespace, _: Option<&Labels>| Some(it.labels().clone());
+            let labels =
+                |namespace: Namespace, _: Option<&Labels>| Some(namespace.labels().clone());
             watches.push(shared.namespaces.watch(api, None, labels, &shared.changed).boxed());
         }
     }
@@ -128,7 +141,9 @@ impl Shared {
     fn is_complete(&self) -> bool {
         self.clusters.is_complete()
             && self.namespaces.is_complete()
-            && [&self.templates, &self.tasks, &self.handlers].iter().all(|it| it.is_complete())
+            && [&self.templates, &self.tasks, &self.handlers]
+                .iter()
+                .all(|cache| cache.is_complete())
     }
 
     fn definitions(&self) -> Vec<Arc<Definition>> {

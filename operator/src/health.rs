@@ -35,9 +35,9 @@ impl Health {
         loop {
             let result = check_crd(context).await.inspect_err(|error| tracing::warn!("{error}"));
             context.metrics.crd_missing.set(result.is_err().into());
-            let pause = if result.is_ok() { WHILE_READY } else { WHILE_MISSING };
+            let interval = if result.is_ok() { WHILE_READY } else { WHILE_MISSING };
             let _ = self.0.send_replace(result);
-            tokio::time::sleep(pause).await;
+            tokio::time::sleep(interval).await;
         }
     }
 

@@ -113,7 +113,8 @@ fn cluster_metrics(clusters: &[Arc<KapacitorCluster>]) -> Registry {
         for member in &status.members {
             members.with_label_values(&[&namespace, &name, &format!("{:?}", member.state)]).inc();
         }
-        for condition in status.conditions.iter().filter(|it| it.status != "Unknown") {
+        for condition in status.conditions.iter().filter(|condition| condition.status != "Unknown")
+        {
             let gauge = conditions.with_label_values(&[&namespace, &name, &condition.type_]);
             gauge.set((condition.status == "True").into());
         }

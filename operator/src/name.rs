@@ -127,12 +127,13 @@ impl Names {
     /// Labels that select the pods.
     pub fn selector(&self) -> BTreeMap<String, String> {
         let pairs = [(APP, "kapacitor"), (INSTANCE, self.cluster.as_str())];
-        pairs.into_iter().map(|(k, v)| (k.to_owned(), v.to_owned())).collect()
+        pairs.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
     }
 
     /// The selector as text, for list requests and the scale subresource.
     pub fn selector_text(&self) -> String {
-        let pairs: Vec<String> = self.selector().iter().map(|(k, v)| format!("{k}={v}")).collect();
+        let pairs: Vec<String> =
+            self.selector().iter().map(|(key, value)| format!("{key}={value}")).collect();
         pairs.join(",")
     }
 

@@ -102,7 +102,11 @@ pub(crate) async fn serve(client: &Client, name: &str, address: SocketAddr) -> s
             // Kubernetes skips the webhook if the connection is closed.
             let current = acceptor.borrow().clone();
             if let (Some(current), Ok(slot)) = (current, slots.clone().try_acquire_owned()) {
-                tokio::spawn(async move { (respond(current, stream).await, slot) });
+                tokio::spawn(async move {
+                    // The connection keeps its slot until it ends.
+                    let _slot = slot;
+                    respond(current, stream).await
+                });
             }
         }
     };
@@ -181,7 +185,8 @@ async fn certificate(client: &Client, name: &str) -> anyhow::Result<TlsAcceptor>
     };
     let data = secret.data.unwrap_or_default();
     let read = |key: &str| data.get(key).with_context(|| format!("Secret {name} has no key {key}"));
-    let (certificate, key) = (read("tls.crt")?, read("tls.key")?);
+    let certificate = read("tls.crt")?;
+    let key = read("tls.key")?;
     for webhook in configuration.webhooks.iter().flatten() {
         if webhook.client_config.ca_bundle.as_ref() != Some(certificate) {
             let trust = json!({"name": webhook.name, "clientConfig": {"caBundle": certificate}});

@@ -95,7 +95,8 @@ fn review(spec: &Value, old: Option<&Value>) -> String {
 #[tokio::test]
 async fn new_mistakes_are_refused_and_no_request_takes_much_memory() {
     let operator = Operator::start().await;
-    let (good, bad) = (json!({"script": "stream|from()"}), json!({"script": "stream\n  |form()"}));
+    let good = json!({"script": "stream|from()"});
+    let bad = json!({"script": "stream\n  |form()"});
     let with_regex = |regex: &str| json!({"script": format!("var r = /{regex}/\nstream|from()")});
     let costly = with_regex(&r"\pL".repeat(20_000));
     let nested = json!({"script": vec![json!({"": 0}); 100_000]});

@@ -112,7 +112,9 @@ impl Desired {
                 return Err(Invalid::Owned(owned));
             }
         }
-        if let Some(variable) = resource.spec.env.iter().find(|v| is_owned_variable(&v.name)) {
+        if let Some(variable) =
+            resource.spec.env.iter().find(|variable| is_owned_variable(&variable.name))
+        {
             return Err(Invalid::Variable(variable.name.clone()));
         }
         let names = Names::of(resource);
@@ -159,8 +161,10 @@ fn is_owned_variable(name: &str) -> bool {
 
 /// The image; each missing part is taken from `default`, `repository:tag`.
 fn image_of(spec: &KapacitorClusterSpec, default: &str) -> String {
-    let names = |it: &&Image| [&it.repository, &it.tag, &it.digest].iter().any(|it| it.is_some());
-    let Some(image) = spec.image.as_ref().filter(names) else { return default.to_owned() };
+    let is_specified = |image: &&Image| {
+        image.repository.is_some() || image.tag.is_some() || image.digest.is_some()
+    };
+    let Some(image) = spec.image.as_ref().filter(is_specified) else { return default.to_owned() };
     // A colon before the last slash is a registry's port.
     let default = default.split_once('@').map_or(default, |(name, _)| name);
     let cut = default.rfind(':').filter(|cut| !default[*cut..].contains('/'));

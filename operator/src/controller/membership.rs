@@ -20,7 +20,7 @@ use crate::reason::{Outcome, Reason};
 /// A change of membership; the number is the ordinal of the pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Change {
-    /// New members join by themselves, but one that was removed and kept its volume does not.
+    /// Adds a member that was removed and has kept its volume. New members join by themselves.
     Add(i32),
     Remove(i32, MemberId),
     /// Deletes pod and volume. The new member takes the place of the old one in the list when it
@@ -59,11 +59,14 @@ impl Snapshot {
         }
         let (contact, _) = self.contact()?;
         let staying = self.members.range(..self.replicas);
-        let mut alone = staying.filter(|(ordinal, it)| !it.is_initialized && **ordinal != contact);
+        let mut alone =
+            staying.filter(|(ordinal, member)| !member.is_initialized && **ordinal != contact);
         if let Some((ordinal, _)) = alone.next() {
             return Some(Change::Add(*ordinal));
         }
-        if let Some((ordinal, id)) = self.listed().last().filter(|it| it.0 >= self.replicas) {
+        if let Some((ordinal, id)) =
+            self.listed().last().filter(|(ordinal, _)| *ordinal >= self.replicas)
+        {
             // A member that stays must take over, and the previous removal must be complete.
             let may_remove = contact < self.replicas && self.handing_over().is_none();
             return may_remove.then_some(Change::Remove(ordinal, id));
@@ -75,7 +78,8 @@ impl Snapshot {
                 pod.is_ready || pod.replace || pod.stuck.is_some()
             }
         };
-        let may_replace = (0..self.replicas).all(|it| self.pods.get(&it).is_some_and(is_settled));
+        let may_replace =
+            (0..self.replicas).all(|ordinal| self.pods.get(&ordinal).is_some_and(is_settled));
         let (ordinal, _) = self.pods.iter().find(|(_, pod)| pod.replace && may_replace)?;
         Some(Change::Replace(*ordinal))
     }
@@ -89,7 +93,7 @@ impl Snapshot {
         let status = |&(ordinal, id): &(i32, MemberId)| {
             let responds = self.members.get(&ordinal).is_some_and(|member| member.id == id);
             let state = match leaves(ordinal) {
-                true if self.listed().any(|it| it == (ordinal, id)) => MemberState::Leaving,
+                true if self.listed().any(|listed| listed == (ordinal, id)) => MemberState::Leaving,
                 true => MemberState::Removed,
                 false if !responds => MemberState::Unreachable,
                 false if self.is_in_sync(ordinal) => MemberState::InSync,
@@ -116,7 +120,7 @@ impl Snapshot {
             };
             statuses.push(MemberStatus { state, ..old.clone() });
         }
-        statuses.sort_by_key(|it| (self.names.ordinal(&it.name), it.member_id.clone()));
+        statuses.sort_by_key(|status| (self.names.ordinal(&status.name), status.member_id.clone()));
         statuses
     }
 }
@@ -173,7 +177,8 @@ impl Reconciler<'_> {
         let old = &snapshot.pods[&ordinal];
         let mut params = DeleteParams::default();
         if old.is_lost() {
-            // This is safe even if it still runs: its successor has another ID and another volume.
+            // This is safe even if the pod still runs: its successor has another ID and another
+            // volume.
             params = params.grace_period(0);
         }
         self.delete_with::<Pod>(&pod, old.uid.clone(), params).await

@@ -1,5 +1,5 @@
-//! What the operator remembers of a cluster between reconciles. It works without, as after a
-//! restart.
+//! What the operator remembers of a cluster between reconciles. None of it is essential: a restart
+//! loses it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,12 +29,12 @@ pub(super) struct Memory {
 pub(super) struct Memories(Mutex<BTreeMap<Option<String>, Arc<Memory>>>);
 
 impl Memories {
-    /// A new cluster is the occasion to forget those that are gone.
+    /// The memory of a cluster. When a cluster is new, the memories of deleted ones are dropped.
     pub(super) fn of(&self, cluster: &KapacitorCluster, context: &Context) -> Arc<Memory> {
         let mut all = self.0.lock();
         if !all.contains_key(&cluster.metadata.uid) {
             let clusters = context.clusters();
-            let kept = clusters.iter().filter_map(|it| all.remove_entry(&it.uid()));
+            let kept = clusters.iter().filter_map(|cluster| all.remove_entry(&cluster.uid()));
             *all = kept.collect();
         }
         all.entry(cluster.uid()).or_default().clone()

@@ -254,17 +254,20 @@ impl Reconciler<'_> {
         let params = PatchParams::apply(MANAGER).force();
         let written = api.patch(&name, &params, &Patch::Apply(&patch)).await;
         let is_invalid = matches!(&written, Err(kube::Error::Api(status)) if status.code == 422);
-        if is_invalid && live.is_some() && self.replace_spec(&patch).await.unwrap_or(false) {
-            return Err(Reason::Updating.because(format!("setting {kind} {name} back")));
+        if is_invalid && live.is_some() {
+            let was_replaced = self.replace_spec(&patch).await.unwrap_or(false);
+            if was_replaced {
+                return Err(Reason::Updating.because(format!("setting {kind} {name} back")));
+            }
         }
         let written = written.map_err(failed_to(format!("apply {kind} {name}")))?;
         self.memory.applied.lock().insert(place, fingerprint(&written));
         Ok(written.meta().generation)
     }
 
-    /// Applying keeps the fields of others, and these can contradict ours, as a port with another
-    /// number does. Returns false if that changes nothing: the mistake is then our own, such as an
-    /// invalid label.
+    /// Replaces the whole spec of an object. Server-side apply keeps the fields that others have
+    /// set, and these can contradict ours, as a port with another number does. Returns false if
+    /// nothing changes: the mistake is then our own, such as an invalid label.
     async fn replace_spec<K: Object>(&self, object: &K) -> kube::Result<bool> {
         let operations = json!([
             {"op": "test", "path": "/metadata/resourceVersion", "value": object.resource_version()},

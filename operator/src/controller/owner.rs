@@ -29,9 +29,9 @@ impl Owner {
                     && owner.name == names.cluster
             })
         };
-        let is_made =
-            || names.labels().iter().all(|label| live.labels().get(label.0) == Some(label.1));
-        if owners.iter().any(|owner| owner.uid == uid) || owners.is_empty() && is_made() {
+        let has_our_labels =
+            || names.labels().iter().all(|(key, value)| live.labels().get(key) == Some(value));
+        if owners.iter().any(|owner| owner.uid == uid) || owners.is_empty() && has_our_labels() {
             Self::Ours
         } else if is_former() {
             Self::Former
@@ -70,7 +70,8 @@ mod tests {
             let meta = json!({"name": "demo", "ownerReferences": owners, "labels": labels});
             let service: Service =
                 serde_json::from_value(json!({"metadata": meta})).expect("it is one");
-            let (cluster, namespace) = ("demo".to_owned(), "ns".to_owned());
+            let cluster = "demo".to_owned();
+            let namespace = "ns".to_owned();
             let names = Names { cluster, namespace, domain: String::new() };
             assert_eq!(Owner::of(&service, &names, "1"), expect, "{meta}");
         }

@@ -31,11 +31,11 @@ pub(super) struct PodState {
     pub(super) revision: Option<String>,
     pub(super) is_running: bool,
     pub(super) is_ready: bool,
-    /// `None` unless it was told to stop.
+    /// `None` unless the pod was told to stop.
     pub(super) termination: Option<Termination>,
-    /// It has the annotation `kapacitor.dev/replace`.
+    /// True if the pod has the annotation `kapacitor.dev/replace`.
     pub(super) replace: bool,
-    /// The reason why it will not become ready without help.
+    /// The reason why the pod will not become ready without help.
     pub(super) stuck: Option<String>,
 }
 
@@ -62,14 +62,19 @@ impl PodState {
         let is_terminating = pod.metadata.deletion_timestamp.is_some();
         let is_ready = condition(pod, "Ready").is_some_and(|ready| ready.status == "True");
         let container = containers(pod).find(|container| container.name == CONTAINER);
-        let spec =
-            pod.spec.iter().flat_map(|spec| &spec.containers).find(|it| it.name == CONTAINER);
+        let spec = pod
+            .spec
+            .iter()
+            .flat_map(|spec| &spec.containers)
+            .find(|container| container.name == CONTAINER);
         Self {
             uid: pod.uid(),
             image: spec.and_then(|container| container.image.clone()),
             node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()).unwrap_or_default(),
             revision: pod.labels().get("controller-revision-hash").cloned(),
-            is_running: container.and_then(|it| it.state.as_ref()?.running.as_ref()).is_some(),
+            is_running: container
+                .and_then(|container| container.state.as_ref()?.running.as_ref())
+                .is_some(),
             is_ready: is_ready && !is_terminating,
             termination: Termination::of(pod, now),
             replace: name::is_set(pod, name::REPLACE),
@@ -81,8 +86,8 @@ impl PodState {
         self.termination.is_some()
     }
 
-    /// True if its node should have killed it by now, but has not said so. The node is down or cut
-    /// off, and Kubernetes would wait for it for ever.
+    /// True if the pod's node should have killed it by now, but has not said so. The node is down
+    /// or cut off, and Kubernetes would wait for it for ever.
     pub(super) fn is_lost(&self) -> bool {
         self.termination.is_some_and(|termination| {
             termination.elapsed >= termination.grace_period.saturating_add(CONFIRM_TIME)
@@ -92,7 +97,7 @@ impl PodState {
 
 fn why_stuck(pod: &Pod, now: Timestamp) -> Option<String> {
     let false_for = |type_, time| {
-        let condition = condition(pod, type_).filter(|it| it.status == "False")?;
+        let condition = condition(pod, type_).filter(|condition| condition.status == "False")?;
         let since = condition.last_transition_time.as_ref()?.0;
         (now.duration_since(since) >= time).then(|| condition.message.clone().unwrap_or_default())
     };
@@ -106,7 +111,8 @@ fn why_stuck(pod: &Pod, now: Timestamp) -> Option<String> {
 fn failure(container: &ContainerStatus) -> Option<String> {
     let state = container.state.as_ref()?;
     let waiting = state.waiting.as_ref();
-    let reason = waiting.and_then(|it| it.reason.as_deref()).filter(|it| !STARTING.contains(it));
+    let reason = waiting.and_then(|waiting| waiting.reason.as_deref());
+    let reason = reason.filter(|reason| !STARTING.contains(reason));
     let last_exit = || container.last_state.as_ref()?.terminated.as_ref();
     let exit = match reason {
         Some("CrashLoopBackOff") => last_exit(),
@@ -121,7 +127,7 @@ fn failure(container: &ContainerStatus) -> Option<String> {
         return Some(format!("{name} ran out of memory (OOMKilled): raise its memory limit"));
     }
     // With `terminationMessagePolicy: FallbackToLogsOnError`, the message is the end of the log.
-    let log = exit.message.as_ref().or(exit.reason.as_ref()).map_or("", |it| it.trim());
+    let log = exit.message.as_ref().or(exit.reason.as_ref()).map_or("", |text| text.trim());
     let lines: Vec<String> = log.lines().map(|line| shorten(line, LOG_LINE_BYTES)).collect();
     let tail = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");
     Some(format!("{name} exited with code {}: {tail}", exit.exit_code))
@@ -132,8 +138,10 @@ fn condition<'a>(pod: &'a Pod, type_: &str) -> Option<&'a PodCondition> {
 }
 
 fn containers(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
-    let lists =
-        pod.status.iter().flat_map(|it| [&it.init_container_statuses, &it.container_statuses]);
+    let lists = pod
+        .status
+        .iter()
+        .flat_map(|status| [&status.init_container_statuses, &status.container_statuses]);
     lists.flatten().flatten()
 }
 

@@ -15,14 +15,15 @@ impl Snapshot {
             return Err(Reason::PodStuck.because(self.describe_lost(*ordinal, lost)));
         }
         let mut staying = self.pods.range(..self.replicas).rev();
-        if let Some((ordinal, why)) = staying.find_map(|(n, pod)| Some((n, pod.stuck.as_ref()?))) {
+        if let Some((ordinal, why)) =
+            staying.find_map(|(ordinal, pod)| Some((ordinal, pod.stuck.as_ref()?)))
+        {
             return Err(Reason::PodStuck.because(format!("pod {} is stuck: {why}", pod(ordinal))));
         }
         if let Some((contact_ordinal, contact)) = self.contact()
-            && let Some((ordinal, _)) = self
-                .members
-                .range(..self.replicas)
-                .find(|(_, it)| it.is_initialized && it.cluster_id != contact.cluster_id)
+            && let Some((ordinal, _)) = self.members.range(..self.replicas).find(|(_, member)| {
+                member.is_initialized && member.cluster_id != contact.cluster_id
+            })
         {
             return Err(Reason::MembershipBlocked.because(format!(
                 "{} and {} belong to different clusters. Annotate the pods to give up with {}=true",
@@ -36,7 +37,8 @@ impl Snapshot {
             return Err(Reason::Scaling.because(message));
         }
         let waiting = (0..self.replicas).rev().find(|ordinal| !self.is_in_sync(*ordinal));
-        let waiting = waiting.map(|it| format!("waiting for {}: {}", pod(&it), self.obstacle(it)));
+        let waiting = waiting
+            .map(|ordinal| format!("waiting for {}: {}", pod(&ordinal), self.obstacle(ordinal)));
         if let Some((ordinal, _)) = self.pods.range(self.replicas..).next_back() {
             let stopping = || format!("waiting for {} to stop", pod(ordinal));
             return Err(Reason::Scaling.because(waiting.unwrap_or_else(stopping)));
@@ -92,7 +94,8 @@ impl Snapshot {
     /// Names two members that respond to the operator, but not to each other.
     fn split(&self) -> Option<String> {
         self.members.iter().find_map(|(ordinal, member)| {
-            let [from, to] = [ordinal, member.unreachable.first()?].map(|it| self.names.pod(*it));
+            let [from, to] =
+                [ordinal, member.unreachable.first()?].map(|ordinal| self.names.pod(*ordinal));
             Some(format!("{from} cannot reach {to}: `kapacitorctl doctor` in the pod says why"))
         })
     }
@@ -121,7 +124,8 @@ impl Snapshot {
     /// True if the status of the StatefulSet describes its present spec.
     fn is_observed(&self) -> bool {
         self.set.as_ref().is_some_and(|set| {
-            set.status.as_ref().and_then(|it| it.observed_generation) == set.metadata.generation
+            set.status.as_ref().and_then(|status| status.observed_generation)
+                == set.metadata.generation
         })
     }
 

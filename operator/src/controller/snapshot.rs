@@ -116,7 +116,8 @@ impl Snapshot {
     /// If members disagree on their cluster, the largest group wins; within it, the ready member
     /// with the lowest ordinal.
     pub(super) fn contact(&self) -> Option<(i32, &Member)> {
-        let candidates = self.members.iter().filter(|(_, it)| it.is_initialized || it.is_ready);
+        let candidates =
+            self.members.iter().filter(|(_, member)| member.is_initialized || member.is_ready);
         candidates.map(|(ordinal, member)| (*ordinal, member)).max_by_key(|(ordinal, member)| {
             (member.is_initialized, self.peers(member).count(), member.is_ready, Reverse(*ordinal))
         })
@@ -148,7 +149,7 @@ impl Snapshot {
     pub(super) fn size(&self) -> i32 {
         let size = self.set.as_ref().and_then(|set| set.spec.as_ref()?.replicas);
         let mut pods = self.pods.iter().filter(|(_, pod)| !pod.is_terminating());
-        size.or_else(|| Some(pods.next_back()?.0 + 1)).unwrap_or(0)
+        size.or_else(|| pods.next_back().map(|(ordinal, _)| ordinal + 1)).unwrap_or(0)
     }
 }
 
@@ -161,20 +162,22 @@ async fn ask(
 ) -> anyhow::Result<(MemberApi, Member)> {
     let api = MemberApi::of(context, names, pod, key).await?;
     let view: Cluster = api.reader()?.cluster().await?;
-    let list =
-        view.members.iter().filter_map(|it| Some((names.ordinal_at(&it.rpc_address)?, it.id)));
-    let down = view.members.iter().filter(|it| it.status != Status::Alive);
+    let list = view
+        .members
+        .iter()
+        .filter_map(|member| Some((names.ordinal_at(&member.rpc_address)?, member.id)));
+    let down = view.members.iter().filter(|member| member.status != Status::Alive);
     let member = Member {
         id: view.member_id,
         cluster_id: view.cluster_id.to_string(),
         is_initialized: view.state == ClusterState::Initialized,
         is_ready: view.ready,
         list: list.collect(),
-        unreachable: down.filter_map(|it| names.ordinal_at(&it.rpc_address)).collect(),
+        unreachable: down.filter_map(|member| names.ordinal_at(&member.rpc_address)).collect(),
         version: view.version,
     };
     // A cached DNS record can point to an address that another pod has by now.
-    let own = view.members.iter().find(|it| it.id == member.id);
+    let own = view.members.iter().find(|listed| listed.id == member.id);
     let is_expected = own.is_none_or(|own| names.ordinal_at(&own.rpc_address) == Some(ordinal));
     anyhow::ensure!(is_expected, "another member responds at its address");
     Ok((api, member))

@@ -86,13 +86,23 @@ impl Reconciler<'_> {
 
     async fn read_content(&self, reference: &Reference<'_>) -> Result<Option<Content>, Outcome> {
         Ok(match reference.kind {
-            Kind::Secret => self.read::<Secret>(reference.name).await?.map(|it| Content {
-                uid: it.uid(),
-                values: it.data.into_iter().flatten().map(|(key, it)| (key, it.0)).collect(),
+            Kind::Secret => self.read::<Secret>(reference.name).await?.map(|secret| Content {
+                uid: secret.uid(),
+                values: secret
+                    .data
+                    .into_iter()
+                    .flatten()
+                    .map(|(key, bytes)| (key, bytes.0))
+                    .collect(),
             }),
-            Kind::ConfigMap => self.read::<ConfigMap>(reference.name).await?.map(|it| Content {
+            Kind::ConfigMap => self.read::<ConfigMap>(reference.name).await?.map(|map| Content {
                 uid: None,
-                values: it.data.into_iter().flatten().map(|(key, it)| (key, it.into())).collect(),
+                values: map
+                    .data
+                    .into_iter()
+                    .flatten()
+                    .map(|(key, text)| (key, text.into()))
+                    .collect(),
             }),
         })
     }
@@ -126,20 +136,21 @@ fn variables(container: &Container) -> Vec<Reference<'_>> {
     let mut add = |kind, name, key, optional: Option<bool>| {
         all.push(Reference { kind, name, key, is_optional: optional.unwrap_or(false) });
     };
-    for source in container.env.iter().flatten().filter_map(|it| it.value_from.as_ref()) {
-        if let Some(it) = &source.secret_key_ref {
-            add(Kind::Secret, &*it.name, Some(&*it.key), it.optional);
+    for source in container.env.iter().flatten().filter_map(|variable| variable.value_from.as_ref())
+    {
+        if let Some(secret) = &source.secret_key_ref {
+            add(Kind::Secret, &*secret.name, Some(&*secret.key), secret.optional);
         }
-        if let Some(it) = &source.config_map_key_ref {
-            add(Kind::ConfigMap, &*it.name, Some(&*it.key), it.optional);
+        if let Some(map) = &source.config_map_key_ref {
+            add(Kind::ConfigMap, &*map.name, Some(&*map.key), map.optional);
         }
     }
     for source in container.env_from.iter().flatten() {
-        if let Some(it) = &source.secret_ref {
-            add(Kind::Secret, &*it.name, None, it.optional);
+        if let Some(secret) = &source.secret_ref {
+            add(Kind::Secret, &*secret.name, None, secret.optional);
         }
-        if let Some(it) = &source.config_map_ref {
-            add(Kind::ConfigMap, &*it.name, None, it.optional);
+        if let Some(map) = &source.config_map_ref {
+            add(Kind::ConfigMap, &*map.name, None, map.optional);
         }
     }
     all
@@ -178,7 +189,7 @@ mod tests {
             (None, content("1", &[("a", "x"), ("b", "y")]), true),
         ] {
             let reference = Reference { kind: Kind::Secret, name: "s", key, is_optional: true };
-            let [old, new] = [&before, &after].map(|it| reference.hash_in(Some(it)));
+            let [old, new] = [&before, &after].map(|content| reference.hash_in(Some(content)));
             assert_eq!(old != new, changes, "{key:?} {:?}", after.values);
         }
     }
@@ -189,9 +200,10 @@ mod tests {
                          env: [{name: A, value: a}, {name: B, valueFrom: {secretKeyRef: {name: s, key: k}}}]}";
         let container: Container = serde_yaml::from_str(container).expect("a container");
         let missing = |content: Option<&Content>| -> Vec<String> {
-            let errors =
-                variables(&container).into_iter().filter_map(|it| it.hash_in(content).err());
-            errors.map(|it| it.message).collect()
+            let errors = variables(&container)
+                .into_iter()
+                .filter_map(|reference| reference.hash_in(content).err());
+            errors.map(|error| error.message).collect()
         };
         assert_eq!(missing(None), ["Secret s does not exist", "ConfigMap m does not exist"]);
         assert_eq!(missing(Some(&content("1", &[]))), ["Secret s has no key k"]);

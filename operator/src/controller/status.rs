@@ -107,7 +107,10 @@ pub(super) fn next(
     let images = snapshot.pods.values().filter_map(|pod| pod.image.as_ref());
     KapacitorClusterStatus {
         observed_generation: cluster.metadata.generation,
-        cluster_id: snapshot.contact().map(|(_, it)| it.cluster_id.clone()).or(old.cluster_id),
+        cluster_id: snapshot
+            .contact()
+            .map(|(_, contact)| contact.cluster_id.clone())
+            .or(old.cluster_id),
         replicas: snapshot.pods.len() as i32,
         ready_replicas,
         ready: format!("{ready_replicas}/{}", snapshot.replicas),
@@ -126,7 +129,8 @@ pub(super) fn next(
 fn describe(problems: &[Problem], old: &str) -> String {
     let shown = &problems[..problems.len().min(SHOWN_PROBLEMS)];
     let line = |text: &str| shorten(&text.replace('\n', " "), MAX_PROBLEM);
-    let subjects = shown.iter().map(|it| line(&format!("{} ({})", it.subject, it.kind)));
+    let subjects =
+        shown.iter().map(|problem| line(&format!("{} ({})", problem.subject, problem.kind)));
     let plural = if problems.len() == 1 { "" } else { "s" };
     let more = if problems.len() > shown.len() { ", …" } else { "" };
     let subjects = subjects.collect::<Vec<_>>().join(", ");

@@ -46,15 +46,16 @@ impl Subscriptions {
 
 /// The InfluxDBs of the spec that are cleaned up, then those that have left it.
 fn influxdbs(cluster: &KapacitorCluster) -> impl Iterator<Item = InfluxdbStatus> {
-    let present = cluster.spec.influxdb.iter().filter(|it| it.subscribes());
-    let present = present.filter(|it| it.cleanup.policy != CleanupPolicy::Skip).map(Into::into);
-    let former = cluster.recorded_influxdbs().iter().filter(|it| has_left(cluster, it));
+    let present = cluster.spec.influxdb.iter().filter(|influxdb| influxdb.subscribes());
+    let present =
+        present.filter(|influxdb| influxdb.cleanup.policy != CleanupPolicy::Skip).map(Into::into);
+    let former = cluster.recorded_influxdbs().iter().filter(|influxdb| has_left(cluster, influxdb));
     present.chain(former.cloned()).take(MAX_INFLUXDBS)
 }
 
 fn has_left(cluster: &KapacitorCluster, influxdb: &InfluxdbStatus) -> bool {
-    let subscribed = cluster.spec.influxdb.iter().filter(|it| it.subscribes());
-    !subscribed.flat_map(|it| &it.urls).any(|url| influxdb.urls.contains(url))
+    let subscribed = cluster.spec.influxdb.iter().filter(|entry| entry.subscribes());
+    !subscribed.flat_map(|entry| &entry.urls).any(|url| influxdb.urls.contains(url))
 }
 
 /// How long the cleanup in an InfluxDB may take.
@@ -125,7 +126,8 @@ impl Reconciler<'_> {
             }),
             _ => false,
         };
-        let due: Vec<MemberStatus> = members.iter().filter(|it| is_due(it)).cloned().collect();
+        let due: Vec<MemberStatus> =
+            members.iter().filter(|member| is_due(member)).cloned().collect();
         for influxdb in influxdbs {
             failures.extend(self.drop_from(influxdb, &due).await.err());
         }
@@ -143,13 +145,15 @@ impl Reconciler<'_> {
         let Subscriptions { members, influxdbs, failures } = subscriptions;
         let mut subscribed = members.clone();
         subscribed.retain(|member| member.state != MemberState::Stopped);
-        let former: Vec<_> = influxdbs.extract_if(.., |it| has_left(&self.cluster, it)).collect();
+        let former: Vec<_> =
+            influxdbs.extract_if(.., |influxdb| has_left(&self.cluster, influxdb)).collect();
         for mut influxdb in former {
             let dropped = self.drop_from(&influxdb, &subscribed).await;
             snapshot.sync_subscriptions().await;
             let Err(mut failure) = dropped else { continue };
             failure.message += ". It has left the spec; nothing is to be dropped if it has only got another address";
-            if failure.is_hopeless(influxdb.failing_since.get_or_insert(Time(Timestamp::now()))) {
+            let failing_since = influxdb.failing_since.get_or_insert(Time(Timestamp::now()));
+            if failure.is_hopeless(failing_since) {
                 self.report_orphans(&failure, &subscribed).await;
             } else {
                 influxdbs.push(influxdb);
@@ -194,7 +198,7 @@ impl Reconciler<'_> {
         let Subscriptions { members, failures, .. } = subscriptions;
         let since = self.cluster.metadata.deletion_timestamp.as_ref();
         if let Some(failure) =
-            failures.iter().find(|it| !since.is_some_and(|at| it.is_hopeless(at)))
+            failures.iter().find(|failure| !since.is_some_and(|at| failure.is_hopeless(at)))
         {
             return Err(Reason::Deleting.because(&*failure.message));
         }
@@ -284,7 +288,9 @@ async fn drop_named(
     if client.ping().await? != Version::One {
         return Ok(());
     }
-    for subscription in list(&client).await?.iter().filter(|it| names.contains(&it.name)) {
+    for subscription in
+        list(&client).await?.iter().filter(|subscription| names.contains(&subscription.name))
+    {
         client.query("", &drop_statement(&subscription.source, &subscription.name)).await?;
         dropped.inc();
     }

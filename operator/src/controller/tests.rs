@@ -57,7 +57,9 @@ fn stopping_for(seconds: i64) -> impl Fn(&mut PodState) {
 impl Snapshot {
     /// The member in this pod is alone and has the ID `new_id`; the others no longer list the pod.
     fn alone(mut self, ordinal: i32, new_id: i32) -> Self {
-        self.members.values_mut().for_each(|member| member.list.retain(|it| it.0 != ordinal));
+        self.members
+            .values_mut()
+            .for_each(|member| member.list.retain(|(listed, _)| *listed != ordinal));
         let member = self.members.get_mut(&ordinal).expect("a member");
         member.id = id(new_id);
         member.list = [(ordinal, id(new_id))].into();
@@ -117,11 +119,12 @@ fn a_member_is_removed_before_its_pod() {
 
 #[test]
 fn members_are_replaced_one_at_a_time() {
-    let two =
-        || cluster(3, 3).with_pod(1, |it| it.replace = true).with_pod(2, |it| it.replace = true);
+    let two = || {
+        cluster(3, 3).with_pod(1, |pod| pod.replace = true).with_pod(2, |pod| pod.replace = true)
+    };
     assert_eq!(two().next_change(), Some(Change::Replace(1)));
     assert_eq!(two().with_pod(1, stopping_for(1)).next_change(), None);
-    assert_eq!(two().with_pod(1, |it| *it = PodState::default()).next_change(), None);
+    assert_eq!(two().with_pod(1, |pod| *pod = PodState::default()).next_change(), None);
 }
 
 #[test]
@@ -231,7 +234,8 @@ fn problems_are_shown_without_changing_ready_or_causing_writes() {
         Snapshot { problems: Some((0..tasks).map(problem).collect()), ..cluster(3, 3) }
     };
     let get = |status: &KapacitorClusterStatus, type_: &str| {
-        let condition = status.conditions.iter().find(|it| it.type_ == type_).expect(type_);
+        let condition =
+            status.conditions.iter().find(|condition| condition.type_ == type_).expect(type_);
         format!("{} {}", condition.status, condition.message)
     };
     let one = with(1, 1).status();
@@ -262,7 +266,8 @@ fn an_influxdb_that_leaves_the_spec_is_remembered_for_its_subscriptions() {
         ("{name: b, urls: [x], namespaces: [team]}", "a"),
     ] {
         let old = KapacitorClusterStatus { influxdb: influxdb.clone(), ..Default::default() };
-        let names: Vec<String> = recorded(spec, Some(old)).into_iter().map(|it| it.name).collect();
+        let names: Vec<String> =
+            recorded(spec, Some(old)).into_iter().map(|influxdb| influxdb.name).collect();
         assert_eq!(names.join(" "), expect, "{spec}");
     }
 }

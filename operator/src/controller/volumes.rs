@@ -68,7 +68,12 @@ impl Reconciler<'_> {
         for name in ordinals.map(|ordinal| self.names.claim(ordinal)) {
             let claim = api.get_metadata_opt(&name).await;
             let Some(claim) = claim.map_err(failed_to("read a volume claim"))? else { continue };
-            if !self.names.selector().iter().all(|(k, v)| claim.labels().get(k) == Some(v)) {
+            if !self
+                .names
+                .selector()
+                .iter()
+                .all(|(key, value)| claim.labels().get(key) == Some(value))
+            {
                 return Err(name_taken(&format!("PersistentVolumeClaim {name}")));
             }
         }

@@ -12,8 +12,8 @@ use super::reference::{SecretKeyRef, SecretRef, UsersSecretRef};
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Cluster {
-    /// Number of members that run each task; 0 means all. With 2 or more, a task goes on without a
-    /// pause when a member fails. If it is set, more replicas carry more tasks.
+    /// Number of members that run each task; 0 means all. With 2 or more, a task goes on without
+    /// interruption when a member fails. If it is set, more replicas carry more tasks.
     #[serde(default)]
     #[schemars(range(min = 0, max = 1000))]
     pub task_members: i32,

@@ -20,22 +20,33 @@ pub const TOO_LARGE: Value = Value::Bool(false);
 /// Reads any JSON, or [`TOO_LARGE`]. An error would stop the watch of all resources.
 pub(crate) fn value<'de, D: Deserializer<'de>>(from: D) -> Result<Value, D::Error> {
     let mut left = MAX_VALUES;
-    let read = Bounded(&mut left, 0).deserialize(from)?;
+    let read = Bounded { left: &mut left, depth: 0 }.deserialize(from)?;
     Ok(if left == 0 { TOO_LARGE } else { read })
 }
 
-/// Holds the number of values that may still be read, and the depth.
-struct Bounded<'a>(&'a mut usize, usize);
+/// Reads one value within the limits.
+struct Bounded<'a> {
+    /// The number of values that may still be read.
+    left: &'a mut usize,
+    depth: usize,
+}
+
+impl Bounded<'_> {
+    /// The reader for a value inside this one.
+    fn nested(&mut self) -> Bounded<'_> {
+        Bounded { left: self.left, depth: self.depth + 1 }
+    }
+}
 
 impl<'de> DeserializeSeed<'de> for Bounded<'_> {
     type Value = Value;
 
     fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<Value, D::Error> {
-        if self.1 > MAX_DEPTH {
-            *self.0 = 0;
+        if self.depth > MAX_DEPTH {
+            *self.left = 0;
             return from.deserialize_ignored_any(IgnoredAny).map(|_| Value::Null);
         }
-        *self.0 = self.0.saturating_sub(1);
+        *self.left = self.left.saturating_sub(1);
         from.deserialize_any(self)
     }
 }
@@ -47,47 +58,47 @@ impl<'de> Visitor<'de> for Bounded<'_> {
         f.write_str("any JSON")
     }
 
-    fn visit_bool<E>(self, it: bool) -> Result<Value, E> {
-        Ok(Value::Bool(it))
+    fn visit_bool<E>(self, value: bool) -> Result<Value, E> {
+        Ok(Value::Bool(value))
     }
 
-    fn visit_i64<E>(self, it: i64) -> Result<Value, E> {
-        Ok(it.into())
+    fn visit_i64<E>(self, value: i64) -> Result<Value, E> {
+        Ok(value.into())
     }
 
-    fn visit_u64<E>(self, it: u64) -> Result<Value, E> {
-        Ok(it.into())
+    fn visit_u64<E>(self, value: u64) -> Result<Value, E> {
+        Ok(value.into())
     }
 
-    fn visit_f64<E>(self, it: f64) -> Result<Value, E> {
-        Ok(Number::from_f64(it).map_or(Value::Null, Value::Number))
+    fn visit_f64<E>(self, value: f64) -> Result<Value, E> {
+        Ok(Number::from_f64(value).map_or(Value::Null, Value::Number))
     }
 
-    fn visit_str<E>(self, it: &str) -> Result<Value, E> {
-        Ok(it.into())
+    fn visit_str<E>(self, value: &str) -> Result<Value, E> {
+        Ok(value.into())
     }
 
     fn visit_unit<E>(self) -> Result<Value, E> {
         Ok(Value::Null)
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut from: A) -> Result<Value, A::Error> {
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut from: A) -> Result<Value, A::Error> {
         let mut entries = Vec::new();
-        while *self.0 > 0 {
-            let Some(entry) = from.next_element_seed(Bounded(self.0, self.1 + 1))? else { break };
+        while *self.left > 0 {
+            let Some(entry) = from.next_element_seed(self.nested())? else { break };
             entries.push(entry);
         }
-        while *self.0 == 0 && from.next_element::<IgnoredAny>()?.is_some() {}
+        while *self.left == 0 && from.next_element::<IgnoredAny>()?.is_some() {}
         Ok(entries.into())
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut from: A) -> Result<Value, A::Error> {
+    fn visit_map<A: MapAccess<'de>>(mut self, mut from: A) -> Result<Value, A::Error> {
         let mut fields = Map::new();
-        while *self.0 > 0 {
+        while *self.left > 0 {
             let Some(name) = from.next_key::<String>()? else { break };
-            fields.insert(name, from.next_value_seed(Bounded(self.0, self.1 + 1))?);
+            fields.insert(name, from.next_value_seed(self.nested())?);
         }
-        while *self.0 == 0 && from.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {}
+        while *self.left == 0 && from.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {}
         Ok(fields.into())
     }
 }
@@ -100,7 +111,7 @@ mod tests {
 
     #[test]
     fn what_is_too_large_is_not_kept_and_all_else_is_as_it_was() {
-        let read = |it: &Value| value(it).expect("never an error");
+        let read = |json: &Value| value(json).expect("never an error");
         let fine = json!({"a": [1, -1, 1.5, "b", true, null, {"c": []}]});
         assert_eq!(read(&fine), fine);
         let many =

@@ -18,7 +18,9 @@ const OPERATOR_CHART: &str = "charts/kapacitor-operator/Chart.yaml";
 
 fn documents(file: &Path) -> Vec<Value> {
     let text = std::fs::read_to_string(file).expect("readable");
-    let parse = |it| Value::deserialize(it).unwrap_or_else(|e| panic!("{}: {e}", file.display()));
+    let parse = |document| {
+        Value::deserialize(document).unwrap_or_else(|e| panic!("{}: {e}", file.display()))
+    };
     serde_yaml::Deserializer::from_str(&text).map(parse).collect()
 }
 
@@ -56,11 +58,13 @@ fn examples_and_renders_of_the_chart_are_followed() {
     for (documents, file) in in_files.chain([(on_artifact_hub, chart)]) {
         let shown = file.display();
         let kinds = ["KapacitorTask", "KapacitorTemplate", "KapacitorHandler"];
-        for definition in documents.iter().filter(|d| kinds.iter().any(|kind| d["kind"] == *kind)) {
+        for definition in
+            documents.iter().filter(|document| kinds.iter().any(|kind| document["kind"] == *kind))
+        {
             let spec = DefinitionSpec::deserialize(definition).expect("a valid resource");
             assert_eq!(spec.check().err(), None, "{shown}");
         }
-        for cluster in documents.iter().filter(|d| d["kind"] == "KapacitorCluster") {
+        for cluster in documents.iter().filter(|document| document["kind"] == "KapacitorCluster") {
             clusters += 1;
             assert_eq!(cluster["apiVersion"], format!("{GROUP}/v1alpha1"), "{shown}");
             let name = cluster["metadata"]["name"].as_str().expect("a name");

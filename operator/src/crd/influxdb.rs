@@ -85,7 +85,8 @@ impl Influxdb {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct InfluxdbTls {
-    /// Secret with the CA to trust, in `ca.crt`. The default image contains no CAs.
+    /// Secret with the only CA to trust, in `ca.crt`. By default the public CAs and `trustedCA` are
+    /// trusted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret_ref: Option<SecretRef>,
     /// Secret with a client certificate, in `tls.crt` and `tls.key`.

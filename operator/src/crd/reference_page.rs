@@ -73,8 +73,9 @@ fn write_resource(page: &mut String, crd: &Value) {
 fn write_fields(page: &mut String, parent: &str, object: &Value) {
     for (name, field) in object["properties"].as_object().into_iter().flatten() {
         let path = format!("{parent}.{name}");
-        let known = KUBERNETES_TYPES.iter().find(|(it, _)| *it == path).map(|(_, name)| *name);
-        let is_required = list(&object["required"]).any(|it| it == name);
+        let known =
+            KUBERNETES_TYPES.iter().find(|(known, _)| *known == path).map(|(_, name)| *name);
+        let is_required = list(&object["required"]).any(|required| required == name);
         let default = match &field["default"] {
             _ if is_required => "required".to_owned(),
             Value::Null => String::new(),
@@ -122,7 +123,7 @@ fn refusals(path: &str, schema: &Value) -> Vec<String> {
     let place = if path.is_empty() { String::new() } else { format!("`{}`: ", &path[1..]) };
     let rules = list(&schema["x-kubernetes-validations"]);
     let mut all: Vec<String> =
-        rules.map(|it| format!("- {place}{}", text(&it["message"]))).collect();
+        rules.map(|rule| format!("- {place}{}", text(&rule["message"]))).collect();
     for (name, field) in schema["properties"].as_object().into_iter().flatten() {
         all.extend(refusals(&format!("{path}.{name}"), field));
         all.extend(refusals(&format!("{path}.{name}[]"), &field["items"]));

@@ -41,7 +41,8 @@ fn breach(schema: &Value, value: &Value, path: &str) -> Option<String> {
             if out(text.chars().count() as f64, "minLength", "maxLength") {
                 return bad("length");
             }
-            let pattern = schema["pattern"].as_str().map(|p| Regex::new(p).expect("a pattern"));
+            let pattern =
+                schema["pattern"].as_str().map(|pattern| Regex::new(pattern).expect("a pattern"));
             if pattern.is_some_and(|pattern| !pattern.is_match(text)) {
                 bad("pattern")
             } else {

@@ -97,7 +97,8 @@ impl<T> Cache<T> {
                         self.items
                             .lock()
                             .retain(|key, _| is_elsewhere(key) || listed.contains(key));
-                        if std::mem::take(&mut is_first_list) {
+                        if is_first_list {
+                            is_first_list = false;
                             self.incomplete.fetch_sub(1, Ordering::SeqCst);
                         }
                     }

@@ -56,7 +56,9 @@ pub(super) async fn keep_checking(shared: &Shared) {
 /// others.
 pub(super) fn next_round(definitions: Vec<Arc<Definition>>) -> Vec<Arc<Definition>> {
     let mut round = BTreeMap::new();
-    for definition in definitions.into_iter().filter(|it| it.checked.get().is_none()) {
+    for definition in
+        definitions.into_iter().filter(|definition| definition.checked.get().is_none())
+    {
         round.entry(definition.namespace.clone()).or_insert(definition);
     }
     round.into_values().collect()

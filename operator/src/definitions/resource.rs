@@ -60,7 +60,7 @@ pub(super) struct Definition {
     pub(super) labels: Labels,
     pub(super) spec: DefinitionSpec,
     pub(super) bytes: usize,
-    /// Empty until it has had its turn in [`super::check`].
+    /// The result of [`super::check`]; empty until the resource has had its turn there.
     pub(super) checked: OnceLock<Result<Needs, String>>,
     /// The status that was written last. All generations share it, since the watch lags behind the
     /// writes.
@@ -240,8 +240,10 @@ fn insert_secrets(value: &mut Value, read: &mut dyn FnMut(SecretKeyRef) -> Strin
         *value = is_valid.then(|| read(reference))?.into();
     }
     match value {
-        Value::Object(fields) => fields.values_mut().try_for_each(|it| insert_secrets(it, read)),
-        Value::Array(items) => items.iter_mut().try_for_each(|it| insert_secrets(it, read)),
+        Value::Object(fields) => {
+            fields.values_mut().try_for_each(|value| insert_secrets(value, read))
+        }
+        Value::Array(items) => items.iter_mut().try_for_each(|item| insert_secrets(item, read)),
         _ => Some(()),
     }
 }

@@ -52,7 +52,7 @@ pub(super) struct Entry {
     template: Option<(String, Arc<Definition>)>,
     /// Changes whenever the definition must be sent again.
     pub(super) revision: String,
-    /// The reason why it cannot be sent.
+    /// The reason why the definition cannot be sent.
     pub(super) obstacle: Option<Verdict>,
     /// False until the resource and its template are checked. Until then, its status stays as it
     /// is.
@@ -66,16 +66,25 @@ impl Selection {
         let mut mistake = None;
         let mut parse = |field: &str, selector: LabelSelector| {
             let parsed = parse_selector(selector);
-            parsed.map_err(|error| mistake = Some(format!("spec.{field}: {error}"))).ok()
+            if let Err(error) = &parsed {
+                mistake = Some(format!("spec.{field}: {error}"));
+            }
+            parsed.ok()
         };
-        let labels = spec.task_selector.clone().and_then(|it| parse("taskSelector", it));
+        let labels =
+            spec.task_selector.clone().and_then(|selector| parse("taskSelector", selector));
         let labels = labels.unwrap_or_default();
-        let namespaces =
-            spec.namespace_selector.clone().and_then(|it| parse("namespaceSelector", it));
+        let namespaces = spec
+            .namespace_selector
+            .clone()
+            .and_then(|selector| parse("namespaceSelector", selector));
         // The tasks of a namespace that the operator does not see would be deleted.
         let watched = &options.namespaces;
         if !watched.is_empty()
-            && spec.namespace_selector.as_ref().is_some_and(|it| !names_only(it, watched))
+            && spec
+                .namespace_selector
+                .as_ref()
+                .is_some_and(|selector| !names_only(selector, watched))
         {
             mistake = Some(format!(
                 "spec.namespaceSelector must name namespaces by {NAME_LABEL}, and only those in watchNamespaces of the \
@@ -123,7 +132,10 @@ impl Selection {
         namespace_labels: impl FnOnce() -> Arc<Labels>,
     ) -> bool {
         let is_in_scope = definition.namespace == self.namespace
-            || self.namespaces.as_ref().is_some_and(|it| it.matches(&namespace_labels()));
+            || self
+                .namespaces
+                .as_ref()
+                .is_some_and(|selector| selector.matches(&namespace_labels()));
         is_in_scope && self.labels.matches(&definition.labels)
     }
 
@@ -131,7 +143,8 @@ impl Selection {
     /// through the cluster's subscriptions, so InfluxDB cannot decide this.
     pub(super) fn may_stream(&self, namespace: &str, database: &str) -> bool {
         let lists = [namespace, "*"].into_iter().filter_map(|key| self.databases.get(key));
-        namespace == self.namespace || lists.flatten().any(|it| it == database || it == "*")
+        namespace == self.namespace
+            || lists.flatten().any(|allowed| allowed == database || allowed == "*")
     }
 
     /// The only InfluxDB that the tasks of another namespace may query and write to.
@@ -147,10 +160,13 @@ impl Selection {
     /// Assigns IDs and finds obstacles. The cluster's namespace comes first, then the oldest
     /// resources, so that a new resource never displaces one that runs.
     pub(super) fn plan(&self, mut selected: Vec<Arc<Definition>>) -> Vec<Entry> {
-        selected.sort_by_key(|it| (it.namespace != self.namespace, it.created));
-        let templates = selected.iter().filter(|it| matches!(it.spec, DefinitionSpec::Template(_)));
+        selected
+            .sort_by_key(|definition| (definition.namespace != self.namespace, definition.created));
+        let templates = selected
+            .iter()
+            .filter(|definition| matches!(definition.spec, DefinitionSpec::Template(_)));
         let templates: BTreeMap<_, _> =
-            templates.map(|it| ((&*it.namespace, &*it.name), it)).collect();
+            templates.map(|template| ((&*template.namespace, &*template.name), template)).collect();
         let mut taken = BTreeSet::new();
         let mut usage = BTreeMap::<&str, (usize, usize)>::new();
         let mut entries = Vec::new();
@@ -182,24 +198,29 @@ impl Selection {
                     self.limit,
                     NAMESPACE_BYTES >> 20
                 )))
-            } else if !taken.insert((kind, key.id.clone())) {
+            } else if taken.contains(&(kind, key.id.clone())) {
                 let text = format!("a resource in namespace {} has the same ID", self.namespace);
                 Some(DefinitionReason::Conflict.because(text))
             } else {
-                self.check(definition, template, found.map(|it| &**it)).err()
+                taken.insert((kind, key.id.clone()));
+                self.check(definition, template, found.map(|template| &**template)).err()
             };
-            let is_checked =
-                found.into_iter().chain([definition]).all(|it| it.checked.get().is_some());
+            let is_checked = found
+                .into_iter()
+                .chain([definition])
+                .all(|definition| definition.checked.get().is_some());
             let influxdb = self.influxdb(namespace).filter(|_| kind == DefinitionKind::Task);
             let mut revision = definition.revision();
-            revision.extend(found.map(|it| it.revision()));
+            revision.extend(found.map(|template| template.revision()));
             revision.extend(influxdb.iter().map(|name| format!("@{name}")));
             entries.push(Entry {
                 definition: definition.clone(),
                 key,
                 prefix,
                 influxdb,
-                template: found.map(|it| (self.prefix(&it.namespace) + &it.name, it.clone())),
+                template: found.map(|template| {
+                    (self.prefix(&template.namespace) + &template.name, template.clone())
+                }),
                 revision,
                 obstacle,
                 is_checked,
@@ -229,7 +250,7 @@ impl Selection {
         }
         let namespace = &definition.namespace;
         let mut databases = needs.databases.iter().chain(&of_script.databases);
-        match databases.find(|it| of_script.is_stream && !self.may_stream(namespace, it)) {
+        match databases.find(|database| of_script.is_stream && !self.may_stream(namespace, database)) {
             None => Ok(()),
             Some(database) => Err(DefinitionReason::Forbidden.because(format!(
                 "namespace {namespace} may not read database {database:?}: add it to spec.namespaceDatabases of the cluster"
@@ -273,7 +294,7 @@ impl Entry {
                 dbrps: task
                     .dbrps
                     .iter()
-                    .map(|it| DbRp { db: it.db.clone(), rp: it.rp.clone() })
+                    .map(|dbrp| DbRp { db: dbrp.db.clone(), rp: dbrp.rp.clone() })
                     .collect(),
                 enabled: task.enabled,
             }),
@@ -300,13 +321,16 @@ impl Entry {
     }
 }
 
-/// Refuses what no label can be, as Kubernetes does. Such a selector would match nothing, and so
-/// delete all tasks.
+/// Refuses keys and values that no label can have, as Kubernetes does. Such a selector would match
+/// nothing, and so delete all tasks.
 fn parse_selector(selector: LabelSelector) -> Result<Selector, String> {
     let labels = selector.match_labels.iter().flatten();
     let expressions = selector.match_expressions.iter().flatten();
-    let mut keys = labels.clone().map(|(key, _)| key).chain(expressions.clone().map(|it| &it.key));
-    let listed = expressions.flat_map(|it| it.values.iter().flatten());
+    let mut keys = labels
+        .clone()
+        .map(|(key, _)| key)
+        .chain(expressions.clone().map(|expression| &expression.key));
+    let listed = expressions.flat_map(|expression| expression.values.iter().flatten());
     let mut values = labels.map(|(_, value)| value).chain(listed);
     let is_key = |key: &str| match key.split_once('/') {
         Some((prefix, name)) => prefix.split('.').all(is_label_name) && is_label_name(name),
@@ -333,9 +357,11 @@ fn is_label_name(text: &str) -> bool {
 fn names_only(selector: &LabelSelector, namespaces: &[String]) -> bool {
     let labels = selector.match_labels.iter().flatten();
     let labels = labels.map(|(key, name)| key == NAME_LABEL && namespaces.contains(name));
-    let expressions = selector.match_expressions.iter().flatten().map(|it| {
-        let mut names = it.values.iter().flatten();
-        it.key == NAME_LABEL && it.operator == "In" && names.all(|name| namespaces.contains(name))
+    let expressions = selector.match_expressions.iter().flatten().map(|expression| {
+        let mut names = expression.values.iter().flatten();
+        expression.key == NAME_LABEL
+            && expression.operator == "In"
+            && names.all(|name| namespaces.contains(name))
     });
     labels.chain(expressions).reduce(|a, b| a && b).unwrap_or(false)
 }

@@ -23,11 +23,13 @@ use crate::context::{Context, shorten};
 use crate::crd::DefinitionStatus;
 use crate::metrics::DefinitionReadiness;
 
-/// Statuses that are written before the queue is built again, and how many of them at a time.
+/// The number of statuses that are written before the queue is built again.
 const ROUND: usize = 128;
+/// The number of statuses that are written at the same time.
 const CONCURRENCY: usize = 16;
-/// Time between rounds if the queue is empty, and after an error.
-const PAUSE: Duration = Duration::from_millis(100);
+/// The least time between rounds if the queue is empty.
+const IDLE_DELAY: Duration = Duration::from_millis(100);
+/// The time between rounds after an error.
 const BACKOFF: Duration = Duration::from_secs(1);
 /// Maximum bytes in a message.
 const MAX_MESSAGE: usize = 1000;
@@ -97,20 +99,20 @@ pub(super) async fn keep_current(shared: &Shared) {
     let mut changed = shared.changed.subscribe();
     loop {
         let definitions = shared.definitions();
-        shared
-            .context
-            .metrics
-            .set_definitions(definitions.iter().filter_map(|it| readiness(it)).collect());
+        shared.context.metrics.set_definitions(
+            definitions.iter().filter_map(|definition| readiness(definition)).collect(),
+        );
         let queue = outdated(shared);
         let mut failed = false;
         for chunk in queue[..queue.len().min(ROUND)].chunks(CONCURRENCY) {
-            let writes = chunk.iter().map(|(it, status)| write(&shared.context, it, status));
+            let writes =
+                chunk.iter().map(|(definition, status)| write(&shared.context, definition, status));
             failed |= join_all(writes).await.contains(&false);
         }
         if failed {
             tokio::time::sleep(BACKOFF).await;
         } else if queue.is_empty() {
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(IDLE_DELAY).await;
             tokio::select! {
                 _ = changed.changed() => {}
                 () = shared.reported.notified() => {}
@@ -142,13 +144,14 @@ fn outdated(shared: &Shared) -> Vec<(Arc<Definition>, DefinitionStatus)> {
     let now = Timestamp::now();
     let clusters = shared.clusters.all().into_iter();
     let clusters: Vec<_> = clusters
-        .map(|it| (ObjectKey::of(&*it), Selection::of(&it, &shared.context.options)))
+        .map(|cluster| (ObjectKey::of(&*cluster), Selection::of(&cluster, &shared.context.options)))
         .collect();
     let mut queue = Vec::new();
     let mut turns = BTreeMap::<String, usize>::new();
     for definition in shared.definitions() {
         let revision = definition.revision();
-        let selecting = clusters.iter().filter(|(_, it)| shared.selects(it, &definition));
+        let selecting =
+            clusters.iter().filter(|(_, selection)| shared.selects(selection, &definition));
         let verdicts = selecting.map(|(key, _)| Some((key, reports.get(key)?.get(&revision)?)));
         let verdict = match (definition.checked.get(), verdicts.collect::<Option<Vec<_>>>()) {
             (Some(Err(mistake)), Some(verdicts)) => invalid(mistake, &verdicts),
@@ -184,9 +187,10 @@ pub(super) fn unselected(
     definition: &Definition,
     namespace_labels: &Arc<Labels>,
 ) -> Verdict {
-    let mut asking =
-        clusters.iter().filter(|(_, it)| it.asks_for(definition, || namespace_labels.clone()));
-    match asking.find_map(|(key, it)| Some((key, it.mistake.as_ref()?))) {
+    let mut asking = clusters
+        .iter()
+        .filter(|(_, selection)| selection.asks_for(definition, || namespace_labels.clone()));
+    match asking.find_map(|(key, selection)| Some((key, selection.mistake.as_ref()?))) {
         Some((cluster, mistake)) => DefinitionReason::Pending
             .because(format!("cluster {cluster}: the cluster has a mistake: {mistake}")),
         None => DefinitionReason::NotSelected.because(NOT_SELECTED),
@@ -195,15 +199,18 @@ pub(super) fn unselected(
 
 /// The worst verdict, with the counts of all.
 pub(super) fn combine(verdicts: &[(&ObjectKey, &Verdict)]) -> Option<Verdict> {
-    let (cluster, worst) = verdicts.iter().max_by_key(|(_, it)| it.reason)?;
+    let (cluster, worst) = verdicts.iter().max_by_key(|(_, verdict)| verdict.reason)?;
     let all = || verdicts.iter().map(|(_, verdict)| verdict);
     Some(Verdict {
         reason: worst.reason,
         message: format!("cluster {cluster}: {}", worst.message),
-        running: all().map(|it| it.running).sum(),
-        members: all().map(|it| it.members).sum(),
-        firing: all().map(|it| it.firing).sum(),
-        error: all().map(|it| it.error.clone()).find(|it| !it.is_empty()).unwrap_or_default(),
+        running: all().map(|verdict| verdict.running).sum(),
+        members: all().map(|verdict| verdict.members).sum(),
+        firing: all().map(|verdict| verdict.firing).sum(),
+        error: all()
+            .map(|verdict| verdict.error.clone())
+            .find(|error| !error.is_empty())
+            .unwrap_or_default(),
     })
 }
 
@@ -223,14 +230,18 @@ pub(super) fn next(
     };
     let condition = |type_: &str, is_true: bool, has_message: bool| {
         let status = if is_true { "True" } else { "False" };
-        let unchanged = old.conditions.iter().find(|it| it.type_ == type_ && it.status == status);
+        let unchanged = old
+            .conditions
+            .iter()
+            .find(|condition| condition.type_ == type_ && condition.status == status);
         Condition {
             type_: type_.to_owned(),
             status: status.to_owned(),
             reason: reason.clone(),
             message: if has_message { message.clone() } else { String::new() },
             observed_generation: Some(generation),
-            last_transition_time: unchanged.map_or(Time(now), |it| it.last_transition_time.clone()),
+            last_transition_time: unchanged
+                .map_or(Time(now), |condition| condition.last_transition_time.clone()),
         }
     };
     let is_ready = verdict.reason <= DefinitionReason::Disabled;

@@ -27,7 +27,7 @@ use crate::member::{self, MemberApi};
 use crate::name::{self, Names};
 
 /// Minimum time between two passes, which collects changes into batches.
-const PAUSE: Duration = Duration::from_millis(250);
+const MIN_INTERVAL: Duration = Duration::from_millis(250);
 /// Time between passes while nothing changes: with resources, and without any.
 const POLL: Duration = Duration::from_secs(5);
 const IDLE: Duration = Duration::from_mins(1);
@@ -62,6 +62,7 @@ struct Attempt {
 
 #[derive(Default)]
 struct ClusterSync {
+    /// The values from Secrets, each with the time at which it was read.
     secrets: BTreeMap<SecretKey, (Instant, Result<SecretValue, String>)>,
     attempts: BTreeMap<DefinitionKey, Attempt>,
     last_response: Option<Instant>,
@@ -78,7 +79,7 @@ pub(super) async fn run(shared: Arc<Shared>, key: ObjectKey) {
         selected.retain(|definition| shared.selects(&selection, definition));
         let mut entries = selection.plan(selected);
         let revisions: Vec<_> =
-            entries.iter().map(|it| (it.revision.clone(), it.is_checked)).collect();
+            entries.iter().map(|entry| (entry.revision.clone(), entry.is_checked)).collect();
         let inputs = Some((cluster.resource_version(), revisions));
         // Most changes concern other clusters.
         if inputs != last_inputs || Instant::now() >= due {
@@ -91,7 +92,7 @@ pub(super) async fn run(shared: Arc<Shared>, key: ObjectKey) {
             last_inputs = inputs;
             due = Instant::now() + wait;
         }
-        sleep(PAUSE).await;
+        sleep(MIN_INTERVAL).await;
         let _ = timeout_at(due, changed.changed()).await;
     }
     shared.reports.lock().remove(&key);
@@ -135,7 +136,7 @@ impl ClusterSync {
         }
         let wait = match result {
             Ok(true) => Duration::ZERO,
-            _ if report.len() < entries.len() => PAUSE * 2,
+            _ if report.len() < entries.len() => MIN_INTERVAL * 2,
             Ok(_) if entries.is_empty() => IDLE,
             _ => POLL,
         };
@@ -162,7 +163,8 @@ impl ClusterSync {
         let obsolete = obsolete(selection, entries, &inventories[0]);
         let mut outdated: Vec<&Entry> = entries.iter().collect();
         outdated.retain(|entry| {
-            let is_recent = self.attempt(entry).is_some_and(|it| it.at.elapsed() < PATIENCE);
+            let is_recent =
+                self.attempt(entry).is_some_and(|attempt| attempt.at.elapsed() < PATIENCE);
             entry.obstacle.is_none() && !is_recent && current(entry, &inventories[0]).is_none()
         });
         if obsolete.is_empty() && outdated.is_empty() {
@@ -184,21 +186,22 @@ impl ClusterSync {
     async fn send(&mut self, client: &client::Client, batch: &[&Entry]) -> anyhow::Result<()> {
         let change = |entry: &&Entry| {
             entry.change(|reference| {
-                let value = self.secrets[&secret_key(entry, reference)].1.as_ref();
-                value.map(|value| value.text.clone()).unwrap_or_default()
+                let (_, value) = &self.secrets[&secret_key(entry, reference)];
+                value.as_ref().map(|value| value.text.clone()).unwrap_or_default()
             })
         };
         let changes: Vec<_> = batch.iter().map(change).collect();
         let rejections = client.change_managed(&changes).await?;
         for entry in batch {
-            let rejection = rejections.iter().find(|it| it.key == entry.key).map(|rejection| {
-                let reason = match rejection.kind {
-                    RejectionKind::Invalid => DefinitionReason::InvalidSpec,
-                    RejectionKind::Forbidden => DefinitionReason::Forbidden,
-                    RejectionKind::Conflict => DefinitionReason::Conflict,
-                };
-                reason.because(&rejection.error)
-            });
+            let rejection =
+                rejections.iter().find(|rejection| rejection.key == entry.key).map(|rejection| {
+                    let reason = match rejection.kind {
+                        RejectionKind::Invalid => DefinitionReason::InvalidSpec,
+                        RejectionKind::Forbidden => DefinitionReason::Forbidden,
+                        RejectionKind::Conflict => DefinitionReason::Conflict,
+                    };
+                    reason.because(&rejection.error)
+                });
             let attempt =
                 Attempt { revision: entry.revision.clone(), at: Instant::now(), rejection };
             self.attempts.insert(entry.key.clone(), attempt);
@@ -231,7 +234,8 @@ impl ClusterSync {
     async fn read_secrets(&mut self, context: &Context, entries: &mut [Entry]) {
         let needed: BTreeSet<SecretKey> = entries.iter().flat_map(secret_keys).collect();
         self.secrets.retain(|key, (at, value)| {
-            needed.contains(key) && at.elapsed() < if value.is_ok() { SECRET_TTL } else { POLL / 5 }
+            let lifetime = if value.is_ok() { SECRET_TTL } else { POLL / 5 };
+            needed.contains(key) && at.elapsed() < lifetime
         });
         let missing = needed.into_iter().filter(|key| !self.secrets.contains_key(key));
         let reads = missing.map(|key| async move {
@@ -242,7 +246,8 @@ impl ClusterSync {
         self.secrets.extend(reads.collect::<Vec<_>>().await);
         for entry in entries {
             for key in secret_keys(entry) {
-                match &self.secrets[&key].1 {
+                let (_, value) = &self.secrets[&key];
+                match value {
                     Ok(value) => entry.revision.extend(["/", &value.version]),
                     Err(why) => {
                         entry.obstacle = Some(DefinitionReason::MissingDependency.because(why));
@@ -255,10 +260,11 @@ impl ClusterSync {
 
 /// The state of an entry on all members.
 pub(super) fn judge(entry: &Entry, inventories: &[Inventory]) -> Verdict {
-    let states: Vec<_> = inventories.iter().filter_map(|it| current(entry, it)).collect();
+    let states: Vec<_> =
+        inventories.iter().filter_map(|inventory| current(entry, inventory)).collect();
     let (running, members) = count_members(&states, inventories);
     let fault = |state: &ManagedState| state.fault.map(DefinitionReason::from);
-    let worst = states.iter().max_by_key(|it| (fault(it), !it.error.is_empty()));
+    let worst = states.iter().max_by_key(|state| (fault(state), !state.error.is_empty()));
     let error = worst.map(|state| state.error.clone()).unwrap_or_default();
     let id = &entry.key.id;
     let verdict = if let Some(reason) = worst.and_then(|state| fault(state)) {
@@ -314,14 +320,15 @@ pub(super) fn obsolete(
     inventory: &Inventory,
 ) -> Vec<DefinitionKey> {
     let owners = entries.iter().filter(|entry| entry.keeps_its_id());
-    let owners: BTreeMap<_, _> = owners.map(|it| ((it.key.kind, &it.key.id), it)).collect();
+    let owners: BTreeMap<_, _> =
+        owners.map(|entry| ((entry.key.kind, &entry.key.id), entry)).collect();
     let is_obsolete = |state: &&ManagedState| {
         let Some(owner) = owners.get(&(state.key.kind, &state.key.id)) else { return true };
         // A handler that moves to another topic stays until its successor is in place.
         let has_moved = owner.key != state.key && current(owner, inventory).is_some();
         let namespace = &owner.definition.namespace;
         let has_lost_database =
-            state.databases.iter().any(|it| !selection.may_stream(namespace, it));
+            state.databases.iter().any(|database| !selection.may_stream(namespace, database));
         let has_lost_login = state.influxdb.is_some() && state.influxdb != owner.influxdb;
         has_moved || has_lost_database || has_lost_login
     };
@@ -344,7 +351,7 @@ async fn read_members(
         let mut conditions =
             pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
         pod.metadata.deletion_timestamp.is_none()
-            && conditions.any(|it| it.type_ == "Ready" && it.status == "True")
+            && conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True")
     });
     let key = Arc::new(member::admin_key(context, cluster).await?);
     let requests = pods.iter().map(|pod| read_member(context, &names, pod, key.clone()));

@@ -133,7 +133,7 @@ fn only_a_cluster_in_a_shared_namespace_selects_other_namespaces() {
     ] {
         let selection = selection(namespace, spec);
         assert_eq!(
-            [own, other].map(|it| selection.selects(it, || labels(label))),
+            [own, other].map(|definition| selection.selects(definition, || labels(label))),
             expect,
             "{spec}"
         );
@@ -181,7 +181,7 @@ fn a_selector_that_cannot_work_is_a_mistake_and_not_an_empty_selection() {
         ("{namespaceSelector: {}}", Some("ops"), true),
         ("{}", Some("ops"), false),
     ] {
-        let namespaces = watched.into_iter().flat_map(|it| it.split(',')).map(str::to_owned);
+        let namespaces = watched.into_iter().flat_map(|list| list.split(',')).map(str::to_owned);
         let options = Options { namespaces: namespaces.collect(), ..options() };
         let mistake = Selection::of(&cluster("ops", spec), &options).mistake;
         assert_eq!(mistake.is_some(), expect, "{spec}: {mistake:?}");
@@ -202,8 +202,10 @@ fn teams_have_separate_names_databases_and_limits() {
         r#"Template ops/bills {script: "dbrp \"billing\".\"autogen\"\nstream|from()"}"#,
     ]);
     let line = |entry: &Entry| {
-        let obstacle =
-            entry.obstacle.as_ref().map(|it| format!(" {:?}: {}", it.reason, it.message));
+        let obstacle = entry
+            .obstacle
+            .as_ref()
+            .map(|obstacle| format!(" {:?}: {}", obstacle.reason, obstacle.message));
         format!("{}{}\n", entry.key.id, obstacle.unwrap_or_default())
     };
     expect![[r#"
@@ -249,7 +251,7 @@ fn namespaces_take_turns_to_be_checked_and_nothing_is_sent_or_deleted_before() {
         "Template b/new {script: 'stream|from()'}",
     ]));
     let round = check::next_round(all.clone());
-    assert_eq!(round.iter().map(|it| &*it.name).collect::<Vec<_>>(), ["1", "new"]);
+    assert_eq!(round.iter().map(|definition| &*definition.name).collect::<Vec<_>>(), ["1", "new"]);
     for entry in selection("ops", SHARED).plan(all) {
         let is_done = entry.key.id == "a.done";
         let got = (entry.is_checked, entry.obstacle.is_none(), entry.keeps_its_id());
@@ -274,7 +276,7 @@ fn handlers_cannot_read_the_secrets_of_a_cluster_in_their_namespace() {
         let line = format!("Handler {namespace}/h {{topic: a, kind: post, options: {options}}}");
         let mut entries = plan(&[&line]);
         cluster_secrets::protect(&clusters, &mut entries);
-        entries[0].obstacle.as_ref().map(|it| it.reason)
+        entries[0].obstacle.as_ref().map(|obstacle| obstacle.reason)
     };
     let protected = "main-admin-key main-cluster-keys main-tls keys people signer api ca login client \
                      variable variables registry volume";
@@ -293,10 +295,11 @@ fn handlers_get_their_secrets_and_stay_within_their_namespace() {
         "Handler a/sum {topic: cpu, kind: aggregate, options: {topic: sums, interval: 1}}",
         "Handler a/web {topic: cpu, kind: post, options: {url: 'http://a', headers: {X: {secretKeyRef: {name: s, key: k}}}}}",
     ]);
-    let line = |entry: &Entry| match entry.change(|it| format!("{}:{}", it.name, it.key)) {
-        ManagedChange::Handler(spec) => spec.to_json() + "\n",
-        other => panic!("{other:?}"),
-    };
+    let line =
+        |entry: &Entry| match entry.change(|secret| format!("{}:{}", secret.name, secret.key)) {
+            ManagedChange::Handler(spec) => spec.to_json() + "\n",
+            other => panic!("{other:?}"),
+        };
     expect![[r#"
         {"id":"a.all","topic":"a.cpu","kind":"publish","options":{"Topics":["a.b.pager"]},"match":"","managed":{"revision":"a/all/0"}}
         {"id":"a.sum","topic":"a.cpu","kind":"aggregate","options":{"topic":"a.sums","interval":1},"match":"","managed":{"revision":"a/sum/0"}}
@@ -317,7 +320,7 @@ fn a_definition_stays_while_its_resource_is_wrong_unless_it_lost_its_database_or
         serde_json::from_value(json!({"kind": kind, "id": id, "topic": topic})).expect("a key")
     };
     let state = |key: DefinitionKey, revision: &str, databases: &[&str]| {
-        let databases = databases.iter().map(|it| (*it).to_owned()).collect();
+        let databases = databases.iter().map(|name| (*name).to_owned()).collect();
         let influxdb = key.id.ends_with("writer").then(|| "money".to_owned());
         let state = ManagedState::new(key.clone(), revision.to_owned());
         (key, ManagedState { databases, influxdb, ..state })
@@ -362,7 +365,10 @@ fn a_status_changes_only_with_its_verdict() {
         (DefinitionReason::InvalidSpec.because(""), ["False", "False", "False", "True"]),
     ] {
         let conditions = status::next(&first, 2, &verdict, at(2)).conditions;
-        assert_eq!(conditions.iter().map(|it| &*it.status).collect::<Vec<_>>(), expect);
+        assert_eq!(
+            conditions.iter().map(|condition| &*condition.status).collect::<Vec<_>>(),
+            expect
+        );
     }
 }
 
@@ -384,7 +390,7 @@ fn a_fault_is_written_and_warned_about_once() {
     ] {
         let verdict = Verdict { error: error.to_owned(), ..reason.because(error) };
         let new = status::next(&old, generation, &verdict, Timestamp::UNIX_EPOCH);
-        let warning = status::warning(&old, &new).map(|it| &*it.message);
+        let warning = status::warning(&old, &new).map(|condition| &*condition.message);
         assert_eq!((new != old, warning), (is_written, is_warning.then_some(error)), "{verdict:?}");
         old = new;
     }

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::super::desired::Desired;
 use crate::key::{AdminKey, PRIVATE, PUBLIC};
 
-/// Created once and never applied again.
+/// The Secret is created once and never applied again.
 pub fn admin_key(desired: &Desired, key: &AdminKey) -> Secret {
     // Secrets hold bytes: `stringData` would be lost in a typed round trip of the answer.
     let data = |text: String| k8s_openapi::ByteString(text.into_bytes());

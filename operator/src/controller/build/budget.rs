@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::super::desired::Desired;
 
-/// A single member gets none, since it would block draining its node.
+/// A single member gets no budget, since that would block draining its node.
 pub(super) fn budget(desired: &Desired) -> Option<PodDisruptionBudget> {
     let expected = desired.spec.pod_disruption_budget.enabled && desired.spec.replicas > 1;
     expected.then(|| {

@@ -19,13 +19,14 @@ pub(super) fn certificate(desired: &Desired) -> Option<Certificate> {
         format!("{}.{}", names.cluster, names.namespace),
         names.cluster.clone(),
     ];
-    let env = (0..desired.spec.replicas).filter_map(|ordinal| {
+    let external = (0..desired.spec.replicas).filter_map(|ordinal| {
         desired.spec.external.address(&ordinal.to_string(), &names.pod(ordinal))
     });
-    let env = env.map(|(host, _)| host).chain(desired.spec.external_host().map(str::to_owned));
-    let (addresses, env): (Vec<String>, Vec<String>) =
-        env.partition(|host| host.parse::<IpAddr>().is_ok());
-    hosts.extend(env);
+    let external =
+        external.map(|(host, _)| host).chain(desired.spec.external_host().map(str::to_owned));
+    let (addresses, external): (Vec<String>, Vec<String>) =
+        external.partition(|host| host.parse::<IpAddr>().is_ok());
+    hosts.extend(external);
     let mut spec = json!({
         "secretName": names.certificate(),
         "issuerRef": issuer,

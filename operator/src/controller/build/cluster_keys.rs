@@ -10,7 +10,7 @@ use super::super::desired::Desired;
 /// Key of the Secret with all keys, one a line.
 pub(in super::super) const KEYS: &str = "keys";
 
-/// Created once with one key, and never applied again; users may add keys.
+/// The Secret is created once with one key, and never applied again; users may add keys.
 pub fn cluster_keys(desired: &Desired, key: [u8; 32]) -> Secret {
     let keys = k8s_openapi::ByteString(format!("{}\n", STANDARD.encode(key)).into_bytes());
     super::typed(json!({

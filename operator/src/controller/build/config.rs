@@ -50,8 +50,8 @@ fn owned(desired: &Desired) -> Table {
     let spec = &desired.spec;
     let influxdb = spec.influxdb.iter().enumerate();
     let influxdb: Vec<Value> =
-        influxdb.map(|(index, i)| influxdb_table(desired, index, i).into()).collect();
-    // Without any the daemon would look for one on localhost.
+        influxdb.map(|(index, influxdb)| influxdb_table(desired, index, influxdb).into()).collect();
+    // Without an `[[influxdb]]` section, the daemon would look for an InfluxDB on localhost.
     let none = toml! {
         enabled = false
         name = "default"
@@ -110,7 +110,7 @@ fn http(desired: &Desired) -> Table {
 /// Options at their default are omitted, so that `extraConfig` can set them.
 fn cluster(desired: &Desired) -> Table {
     let spec = &desired.spec.cluster;
-    let seeds: Vec<String> = (0..SEEDS).map(|n| desired.names.rpc_address(n)).collect();
+    let seeds: Vec<String> = (0..SEEDS).map(|ordinal| desired.names.rpc_address(ordinal)).collect();
     let mut cluster = table(vec![
         ("bind-address", format!(":{GOSSIP_PORT}").into()),
         ("seeds", seeds.into()),

@@ -13,7 +13,7 @@ const INDEX_LABEL: &str = "metadata.labels['apps.kubernetes.io/pod-index']";
 /// Label that Kubernetes 1.35 and later copy from the node. Without it, the variable is empty.
 const ZONE_LABEL: &str = "metadata.labels['topology.kubernetes.io/zone']";
 
-/// Later variables can refer to earlier ones.
+/// The variables of the member's container. Later ones can refer to earlier ones.
 pub(super) fn environment(desired: &Desired) -> Vec<Value> {
     let host = desired.names.host("$(POD_NAME)");
     let mut all = vec![
@@ -35,7 +35,7 @@ pub(super) fn environment(desired: &Desired) -> Vec<Value> {
             "valueFrom": {"fieldRef": {"fieldPath": INDEX_LABEL}},
         }));
         for index in 0..desired.spec.influxdb.len() {
-            all.extend(env(index, &host, port.as_deref()));
+            all.extend(external_address(index, &host, port.as_deref()));
         }
     }
     for (index, influxdb) in desired.spec.influxdb.iter().enumerate() {
@@ -46,7 +46,7 @@ pub(super) fn environment(desired: &Desired) -> Vec<Value> {
 }
 
 /// The external address for subscriptions.
-fn env(index: usize, host: &str, port: Option<&str>) -> Vec<Value> {
+fn external_address(index: usize, host: &str, port: Option<&str>) -> Vec<Value> {
     let variable = |option: &str, value: &str| json!({"name": format!("KAPACITOR_INFLUXDB_{index}_{option}"), "value": value});
     let port = port.map(|port| variable("HTTP_PORT", port));
     std::iter::once(variable("KAPACITOR_HOSTNAME", host)).chain(port).collect()

@@ -155,5 +155,5 @@ fn secrets(desired: &Desired) -> Vec<(&str, &str, String)> {
 
 /// The kinds of files that are loaded.
 fn kinds(desired: &Desired) -> impl Iterator<Item = LoadKind> {
-    LoadKind::ALL.into_iter().filter(|kind| desired.spec.load.iter().any(|l| l.kind == *kind))
+    LoadKind::ALL.into_iter().filter(|kind| desired.spec.load.iter().any(|load| load.kind == *kind))
 }

@@ -1,5 +1,5 @@
-//! The NetworkPolicy: only members reach ports 9090 and 9091, and only the peers of the
-//! resource 9092.
+//! The NetworkPolicy. Only members reach ports 9090 and 9091. If the resource lists peers, only
+//! they, the members and the operator reach port 9092.
 
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use serde_json::json;

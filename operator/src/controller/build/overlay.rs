@@ -34,7 +34,7 @@ pub(in super::super) fn refuse(template: &PodTemplate) -> Result<(), String> {
     if let Some(label) = OWN_LABELS.iter().find(|label| metadata.labels.contains_key(**label)) {
         return Err(format!("metadata.labels must not set {label}: the operator sets it"));
     }
-    if let Some(own) = metadata.annotations.keys().find(|a| a.starts_with(OWN_ANNOTATIONS)) {
+    if let Some(own) = metadata.annotations.keys().find(|name| name.starts_with(OWN_ANNOTATIONS)) {
         return Err(format!("metadata.annotations must not set {own}: the operator sets it"));
     }
     if let Some(field) = POD.iter().find(|field| !template.spec[**field].is_null()) {
@@ -51,12 +51,15 @@ pub(in super::super) fn refuse(template: &PodTemplate) -> Result<(), String> {
             return Err(format!("spec.{list}: each needs a name"));
         }
     }
-    let mut members = entries(&template.spec["containers"]).filter(|c| c["name"] == CONTAINER);
+    let mut members =
+        entries(&template.spec["containers"]).filter(|container| container["name"] == CONTAINER);
     members.try_for_each(refuse_container)
 }
 
 fn refuse_container(container: &Value) -> Result<(), String> {
-    if let Some((field, other)) = OWN_CONTAINER.iter().find(|(f, _)| !container[*f].is_null()) {
+    if let Some((field, other)) =
+        OWN_CONTAINER.iter().find(|(field, _)| !container[*field].is_null())
+    {
         return Err(format!("spec.containers[{CONTAINER}] must not set {field}: use {other}"));
     }
     for mount in entries(&container["volumeMounts"]) {
@@ -83,8 +86,10 @@ pub(super) fn lay(base: &mut Value, template: &PodTemplate) {
     for (field, pairs) in
         [("labels", &template.metadata.labels), ("annotations", &template.metadata.annotations)]
     {
-        let pairs: Map<String, Value> =
-            pairs.iter().map(|(k, v)| (k.clone(), Value::String(v.clone()))).collect();
+        let pairs: Map<String, Value> = pairs
+            .iter()
+            .map(|(name, value)| (name.clone(), Value::String(value.clone())))
+            .collect();
         merge(&mut base["metadata"][field], Value::Object(pairs), field);
     }
 }
@@ -127,10 +132,11 @@ fn quantities_as_text(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             for (name, field) in fields {
-                if let (true, Value::Object(quantities)) =
-                    (matches!(name.as_str(), "requests" | "limits"), &mut *field)
+                if matches!(name.as_str(), "requests" | "limits")
+                    && let Value::Object(quantities) = &mut *field
                 {
-                    for quantity in quantities.values_mut().filter(|q| q.is_number()) {
+                    for quantity in quantities.values_mut().filter(|quantity| quantity.is_number())
+                    {
                         *quantity = Value::String(quantity.to_string());
                     }
                 }

@@ -94,7 +94,8 @@ fn pod(desired: &Desired) -> Value {
 }
 
 fn container(desired: &Desired) -> Value {
-    let policy = desired.spec.image.as_ref().map_or(PullPolicy::default(), |i| i.pull_policy);
+    let policy =
+        desired.spec.image.as_ref().map_or(PullPolicy::default(), |image| image.pull_policy);
     let scheme = desired.spec.tls.api.as_ref().map(|_| "HTTPS");
     let probe = |path: &str| {
         let mut probe = json!({"path": format!("/kapacitor/v1/{path}"), "port": "http"});

@@ -59,7 +59,7 @@ const VOLUMES: [&str; 10] = [
 /// Annotations that choose an AppArmor profile, as before Kubernetes 1.30.
 const APPARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";
 
-/// The first field of the pods that is not allowed, `metadata` and `spec` of a pod given.
+/// The first field of a pod template that is not allowed.
 pub(super) fn breach(template: &Value, desired: &Desired) -> Option<String> {
     let annotations = template["metadata"]["annotations"].as_object().into_iter().flatten();
     for (name, profile) in annotations.filter(|(name, _)| name.starts_with(APPARMOR)) {
@@ -70,7 +70,7 @@ pub(super) fn breach(template: &Value, desired: &Desired) -> Option<String> {
     }
     let spec = &template["spec"];
     let account = desired.names.headless();
-    // The second is the old name of the first, which counts where the first is missing.
+    // `serviceAccount` is the old name of `serviceAccountName`, and counts if that is missing.
     if spec["serviceAccountName"] != account {
         return Some("spec.serviceAccountName".to_owned());
     }
@@ -110,7 +110,7 @@ fn is_safe(parent: &str, field: &str, value: &Value) -> bool {
         ("ports", "hostPort") => *value == 0,
         ("volumes", kind) => VOLUMES.contains(&kind),
         ("capabilities", "add") => value.as_array().is_some_and(|added| {
-            added.iter().all(|it| it.as_str().is_some_and(|it| CAPABILITIES.contains(&it)))
+            added.iter().all(|name| name.as_str().is_some_and(|name| CAPABILITIES.contains(&name)))
         }),
         ("sysctls", "name") => among(&SYSCTLS),
         ("securityContext", "procMount") => value == "Default",

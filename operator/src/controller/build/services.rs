@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use super::super::desired::Desired;
 use crate::name::{GOSSIP_PORT, HTTP_PORT, RPC_PORT};
 
-/// Headless: gives each pod its host name, also before it is ready, since a member becomes ready by
-/// talking to the others.
+/// The headless Service. It gives each pod its host name even before the pod is ready, since a
+/// member becomes ready by talking to the others.
 pub(super) fn headless(desired: &Desired) -> Service {
     super::typed(json!({
         "apiVersion": "v1",
@@ -27,8 +27,8 @@ pub(super) fn headless(desired: &Desired) -> Service {
     }))
 }
 
-/// For clients. Subscriptions use the pods' host names instead, since each member must receive
-/// every point.
+/// The Service for clients. Subscriptions use the pods' host names instead, since each member must
+/// receive every point.
 pub(super) fn service(desired: &Desired) -> Service {
     let options = &desired.spec.service;
     let mut metadata = super::metadata(desired, &desired.names.cluster);
