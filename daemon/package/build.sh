@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Builds a Debian package from compiled programs and prints its path. It replaces the original's package and
-# uses the same paths and user.
-#   build.sh PROGRAMS OUT [amd64|arm64]    PROGRAMS: a folder with static kapacitord, kapacitorctl and kapacitor
+# Builds a Debian package from compiled programs and prints its path. It replaces the original's
+# package and uses the same paths and user.
+#   build.sh PROGRAMS OUT [amd64|arm64]
+# PROGRAMS is a folder with static kapacitord, kapacitorctl and kapacitor.
 set -euo pipefail
 programs=$1 out=$2 arch=${3:-$(dpkg --print-architecture)}
 here=$(cd "$(dirname "$0")" && pwd)

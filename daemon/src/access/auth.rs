@@ -34,8 +34,8 @@ use crate::system::logging::Secret;
 use crate::system::watched::{POLL_INTERVAL, Watched};
 
 pub(crate) struct Auth {
-    /// `[http] auth-enabled`. Without it, a login that is not valid counts as none: clients of
-    /// InfluxDB send theirs.
+    /// `[http] auth-enabled`. Without it, an invalid login counts as no login, because clients of
+    /// InfluxDB send the login that they use there.
     pub(crate) required: bool,
     /// `[auth] anonymous`.
     pub(crate) anonymous: Arc<Permissions>,
@@ -56,7 +56,10 @@ pub(crate) struct Auth {
 impl Auth {
     pub(crate) fn open(config: &Config, store: &Arc<Store>) -> Result<Self, StoreError> {
         let auth = &config.auth;
-        if [Needs::Api, Needs::ConfigApi].iter().any(|needs| needs.is_met_by(&auth.anonymous)) {
+        if [Needs::Api, Needs::ConfigApi]
+            .iter()
+            .any(|needs| needs.is_met_by(&auth.anonymous))
+        {
             tracing::warn!(
                 service = "auth",
                 "anyone who can reach the HTTP API can read the keys of receivers and make changes without a login: see [auth] anonymous"
@@ -66,7 +69,10 @@ impl Auth {
             required: config.http.auth_enabled,
             anonymous: Arc::new(auth.anonymous.clone()),
             proxies: Proxies::new(auth),
-            users: auth.enabled.then(|| Users::open(store.clone(), &auth.users)).transpose()?,
+            users: auth
+                .enabled
+                .then(|| Users::open(store.clone(), &auth.users))
+                .transpose()?,
             subscribers: Arc::new(Subscribers::open(store.clone())?),
             shared_secret: config.http.shared_secret.clone(),
             passwords: Passwords::new(auth.bcrypt_cost, auth.cache_expiration),
@@ -86,9 +92,17 @@ impl Auth {
         let own = self.user(name);
         let kind = own.as_ref().map_or(Kind::Normal, |user| user.kind);
         let entries = [own, self.user(EVERYONE)];
-        let granted = entries.iter().flatten().flat_map(|user| user.permissions.iter());
+        let granted = entries
+            .iter()
+            .flatten()
+            .flat_map(|user| user.permissions.iter());
         let permissions = granted.collect::<Vec<_>>().into();
-        Arc::new(User { name: name.to_owned(), kind, permissions, password: Password::None })
+        Arc::new(User {
+            name: name.to_owned(),
+            kind,
+            permissions,
+            password: Password::None,
+        })
     }
 
     /// Returns the user if the password is correct. An unknown name takes as long as a wrong
@@ -99,9 +113,14 @@ impl Auth {
         password: Secret,
         from: IpAddr,
     ) -> Result<Option<Arc<User>>, Busy> {
-        let Some(users) = &self.users else { return Ok(None) };
+        let Some(users) = &self.users else {
+            return Ok(None);
+        };
         let user = users.find(name);
-        let checked = self.passwords.check(name, user.as_deref(), password, from).await;
+        let checked = self
+            .passwords
+            .check(name, user.as_deref(), password, from)
+            .await;
         if checked != Ok(true) {
             self.failures.lock().add(Instant::now(), from);
         }
@@ -132,11 +151,17 @@ impl Auth {
     }
 
     fn reload_if_changed(&self, users: &Users) {
-        let Some(path) = self.file.lock().changed() else { return };
+        let Some(path) = self.file.lock().changed() else {
+            return;
+        };
         let read = crate::config::users_file::read_users(&path);
         match &read {
             Ok(read) if users.set_file(read) => {
-                tracing::info!(service = "auth", users = read.len(), "the users-file has changed");
+                tracing::info!(
+                    service = "auth",
+                    users = read.len(),
+                    "the users-file has changed"
+                );
             }
             Ok(_) => {}
             Err(error) => tracing::error!(service = "auth", %error, "keeping the previous users"),

@@ -23,17 +23,18 @@ use crate::system::clock;
 /// Maximum size of the author and of the comment, in bytes.
 const MAX_TEXT: usize = 250;
 
-/// Acknowledgements share their room with tasks and handlers, and by default anyone may create
-/// them. This bounds all of them, with those that were withdrawn or ended in the last day.
+/// Maximum size of all acknowledgements, including those that were withdrawn or ended in the last
+/// day. They count towards the same limit as tasks and handlers, and by default anyone may create
+/// them.
 const MAX_TOTAL_BYTES: usize = 2 << 20;
 
-/// For callers with the permission `api`, so that others cannot lock them out.
+/// The higher limit for callers with the permission `api`, so that others cannot lock them out.
 const MAX_TOTAL_BYTES_WITH_API: usize = 3 << 20;
 
-/// What an entry counts as without its id and its value.
+/// The size of an entry without its id and its value.
 const ENTRY_BYTES: usize = 128;
 
-/// Concurrent requests would each find the same room free.
+/// Serializes additions, because concurrent requests would each count on the same free space.
 static ADDING: Mutex<()> = Mutex::const_new(());
 
 #[derive(Deserialize)]
@@ -56,13 +57,24 @@ pub(super) async fn list(app: AppState) -> ApiResult {
 
 /// `POST /acknowledgements`
 pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
-    let NewAcknowledgement { selector, author, comment } = read(&body)?;
+    let NewAcknowledgement {
+        selector,
+        author,
+        comment,
+    } = read(&body)?;
     if author.len().max(comment.len()) > MAX_TEXT {
         return Err(ApiError::bad(format!(
             "the author and the comment may have at most {MAX_TEXT} bytes each"
         )));
     }
-    let added = add(&app, &caller, select(&app, &selector).await?, &author, &comment).await?;
+    let added = add(
+        &app,
+        &caller,
+        select(&app, &selector).await?,
+        &author,
+        &comment,
+    )
+    .await?;
     Ok(ok(&json!({"acknowledgements": added})))
 }
 
@@ -91,7 +103,11 @@ pub(crate) async fn add(
     claimed_author: &str,
     comment: &str,
 ) -> ApiResult<Vec<Acknowledgement>> {
-    let limit = if caller.has(Needs::Api) { MAX_TOTAL_BYTES_WITH_API } else { MAX_TOTAL_BYTES };
+    let limit = if caller.has(Needs::Api) {
+        MAX_TOTAL_BYTES_WITH_API
+    } else {
+        MAX_TOTAL_BYTES
+    };
     let too_many = || {
         ApiError::bad("too many alerts would be acknowledged in one day: use a silence for a flood")
     };
@@ -100,8 +116,11 @@ pub(crate) async fn add(
     }
     let _turn = ADDING.lock().await;
     let look = move |member: &Member| {
-        let (topics, now) = (member.topics(), clock::now());
-        let found = ids.iter().filter_map(|id| Acknowledgement::of(&topics, id, now));
+        let topics = member.topics();
+        let now = clock::now();
+        let found = ids
+            .iter()
+            .filter_map(|id| Acknowledgement::of(&topics, id, now));
         (found.collect::<Vec<_>>(), total_bytes(member))
     };
     let (mut added, mut total) = app.member.look(look).await?;
@@ -131,13 +150,20 @@ fn total_bytes(member: &Member) -> usize {
     sizes.sum()
 }
 
-/// Returns the ids of those alerts that were acknowledged.
+/// Withdraws the acknowledgements of these alerts. Returns the ids of those that had one.
 pub(crate) async fn remove(app: &App, ids: BTreeSet<Str>) -> ApiResult<Vec<Str>> {
     let look = |member: &Member| {
-        ids.into_iter().filter(|id| member.acknowledgements().get(id).is_some()).collect()
+        ids.into_iter()
+            .filter(|id| member.acknowledgements().get(id).is_some())
+            .collect()
     };
     let ids: Vec<Str> = app.member.look(look).await?;
-    let deletions = ids.iter().cloned().map(|alert| (SpecKey::Acknowledgement { alert }, None));
-    app.member.command(Command::Share(deletions.collect())).await?;
+    let deletions = ids
+        .iter()
+        .cloned()
+        .map(|alert| (SpecKey::Acknowledgement { alert }, None));
+    app.member
+        .command(Command::Share(deletions.collect()))
+        .await?;
     Ok(ids)
 }

@@ -38,7 +38,10 @@ async fn list(app: AppState, params: Params) -> ApiResult {
         let listed = snapshot.listed(&selection);
         let wanted = listed.iter().filter(|alert| is_wanted(alert.state()));
         let alerts = wanted.map(|alert| describe(alert, &snapshot)).collect();
-        Ok(ok(&AlertList { alerts, incomplete: snapshot.is_incomplete }))
+        Ok(ok(&AlertList {
+            alerts,
+            incomplete: snapshot.is_incomplete,
+        }))
     })
 }
 
@@ -51,8 +54,19 @@ pub(crate) fn parse_state(params: &Params) -> ApiResult<Option<AlertState>> {
 }
 
 fn describe(listed: &ListedAlert<'_>, snapshot: &AlertSnapshot) -> Alert {
-    let CurrentAlert { topic, id, level, message, since, origin, .. } = listed.alert;
-    let tags = origin.alert_tags().iter().map(|(name, value)| (name.clone(), value.clone()));
+    let CurrentAlert {
+        topic,
+        id,
+        level,
+        message,
+        since,
+        origin,
+        ..
+    } = listed.alert;
+    let tags = origin
+        .alert_tags()
+        .iter()
+        .map(|(name, value)| (name.clone(), value.clone()));
     Alert {
         id: id.clone(),
         state: listed.state(),
@@ -65,7 +79,9 @@ fn describe(listed: &ListedAlert<'_>, snapshot: &AlertSnapshot) -> Alert {
         due: listed.due().map(|due| due.to_string()),
         silenced_until: listed.silenced_until.map(|end| end.to_string()),
         acknowledged_by: listed.acknowledged_by.cloned(),
-        no_data_since: snapshot.no_data_since(listed.alert).map(|since| since.to_string()),
+        no_data_since: snapshot
+            .no_data_since(listed.alert)
+            .map(|since| since.to_string()),
     }
 }
 
@@ -89,9 +105,21 @@ async fn end_event(
 /// Succeeds if the alert is already OK.
 pub(crate) async fn end_one(app: &App, caller: &Caller, topic: Str, id: Str) -> ApiResult<()> {
     let unknown = ApiError::missing(format!("unknown event {id:?} in topic {topic:?}"));
-    let key = (topic.clone(), id.clone());
-    app.member.look(move |it| it.topics().level_of(&key.0, &key.1)).await?.ok_or(unknown)?;
-    end_alerts::end_matching(&app.tasks, |it| it.topic == topic && it.id == id, &caller.author())
-        .await?;
+    let level = {
+        let topic = topic.clone();
+        let id = id.clone();
+        app.member
+            .look(move |member| member.topics().level_of(&topic, &id))
+            .await?
+    };
+    if level.is_none() {
+        return Err(unknown);
+    }
+    end_alerts::end_matching(
+        &app.tasks,
+        |alert| alert.topic == topic && alert.id == id,
+        &caller.author(),
+    )
+    .await?;
     Ok(())
 }

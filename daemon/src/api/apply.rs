@@ -17,7 +17,8 @@ pub(super) async fn post(
     params: Params,
     body: Bytes,
 ) -> ApiResult {
-    let (request, dry_run): (ApplyRequest, _) = (read(&body)?, params.is_dry_run());
+    let request: ApplyRequest = read(&body)?;
+    let dry_run = params.is_dry_run();
     let work = async move { apply(&app.tasks, &request, &right, dry_run).await };
     // Spawned, so that a client that hangs up does not leave the folder half applied.
     let applied = tokio::spawn(Actor::current().run(work));

@@ -23,18 +23,33 @@ pub(super) async fn follow(
     headers: HeaderMap,
     Params(mut fields): Params,
 ) -> ApiResult {
-    if fields.iter().map(|(name, _)| name).collect::<BTreeSet<_>>().len() < fields.len() {
-        return Err(ApiError::bad("query params cannot contain duplicate params"));
+    if fields
+        .iter()
+        .map(|(name, _)| name)
+        .collect::<BTreeSet<_>>()
+        .len()
+        < fields.len()
+    {
+        return Err(ApiError::bad(
+            "query params cannot contain duplicate params",
+        ));
     }
-    // These belong to the login.
+    // The parameters `u` and `p` are a login, not a filter.
     fields.retain(|(name, _)| name != "u" && name != "p");
     let (format, content_type) = match headers.get(header::ACCEPT).and_then(|v| v.to_str().ok()) {
         Some("application/json") => (Format::Json, "application/json; charset=utf-8"),
         _ => (Format::Logfmt, "application/logfmt; charset=utf-8"),
     };
     let mut lines = app.log.follow(format, Filter::new(fields.clone()));
-    let task = fields.iter().find(|(name, _)| name == "task").map(|(_, task)| task.clone());
-    let poll = LogPoll { follower: uuid::Uuid::new_v4(), is_json: format == Format::Json, fields };
+    let task = fields
+        .iter()
+        .find(|(name, _)| name == "task")
+        .map(|(_, task)| task.clone());
+    let poll = LogPoll {
+        follower: uuid::Uuid::new_v4(),
+        is_json: format == Format::Json,
+        fields,
+    };
     let app = app.0;
     let poll = Arc::new(poll);
     let mut remote = stream::iter(task)
@@ -48,7 +63,11 @@ pub(super) async fn follow(
         _ => lines.poll_recv(cx),
     });
     let lines = lines.map(std::io::Result::Ok);
-    Ok((Extension(Streamed), text(content_type, Body::from_stream(lines))).into_response())
+    Ok((
+        Extension(Streamed),
+        text(content_type, Body::from_stream(lines)),
+    )
+        .into_response())
 }
 
 /// Fetches the next lines about a task from a member that runs it, unless this one does.

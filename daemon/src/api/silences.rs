@@ -18,18 +18,23 @@ use crate::app::App;
 use crate::status::alerts::{AlertSnapshot, selects_all};
 use crate::system::clock;
 
-/// Silences share their room with tasks and handlers, and by default anyone may create them.
+/// Maximum size of a silence. Silences count towards the same limit as tasks and handlers, and by
+/// default anyone may create them.
 const MAX_SILENCE_BYTES: usize = 8 << 10;
 /// For callers without the permission `api`: the size of all silences, with those that have ended
 /// in the last day.
 const MAX_TOTAL_BYTES: usize = 2 << 20;
 
-/// Without a login, a silence of all alerts ends within a day. The rest allows for a fast clock.
+/// Without a login, a silence of all alerts ends within a day. The extra minute allows for a client
+/// whose clock is fast.
 const MAX_ANONYMOUS_MUTING: Duration = Duration::from_secs(24 * 3600 + 60);
 
 /// `GET /silences`
 pub(super) async fn list(app: AppState) -> ApiResult {
-    let silences: Vec<_> = app.member.look_durable(|m| m.silences().cloned().collect()).await?;
+    let silences: Vec<_> = app
+        .member
+        .look_durable(|member| member.silences().cloned().collect())
+        .await?;
     Ok(ok(&json!({"silences": silences})))
 }
 
@@ -59,10 +64,16 @@ pub(crate) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> Api
     silence.validate().map_err(ApiError::bad)?;
     let is_long = silence.end > clock::now().plus(MAX_ANONYMOUS_MUTING);
     let selector = silence.selector.clone();
-    let mutes_all = app.member.look(move |member| selects_all(member, &selector)).await?;
+    let mutes_all = app
+        .member
+        .look(move |member| selects_all(member, &selector))
+        .await?;
     if mutes_all && is_long && caller.name().is_empty() {
         require(app, caller, Needs::Api).map_err(|denied| {
-            let text = format!("a silence of all alerts for more than a day: {}", denied.text);
+            let text = format!(
+                "a silence of all alerts for more than a day: {}",
+                denied.text
+            );
             ApiError::new(denied.status, text)
         })?;
     }
@@ -71,7 +82,12 @@ pub(crate) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> Api
             "the silence has more than {MAX_SILENCE_BYTES} bytes: use fewer tags"
         )));
     }
-    let total = |member: &Member| member.silences().map(|it| encode(it).len()).sum::<usize>();
+    let total = |member: &Member| {
+        member
+            .silences()
+            .map(|silence| encode(silence).len())
+            .sum::<usize>()
+    };
     if !caller.has(Needs::Api) && app.member.look(total).await? > MAX_TOTAL_BYTES {
         return Err(ApiError::bad(
             "there are too many silences: log in with the permission \"api\" to add more",
@@ -84,17 +100,29 @@ pub(crate) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> Api
 pub(crate) async fn end_now(app: &App, id: String) -> ApiResult<()> {
     let unknown = ApiError::missing(format!("unknown silence: {id:?}"));
     let now = clock::now();
-    let look = move |member: &Member| member.silences().find(|s| s.id == id).cloned();
+    let look = move |member: &Member| member.silences().find(|silence| silence.id == id).cloned();
     let silence = app.member.look(look).await?.ok_or(unknown)?;
     if silence.end > now {
-        put(app, &Silence { begin: silence.begin.min(now), end: now, ..silence }).await?;
+        put(
+            app,
+            &Silence {
+                begin: silence.begin.min(now),
+                end: now,
+                ..silence
+            },
+        )
+        .await?;
     }
     Ok(())
 }
 
 async fn put(app: &App, silence: &Silence) -> ApiResult<()> {
-    let key = SpecKey::Silence { id: silence.id.as_str().into() };
-    app.member.command(Command::Share(vec![(key, Some(encode(silence).into()))])).await?;
+    let key = SpecKey::Silence {
+        id: silence.id.as_str().into(),
+    };
+    app.member
+        .command(Command::Share(vec![(key, Some(encode(silence).into()))]))
+        .await?;
     Ok(())
 }
 

@@ -14,7 +14,7 @@ use crate::system::os;
 pub(crate) const CONTENT_TYPE: &str = "application/vnd.kapacitor.rpc";
 
 /// The HTTP/2 flow control window for a response, in bytes.
-const WINDOW: u32 = 4 << 20;
+const WINDOW_BYTES: u32 = 4 << 20;
 
 const PING_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -30,12 +30,12 @@ pub(crate) struct Caller {
 /// The HTTP clients for calls.
 pub(super) struct Clients {
     general: reqwest::Client,
-    /// For the reports and syncs of the member machine. A connection runs on the runtime that has
-    /// opened it, and these have their own.
+    /// The client for the reports and syncs of the member machine. A connection runs on the runtime
+    /// that has opened it, and these calls have a runtime of their own.
     reporting: reqwest::Client,
-    /// Comparisons tell if a member is cut off. So they have a connection that no large call holds
-    /// up, and that is replaced as soon as packets get lost, instead of waiting for TCP to resend
-    /// them.
+    /// The client for comparing writes, which tells if a member is cut off. No large call holds up
+    /// its connection, which is replaced as soon as packets get lost, instead of waiting for TCP to
+    /// resend them.
     comparing: reqwest::Client,
 }
 
@@ -57,15 +57,16 @@ impl Clients {
     }
 }
 
-/// A connection ends if its packets are `unacknowledged` for this long. The kernel acknowledges
-/// them even if a member is short of CPU, and a new handshake would cost that member still more.
+/// Builds a client whose connections end if their packets are `unacknowledged` for this long. Pings
+/// get more time: a member that is short of CPU answers them late, while its kernel still
+/// acknowledges packets, and a new handshake would cost it still more.
 fn http2(tls: rustls::ClientConfig, unacknowledged: Duration) -> reqwest::Result<reqwest::Client> {
     let builder = reqwest::Client::builder()
         .http2_prior_knowledge()
         .http2_keep_alive_interval(PING_INTERVAL)
         .http2_keep_alive_timeout(replica::MAX_WAIT)
-        .http2_initial_stream_window_size(WINDOW)
-        .http2_initial_connection_window_size(4 * WINDOW)
+        .http2_initial_stream_window_size(WINDOW_BYTES)
+        .http2_initial_connection_window_size(4 * WINDOW_BYTES)
         .tcp_nodelay(true)
         .no_proxy()
         .tls_backend_preconfigured(tls);
@@ -96,14 +97,22 @@ impl Caller {
         let client = self.credentials.client(call);
         let body = rpc::encode_request(header, request);
         let url = format!("https://{to}{}", call.path());
-        let sent = client.post(url).header("Content-Type", CONTENT_TYPE).body(body).send().await;
+        let sent = client
+            .post(url)
+            .header("Content-Type", CONTENT_TYPE)
+            .body(body)
+            .send()
+            .await;
         let mut response = match sent {
             Ok(response) => response,
             Err(error) => return self.failure(to, error),
         };
         let got = response.headers().get("content-type");
         if got.is_none_or(|kind| kind != CONTENT_TYPE) {
-            return Err(CallError::NotRpc(format!("it returned HTTP {}", response.status())));
+            return Err(CallError::NotRpc(format!(
+                "it returned HTTP {}",
+                response.status()
+            )));
         }
         let mut body = Vec::new();
         loop {

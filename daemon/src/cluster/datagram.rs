@@ -30,7 +30,7 @@ pub(crate) async fn receive(socket: Arc<UdpSocket>, member: MemberHandle) {
 
 /// Maximum number of packets waiting for DNS or the socket. A hanging name server must not use up
 /// the blocking threads.
-const WAITING: usize = 64;
+const MAX_WAITING_PACKETS: usize = 64;
 
 /// Sends packets on a best-effort basis. The protocol tolerates loss.
 pub(crate) struct Sender {
@@ -41,13 +41,20 @@ pub(crate) struct Sender {
 
 impl Sender {
     pub(crate) fn new(runtime: Handle, socket: Arc<UdpSocket>) -> Self {
-        Self { runtime, socket, permits: Arc::new(Semaphore::new(WAITING)) }
+        Self {
+            runtime,
+            socket,
+            permits: Arc::new(Semaphore::new(MAX_WAITING_PACKETS)),
+        }
     }
 
     /// Sends a packet without blocking.
     pub(crate) fn send(&self, member: &MemberHandle, to: Str, bytes: Vec<u8>) {
         if let Ok(address) = to.parse()
-            && self.socket.try_send_to(&bytes, in_family_of(&self.socket, address)).is_ok()
+            && self
+                .socket
+                .try_send_to(&bytes, in_family_of(&self.socket, address))
+                .is_ok()
         {
             return;
         }
@@ -95,16 +102,19 @@ mod tests {
     #[tokio::test]
     async fn packets_that_wait_for_a_name_are_bounded_and_counted() {
         let socket = Arc::new(UdpSocket::bind("127.0.0.1:0").await.expect("a socket"));
-        let to = Str::from(format!("localhost:{}", socket.local_addr().expect("bound").port()));
+        let to = Str::from(format!(
+            "localhost:{}",
+            socket.local_addr().expect("bound").port()
+        ));
         let sender = Sender::new(Handle::current(), socket.clone());
         let (member, _mailbox) = MemberHandle::mailbox();
         // Spawned tasks do not run until this task yields.
-        for _ in 0..WAITING + 3 {
+        for _ in 0..MAX_WAITING_PACKETS + 3 {
             sender.send(&member, to.clone(), vec![7]);
         }
         assert_eq!(member.load().packets_unsent.load(Ordering::Relaxed), 3);
         let mut buffer = [0; 8];
-        for _ in 0..WAITING {
+        for _ in 0..MAX_WAITING_PACKETS {
             socket.recv_from(&mut buffer).await.expect("a packet");
         }
     }

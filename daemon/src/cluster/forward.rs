@@ -16,8 +16,10 @@ use super::call::Caller;
 use super::member_handle::{Gone, MemberHandle};
 use crate::system::clock;
 
-/// Bounds the writes that are under way to members that seem down, at so much for each.
+/// Maximum total size of the writes that are under way to members that seem down. No request waits
+/// for these writes.
 const UNAWAITED_BYTES: usize = 2 << 20;
+/// What each of those writes counts in addition to its lines.
 const CALL_BYTES: usize = 8 << 10;
 
 /// See [`replica::Contact::may_be_up`].
@@ -42,7 +44,13 @@ struct Missed {
 impl Forwarder {
     pub(crate) fn new(member: MemberHandle, caller: Caller, may_be_up: MayBeUp) -> Self {
         let unawaited = Arc::new(Semaphore::new(UNAWAITED_BYTES));
-        Self { member, caller, may_be_up, unawaited, missed: Arc::default() }
+        Self {
+            member,
+            caller,
+            may_be_up,
+            unawaited,
+            missed: Arc::default(),
+        }
     }
 
     /// The members to forward writes to.
@@ -78,9 +86,18 @@ impl Forwarder {
     }
 
     async fn send(self, callee: Callee, write: Write, points: usize) {
-        let Callee { member, address, header, .. } = callee;
+        let Callee {
+            member,
+            address,
+            header,
+            ..
+        } = callee;
         let request = Request::Write(write);
-        match self.caller.call(&address, &header, &request, Call::Write.deadline()).await {
+        match self
+            .caller
+            .call(&address, &header, &request, Call::Write.deadline())
+            .await
+        {
             Ok(Ok(_)) => {}
             Ok(Err(refusal)) => self.miss(member, points, &refusal.to_string()),
             Err(error) => self.miss(member, points, &error.to_string()),
@@ -131,8 +148,18 @@ mod tests {
         let callee = |n, is_up| {
             let cluster = ClusterId::from_uuid(uuid::Uuid::from_u128(9));
             let boot = BootGeneration(1);
-            let header = Header { from: member(1), boot, cluster, to: Some(member(n)) };
-            Callee { member: member(n), address: address.as_str().into(), header, is_up }
+            let header = Header {
+                from: member(1),
+                boot,
+                cluster,
+                to: Some(member(n)),
+            };
+            Callee {
+                member: member(n),
+                address: address.as_str().into(),
+                header,
+                is_up,
+            }
         };
         let write = Write {
             database: "d".into(),
@@ -144,7 +171,12 @@ mod tests {
         };
         let forwarded = forwarder.forward(vec![callee(2, true), callee(3, false)], write, 2);
         let limit = 2 * Call::Write.deadline();
-        tokio::time::timeout(limit, forwarded).await.expect("it gives up");
-        assert_eq!(forwarder.missed(), BTreeMap::from([(member(2), 2), (member(3), 2)]));
+        tokio::time::timeout(limit, forwarded)
+            .await
+            .expect("it gives up");
+        assert_eq!(
+            forwarder.missed(),
+            BTreeMap::from([(member(2), 2), (member(3), 2)])
+        );
     }
 }

@@ -53,15 +53,25 @@ impl Keys {
         admin_access: Arc<AdminAccess>,
     ) -> Self {
         let files = Mutex::new(Files::new(&config.cluster));
-        let (changes, failures) = Default::default();
-        Self { member, credentials, admin_access, files, changes, failures }
+        let changes = AtomicU64::new(0);
+        let failures = AtomicU64::new(0);
+        Self {
+            member,
+            credentials,
+            admin_access,
+            files,
+            changes,
+            failures,
+        }
     }
 
     /// A fingerprint of each cluster key, safe to compare with other members.
     pub(crate) fn names(&self) -> BTreeSet<String> {
         let name = |key: &Key| {
             let digest = ring::digest::digest(&ring::digest::SHA256, key.expose());
-            let [a, b, c, d, ..] = digest.as_ref() else { return String::new() };
+            let [a, b, c, d, ..] = digest.as_ref() else {
+                return String::new();
+            };
             format!("{:08x}", u32::from_be_bytes([*a, *b, *c, *d]))
         };
         self.credentials.keys().iter().map(name).collect()
@@ -84,7 +94,8 @@ impl Keys {
         *files = Files::new(&config.cluster);
         if !same {
             self.use_keys(&config.cluster);
-            self.admin_access.set_admin_keys(config.cluster.admin_keys.clone());
+            self.admin_access
+                .set_admin_keys(config.cluster.admin_keys.clone());
             self.changes.fetch_add(1, Ordering::Relaxed);
         }
     }
@@ -95,49 +106,50 @@ impl Keys {
         polls.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             polls.tick().await;
-            tokio::task::block_in_place(|| self.look());
+            tokio::task::block_in_place(|| self.reload_changed_files());
         }
     }
 
-    fn look(&self) {
+    fn reload_changed_files(&self) {
         let mut files = self.files.lock();
         if let Some(path) = files.keys.changed() {
             match cluster_keys(&path, &files.cluster) {
                 Ok(keys) if keys == files.cluster.keys => {}
                 Ok(keys) => {
-                    self.took("cluster", keys.len());
+                    self.note_change("cluster", keys.len());
                     files.cluster.keys = keys;
                     self.use_keys(&files.cluster);
                 }
-                Err(error) => self.failed("cluster", &error),
+                Err(error) => self.note_failure("cluster", &error),
             }
         }
         if let Some(path) = files.admin_keys.changed() {
             match admin_keys(&path, &files.cluster) {
                 Ok(keys) if keys == files.cluster.admin_keys => {}
                 Ok(keys) => {
-                    self.took("admin", keys.len());
+                    self.note_change("admin", keys.len());
                     files.cluster.admin_keys.clone_from(&keys);
                     self.admin_access.set_admin_keys(keys);
                 }
-                Err(error) => self.failed("admin", &error),
+                Err(error) => self.note_failure("admin", &error),
             }
         }
     }
 
-    fn took(&self, kind: &str, keys: usize) {
+    fn note_change(&self, kind: &str, keys: usize) {
         self.changes.fetch_add(1, Ordering::Relaxed);
         tracing::info!(service = "cluster", keys, "the {kind} keys have changed");
     }
 
-    fn failed(&self, kind: &str, error: &str) {
+    fn note_failure(&self, kind: &str, error: &str) {
         self.failures.fetch_add(1, Ordering::Relaxed);
         tracing::error!(service = "cluster", %error, "keeping the previous {kind} keys");
     }
 
     fn use_keys(&self, cluster: &Cluster) {
         self.credentials.set_configured(configured(cluster));
-        self.member.tell(Input::Keys(KeyRing::sealed(configured(cluster))));
+        self.member
+            .tell(Input::Keys(KeyRing::sealed(configured(cluster))));
     }
 }
 
@@ -170,7 +182,10 @@ fn admin_keys(path: &Path, cluster: &Cluster) -> Result<Vec<AdminKey>, String> {
 
 /// Generates a random cluster id and key.
 pub(crate) fn new_cluster() -> NewCluster {
-    NewCluster { id: ClusterId::from_uuid(uuid::Uuid::new_v4()), key: new_key() }
+    NewCluster {
+        id: ClusterId::from_uuid(uuid::Uuid::new_v4()),
+        key: new_key(),
+    }
 }
 
 /// Generates a random key.
@@ -182,5 +197,9 @@ pub(crate) fn new_key() -> Key {
 
 /// The configured keys. If there are none, the cluster uses its generated key.
 pub(crate) fn configured(cluster: &Cluster) -> Vec<Key> {
-    cluster.keys.iter().map(|key| Key::new(*key.expose())).collect()
+    cluster
+        .keys
+        .iter()
+        .map(|key| Key::new(*key.expose()))
+        .collect()
 }

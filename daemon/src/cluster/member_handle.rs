@@ -31,16 +31,16 @@ use crate::system::memory::Share;
 use crate::system::{clock, fault};
 
 /// Maximum number of messages to handle before dispatching outputs.
-const ROUND: usize = 512;
+const MESSAGES_PER_ROUND: usize = 512;
 
 /// Time limit for handling events in one round, so that they cannot starve other messages.
 const EVENTS_TIME: Duration = Duration::from_millis(200);
 
-/// A task is paused while this many of its events are waiting for the member.
-const RAISED_LIMIT: usize = 512;
+/// A task is suspended while this many of its events are waiting for the member.
+const MAX_QUEUED_EVENTS: usize = 512;
 
 /// Maximum number of queued gossip packets. More are dropped, as by a full socket.
-const PACKETS: usize = 4_096;
+const MAX_QUEUED_PACKETS: usize = 4_096;
 
 /// Frames from peers are rejected while this many bytes of writes are pending. The limit for local
 /// events is much lower, because messages from peers matter more.
@@ -56,16 +56,20 @@ pub(crate) trait Executor: Send + 'static {
     fn carry_out(&mut self, output: Output);
     /// Ends a round of outputs.
     fn flush(&mut self);
-    /// Resumes tasks that were paused because too many of their events waited.
+    /// Resumes tasks that were suspended because too many of their events waited.
     fn wake_tasks(&self);
 }
 
 enum Message {
     Input(Input),
     Packet(SocketAddr, Vec<u8>),
-    Raise(Vec<Event>, Arc<Backlog>),
+    Raise(Vec<Event>, Arc<QueuedEvents>),
     Raised(oneshot::Sender<()>),
-    Command(Command, Arc<Actor>, oneshot::Sender<Result<Done, CommandError>>),
+    Command(
+        Command,
+        Arc<Actor>,
+        oneshot::Sender<Result<Done, CommandError>>,
+    ),
     Request(Header, Request, oneshot::Sender<Answer>),
     Sync(SocketAddr, Vec<u8>, oneshot::Sender<Vec<u8>>),
     Rewrite(Vec<Vec<u8>>, oneshot::Sender<bool>),
@@ -75,16 +79,16 @@ enum Message {
 
 /// The number of a task's events that are waiting for the member.
 #[derive(Debug, Default)]
-pub(crate) struct Backlog(AtomicUsize);
+pub(crate) struct QueuedEvents(AtomicUsize);
 
-impl Backlog {
+impl QueuedEvents {
     pub(crate) fn is_empty(&self) -> bool {
         self.0.load(Ordering::Relaxed) == 0
     }
 
     /// True if the task may raise more events.
     pub(crate) fn has_room(&self) -> bool {
-        self.0.load(Ordering::Relaxed) < RAISED_LIMIT
+        self.0.load(Ordering::Relaxed) < MAX_QUEUED_EVENTS
     }
 }
 
@@ -117,7 +121,14 @@ impl MemberHandle {
     /// needs the handle.
     pub(crate) fn mailbox() -> (Self, Mailbox) {
         let (mail, inbox) = channel();
-        (Self { mail, load: Arc::default(), in_transit: Arc::default() }, Mailbox(inbox))
+        (
+            Self {
+                mail,
+                load: Arc::default(),
+                in_transit: Arc::default(),
+            },
+            Mailbox(inbox),
+        )
     }
 
     pub(crate) fn load(&self) -> &Load {
@@ -131,7 +142,7 @@ impl MemberHandle {
 
     /// Queues a gossip packet, or drops it if the queue is full.
     pub(crate) fn packet(&self, from: SocketAddr, bytes: Vec<u8>) {
-        if self.load.packets.fetch_add(1, Ordering::Relaxed) < PACKETS {
+        if self.load.packets.fetch_add(1, Ordering::Relaxed) < MAX_QUEUED_PACKETS {
             let _ = self.mail.send(Message::Packet(from, bytes));
         } else {
             self.load.packets.fetch_sub(1, Ordering::Relaxed);
@@ -146,10 +157,10 @@ impl MemberHandle {
     }
 
     /// Queues a task's events.
-    pub(crate) fn raise(&self, events: Vec<Event>, backlog: Arc<Backlog>) {
-        backlog.0.fetch_add(events.len(), Ordering::Relaxed);
+    pub(crate) fn raise(&self, events: Vec<Event>, queued: Arc<QueuedEvents>) {
+        queued.0.fetch_add(events.len(), Ordering::Relaxed);
         self.in_transit.add(events.iter().map(Affected::by_event));
-        let _ = self.mail.send(Message::Raise(events, backlog));
+        let _ = self.mail.send(Message::Raise(events, queued));
     }
 
     /// Waits until the member has handled all earlier events, which may be delayed by the disk.
@@ -165,17 +176,23 @@ impl MemberHandle {
     /// Runs a command. Its effects are durable when this returns.
     pub(crate) async fn command(&self, command: Command) -> Result<Done, CommandError> {
         let answered = self.ask(|answer| Message::Command(command, Actor::current(), answer));
-        answered.await.unwrap_or(Err(CommandError::Leaving("going down")))
+        answered
+            .await
+            .unwrap_or(Err(CommandError::Leaving("going down")))
     }
 
     /// Handles a call from a peer.
     pub(crate) async fn request(&self, header: Header, request: Request) -> Result<Answer, Gone> {
-        self.ask(|answer| Message::Request(header, request, answer)).await.map_err(|_| Gone)
+        self.ask(|answer| Message::Request(header, request, answer))
+            .await
+            .map_err(|_| Gone)
     }
 
     /// Handles a peer's push/pull. On an error, the caller closes the stream.
     pub(crate) async fn sync(&self, from: SocketAddr, bytes: Vec<u8>) -> Result<Vec<u8>, Gone> {
-        self.ask(|answer| Message::Sync(from, bytes, answer)).await.map_err(|_| Gone)
+        self.ask(|answer| Message::Sync(from, bytes, answer))
+            .await
+            .map_err(|_| Gone)
     }
 
     /// Reads from the state machine, after all earlier messages have been handled.
@@ -193,8 +210,8 @@ impl MemberHandle {
         look: impl FnOnce(&Member) -> T + Send + 'static,
     ) -> Result<T, CommandError> {
         // Read first: a read after the barrier could see newer events that are not durable yet.
-        let going = |Gone| CommandError::Leaving("going down");
-        let seen = self.look(look).await.map_err(going)?;
+        let to_error = |Gone| CommandError::Leaving("going down");
+        let seen = self.look(look).await.map_err(to_error)?;
         self.command(Command::Barrier).await?;
         Ok(seen)
     }
@@ -237,7 +254,11 @@ impl MemberHandle {
         &self,
         look: impl FnOnce(&Member) -> T + Send + 'static,
     ) -> oneshot::Receiver<T> {
-        self.ask(|answer| Message::Look(Box::new(move |member| _ = answer.send(look(member)))))
+        self.ask(|answer| {
+            Message::Look(Box::new(move |member| {
+                let _ = answer.send(look(member));
+            }))
+        })
     }
 }
 
@@ -255,7 +276,7 @@ pub(crate) fn start(member: Member, mailbox: Mailbox, executor: impl Executor) {
         syncs: BTreeMap::new(),
         waiting: VecDeque::new(),
         events_until: Duration::ZERO,
-        next: 0,
+        last_number: 0,
         ended: false,
     };
     thread::Builder::new()
@@ -265,7 +286,8 @@ pub(crate) fn start(member: Member, mailbox: Mailbox, executor: impl Executor) {
 }
 
 enum Waiting {
-    Events(std::vec::IntoIter<Event>, Arc<Backlog>),
+    Events(std::vec::IntoIter<Event>, Arc<QueuedEvents>),
+    /// Tells [`MemberHandle::raised`] that all events before it have been handled.
     Marker(oneshot::Sender<()>),
 }
 
@@ -278,8 +300,10 @@ struct Driver<E> {
     syncs: BTreeMap<InboundId, oneshot::Sender<Vec<u8>>>,
     /// Events that wait because the disk is behind.
     waiting: VecDeque<Waiting>,
+    /// The time at which this round stops handling events: see [`EVENTS_TIME`].
     events_until: Duration,
-    next: u64,
+    /// The last number that was given to a ticket or an inbound call.
+    last_number: u64,
     ended: bool,
 }
 
@@ -302,11 +326,18 @@ impl<E: Executor> Driver<E> {
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return,
             }
-            inbox.try_iter().take(ROUND).for_each(|message| self.take(message));
+            inbox
+                .try_iter()
+                .take(MESSAGES_PER_ROUND)
+                .for_each(|message| self.take(message));
             self.events_until = clock::elapsed() + EVENTS_TIME;
             self.raise_waiting();
             let now = now();
-            if self.member.next_timeout().is_some_and(|at| at <= now.elapsed) {
+            if self
+                .member
+                .next_timeout()
+                .is_some_and(|at| at <= now.elapsed)
+            {
                 self.member.handle(now, Input::Tick);
             }
         }
@@ -316,11 +347,16 @@ impl<E: Executor> Driver<E> {
         match message {
             Message::Input(input) => self.handle(input),
             Message::Packet(from, bytes) => {
-                self.executor.member().load.packets.fetch_sub(1, Ordering::Relaxed);
+                self.executor
+                    .member()
+                    .load
+                    .packets
+                    .fetch_sub(1, Ordering::Relaxed);
                 self.member.handle(now(), Input::Datagram { from, bytes });
             }
-            Message::Raise(events, backlog) => {
-                self.waiting.push_back(Waiting::Events(events.into_iter(), backlog));
+            Message::Raise(events, queued) => {
+                self.waiting
+                    .push_back(Waiting::Events(events.into_iter(), queued));
                 self.raise_waiting();
             }
             Message::Raised(reached) => {
@@ -335,21 +371,30 @@ impl<E: Executor> Driver<E> {
             }
             Message::Request(header, request, answer) => {
                 let id = InboundId(self.number());
-                self.requests.retain(|_, waits| !waits.is_closed());
+                self.requests.retain(|_, caller| !caller.is_closed());
                 self.requests.insert(id, answer);
                 fault::received(&request);
-                self.member.handle(now(), Input::Request { id, header, request });
+                self.member.handle(
+                    now(),
+                    Input::Request {
+                        id,
+                        header,
+                        request,
+                    },
+                );
             }
             Message::Sync(from, bytes, answer) => {
                 let id = InboundId(self.number());
-                self.syncs.retain(|_, waits| !waits.is_closed());
+                self.syncs.retain(|_, caller| !caller.is_closed());
                 self.syncs.insert(id, answer);
-                self.member.handle(now(), Input::GossipSync { id, from, bytes });
+                self.member
+                    .handle(now(), Input::GossipSync { id, from, bytes });
             }
             Message::Rewrite(records, answer) => {
                 let ticket = Ticket(self.number());
                 self.rewrites.insert(ticket, answer);
-                self.member.handle(now(), Input::Rewrite { ticket, records });
+                self.member
+                    .handle(now(), Input::Rewrite { ticket, records });
             }
             Message::Look(look) => look(&self.member),
             Message::End => self.ended = true,
@@ -366,8 +411,8 @@ impl<E: Executor> Driver<E> {
     }
 
     fn number(&mut self) -> u64 {
-        self.next += 1;
-        self.next
+        self.last_number += 1;
+        self.last_number
     }
 
     fn may_raise(&self) -> bool {
@@ -377,25 +422,28 @@ impl<E: Executor> Driver<E> {
     /// Handles waiting events for as long as the disk keeps up.
     fn raise_waiting(&mut self) {
         let mut taken = 0;
-        while taken < ROUND * 8 && self.may_raise() && clock::elapsed() < self.events_until {
+        while taken < MESSAGES_PER_ROUND * 8
+            && self.may_raise()
+            && clock::elapsed() < self.events_until
+        {
             let next = match self.waiting.front_mut() {
-                Some(Waiting::Events(events, backlog)) => events.next().zip(Some(backlog)),
+                Some(Waiting::Events(events, queued)) => events.next().zip(Some(queued)),
                 _ => None,
             };
-            let Some((raise, backlog)) = next else {
+            let Some((event, queued)) = next else {
                 if let Some(Waiting::Marker(reached)) = self.waiting.pop_front() {
                     let _ = reached.send(());
                 }
                 continue;
             };
-            let left = backlog.0.fetch_sub(1, Ordering::Relaxed) - 1;
-            if left == RAISED_LIMIT - 1 {
+            let left = queued.0.fetch_sub(1, Ordering::Relaxed) - 1;
+            if left == MAX_QUEUED_EVENTS - 1 {
                 self.executor.wake_tasks();
             }
             fault::point("raise");
-            self.handle(Input::Raise(raise));
+            self.handle(Input::Raise(event));
             taken += 1;
-            if taken % ROUND == 0 {
+            if taken % MESSAGES_PER_ROUND == 0 {
                 self.carry_out();
             }
         }
@@ -405,20 +453,20 @@ impl<E: Executor> Driver<E> {
         while let Some(output) = self.member.poll_output() {
             match output {
                 Output::Completed { ticket, result } => {
-                    if let Some(waits) = self.rewrites.remove(&ticket) {
-                        let _ = waits.send(result.is_ok());
+                    if let Some(caller) = self.rewrites.remove(&ticket) {
+                        let _ = caller.send(result.is_ok());
                     } else if let Some(running) = self.tickets.remove(&ticket) {
                         running.complete(result);
                     }
                 }
                 Output::Answer { id, answer } => {
-                    if let Some(waits) = self.requests.remove(&id) {
-                        let _ = waits.send(answer);
+                    if let Some(caller) = self.requests.remove(&id) {
+                        let _ = caller.send(answer);
                     }
                 }
                 Output::GossipSyncReply { id, bytes } => {
-                    if let Some(waits) = self.syncs.remove(&id) {
-                        let _ = waits.send(bytes);
+                    if let Some(caller) = self.syncs.remove(&id) {
+                        let _ = caller.send(bytes);
                     }
                 }
                 other => self.executor.carry_out(other),
@@ -430,7 +478,10 @@ impl<E: Executor> Driver<E> {
 
 /// The current time on both clocks.
 pub(crate) fn now() -> Now {
-    Now { elapsed: clock::elapsed(), wall: clock::now() }
+    Now {
+        elapsed: clock::elapsed(),
+        wall: clock::now(),
+    }
 }
 
 #[cfg(test)]
@@ -444,15 +495,30 @@ mod tests {
         let (member, Mailbox(inbox)) = MemberHandle::mailbox();
         let mut topics = SharedTopics::new(Topics::new(true));
         let reader = topics.reader();
-        topics.write().collect(sample::event("t", "old", Level::Warning, 1));
-        member.raise(vec![sample::event("t", "new", Level::Critical, 2)], Arc::default());
-        let level = |id| member.topic_state(&reader, "t", id).map(|state| state.level);
+        topics
+            .write()
+            .collect(sample::event("t", "old", Level::Warning, 1));
+        member.raise(
+            vec![sample::event("t", "new", Level::Critical, 2)],
+            Arc::default(),
+        );
+        let level = |id| {
+            member
+                .topic_state(&reader, "t", id)
+                .map(|state| state.level)
+        };
         // No thread reads the mailbox, so a wait would never end.
-        assert_eq!([level("old"), level("unknown")], [Some(Level::Warning), None]);
+        assert_eq!(
+            [level("old"), level("unknown")],
+            [Some(Level::Warning), None]
+        );
         thread::scope(|scope| {
             scope.spawn(|| level("new"));
             let next = || inbox.recv_timeout(Duration::from_secs(20)).ok();
-            assert!(matches!([next(), next()], [Some(Message::Raise(..)), Some(Message::Look(_))]));
+            assert!(matches!(
+                [next(), next()],
+                [Some(Message::Raise(..)), Some(Message::Look(_))]
+            ));
         });
     }
 
@@ -460,10 +526,10 @@ mod tests {
     fn a_flood_of_packets_costs_no_more_than_a_full_socket() {
         let (member, Mailbox(inbox)) = MemberHandle::mailbox();
         let from = SocketAddr::from(([127, 0, 0, 1], 9));
-        for _ in 0..PACKETS + 5 {
+        for _ in 0..MAX_QUEUED_PACKETS + 5 {
             member.packet(from, vec![0]);
         }
-        assert_eq!(inbox.try_iter().count(), PACKETS);
+        assert_eq!(inbox.try_iter().count(), MAX_QUEUED_PACKETS);
         assert_eq!(member.load().packets_dropped.load(Ordering::Relaxed), 5);
     }
 }

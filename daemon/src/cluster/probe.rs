@@ -17,9 +17,9 @@ use super::call::Caller;
 use super::resolve;
 
 /// A port counts as served if a connection stays open for this long.
-const HOLDS: Duration = Duration::from_millis(20);
+const MIN_OPEN_TIME: Duration = Duration::from_millis(20);
 /// Maximum number of connection attempts.
-const DIALS: usize = 5;
+const MAX_DIALS: usize = 5;
 
 const API_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -45,9 +45,10 @@ impl Dialer {
         let dial = async {
             match service {
                 Service::Gossip => gossip(address).await,
-                Service::Rpc => {
-                    self.hello(address, member, deadline).await.map_err(Unanswered::Failed)
-                }
+                Service::Rpc => self
+                    .hello(address, member, deadline)
+                    .await
+                    .map_err(Unanswered::Failed),
                 Service::Api => http(&self.api, address).await.map_err(Unanswered::Failed),
             }
         };
@@ -61,11 +62,16 @@ impl Dialer {
         member: MemberId,
         deadline: Duration,
     ) -> Result<(), String> {
-        match self.caller.call(address, &self.header, &Request::Hello, deadline).await {
+        match self
+            .caller
+            .call(address, &self.header, &Request::Hello, deadline)
+            .await
+        {
             Ok(Ok(Reply::Hello(reply))) if reply.hello.member == member => Ok(()),
-            Ok(Ok(Reply::Hello(reply))) => {
-                Err(format!("the address belongs to member {}", reply.hello.member))
-            }
+            Ok(Ok(Reply::Hello(reply))) => Err(format!(
+                "the address belongs to member {}",
+                reply.hello.member
+            )),
             Ok(Ok(_)) => Err("unexpected type of response".to_owned()),
             Ok(Err(refusal)) => Err(refusal.to_string()),
             Err(CallError::Unreachable(why) | CallError::Lost(why) | CallError::NotRpc(why)) => {
@@ -90,9 +96,9 @@ async fn gossip(address: &str) -> Result<(), Unanswered> {
     let address = resolve(address).await.map_err(unanswered)?;
     // An exiting process closes its ports one by one, so retry if the connection is dropped
     // immediately.
-    for _ in 0..DIALS {
+    for _ in 0..MAX_DIALS {
         let mut stream = TcpStream::connect(address).await.map_err(unanswered)?;
-        if timeout(HOLDS, stream.read_u8()).await.is_err() {
+        if timeout(MIN_OPEN_TIME, stream.read_u8()).await.is_err() {
             break;
         }
     }
@@ -102,7 +108,11 @@ async fn gossip(address: &str) -> Result<(), Unanswered> {
 async fn http(api: &reqwest::Client, address: &str) -> Result<(), String> {
     let mut why = String::new();
     for scheme in ["http", "https"] {
-        match api.get(format!("{scheme}://{address}/kapacitor/v1/ping")).send().await {
+        match api
+            .get(format!("{scheme}://{address}/kapacitor/v1/ping"))
+            .send()
+            .await
+        {
             // 401 comes from a member that requires authentication.
             Ok(answer) if answer.status().is_success() || answer.status() == 401 => return Ok(()),
             Ok(answer) => why = format!("it returned HTTP {}", answer.status().as_u16()),

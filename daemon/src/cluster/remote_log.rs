@@ -36,33 +36,68 @@ impl LogPoll {
     /// Returns the lines since the last poll of that member, or none if it does not respond.
     pub(crate) async fn send(&self, caller: &Caller, other: &Callee) -> Vec<String> {
         let json = serde_json::json!(self).to_string().into();
-        let lines =
-            ask(caller, other, Question { about: LOG.into(), json }, Call::Ask.deadline()).await;
-        lines.ok().and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default()
+        let lines = ask(
+            caller,
+            other,
+            Question {
+                about: LOG.into(),
+                json,
+            },
+            Call::Ask.deadline(),
+        )
+        .await;
+        lines
+            .ok()
+            .and_then(|json| serde_json::from_str(&json).ok())
+            .unwrap_or_default()
     }
 }
 
-/// The followers on other members: their waiting lines, and true if they have polled since the last
-/// check.
+/// The followers on other members, by their ids.
 #[derive(Default)]
-pub(crate) struct RemoteFollowers(Mutex<BTreeMap<uuid::Uuid, (Receiver<String>, bool)>>);
+pub(crate) struct RemoteFollowers(Mutex<BTreeMap<uuid::Uuid, Follower>>);
+
+struct Follower {
+    /// The lines since its last poll.
+    lines: Receiver<String>,
+    /// True if it has polled since the last check for expiry.
+    has_polled: bool,
+}
 
 impl RemoteFollowers {
     pub(crate) fn poll(self: &Arc<Self>, log: &Log, poll: LogPoll) -> Vec<String> {
         let mut all = self.0.lock();
-        let (lines, has_polled) = all.entry(poll.follower).or_insert_with(|| {
+        let Follower { lines, has_polled } = all.entry(poll.follower).or_insert_with(|| {
             tokio::spawn(self.clone().expire(poll.follower));
-            let format = if poll.is_json { Format::Json } else { Format::Logfmt };
-            (log.follow(format, Filter::new(poll.fields)), true)
+            let format = if poll.is_json {
+                Format::Json
+            } else {
+                Format::Logfmt
+            };
+            Follower {
+                lines: log.follow(format, Filter::new(poll.fields)),
+                has_polled: true,
+            }
         });
         *has_polled = true;
-        (0..lines.len()).map_while(|_| lines.try_recv().ok()).collect()
+        (0..lines.len())
+            .map_while(|_| lines.try_recv().ok())
+            .collect()
     }
 
     async fn expire(self: Arc<Self>, follower: uuid::Uuid) {
-        while self.0.lock().get_mut(&follower).is_some_and(|(_, polled)| std::mem::take(polled)) {
+        while self.take_has_polled(follower) {
             tokio::time::sleep(EXPIRY).await;
         }
         self.0.lock().remove(&follower);
+    }
+
+    /// True if the follower has polled since the last call.
+    fn take_has_polled(&self, id: uuid::Uuid) -> bool {
+        let mut all = self.0.lock();
+        let Some(follower) = all.get_mut(&id) else {
+            return false;
+        };
+        std::mem::take(&mut follower.has_polled)
     }
 }

@@ -11,7 +11,7 @@ use super::member_handle::MemberHandle;
 use super::probe::Dialer;
 
 /// Delay between rounds.
-const PAUSE: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Asks the seeds in order. The first seed creates the cluster if no other seed has one. A removed
 /// member waits until a user adds it again.
@@ -22,7 +22,9 @@ pub(crate) async fn join(member: MemberHandle, dialer: Dialer, own: Str, seeds: 
     let mut logged = BTreeMap::new();
     loop {
         let look = |m: &member::Member| (m.state(), m.was_removed(), m.readiness());
-        let Ok((state, was_removed, readiness)) = member.look(look).await else { return };
+        let Ok((state, was_removed, readiness)) = member.look(look).await else {
+            return;
+        };
         if seeds.is_empty() || state == ClusterState::Initialized {
             return;
         }
@@ -36,12 +38,12 @@ pub(crate) async fn join(member: MemberHandle, dialer: Dialer, own: Str, seeds: 
             }
             return;
         }
-        let mut has_any = false;
+        let mut any_seed_has_cluster = false;
         for seed in seeds.iter().filter(|seed| ***seed != *own) {
             let problem = match caller.call(seed, &header, &request, deadline).await {
                 Ok(Ok(_)) => return,
                 Ok(Err(refusal)) => {
-                    has_any |= refusal != Refusal::NoCluster;
+                    any_seed_has_cluster |= refusal != Refusal::NoCluster;
                     refusal.to_string()
                 }
                 Err(error) => error.to_string(),
@@ -56,9 +58,9 @@ pub(crate) async fn join(member: MemberHandle, dialer: Dialer, own: Str, seeds: 
                 logged.insert(seed, problem);
             }
         }
-        if !has_any && seeds.first().is_some_and(|first| **first == *own) {
+        if !any_seed_has_cluster && seeds.first().is_some_and(|first| **first == *own) {
             member.tell(Input::BeginCluster);
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }

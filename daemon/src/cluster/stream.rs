@@ -25,7 +25,7 @@ static LARGE_MESSAGE: Semaphore = Semaphore::const_new(1);
 const EXCHANGE_LIMIT: Duration = Duration::from_secs(10);
 
 /// Maximum concurrent exchanges, the same as in memberlist. A new exchange evicts the oldest.
-const EXCHANGES: usize = 128;
+const MAX_EXCHANGES: usize = 128;
 
 /// Serves push/pulls forever.
 pub(crate) async fn serve(
@@ -33,7 +33,7 @@ pub(crate) async fn serve(
     member: MemberHandle,
     ended: Arc<ClosedConnections>,
 ) {
-    let permits = ConnectionLimiter::new(EXCHANGES, ended);
+    let permits = ConnectionLimiter::new(MAX_EXCHANGES, ended);
     loop {
         let (stream, from) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -43,14 +43,18 @@ pub(crate) async fn serve(
                 continue;
             }
         };
-        let Some(permit) = permits.take(from.ip()).await else { continue };
+        let Some(permit) = permits.take(from.ip()).await else {
+            continue;
+        };
         let member = member.clone();
         tokio::spawn(async move {
             let exchange = async {
                 let mut stream = stream;
                 let question = read(&mut stream).await?;
                 // Close the stream if the member does not respond.
-                let Ok(answer) = member.sync(from, question).await else { return Ok(()) };
+                let Ok(answer) = member.sync(from, question).await else {
+                    return Ok(());
+                };
                 write(&mut stream, &answer).await
             };
             tokio::select! {

@@ -33,14 +33,22 @@ pub(super) fn build(draft: &Draft, flags: &Flags) -> Config {
     let top = draft.table("");
     top.require("hostname", "must configure valid hostname");
     top.require("data_dir", "must configure valid data dir");
-    let (hostname, data_dir): (String, PathBuf) = (top.get("hostname"), top.get("data_dir"));
+    let hostname: String = top.get("hostname");
+    let data_dir: PathBuf = top.get("data_dir");
     if hostname.contains(|c: char| c.is_whitespace() || c == '/') {
         top.invalid("hostname", format!("invalid host name {hostname:?}"));
     }
     let guard = connect::Guard::parse(flags.blacklist_cidrs.as_deref().unwrap_or_default());
     let guard = guard.map_err(|e| ConfigError::new(Origin::Flag("blacklist-cidrs"), "", e));
-    let disabled = flags.disable_handlers.iter().flat_map(|kinds| kinds.split(',')).map(str::trim);
-    let auth = build_auth(&draft.table("auth"), draft.table("http").get("auth-enabled"));
+    let disabled = flags
+        .disable_handlers
+        .iter()
+        .flat_map(|kinds| kinds.split(','))
+        .map(str::trim);
+    let auth = build_auth(
+        &draft.table("auth"),
+        draft.table("http").get("auth-enabled"),
+    );
     let rpc = draft.table("rpc");
     Config {
         source: draft.source.clone(),
@@ -59,7 +67,12 @@ pub(super) fn build(draft: &Draft, flags: &Flags) -> Config {
         names_cluster_mode: names_cluster_mode(draft),
         sections: build_sections(draft),
         kubernetes: build_kubernetes(draft),
-        udp: draft.elements("udp").iter().filter(|v| v.get("enabled")).map(build_udp).collect(),
+        udp: draft
+            .elements("udp")
+            .iter()
+            .filter(|table| table.get("enabled"))
+            .map(build_udp)
+            .collect(),
         logging: build_logging(&draft.table("logging")),
         load: build_load(&draft.table("load")),
         stats: build_stats(&draft.table("stats")),
@@ -70,14 +83,21 @@ pub(super) fn build(draft: &Draft, flags: &Flags) -> Config {
         catch_up: draft.table("task").duration("catch-up"),
         lateness: draft.table("task").duration("lateness"),
         memory_limit: Some(draft.table("task").get::<usize>("memory-limit") << 20)
-            .filter(|it| *it > 0),
-        replay: Replay { dir: resolve(&data_dir, draft.table("replay").text("dir")) },
+            .filter(|bytes| *bytes > 0),
+        replay: Replay {
+            dir: resolve(&data_dir, draft.table("replay").text("dir")),
+        },
         tls: build_tls(&draft.table("tls")),
         auth,
         hostname,
         data_dir,
-        disabled_handlers: disabled.filter(|kind| !kind.is_empty()).map(str::to_owned).collect(),
-        guard: guard.map_err(|error| draft.errors.borrow_mut().push(error)).unwrap_or_default(),
+        disabled_handlers: disabled
+            .filter(|kind| !kind.is_empty())
+            .map(str::to_owned)
+            .collect(),
+        guard: guard
+            .map_err(|error| draft.errors.borrow_mut().push(error))
+            .unwrap_or_default(),
         settings: draft.settings.clone(),
         warnings: draft.warnings.clone(),
     }
@@ -87,78 +107,98 @@ fn resolve(base: &Path, path: &str) -> PathBuf {
     base.join(path.strip_prefix("./").unwrap_or(path))
 }
 
-fn build_http(v: &Element<'_>, auth: &Auth) -> Http {
-    let https = v.get::<bool>("https-enabled").then(|| {
-        let certificate = v.path("https-certificate").ok_or("is required by https-enabled".into());
-        let certificate = v.or_report("https-certificate", certificate);
-        Https { certificate, private_key: v.path("https-private-key") }
+fn build_http(table: &Element<'_>, auth: &Auth) -> Http {
+    let https = table.get::<bool>("https-enabled").then(|| {
+        let certificate = table
+            .path("https-certificate")
+            .ok_or("is required by https-enabled".into());
+        let certificate = table.or_report("https-certificate", certificate);
+        Https {
+            certificate,
+            private_key: table.path("https-private-key"),
+        }
     });
-    if v.get("auth-enabled") && !auth.enabled {
-        v.invalid("auth-enabled", "requires [auth] enabled = true, or any password would be valid");
+    if table.get("auth-enabled") && !auth.enabled {
+        table.invalid(
+            "auth-enabled",
+            "requires [auth] enabled = true, or any password would be valid",
+        );
     }
-    let external_url = v.parse("external-url", parse_url);
-    // As browsers send it: without the default port, for example.
-    let own_origin = external_url.as_deref().and_then(|url| reqwest::Url::parse(url).ok());
+    let external_url = table.parse("external-url", parse_url);
+    // The origin of the external URL as browsers send it: without the default port, for example.
+    let own_origin = external_url
+        .as_deref()
+        .and_then(|url| reqwest::Url::parse(url).ok());
     let own_origin = own_origin.map(|url| url.origin().ascii_serialization());
     Http {
-        bind: v.parse("bind-address", Listen::parse),
-        advertise: v.parse("advertise-address", Advertise::parse),
-        auth_enabled: v.get("auth-enabled"),
-        allowed_origins: v
+        bind: table.parse("bind-address", Listen::parse),
+        advertise: table.parse("advertise-address", Advertise::parse),
+        auth_enabled: table.get("auth-enabled"),
+        allowed_origins: table
             .parse_each("allowed-origins", parse_origin)
             .into_iter()
             .chain(own_origin)
             .collect(),
         external_url: external_url.map(|url| url.trim_end_matches('/').to_owned()),
-        alert_link: v.parse("alert-link", AlertLink::parse),
-        log_enabled: v.get("log-enabled"),
+        alert_link: table.parse("alert-link", AlertLink::parse),
+        log_enabled: table.get("log-enabled"),
         https,
-        shutdown_timeout: v.duration("shutdown-timeout"),
-        shared_secret: v.secret("shared-secret"),
+        shutdown_timeout: table.duration("shutdown-timeout"),
+        shared_secret: table.secret("shared-secret"),
     }
 }
 
-fn build_cluster(v: &Element<'_>) -> Cluster {
-    let roles: Vec<String> = v.get("roles");
+fn build_cluster(table: &Element<'_>) -> Cluster {
+    let roles: Vec<String> = table.get("roles");
     if roles != ["worker"] {
-        v.invalid("roles", format!("must be [\"worker\"], got {roles:?}"));
+        table.invalid("roles", format!("must be [\"worker\"], got {roles:?}"));
     }
-    let mut keys = v.parse_each("keys", ClusterKey::parse);
-    let mut admin_keys = v.parse_each("admin-keys", AdminKey::parse);
+    let mut keys = table.parse_each("keys", ClusterKey::parse);
+    let mut admin_keys = table.parse_each("admin-keys", AdminKey::parse);
     let own_keys = keys.len();
     let own_admin_keys = admin_keys.len();
-    let (keys_file, admin_keys_file) = (v.path("keys-file"), v.path("admin-keys-file"));
+    let keys_file = table.path("keys-file");
+    let admin_keys_file = table.path("admin-keys-file");
     if let Some(path) = &keys_file {
         match read_cluster_keys(path) {
             // An empty file must not silently fall back to a generated key.
             Ok(more) if own_keys == 0 && more.is_empty() => {
-                v.invalid("keys-file", format!("key file {} holds no key", path.display()));
+                table.invalid(
+                    "keys-file",
+                    format!("key file {} holds no key", path.display()),
+                );
             }
-            more => keys.extend(v.or_report("keys-file", more)),
+            more => keys.extend(table.or_report("keys-file", more)),
         }
     }
     if let Some(path) = &admin_keys_file {
-        admin_keys.extend(v.or_report("admin-keys-file", read_admin_keys(path)));
+        admin_keys.extend(table.or_report("admin-keys-file", read_admin_keys(path)));
     }
     let interval = Duration::from_millis(200);
     let sync_interval = Duration::from_secs(30);
     Cluster {
-        bind: v.parse("bind-address", Listen::parse),
-        advertise: v.parse("advertise-address", Advertise::parse),
+        bind: table.parse("bind-address", Listen::parse),
+        advertise: table.parse("advertise-address", Advertise::parse),
         roles,
-        gossip_members: Some(v.get("gossip-members")).filter(|n| *n > 0).unwrap_or(3),
-        gossip_interval: v.nonzero_duration("gossip-interval").unwrap_or(interval),
-        gossip_sync_interval: v.nonzero_duration("gossip-sync-interval").unwrap_or(sync_interval),
+        gossip_members: Some(table.get("gossip-members"))
+            .filter(|n| *n > 0)
+            .unwrap_or(3),
+        gossip_interval: table
+            .nonzero_duration("gossip-interval")
+            .unwrap_or(interval),
+        gossip_sync_interval: table
+            .nonzero_duration("gossip-sync-interval")
+            .unwrap_or(sync_interval),
         keys,
         own_keys,
         keys_file,
-        seeds: v.parse_each("seeds", parse_seed),
-        align_windows: v.get("align-windows"),
-        share_definitions: v.get("share-definitions"),
-        task_members: v.get("task-members"),
+        seeds: table.parse_each("seeds", parse_seed),
+        align_windows: table.get("align-windows"),
+        share_definitions: table.get("share-definitions"),
+        task_members: table.get("task-members"),
         location: gossip::Location {
-            zone: location_name(v, "zone"),
-            node: location_name(v, "node"),
+            zone: location_name(table, "zone"),
+            node: location_name(table, "node"),
         },
         admin_keys,
         own_admin_keys,
@@ -166,41 +206,50 @@ fn build_cluster(v: &Element<'_>) -> Cluster {
     }
 }
 
-/// Other members would refuse a roster entry with a longer name.
-fn location_name(v: &Element<'_>, key: &str) -> model::Str {
-    let name: String = v.get(key);
+/// Reads `zone` or `node`. Other members would refuse a roster entry whose name is too long.
+fn location_name(table: &Element<'_>, key: &str) -> model::Str {
+    let name: String = table.get(key);
     if name.len() > gossip::MAX_TEXT {
-        v.invalid(key, format!("must be at most {} bytes long", gossip::MAX_TEXT));
+        table.invalid(
+            key,
+            format!("must be at most {} bytes long", gossip::MAX_TEXT),
+        );
     }
     name.as_str().into()
 }
 
-fn build_alert(v: &Element<'_>) -> Alert {
+fn build_alert(table: &Element<'_>) -> Alert {
     Alert {
-        persist_topics: v.get("persist-topics"),
-        redundancy: v.get("redundancy"),
-        delay_per_member: v.duration("delay-per-member"),
-        full_sync_interval: v.duration("full-sync-interval"),
-        delivery_timeout: v.duration("delivery-timeout"),
-        deduplicate_inline: v.get("deduplicate-inline"),
-        history_time: v.duration("history-time"),
-        history_size: v.get::<u64>("history-size") << 20,
-        history_influxdb: v.get("history-influxdb"),
-        heartbeat_url: v.parse("heartbeat-url", parse_url).map(Secret::new),
-        allow_exec: v.get("allow-exec"),
+        persist_topics: table.get("persist-topics"),
+        redundancy: table.get("redundancy"),
+        delay_per_member: table.duration("delay-per-member"),
+        full_sync_interval: table.duration("full-sync-interval"),
+        delivery_timeout: table.duration("delivery-timeout"),
+        deduplicate_inline: table.get("deduplicate-inline"),
+        history_time: table.duration("history-time"),
+        history_size: table.get::<u64>("history-size") << 20,
+        history_influxdb: table.get("history-influxdb"),
+        heartbeat_url: table.parse("heartbeat-url", parse_url).map(Secret::new),
+        allow_exec: table.get("allow-exec"),
     }
 }
 
 /// The sections of handlers, with the template files of `[[httppost]]` read in.
 pub(super) fn build_sections(draft: &Draft) -> Arc<Sections> {
     let elements = |name| (name, draft.settings.elements(name).to_vec());
-    let mut sections = Sections::new(receiver::sections().map(|it| elements(it.name)).collect());
+    let mut sections = Sections::new(
+        receiver::sections()
+            .map(|section| elements(section.name))
+            .collect(),
+    );
     let mut errors = sections.errors();
     if errors.is_empty() {
         for (index, endpoint) in sections.endpoints_mut().enumerate() {
             for key in ["alert-template", "row-template"] {
                 let path = std::mem::take(&mut endpoint.0[&format!("{key}-file")]);
-                let Some(path) = path.as_str().filter(|path| !path.is_empty()) else { continue };
+                let Some(path) = path.as_str().filter(|path| !path.is_empty()) else {
+                    continue;
+                };
                 match text_file::read_text(Path::new(path)) {
                     Ok(text) => endpoint.0[key] = text.into(),
                     Err(e) => {
@@ -218,128 +267,203 @@ pub(super) fn build_sections(draft: &Draft) -> Arc<Sections> {
     Arc::new(sections)
 }
 
-fn build_udp(v: &Element<'_>) -> Udp {
-    if v.text("database").is_empty() {
-        v.invalid("database", "must not be empty");
+fn build_udp(table: &Element<'_>) -> Udp {
+    if table.text("database").is_empty() {
+        table.invalid("database", "must not be empty");
     }
     Udp {
-        bind: v.parse("bind-address", Listen::parse),
-        buffer: v.get("buffer"),
-        read_buffer: v.get("read-buffer"),
-        database: v.get("database"),
-        retention_policy: v.get("retention-policy"),
+        bind: table.parse("bind-address", Listen::parse),
+        buffer: table.get("buffer"),
+        read_buffer: table.get("read-buffer"),
+        database: table.get("database"),
+        retention_policy: table.get("retention-policy"),
     }
 }
 
-fn build_logging(v: &Element<'_>) -> Logging {
-    let level = v.text("level").parse().unwrap_or_else(|_| {
-        v.invalid(
+fn build_logging(table: &Element<'_>) -> Logging {
+    let level = table.text("level").parse().unwrap_or_else(|_| {
+        table.invalid(
             "level",
-            format!("must be DEBUG, INFO, WARN or ERROR, got {:?}", v.text("level")),
+            format!(
+                "must be DEBUG, INFO, WARN or ERROR, got {:?}",
+                table.text("level")
+            ),
         );
         Level::Info
     });
-    if v.text("file").is_empty() {
-        v.invalid("file", "must be a path, STDERR or STDOUT");
+    if table.text("file").is_empty() {
+        table.invalid("file", "must be a path, STDERR or STDOUT");
     }
-    let target = match v.text("file") {
+    let target = match table.text("file") {
         "STDERR" => Target::Stderr,
         "STDOUT" => Target::Stdout,
         path => Target::File(path.into()),
     };
-    let format = if v.text("format") == "json" { Format::Json } else { Format::Logfmt };
-    Logging { target, level, format }
+    let format = if table.text("format") == "json" {
+        Format::Json
+    } else {
+        Format::Logfmt
+    };
+    Logging {
+        target,
+        level,
+        format,
+    }
 }
 
-fn build_load(v: &Element<'_>) -> Load {
-    let dir: Option<PathBuf> = v.get::<bool>("enabled").then(|| v.get("dir"));
+fn build_load(table: &Element<'_>) -> Load {
+    let dir: Option<PathBuf> = table.get::<bool>("enabled").then(|| table.get("dir"));
     if dir.as_ref().is_some_and(|dir| !dir.is_absolute()) {
-        v.invalid("dir", format!("must be an absolute path, got {:?}", v.text("dir")));
+        table.invalid(
+            "dir",
+            format!("must be an absolute path, got {:?}", table.text("dir")),
+        );
     }
-    Load { dir, watch: v.get("watch") }
+    Load {
+        dir,
+        watch: table.get("watch"),
+    }
 }
 
-fn build_deadman(v: &Element<'_>) -> Deadman {
+fn build_deadman(table: &Element<'_>) -> Deadman {
     for key in ["id", "message"] {
-        v.or_report(key, Template::parse(key, v.text(key), Mode::Text).map(drop));
+        table.or_report(
+            key,
+            Template::parse(key, table.text(key), Mode::Text).map(drop),
+        );
     }
-    let global = (v.get("threshold"), model::Duration(v.get("interval")));
-    let global = v.get::<bool>("global").then_some(global);
-    Deadman { id: v.text("id").into(), message: v.text("message").into(), global }
+    let global = (
+        table.get("threshold"),
+        model::Duration(table.get("interval")),
+    );
+    let global = table.get::<bool>("global").then_some(global);
+    Deadman {
+        id: table.text("id").into(),
+        message: table.text("message").into(),
+        global,
+    }
 }
 
-fn build_stats(v: &Element<'_>) -> Stats {
+fn build_stats(table: &Element<'_>) -> Stats {
     Stats {
-        enabled: v.get("enabled"),
-        interval: v.duration("stats-interval"),
-        database: v.get("database"),
-        retention_policy: v.get("retention-policy"),
-        timing_sample_rate: v.get("timing-sample-rate"),
-        timing_movavg_size: v.get("timing-movavg-size"),
+        enabled: table.get("enabled"),
+        interval: table.duration("stats-interval"),
+        database: table.get("database"),
+        retention_policy: table.get("retention-policy"),
+        timing_sample_rate: table.get("timing-sample-rate"),
+        timing_movavg_size: table.get("timing-movavg-size"),
     }
 }
 
-fn build_storage(v: &Element<'_>, data_dir: &Path) -> Storage {
-    v.require("boltdb", "storage: must specify storage 'boltdb' path");
-    let boltdb = resolve(data_dir, v.text("boltdb"));
-    Storage { database: boltdb.with_extension("redb"), boltdb }
+fn build_storage(table: &Element<'_>, data_dir: &Path) -> Storage {
+    table.require("boltdb", "storage: must specify storage 'boltdb' path");
+    let boltdb = resolve(data_dir, table.text("boltdb"));
+    Storage {
+        database: boltdb.with_extension("redb"),
+        boltdb,
+    }
 }
 
 fn build_functions(udf: &Element<'_>) -> BTreeMap<String, Function> {
     let tables = udf.values["functions"].as_object().into_iter().flatten();
     let functions = tables.filter_map(|(name, table)| {
-        let (path, header) = (format!("udf.0.functions.{name}"), format!("[udf.functions.{name}]"));
-        let v = Element { draft: udf.draft, values: table.as_object()?, path, header };
-        if v.text("prog").is_empty() == v.text("socket").is_empty() {
-            v.invalid("prog", "exactly one of prog and socket must be set");
+        let path = format!("udf.0.functions.{name}");
+        let header = format!("[udf.functions.{name}]");
+        let table = Element {
+            draft: udf.draft,
+            values: table.as_object()?,
+            path,
+            header,
+        };
+        if table.text("prog").is_empty() == table.text("socket").is_empty() {
+            table.invalid("prog", "exactly one of prog and socket must be set");
         }
-        let timeout = v.nonzero_duration("timeout").ok_or("must be between 2ms and 24h".into());
-        let program =
-            Agent::Program { program: v.get("prog"), args: v.get("args"), env: v.get("env") };
-        let agent = v.path("socket").map_or(program, Agent::Socket);
-        Some((name.clone(), Function { timeout: v.or_report("timeout", timeout), agent }))
+        let timeout = table
+            .nonzero_duration("timeout")
+            .ok_or("must be between 2ms and 24h".into());
+        let program = Agent::Program {
+            program: table.get("prog"),
+            args: table.get("args"),
+            env: table.get("env"),
+        };
+        let agent = table.path("socket").map_or(program, Agent::Socket);
+        Some((
+            name.clone(),
+            Function {
+                timeout: table.or_report("timeout", timeout),
+                agent,
+            },
+        ))
     });
     functions.collect()
 }
 
-fn build_tls(v: &Element<'_>) -> Tls {
+fn build_tls(table: &Element<'_>) -> Tls {
     let parse = |text: &str| match &*text.to_lowercase() {
         "" => Ok(None),
         "tls1.2" | "1.2" => Ok(Some(TlsVersion::V1_2)),
         "tls1.3" | "1.3" => Ok(Some(TlsVersion::V1_3)),
-        _ => Err(format!("unsupported TLS version {text:?}: expected tls1.2 or tls1.3")),
+        _ => Err(format!(
+            "unsupported TLS version {text:?}: expected tls1.2 or tls1.3"
+        )),
     };
-    let min_version = v.parse("min-version", parse).unwrap_or(TlsVersion::V1_2);
-    let max_version = v.parse("max-version", parse).unwrap_or(TlsVersion::V1_3);
+    let min_version = table
+        .parse("min-version", parse)
+        .unwrap_or(TlsVersion::V1_2);
+    let max_version = table
+        .parse("max-version", parse)
+        .unwrap_or(TlsVersion::V1_3);
     if min_version > max_version {
-        v.invalid("min-version", "is newer than max-version");
+        table.invalid("min-version", "is newer than max-version");
     }
-    Tls { min_version, max_version }
+    Tls {
+        min_version,
+        max_version,
+    }
 }
 
-fn build_auth(v: &Element<'_>, requires_login: bool) -> Auth {
-    let (enabled, cost): (bool, i64) = (v.get("enabled"), v.get("bcrypt-cost"));
+fn build_auth(table: &Element<'_>, requires_login: bool) -> Auth {
+    let enabled: bool = table.get("enabled");
+    let cost: i64 = table.get("bcrypt-cost");
     // The original writes a cost of 0 into files where the section is disabled.
     if enabled && !(4..=31).contains(&cost) {
-        v.invalid("bcrypt-cost", format!("must be between 4 and 31, got {cost}"));
+        table.invalid(
+            "bcrypt-cost",
+            format!("must be between 4 and 31, got {cost}"),
+        );
     }
-    let users_file = v.path("users-file").filter(|_| enabled);
-    let users = v.or_report("users-file", users_file.as_deref().map_or(Ok(Vec::new()), read_users));
-    let cache_expiration = v.duration("cache-expiration");
-    let anonymous =
-        v.parse_each("anonymous", parse_anonymous).into_iter().flat_map(|given| match given {
+    let users_file = table.path("users-file").filter(|_| enabled);
+    let users = table.or_report(
+        "users-file",
+        users_file.as_deref().map_or(Ok(Vec::new()), read_users),
+    );
+    let cache_expiration = table.duration("cache-expiration");
+    let anonymous = table
+        .parse_each("anonymous", parse_anonymous)
+        .into_iter()
+        .flat_map(|given| match given {
             Some(permission) => vec![permission],
             None if requires_login => Vec::new(),
-            None => vec![Permission::Read, Permission::WritePoints, Permission::Silence],
+            None => vec![
+                Permission::Read,
+                Permission::WritePoints,
+                Permission::Silence,
+            ],
         });
-    let user_header = Some(v.text("user-header").to_owned()).filter(|name| !name.is_empty());
-    let trusted_proxies = v.parse_each("trusted-proxies", parse_network);
+    let user_header = Some(table.text("user-header").to_owned()).filter(|name| !name.is_empty());
+    let trusted_proxies = table.parse_each("trusted-proxies", parse_network);
     match &user_header {
         Some(name) if name.parse::<axum::http::HeaderName>().is_err() => {
-            v.invalid("user-header", format!("{name:?} is not the name of an HTTP header"));
+            table.invalid(
+                "user-header",
+                format!("{name:?} is not the name of an HTTP header"),
+            );
         }
-        Some(_) if v.is_empty("trusted-proxies") => {
-            v.invalid("user-header", "requires trusted-proxies, the addresses that may send it");
+        Some(_) if table.is_empty("trusted-proxies") => {
+            table.invalid(
+                "user-header",
+                "requires trusted-proxies, the addresses that may send it",
+            );
         }
         _ => {}
     }
@@ -367,7 +491,9 @@ fn parse_anonymous(text: &str) -> Result<Option<Permission>, String> {
 }
 
 fn parse_network(text: &str) -> Result<IpNet, String> {
-    let network = text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
+    let network = text
+        .parse()
+        .or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
     network.map_err(|_| {
         format!(
             "invalid address {text:?}: expected an IP address, or a network such as 10.0.0.0/24"

@@ -23,28 +23,49 @@ pub enum Account {
     /// The service account of the pod that this member runs in.
     Pod,
     /// Without `ca`, the system's CA certificates are trusted.
-    Token { servers: Vec<String>, token: Secret, ca: Option<PathBuf> },
+    Token {
+        servers: Vec<String>,
+        token: Secret,
+        ca: Option<PathBuf>,
+    },
 }
 
 pub(super) fn build_kubernetes(draft: &Draft) -> Vec<Kubernetes> {
-    let enabled = draft.elements("kubernetes").into_iter().filter(|v| v.get("enabled"));
+    let enabled = draft
+        .elements("kubernetes")
+        .into_iter()
+        .filter(|element| element.get("enabled"));
     enabled
-        .map(|v| Kubernetes {
-            id: v.get("id"),
-            account: build_account(&v),
+        .map(|element| Kubernetes {
+            id: element.get("id"),
+            account: build_account(&element),
             guard: Guard::default(),
         })
         .collect()
 }
 
-fn build_account(v: &Element<'_>) -> Account {
-    if v.get("in-cluster") {
-        for key in ["api-servers", "token", "ca-path"].into_iter().filter(|key| !v.is_empty(key)) {
-            v.report(key, "", format!("in-cluster specified, cannot also specify {key}"));
+fn build_account(element: &Element<'_>) -> Account {
+    if element.get("in-cluster") {
+        for key in ["api-servers", "token", "ca-path"]
+            .into_iter()
+            .filter(|key| !element.is_empty(key))
+        {
+            element.report(
+                key,
+                "",
+                format!("in-cluster specified, cannot also specify {key}"),
+            );
         }
         return Account::Pod;
     }
-    v.require("api-servers", "no api-servers specified, must provide at least one server URL");
-    let servers = v.parse_each("api-servers", parse_http_url);
-    Account::Token { servers, token: v.secret("token"), ca: v.path("ca-path") }
+    element.require(
+        "api-servers",
+        "no api-servers specified, must provide at least one server URL",
+    );
+    let servers = element.parse_each("api-servers", parse_http_url);
+    Account::Token {
+        servers,
+        token: element.secret("token"),
+        ca: element.path("ca-path"),
+    }
 }

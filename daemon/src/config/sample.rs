@@ -23,26 +23,38 @@ pub fn render(settings: &Settings) -> String {
         lines.extend(comment(section.doc, ""));
         let render = |element: &Map<String, Json>, with_docs| {
             let header = Some(section.to_string()).filter(|header| !header.is_empty());
-            header.into_iter().chain(render_keys(section.keys, element, section.name, with_docs))
+            header
+                .into_iter()
+                .chain(render_keys(section.keys, element, section.name, with_docs))
         };
         let elements = settings.elements(section.name);
         if elements.is_empty() {
             lines.extend(render(&defaults(section.keys), true).map(|line| format!("# {line}")));
         }
-        lines.extend(elements.iter().enumerate().flat_map(|(at, it)| render(&it.0, at == 0)));
+        for (index, element) in elements.iter().enumerate() {
+            lines.extend(render(&element.0, index == 0));
+        }
     }
     lines.join("\n") + "\n"
 }
 
-fn render_keys(keys: &[ConfigKey], of: &Map<String, Json>, path: &str, docs: bool) -> Vec<String> {
+fn render_keys(
+    keys: &[ConfigKey],
+    values: &Map<String, Json>,
+    path: &str,
+    docs: bool,
+) -> Vec<String> {
     let mut lines = Vec::new();
     // In TOML, nested tables must follow the plain keys of a section.
     let mut keys = keys.to_vec();
-    keys.sort_by_key(|key| of[key.name].is_object());
-    for ConfigKey { name, kind, doc, .. } in keys {
+    keys.sort_by_key(|key| values[key.name].is_object());
+    for ConfigKey {
+        name, kind, doc, ..
+    } in keys
+    {
         lines.extend(comment(if docs { doc } else { "" }, "  "));
         let path = format!("{path}.{name}");
-        match (kind, &of[name]) {
+        match (kind, &values[name]) {
             (KeyType::Tables(keys), Json::Object(tables)) => {
                 for (name, table) in tables.iter().filter_map(|(k, v)| Some((k, v.as_object()?))) {
                     let path = format!("{path}.{}", toml_key(name));
@@ -56,9 +68,14 @@ fn render_keys(keys: &[ConfigKey], of: &Map<String, Json>, path: &str, docs: boo
             }
             (_, Json::Object(map)) => {
                 lines.push(format!("  [{path}]"));
-                lines.extend(map.iter().map(|(k, v)| format!("    {} = {}", toml_key(k), toml(v))));
+                lines.extend(
+                    map.iter()
+                        .map(|(k, v)| format!("    {} = {}", toml_key(k), toml(v))),
+                );
             }
-            (KeyType::Duration(_), it) => lines.push(format!("  {name} = {:?}", show_duration(it))),
+            (KeyType::Duration(_), value) => {
+                lines.push(format!("  {name} = {:?}", show_duration(value)));
+            }
             (_, value) => lines.push(format!("  {name} = {}", toml(value))),
         }
     }
@@ -72,7 +89,11 @@ fn toml(value: &Json) -> String {
 
 fn toml_key(name: &str) -> String {
     let is_bare = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
-    if !name.is_empty() && name.chars().all(is_bare) { name.to_owned() } else { toml(&name.into()) }
+    if !name.is_empty() && name.chars().all(is_bare) {
+        name.to_owned()
+    } else {
+        toml(&name.into())
+    }
 }
 
 /// Wraps a text into comment lines.

@@ -55,7 +55,8 @@ impl Settings {
 
     /// The headers of the sections that differ in options which only take effect at startup.
     pub fn need_restart(&self, other: &Self) -> Vec<String> {
-        let [mut old, mut new] = [self.clone(), other.clone()];
+        let mut old = self.clone();
+        let mut new = other.clone();
         for (section, key) in RELOADED {
             old.set(section, key, "");
             new.set(section, key, "");
@@ -64,7 +65,10 @@ impl Settings {
             "" => "the top-level options".to_owned(),
             _ => section.to_string(),
         };
-        sections().filter(|s| old.elements(s.name) != new.elements(s.name)).map(header).collect()
+        sections()
+            .filter(|s| old.elements(s.name) != new.elements(s.name))
+            .map(header)
+            .collect()
     }
 }
 

@@ -50,8 +50,12 @@ pub(crate) struct ClusterWriter {
 impl ClusterWriter {
     pub(crate) fn new(member: MemberHandle, writer: Arc<Writer>) -> Self {
         let (messages, inbox) = mpsc::unbounded_channel();
-        let gate =
-            WriteGate { member, writer: Arc::clone(&writer), buffered: BTreeMap::new(), bytes: 0 };
+        let gate = WriteGate {
+            member,
+            writer: Arc::clone(&writer),
+            buffered: BTreeMap::new(),
+            bytes: 0,
+        };
         tokio::spawn(gate.run(inbox));
         Self { messages, writer }
     }
@@ -66,13 +70,14 @@ impl ClusterWriter {
         let _ = self.messages.send(Message::Write(task.clone(), write));
     }
 
-    /// Another member has copied the state of a task from here. It may be the writer, and will not
-    /// produce the points that led to that state.
+    /// Writes the buffered points of a task whose state another member has copied from here. That
+    /// member may be the writer, and will not produce the points that led to this state.
     pub(crate) fn write_buffered(&self, task: &Str) {
         let _ = self.messages.send(Message::WriteBuffered(task.clone()));
     }
 
-    /// A task has copied a better state, so its buffered points may be wrong.
+    /// Drops the buffered points of a task that has copied a better state, because they may be
+    /// wrong.
     pub(crate) fn forget(&self, task: &Str) {
         let _ = self.messages.send(Message::Forget(task.clone()));
     }
@@ -93,7 +98,10 @@ impl ClusterWriter {
 /// True if this member performs the task's side effects on behalf of the cluster.
 pub(crate) async fn is_writer_of(member: &MemberHandle, task: &Str) -> bool {
     let task = task.clone();
-    member.look(move |member| member.writes_points_of(&task)).await.unwrap_or(true)
+    member
+        .look(move |member| member.writes_points_of(&task))
+        .await
+        .unwrap_or(true)
 }
 
 struct WriteGate {
@@ -117,7 +125,7 @@ impl WriteGate {
                     Some(Message::Forget(task)) => drop(self.take_buffered(&task)),
                     Some(Message::Flush(done)) => drop(done.send(())),
                 },
-                _ = polls.tick(), if !self.buffered.is_empty() => self.look().await,
+                _ = polls.tick(), if !self.buffered.is_empty() => self.check_writers().await,
             }
         }
     }
@@ -125,15 +133,20 @@ impl WriteGate {
     async fn take(&mut self, task: Str, write: Write) {
         if is_writer_of(&self.member, &task).await {
             self.write_buffered(&task);
-            return self.writer.write(&task, write);
+            self.writer.write(&task, write);
+            return;
         }
         write.counters.note_accepted();
         self.bytes += write.lines.len();
-        self.buffered.entry(task).or_default().push_back((Instant::now(), write));
+        self.buffered
+            .entry(task)
+            .or_default()
+            .push_back((Instant::now(), write));
         self.expire();
     }
 
-    async fn look(&mut self) {
+    /// Writes the buffered points of the tasks whose writer this member has become.
+    async fn check_writers(&mut self) {
         self.expire();
         let tasks: Vec<Str> = self.buffered.keys().cloned().collect();
         for task in tasks {
@@ -151,14 +164,19 @@ impl WriteGate {
 
     fn take_buffered(&mut self, task: &Str) -> VecDeque<(Instant, Write)> {
         let writes = self.buffered.remove(task).unwrap_or_default();
-        self.bytes -= writes.iter().map(|(_, write)| write.lines.len()).sum::<usize>();
+        self.bytes -= writes
+            .iter()
+            .map(|(_, write)| write.lines.len())
+            .sum::<usize>();
         writes
     }
 
     /// Drops expired points, and the oldest ones while the buffer is over its limit.
     fn expire(&mut self) {
         let now = Instant::now();
-        let Self { buffered, bytes, .. } = self;
+        let Self {
+            buffered, bytes, ..
+        } = self;
         for writes in buffered.values_mut() {
             while let Some((_, write)) =
                 writes.pop_front_if(|(at, _)| *bytes > max_buffered() || now - *at > BUFFER_TIME)

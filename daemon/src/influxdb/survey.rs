@@ -24,9 +24,13 @@ impl InfluxDbs {
     /// have answered.
     pub(crate) async fn survey(&self, wanted: &BTreeSet<&str>) -> bool {
         let clients = self.now();
-        self.contents.lock().retain(|name, _| clients.by_name.contains_key(name));
-        let surveys =
-            clients.by_name.iter().map(|(name, client)| self.survey_one(name, client, wanted));
+        self.contents
+            .lock()
+            .retain(|name, _| clients.by_name.contains_key(name));
+        let surveys = clients
+            .by_name
+            .iter()
+            .map(|(name, client)| self.survey_one(name, client, wanted));
         !join_all(surveys).await.contains(&false)
     }
 
@@ -35,14 +39,18 @@ impl InfluxDbs {
         let result = list(client, wanted, &mut inventory).await;
         let refusal = match &result {
             // Once it has listed databases, the login only lacks a privilege for one of them.
-            Err(error @ Error::Refused { status: 401 | 403, .. }) if inventory.is_empty() => {
-                Some(error.to_string())
-            }
+            Err(
+                error @ Error::Refused {
+                    status: 401 | 403, ..
+                },
+            ) if inventory.is_empty() => Some(error.to_string()),
             _ => None,
         };
         let mut all = self.contents.lock();
         let contents = all.entry(name.clone()).or_default();
-        if let (Some(error), None) = (&refusal, &contents.refusal) {
+        if contents.refusal.is_none()
+            && let Some(error) = &refusal
+        {
             let text = "InfluxDB refuses the login: check it in [[influxdb]]";
             tracing::warn!(service = "influxdb", cluster = %name, %error, "{text}");
         }
@@ -63,7 +71,14 @@ impl InfluxDbs {
 
     /// Tells if an InfluxDB has a database. Returns `None` if it has never answered.
     pub(crate) fn has_database(&self, name: &str, database: &str) -> Option<bool> {
-        Some(self.contents.lock().get(name)?.inventory.as_ref()?.contains_key(database))
+        Some(
+            self.contents
+                .lock()
+                .get(name)?
+                .inventory
+                .as_ref()?
+                .contains_key(database),
+        )
     }
 
     /// The InfluxDB that has a database, or else one that may have it, or else any. Among equals,
@@ -84,7 +99,9 @@ impl InfluxDbs {
         let found = name.and_then(|name| all.get(&name)?.inventory.as_ref()?.get(&**database));
         found.is_some_and(|found| {
             found.policies.contains(&**policy)
-                && measurements.iter().all(|name| found.measurements.contains(&**name))
+                && measurements
+                    .iter()
+                    .all(|name| found.measurements.contains(&**name))
         })
     }
 }

@@ -25,16 +25,19 @@ use self::round::{Hanging, Round};
 use super::sources::Sources;
 use crate::system::clock;
 
-/// A round begins when no request has come for the first of these times, or else after the second.
-const GATHERING: (Duration, Duration) = (Duration::from_millis(300), Duration::from_secs(10));
+/// A round begins when no further request has come for this long.
+const QUIET_TIME: Duration = Duration::from_millis(300);
+/// If requests keep coming, a round begins after this long.
+const MAX_GATHERING_TIME: Duration = Duration::from_secs(10);
 /// Reads up to this length have rounds of their own, so that a gap does not wait for the history of
 /// a new task.
-const SHORT: model::Duration = model::Duration::from_secs(900);
+const MAX_SHORT_READ: model::Duration = model::Duration::from_secs(900);
 
-/// One point of a slice for so many bytes of `[task] memory-limit`, within these bounds. A point
-/// takes about 600.
+/// A slice has one point for this many bytes of `[task] memory-limit`, within the bounds below. A
+/// point takes about 600 bytes.
 const BYTES_PER_SLICE_POINT: usize = 10_000;
-const SLICE_POINTS: (usize, usize) = (5_000, 150_000);
+const MIN_SLICE_POINTS: usize = 5_000;
+const MAX_SLICE_POINTS: usize = 150_000;
 
 pub(crate) struct Reader {
     pub(crate) sources: Sources,
@@ -71,15 +74,24 @@ pub(crate) struct Reading {
 impl Reader {
     pub(crate) fn new(sources: Sources, memory_limit: usize, attempts: Attempts) -> Self {
         let slice_points =
-            (memory_limit / BYTES_PER_SLICE_POINT).clamp(SLICE_POINTS.0, SLICE_POINTS.1);
-        Self { sources, slice_points, attempts, short: Lane::default(), long: Lane::default() }
+            (memory_limit / BYTES_PER_SLICE_POINT).clamp(MIN_SLICE_POINTS, MAX_SLICE_POINTS);
+        Self {
+            sources,
+            slice_points,
+            attempts,
+            short: Lane::default(),
+            long: Lane::default(),
+        }
     }
 
     /// The InfluxDBs that have the points of this database.
     fn clients(&self, dbrp: &Dbrp) -> Vec<Arc<Client>> {
         let clients = self.sources.influxdbs.now();
         let names = self.sources.names(dbrp);
-        names.iter().filter_map(|name| Some(clients.get(name)?.1.clone())).collect()
+        names
+            .iter()
+            .filter_map(|name| Some(clients.get(name)?.1.clone()))
+            .collect()
     }
 
     /// Returns the next slice of a read. `open` keeps the task's place between calls.
@@ -92,16 +104,29 @@ impl Reader {
         if self.attempts.is_suspect(read.from, clock::now()) {
             return Slice::Failed("the member crashed while it was reading them".to_owned());
         }
-        let mut reading = open.take().filter(|it| it.read == read).unwrap_or_else(|| {
-            let (sender, slices) = mpsc::channel(1);
-            let dbrps = spec.settings.dbrps.clone();
-            let wanted = spec.plan.wanted();
-            let lane = if read.until.since(read.from) <= SHORT { &self.short } else { &self.long };
-            let usual_from = read.until.min(clock::now()).minus(spec.usual_history());
-            lane.waiting.lock().push(Request { read, usual_from, dbrps, wanted, slices: sender });
-            lane.requested.notify_one();
-            Reading { read, slices }
-        });
+        let mut reading = open
+            .take()
+            .filter(|open| open.read == read)
+            .unwrap_or_else(|| {
+                let (sender, slices) = mpsc::channel(1);
+                let dbrps = spec.settings.dbrps.clone();
+                let wanted = spec.plan.wanted();
+                let lane = if read.until.since(read.from) <= MAX_SHORT_READ {
+                    &self.short
+                } else {
+                    &self.long
+                };
+                let usual_from = read.until.min(clock::now()).minus(spec.usual_history());
+                lane.waiting.lock().push(Request {
+                    read,
+                    usual_from,
+                    dbrps,
+                    wanted,
+                    slices: sender,
+                });
+                lane.requested.notify_one();
+                Reading { read, slices }
+            });
         let slice = reading.slices.recv().await;
         if matches!(slice, Some(Slice::Begins(_) | Slice::Points(_))) {
             *open = Some(reading);
@@ -119,9 +144,9 @@ impl Reader {
             lane.requested.notified().await;
             let began = Instant::now();
             let mut count = 0;
-            while count < lane.waiting.lock().len() && began.elapsed() < GATHERING.1 {
+            while count < lane.waiting.lock().len() && began.elapsed() < MAX_GATHERING_TIME {
                 count = lane.waiting.lock().len();
-                sleep(GATHERING.0).await;
+                sleep(QUIET_TIME).await;
             }
             let mut requests = std::mem::take(&mut *lane.waiting.lock());
             self.shorten(&mut requests).await;

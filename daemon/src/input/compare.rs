@@ -58,7 +58,8 @@ impl Comparison {
                 Some(Ok((from, answer))) = calls.join_next() => self.end(from, answer),
             }
             self.log.compared();
-            self.influxdbs.set_member_slow(self.log.read().contact.is_slow());
+            self.influxdbs
+                .set_member_slow(self.log.read().contact.is_slow());
             let found = self.log.read().contact.slowness();
             if found != slowness {
                 slowness.clone_from(&found);
@@ -68,12 +69,14 @@ impl Comparison {
                 let log = self.log.read();
                 (log.contact.is_cut_off(), log.is_in_doubt(clock::instant()))
             };
-            if std::mem::replace(&mut was_cut_off, is_cut_off) != is_cut_off {
+            if was_cut_off != is_cut_off {
                 self.member.tell(Input::CutOff(is_cut_off));
             }
-            if std::mem::replace(&mut was_in_doubt, is_in_doubt) || is_in_doubt {
+            if was_in_doubt || is_in_doubt {
                 (self.recheck_tasks)();
             }
+            was_cut_off = is_cut_off;
+            was_in_doubt = is_in_doubt;
         }
     }
 
@@ -94,12 +97,18 @@ impl Comparison {
                 Some(page)
             }
             Some(Err(Refusal::Removed { .. })) => {
-                return self.log.write().contact.handle_removal(clock::instant(), from);
+                self.log
+                    .write()
+                    .contact
+                    .handle_removal(clock::instant(), from);
+                return;
             }
             _ => None,
         };
         let subscribes = |dbrp: &Dbrp| self.subscriptions.includes(dbrp);
-        self.log.write().handle_page(clock::instant(), from, page, subscribes);
+        self.log
+            .write()
+            .handle_page(clock::instant(), from, page, subscribes);
     }
 }
 
@@ -110,5 +119,11 @@ async fn compare(
     deadline: Duration,
 ) -> (MemberId, Option<Answer>) {
     let request = Request::Compare(request);
-    (other.member, caller.call(&other.address, &other.header, &request, deadline).await.ok())
+    (
+        other.member,
+        caller
+            .call(&other.address, &other.header, &request, deadline)
+            .await
+            .ok(),
+    )
 }

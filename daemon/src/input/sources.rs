@@ -16,11 +16,11 @@ use super::ingest::Ingest;
 use super::subscriptions::Subscriptions;
 use crate::influxdb::InfluxDbs;
 
-/// While a survey fails or misses something, the pause after it doubles between these bounds.
-const MIN_PAUSE: Duration = Duration::from_secs(1);
-const MAX_PAUSE: Duration = Duration::from_mins(1);
+/// While surveys fail or miss something, the interval between them doubles within these bounds.
+const MIN_SURVEY_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_SURVEY_INTERVAL: Duration = Duration::from_mins(1);
 
-/// Interval between checks for a reason to end a pause early.
+/// Interval between checks for a reason to survey early.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
@@ -37,7 +37,10 @@ impl Sources {
             return self.subscriptions.sources(dbrp);
         }
         // A query would take an empty retention policy for the default one.
-        let name = self.influxdbs.likeliest_for(&dbrp.0).filter(|_| !dbrp.1.is_empty());
+        let name = self
+            .influxdbs
+            .likeliest_for(&dbrp.0)
+            .filter(|_| !dbrp.1.is_empty());
         name.iter().map(ToString::to_string).collect()
     }
 
@@ -65,7 +68,11 @@ impl Sources {
         let has = |name: &str| self.influxdbs.has_database(name, &dbrp.0);
         let is_elsewhere = || {
             names.iter().all(|name| has(name) == Some(false))
-                && self.influxdbs.likeliest_for(&dbrp.0).and_then(|name| has(&name)) == Some(true)
+                && self
+                    .influxdbs
+                    .likeliest_for(&dbrp.0)
+                    .and_then(|name| has(&name))
+                    == Some(true)
         };
         !names.is_empty() && !is_elsewhere()
     }
@@ -80,29 +87,38 @@ impl Sources {
 
     /// The [`Self::measurements`] of each database that tasks read without a subscription.
     fn needs(&self) -> BTreeMap<Dbrp, Vec<Str>> {
-        let dbrps = self.ingest.wanted_dbrps().into_iter().filter(|dbrp| !self.subscribes(dbrp));
-        dbrps.map(|dbrp| (dbrp.clone(), self.measurements(&dbrp))).collect()
+        let dbrps = self
+            .ingest
+            .wanted_dbrps()
+            .into_iter()
+            .filter(|dbrp| !self.subscribes(dbrp));
+        dbrps
+            .map(|dbrp| (dbrp.clone(), self.measurements(&dbrp)))
+            .collect()
     }
 
     /// Surveys the InfluxDBs once a minute, and when they or the needs of tasks change. Runs until
     /// it is aborted.
     pub(crate) async fn survey(self) {
-        let mut pause = MIN_PAUSE;
+        let mut interval = MIN_SURVEY_INTERVAL;
         loop {
             let clients = self.influxdbs.now();
             let needs = self.needs();
             let databases = needs.keys().map(|(database, _)| &**database).collect();
-            if self.influxdbs.survey(&databases).await
-                && needs.iter().all(|(dbrp, names)| self.influxdbs.has_all(dbrp, names))
+            let have_all_answered = self.influxdbs.survey(&databases).await;
+            if have_all_answered
+                && needs
+                    .iter()
+                    .all(|(dbrp, names)| self.influxdbs.has_all(dbrp, names))
             {
-                pause = MAX_PAUSE;
+                interval = MAX_SURVEY_INTERVAL;
             }
-            let due = Instant::now() + pause;
-            pause = MAX_PAUSE.min(2 * pause);
+            let due = Instant::now() + interval;
+            interval = MAX_SURVEY_INTERVAL.min(2 * interval);
             while Instant::now() < due {
                 sleep(CHECK_INTERVAL).await;
                 if !Arc::ptr_eq(&clients, &self.influxdbs.now()) || needs != self.needs() {
-                    pause = MIN_PAUSE;
+                    interval = MIN_SURVEY_INTERVAL;
                     break;
                 }
             }

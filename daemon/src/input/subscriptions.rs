@@ -124,7 +124,7 @@ enum SyncRequest {
 pub(crate) struct Subscriptions {
     identity: RwLock<SubscriberIdentity>,
     health: Mutex<BTreeMap<String, SubscriptionHealth>>,
-    asks: Mutex<BTreeMap<String, mpsc::Sender<SyncRequest>>>,
+    requests: Mutex<BTreeMap<String, mpsc::Sender<SyncRequest>>>,
 }
 
 /// Syncs the subscriptions of one InfluxDB.
@@ -142,16 +142,25 @@ struct SubscriptionSync {
 }
 
 impl Subscriptions {
-    pub(crate) fn new(names: SubscriberIdentity) -> Self {
-        Self { identity: RwLock::new(names), health: Mutex::default(), asks: Mutex::default() }
+    pub(crate) fn new(identity: SubscriberIdentity) -> Self {
+        Self {
+            identity: RwLock::new(identity),
+            health: Mutex::default(),
+            requests: Mutex::default(),
+        }
     }
 
     /// Updates the identity after a cluster change, and triggers a pass.
     pub(crate) fn set_cluster(&self, cluster: ClusterId, state: ClusterState, joining: bool) {
         let in_cluster = state == ClusterState::Initialized;
-        let member = self.names().member;
-        *self.identity.write() = SubscriberIdentity { cluster, member, in_cluster, joining };
-        for ask in self.asks().values() {
+        let member = self.identity().member;
+        *self.identity.write() = SubscriberIdentity {
+            cluster,
+            member,
+            in_cluster,
+            joining,
+        };
+        for ask in self.requests().values() {
             // If the queue is full, a pass will run anyway.
             let _ = ask.try_send(SyncRequest::Pass(oneshot::channel().0));
         }
@@ -159,10 +168,12 @@ impl Subscriptions {
 
     /// Runs a pass on every InfluxDB and waits for the results.
     pub(crate) async fn sync_now(&self) -> Result<(), String> {
-        let names: Vec<String> = self.asks().keys().cloned().collect();
+        let names: Vec<String> = self.requests().keys().cloned().collect();
         for name in names {
             let (answer, answered) = oneshot::channel();
-            let Some(ask) = self.asks().get(&name).cloned() else { continue };
+            let Some(ask) = self.requests().get(&name).cloned() else {
+                continue;
+            };
             // A sync that is ending will not respond, but its replacement starts with a pass.
             let asked = ask.send(SyncRequest::Pass(answer)).await;
             drop(ask);
@@ -175,8 +186,8 @@ impl Subscriptions {
         Ok(())
     }
 
-    fn asks(&self) -> MutexGuard<'_, BTreeMap<String, mpsc::Sender<SyncRequest>>> {
-        self.asks.lock()
+    fn requests(&self) -> MutexGuard<'_, BTreeMap<String, mpsc::Sender<SyncRequest>>> {
+        self.requests.lock()
     }
 
     fn add(
@@ -185,21 +196,26 @@ impl Subscriptions {
         compared: Option<DesiredSubscriptions>,
         ask: mpsc::Sender<SyncRequest>,
     ) {
-        self.health_mut()
-            .insert(name.to_owned(), SubscriptionHealth { compared, ..<_>::default() });
-        self.asks().insert(name.to_owned(), ask);
+        self.health_mut().insert(
+            name.to_owned(),
+            SubscriptionHealth {
+                compared,
+                ..<_>::default()
+            },
+        );
+        self.requests().insert(name.to_owned(), ask);
     }
 
     fn remove(&self, name: &str) -> Option<mpsc::Sender<SyncRequest>> {
         self.health_mut().remove(name);
-        self.asks().remove(name)
+        self.requests().remove(name)
     }
 
     fn health_mut(&self) -> MutexGuard<'_, BTreeMap<String, SubscriptionHealth>> {
         self.health.lock()
     }
 
-    fn names(&self) -> SubscriberIdentity {
+    fn identity(&self) -> SubscriberIdentity {
         *self.identity.read()
     }
 
@@ -209,12 +225,19 @@ impl Subscriptions {
         !self.sources(dbrp).is_empty()
     }
 
-    /// The names of those InfluxDBs.
+    /// The names of the InfluxDBs that should send this member the writes to a database and
+    /// retention policy over HTTP.
     pub(crate) fn sources(&self, (database, policy): &(Str, Str)) -> Vec<String> {
-        let source = Source { database: database.to_string(), policy: policy.to_string() };
-        let sends = |it: &DesiredSubscriptions| !policy.is_empty() && it.includes(&source);
+        let source = Source {
+            database: database.to_string(),
+            policy: policy.to_string(),
+        };
+        let sends =
+            |desired: &DesiredSubscriptions| !policy.is_empty() && desired.includes(&source);
         let health = self.health_mut();
-        let sending = health.iter().filter(|(_, it)| it.compared.as_ref().is_some_and(sends));
+        let sending = health
+            .iter()
+            .filter(|(_, health)| health.compared.as_ref().is_some_and(sends));
         sending.map(|(name, _)| name.clone()).collect()
     }
 
@@ -225,13 +248,18 @@ impl Subscriptions {
 
     /// Databases and retention policies whose points InfluxDB fails to send here.
     pub(crate) fn unheard(&self) -> Vec<String> {
-        self.health_mut().values().flat_map(|health| health.unheard.clone()).collect()
+        self.health_mut()
+            .values()
+            .flat_map(|health| health.unheard.clone())
+            .collect()
     }
 
     fn note(&self, name: &str, result: &Result<BTreeSet<Source>, SyncError>) {
         let mut all = self.health_mut();
         // A sync that is ending has no entry.
-        let Some(health) = all.get_mut(name) else { return };
+        let Some(health) = all.get_mut(name) else {
+            return;
+        };
         match result {
             Ok(linked) => {
                 if health.trouble.take().is_some() {
@@ -271,11 +299,24 @@ impl SubscriptionSync {
         packets: &Arc<UdpInputs>,
     ) -> Self {
         let is_udp = config.subscription_protocol == Protocol::Udp;
-        let port = if is_udp { 0 } else { config.http_port.unwrap_or(api_port) };
+        let port = if is_udp {
+            0
+        } else {
+            config.http_port.unwrap_or(api_port)
+        };
         let sockets = Sockets::new(packets.clone(), &config);
         let transfers = Transfers::default();
         let subscribes = !config.disable_subscriptions;
-        Self { member, config, port, client, tokens, sockets, transfers, subscribes }
+        Self {
+            member,
+            config,
+            port,
+            client,
+            tokens,
+            sockets,
+            transfers,
+            subscribes,
+        }
     }
 
     /// Runs until it is removed or replaced. `first` receives the result of the first pass.
@@ -283,31 +324,34 @@ impl SubscriptionSync {
         mut self,
         all: Arc<Subscriptions>,
         influxdbs: Arc<InfluxDbs>,
-        mut asks: mpsc::Receiver<SyncRequest>,
+        mut requests: mpsc::Receiver<SyncRequest>,
         first: Answer,
     ) {
-        let mut pause = MIN_BACKOFF;
+        let mut backoff = MIN_BACKOFF;
         let mut asked = Some(first);
         loop {
-            let result = self.pass(all.names()).await;
+            let result = self.pass(all.identity()).await;
             all.note(&self.config.name, &result);
             if let Some(answer) = asked.take() {
                 let _ = answer.send(result.as_ref().map(|_| ()).map_err(ToString::to_string));
             }
             let mut wait = self.config.subscriptions_sync_interval;
             if let Ok(sources) = result {
-                pause = MIN_BACKOFF;
+                backoff = MIN_BACKOFF;
                 influxdbs.note_subscribed(&self.config.name, sources);
                 self.check_transfers(&all).await;
             } else {
-                wait = wait.min(pause);
-                pause = MAX_BACKOFF.min(pause * 2);
+                wait = wait.min(backoff);
+                backoff = MAX_BACKOFF.min(backoff * 2);
             }
             tokio::select! {
                 () = tokio::time::sleep(wait) => {}
-                ask = asks.recv() => match ask {
+                ask = requests.recv() => match ask {
                     Some(SyncRequest::Pass(answer)) => asked = Some(answer),
-                    Some(SyncRequest::Leave) => return self.leave(all.names()).await,
+                    Some(SyncRequest::Leave) => {
+                        self.leave(all.identity()).await;
+                        return;
+                    }
                     None => return,
                 },
             }
@@ -319,26 +363,28 @@ impl SubscriptionSync {
         let mut unheard = Vec::new();
         if self.subscribes {
             let writers = writer_stats(&self.client).await;
-            unheard = self.transfers.failing(&writers, &self.desired(all.names()).name);
+            unheard = self
+                .transfers
+                .failing(&writers, &self.desired(all.identity()).name);
         }
         if let Some(health) = all.health_mut().get_mut(&self.config.name) {
             health.unheard = unheard;
-            health.compared = self.compared(all.names());
+            health.compared = self.compared(all.identity());
         }
     }
 
     /// See [`SubscriptionHealth::compared`].
-    fn compared(&self, names: SubscriberIdentity) -> Option<DesiredSubscriptions> {
-        (self.subscribes && !self.is_udp()).then(|| self.desired(names))
+    fn compared(&self, identity: SubscriberIdentity) -> Option<DesiredSubscriptions> {
+        (self.subscribes && !self.is_udp()).then(|| self.desired(identity))
     }
 
-    async fn leave(mut self, names: SubscriberIdentity) {
+    async fn leave(mut self, identity: SubscriberIdentity) {
         self.config.disable_subscriptions = true;
         if self.subscribes
-            && let Err(error) = self.reconcile(names).await
+            && let Err(error) = self.reconcile(identity).await
         {
             let cluster = &self.config.name;
-            let subscription = self.desired(names).name;
+            let subscription = self.desired(identity).name;
             tracing::warn!(
                 service = "influxdb", %cluster, %subscription, %error,
                 "failed to drop subscriptions: drop them in InfluxDB manually"
@@ -347,44 +393,59 @@ impl SubscriptionSync {
     }
 
     /// Runs one pass and returns the sources of our subscriptions.
-    async fn pass(&mut self, names: SubscriberIdentity) -> Result<BTreeSet<Source>, SyncError> {
+    async fn pass(&mut self, identity: SubscriberIdentity) -> Result<BTreeSet<Source>, SyncError> {
         let version = self.client.ping().await?;
         self.subscribes = !self.config.disable_subscriptions && version == Version::One;
         if !self.subscribes {
             return Ok(BTreeSet::new());
         }
-        match self.reconcile(names).await {
-            // This is a race in InfluxDB, and not worth reporting unless it repeats.
-            Err(SyncError::Stale) => self.reconcile(names).await,
+        match self.reconcile(identity).await {
+            // A stale destination comes from a race in InfluxDB, and is reported only if it
+            // repeats.
+            Err(SyncError::Stale) => self.reconcile(identity).await,
             result => result,
         }
     }
 
     async fn reconcile(
         &mut self,
-        names: SubscriberIdentity,
+        identity: SubscriberIdentity,
     ) -> Result<BTreeSet<Source>, SyncError> {
-        let desired = self.desired(names);
+        let desired = self.desired(identity);
         if !desired.disabled {
             let address = address::join(&self.config.kapacitor_hostname, self.port);
             let guard = &self.config.subscription_guard;
-            guard.check_address(&address).await.map_err(SyncError::Refused)?;
+            guard
+                .check_address(&address)
+                .await
+                .map_err(SyncError::Refused)?;
         }
         let (sources, present) = observe(&self.client).await?;
         if self.is_udp() {
-            let ours: Vec<_> = present.iter().filter(|it| it.name == desired.name).collect();
+            let ours: Vec<_> = present
+                .iter()
+                .filter(|subscription| subscription.name == desired.name)
+                .collect();
             self.sockets.follow(&ours);
         }
-        if names.joining && !desired.disabled {
+        if identity.joining && !desired.disabled {
             return Ok(present
                 .into_iter()
-                .filter(|it| it.name == desired.name)
-                .map(|it| it.source)
+                .filter(|subscription| subscription.name == desired.name)
+                .map(|subscription| subscription.source)
                 .collect());
         }
-        let steps = plan(&desired, &sources, &present, |subscription| self.takes(subscription));
+        let steps = plan(&desired, &sources, &present, |subscription| {
+            self.takes(subscription)
+        });
         let takes_over = steps.iter().any(|step| {
-            matches!(step, SubscriptionChange::Drop { reason: DropReason::Duplicate, .. })
+            matches!(
+                step,
+                SubscriptionChange::Drop {
+                    reason: DropReason::Duplicate,
+                    ..
+                }
+            )
         });
         if takes_over && self.member.look(may_be_replaced).await.unwrap_or(true) {
             return Err(SyncError::AddressTaken);
@@ -401,7 +462,11 @@ impl SubscriptionSync {
                     );
                     self.create(&desired, source).await?;
                 }
-                SubscriptionChange::Drop { source, name, reason } => {
+                SubscriptionChange::Drop {
+                    source,
+                    name,
+                    reason,
+                } => {
                     tracing::info!(
                         service = "influxdb",
                         cluster = %self.config.name,
@@ -417,14 +482,22 @@ impl SubscriptionSync {
         }
         let (_, mut present) = observe(&self.client).await?;
         present.retain(|subscription| subscription.name == desired.name);
-        self.sockets.retain(&present.iter().map(|subscription| &subscription.source).collect());
+        self.sockets.retain(
+            &present
+                .iter()
+                .map(|subscription| &subscription.source)
+                .collect(),
+        );
         let used: BTreeSet<&str> = present.iter().filter_map(Subscription::token).collect();
         let tokens = &self.tokens;
         tokio::task::block_in_place(|| tokens.retain(&self.config.name, &used));
         if present.iter().any(|subscription| subscription.is_stale) {
             return Err(SyncError::Stale);
         }
-        Ok(present.into_iter().map(|it| it.source).collect())
+        Ok(present
+            .into_iter()
+            .map(|subscription| subscription.source)
+            .collect())
     }
 
     fn is_udp(&self) -> bool {
@@ -450,7 +523,9 @@ impl SubscriptionSync {
         if self.is_udp() {
             return self.sockets.takes(subscription) && !subscription.has_login();
         }
-        let grant = subscription.token().and_then(|token| self.tokens.find(token));
+        let grant = subscription
+            .token()
+            .and_then(|token| self.tokens.find(token));
         // The token may be that of another section with the same InfluxDB.
         grant.is_some_and(|grant| grant.database == subscription.source.database)
     }
@@ -463,7 +538,10 @@ impl SubscriptionSync {
         if self.is_udp() {
             let port = self.sockets.port(source)?;
             let destination = self.destination(port);
-            let desired = DesiredSubscriptions { destination, ..desired.clone() };
+            let desired = DesiredSubscriptions {
+                destination,
+                ..desired.clone()
+            };
             return Ok(self.change(&desired.create_statement(source, None)).await?);
         }
         let issue = || self.tokens.issue(&self.config.name, source);
@@ -491,14 +569,15 @@ impl SubscriptionSync {
         }
     }
 
-    fn desired(&self, names: SubscriberIdentity) -> DesiredSubscriptions {
+    fn desired(&self, identity: SubscriberIdentity) -> DesiredSubscriptions {
         let id = match self.config.subscription_mode {
-            Mode::Cluster if !names.in_cluster => names.cluster.to_string(),
-            Mode::Cluster | Mode::Server | Mode::None => names.member.to_string(),
+            Mode::Cluster if !identity.in_cluster => identity.cluster.to_string(),
+            Mode::Cluster | Mode::Server | Mode::None => identity.member.to_string(),
         };
         DesiredSubscriptions {
             name: format!("kapacitor-{id}"),
-            legacy_names: vec!["kapacitor".to_owned(), names.cluster.to_string()],
+            // Early releases of the original used these names.
+            legacy_names: vec!["kapacitor".to_owned(), identity.cluster.to_string()],
             destination: self.destination(self.port),
             only: self.config.subscriptions.clone(),
             except: self.config.excluded_subscriptions.clone(),

@@ -46,8 +46,8 @@ pub(crate) struct Deliverer {
 }
 
 impl Deliverer {
-    /// The request waits for `saved`, so that the event is not lost if the request crashes the
-    /// member.
+    /// Starts an attempt. Its request waits for `saved`, so that the event is not lost if the
+    /// request crashes the member.
     pub(crate) fn attempt(
         &self,
         attempt: Attempt,
@@ -89,14 +89,22 @@ impl RunningAttempt {
         let token = self.attempt.token;
         let due = clock::instant();
         if self.attempt.number > 1
-            && let Err(why) =
-                self.services.write_log.clearance(|log| log.contact.clear_retry(due)).await
+            && let Err(why) = self
+                .services
+                .write_log
+                .clearance(|log| log.contact.clear_retry(due))
+                .await
         {
-            return self.member.tell(Input::Attempted { token, outcome: retryable(why) });
+            self.member.tell(Input::Attempted {
+                token,
+                outcome: retryable(why),
+            });
+            return;
         }
         let mut outcome = match self.send(saved).await {
             Ok(outcome) => outcome,
-            // Leave it to the next member, which may have the section or may not crash.
+            // Leave the event to the next member, which may have the handler's section in its
+            // configuration, or may not crash.
             Err(text) if self.has_next_member().await => retryable(text),
             Err(text) => permanent(text),
         };
@@ -110,19 +118,29 @@ impl RunningAttempt {
 
     /// Fails if this member cannot make the request at all.
     async fn send(&self, saved: impl Future<Output = ()>) -> Result<Outcome, String> {
-        let Self { services, attempt, handler, .. } = self;
+        let Self {
+            services,
+            attempt,
+            handler,
+            ..
+        } = self;
         let Action { kind, options } = handler.action();
         if self.is_disabled {
-            return Err(format!("handler kind {:?} is disabled on this member", kind.name));
+            return Err(format!(
+                "handler kind {:?} is disabled on this member",
+                kind.name
+            ));
         }
         services.sections().element(kind, options)?;
         let send = pin!(async {
             saved.await;
             let privileged = handler.spec().privileged;
             let send = pin!(services.attempt(kind, options, &attempt.event, privileged));
-            panics::catch_async(send).await.unwrap_or_else(|panic| retryable(panic.to_string()))
+            panics::catch_async(send)
+                .await
+                .unwrap_or_else(|panic| retryable(panic.to_string()))
         });
-        let outcome = services.crash_guard.watch(name_of(attempt), send).await;
+        let outcome = services.crash_guard.watch(delivery_id(attempt), send).await;
         outcome.ok_or_else(|| report_set_aside(attempt, &services.crash_guard))
     }
 
@@ -132,30 +150,42 @@ impl RunningAttempt {
         self.member.look(has_next).await.unwrap_or(false)
     }
 
-    /// Tells the log, the metrics and the history.
+    /// Records the outcome in the log, the metrics and the history.
     fn report(&self, outcome: &Outcome) {
         let (again, error) = match outcome {
             Outcome::Delivered => {
                 let latency = clock::elapsed().saturating_sub(self.attempt.since);
-                self.services.latency.observe(self.handler.action().kind.name, latency);
-                return tracing::debug!(?latency, "delivered the event");
+                self.services
+                    .latency
+                    .observe(self.handler.action().kind.name, latency);
+                tracing::debug!(?latency, "delivered the event");
+                return;
             }
             Outcome::Failed { retryable, text } => (*retryable, text),
             Outcome::Busy { text, .. } => (true, text),
         };
         if again && self.attempt.number == 1 {
-            self.services.history.record(failing(&self.attempt, error.clone()));
+            self.services
+                .history
+                .record(failing(&self.attempt, error.clone()));
         }
         tracing::error!(again, %error, "failed to deliver the event");
     }
 }
 
 /// An id of the delivery that is stable across restarts.
-fn name_of(attempt: &Attempt) -> u128 {
-    let Position { round, time, number } = attempt.event.body.position;
+fn delivery_id(attempt: &Attempt) -> u128 {
+    let Position {
+        round,
+        time,
+        number,
+    } = attempt.event.body.position;
     // The key is a hash of everything except the position.
     let counts = (u128::from(round) << 96) | (u128::from(number) << 64);
-    attempt.key.wrapping_add(time.0 as u128).wrapping_add(counts)
+    attempt
+        .key
+        .wrapping_add(time.0 as u128)
+        .wrapping_add(counts)
 }
 
 /// Logs and reports a delivery that is set aside. Returns the reason.
@@ -174,17 +204,32 @@ fn failing(attempt: &Attempt, reason: String) -> AlertUpdate {
     let state = DeliveryState::Failing;
     let now = clock::now();
     let delivery = DeliveryRecord::new(&handler.topic, handler.handler.clone(), state, now);
-    let deliveries = vec![DeliveryRecord { reason, attempts: 1, ..delivery }];
+    let deliveries = vec![DeliveryRecord {
+        reason,
+        attempts: 1,
+        ..delivery
+    }];
     let is_forced = event.forced.is_some();
-    AlertUpdate { body: Arc::clone(&event.body), is_raised: false, is_forced, deliveries }
+    AlertUpdate {
+        body: Arc::clone(&event.body),
+        is_raised: false,
+        is_forced,
+        deliveries,
+    }
 }
 
 fn retryable(text: impl Into<String>) -> Outcome {
-    Outcome::Failed { retryable: true, text: text.into() }
+    Outcome::Failed {
+        retryable: true,
+        text: text.into(),
+    }
 }
 
 fn permanent(text: impl Into<String>) -> Outcome {
-    Outcome::Failed { retryable: false, text: text.into() }
+    Outcome::Failed {
+        retryable: false,
+        text: text.into(),
+    }
 }
 
 /// Runs an attempt with a timeout.

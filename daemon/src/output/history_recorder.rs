@@ -22,13 +22,13 @@ use crate::system::{clock, panics};
 use files::Files;
 
 /// Maximum number of queued updates. Further ones are dropped and counted.
-const WAITING: usize = 10_000;
+const MAX_QUEUED_UPDATES: usize = 10_000;
 
 /// How long updates are collected for one write.
-const PAUSE: Duration = Duration::from_millis(100);
+const BATCH_TIME: Duration = Duration::from_millis(100);
 
 /// How long a reader waits for queued updates.
-const FLUSH: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Records and queries the history.
 pub(crate) struct Recorder {
@@ -50,14 +50,23 @@ impl Recorder {
     pub(crate) fn start(data_dir: &Path, config: &Alert) -> Self {
         let dir = data_dir.join("history");
         let lost = Arc::<AtomicU64>::default();
-        let (jobs, inbox) = sync_channel(WAITING);
+        let (jobs, inbox) = sync_channel(MAX_QUEUED_UPDATES);
         let files = Files::new(dir.clone(), config.history_size, config.history_time);
-        let writer = Writer { files, lost: lost.clone(), is_failing: false };
+        let writer = Writer {
+            files,
+            lost: lost.clone(),
+            is_failing: false,
+        };
         thread::Builder::new()
             .name("history".to_owned())
             .spawn(move || writer.run(&inbox))
             .expect("a thread can be started at start-up");
-        Self { jobs, lost, dir, reading: Arc::default() }
+        Self {
+            jobs,
+            lost,
+            dir,
+            reading: Arc::default(),
+        }
     }
 
     /// Queues an update, or drops it if the queue is full.
@@ -76,7 +85,7 @@ impl Recorder {
     pub(crate) async fn flush(&self) {
         let (written, is_written) = oneshot::channel();
         if self.jobs.try_send(Job::Flush(written)).is_ok() {
-            let _ = tokio::time::timeout(FLUSH, is_written).await;
+            let _ = tokio::time::timeout(FLUSH_TIMEOUT, is_written).await;
         }
     }
 
@@ -91,7 +100,11 @@ impl Recorder {
             panics::catch(|| files::read(&dir, &query)).unwrap_or_default()
         });
         let mut history = read.await.unwrap_or_default();
-        for delivery in history.history.iter_mut().flat_map(|alert| &mut alert.deliveries) {
+        for delivery in history
+            .history
+            .iter_mut()
+            .flat_map(|alert| &mut alert.deliveries)
+        {
             if delivery.member.is_empty() && delivery.state != DeliveryState::Done {
                 delivery.member = me.into();
             }
@@ -111,11 +124,11 @@ impl Writer {
         while let Ok(first) = inbox.recv() {
             if matches!(first, Job::Record(_)) {
                 // Sleeping, unlike a timed receive, spares senders the cost of waking this thread.
-                thread::sleep(PAUSE);
+                thread::sleep(BATCH_TIME);
             }
             let mut updates = Vec::new();
             let mut flushed = Vec::new();
-            for job in std::iter::once(first).chain(inbox.try_iter().take(WAITING)) {
+            for job in std::iter::once(first).chain(inbox.try_iter().take(MAX_QUEUED_UPDATES)) {
                 match job {
                     Job::Record(update) => updates.push(update),
                     Job::Flush(written) => flushed.push(written),
@@ -157,7 +170,10 @@ impl Writer {
 fn records(updates: &[AlertUpdate]) -> Vec<AlertRecord> {
     let mut records = Vec::<AlertRecord>::new();
     let mut index = BTreeMap::new();
-    for update @ AlertUpdate { body, deliveries, .. } in updates {
+    for update @ AlertUpdate {
+        body, deliveries, ..
+    } in updates
+    {
         let at = *index.entry(Arc::as_ptr(body)).or_insert(records.len());
         match records.get_mut(at) {
             Some(record) => record.update(deliveries.clone()),
@@ -182,7 +198,13 @@ fn log(update: &AlertUpdate) {
         );
     }
     for delivery in &update.deliveries {
-        let DeliveryRecord { topic, handler, attempts, reason, .. } = delivery;
+        let DeliveryRecord {
+            topic,
+            handler,
+            attempts,
+            reason,
+            ..
+        } = delivery;
         macro_rules! line {
             ($severity:ident, $text:literal) => {
                 tracing::$severity!(

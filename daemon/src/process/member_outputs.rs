@@ -64,7 +64,13 @@ impl Executor for OutputExecutor {
             Output::Persist { number, write } => self.disk.write(number, write),
             Output::Datagram { to, bytes } => self.packets.send(&self.member, to.address, bytes),
             Output::GossipSync { to, bytes } => self.sync(to, bytes),
-            Output::Call { id, to, header, request, deadline } => {
+            Output::Call {
+                id,
+                to,
+                header,
+                request,
+                deadline,
+            } => {
                 let handle = self.member.clone();
                 let caller = self.dialer.caller.clone();
                 self.runtime.spawn(async move {
@@ -74,7 +80,13 @@ impl Executor for OutputExecutor {
                     handle.tell(Input::Answer { id, result });
                 });
             }
-            Output::Probe { id, service, address, member, deadline } => {
+            Output::Probe {
+                id,
+                service,
+                address,
+                member,
+                deadline,
+            } => {
                 let handle = self.member.clone();
                 let dialer = self.dialer.clone();
                 self.runtime.spawn(async move {
@@ -98,7 +110,11 @@ impl Executor for OutputExecutor {
                     shared.add(key);
                 }
             }
-            Output::PlacementChanged => self.shared.iter().for_each(|it| it.placement.notify_one()),
+            Output::PlacementChanged => {
+                if let Some(shared) = &self.shared {
+                    shared.placement.notify_one();
+                }
+            }
             Output::CompareLevels(levels) => self.notice(Notice::CompareLevels(levels)),
             Output::SaveSpecs(specs) => self.notice(Notice::SaveSpecs(specs)),
             Output::ClusterKey(key) => {
@@ -155,14 +171,21 @@ impl OutputExecutor {
 /// writes. The next member would then repeat an alert before it hears that this one has sent it.
 pub(super) fn outbound_runtime() -> Handle {
     static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
-        let runtime = Builder::new_multi_thread().enable_all().thread_name("outbound").build();
+        let runtime = Builder::new_multi_thread()
+            .enable_all()
+            .thread_name("outbound")
+            .build();
         runtime.expect("a runtime can be created at start-up")
     });
     RUNTIME.handle().clone()
 }
 
 fn log(line: &LogLine) {
-    let fields: Vec<_> = line.fields.iter().map(|(key, value)| format!("{key}={value}")).collect();
+    let fields: Vec<_> = line
+        .fields
+        .iter()
+        .map(|(key, value)| format!("{key}={value}"))
+        .collect();
     let details = fields.join(" ");
     let message = line.message;
     match line.severity {

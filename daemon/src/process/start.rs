@@ -78,20 +78,21 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
     let config = Arc::new(config);
     let (store, stored) = restore::open_store(&config)?;
     let crash_file = CrashFile::open(&config.data_dir, clock::now());
-    let started = start_parts(config, log, (store.clone(), stored), crash_file.clone()).await;
+    let started = start_parts(config, log, store.clone(), stored, crash_file.clone()).await;
     started.inspect_err(|_| crash_file.start_failed())
 }
 
 async fn start_parts(
     config: Arc<Config>,
     log: Log,
-    (store, stored): (Arc<Store>, member::Stored),
+    store: Arc<Store>,
+    stored: member::Stored,
     crash_file: CrashFile,
 ) -> anyhow::Result<Handle> {
     let sockets = Sockets::bind(&config).await?;
     let addrs = sockets.addrs()?;
     let restored = restore::restore(&config, &store, &stored, addrs.advertised(&config))?;
-    // Its memory is needed for the tasks.
+    // The tasks need the memory of the rows and records that were read.
     drop(stored);
     let cluster = restored.member.cluster();
     let state = restored.member.state();
@@ -126,10 +127,18 @@ async fn start_parts(
             app.closed_connections.clone(),
         )),
         rpc,
-        tokio::spawn(Disk::report_trouble(app.disk_health.clone(), member.clone())),
+        tokio::spawn(Disk::report_trouble(
+            app.disk_health.clone(),
+            member.clone(),
+        )),
         tokio::spawn(app.keys.clone().watch()),
         tokio::spawn(app.auth.clone().watch()),
-        tokio::spawn(cluster::seeds::join(member.clone(), app.dialer.clone(), rpc_address, seeds)),
+        tokio::spawn(cluster::seeds::join(
+            member.clone(),
+            app.dialer.clone(),
+            rpc_address,
+            seeds,
+        )),
         tokio::spawn(app.overrides.clone().follow(member.clone())),
         tokio::spawn(comparison(&app).run()),
         tokio::spawn(app.tasks.runner.context.reader.sources.clone().survey()),
@@ -137,21 +146,34 @@ async fn start_parts(
     ];
 
     #[cfg(debug_assertions)]
-    background.push(tokio::spawn(super::later_release::exchange_specs(member.clone())));
+    background.push(tokio::spawn(super::later_release::exchange_specs(
+        member.clone(),
+    )));
     background.extend(start_catch_up(&app));
     background.extend(start_tasks(&app).await);
     app.tasks.compare_with_shared(Some(written)).await;
     background.push(tokio::spawn(statistics::feed(app.clone())));
     let inputs = listen_on_udp(&app)?;
     first_passes.done(STARTUP_WAIT).await;
-    background.push(tokio::spawn(problems::watch(app.clone(), problems.clone()).await));
+    let later_checks = problems::watch(app.clone(), problems.clone()).await;
+    background.push(tokio::spawn(later_checks));
 
     let (http_stop, http) = serve_http(&app, problems, sockets.http)?;
     addrs.announce(app.member_id, cluster, state);
     if let Some(advice) = app.old_database() {
         tracing::warn!(service = "run", "{advice}");
     }
-    Ok(Handle { addrs, app, http_stop, http, rpc_stop, inputs, background, stopped, store })
+    Ok(Handle {
+        addrs,
+        app,
+        http_stop,
+        http,
+        rpc_stop,
+        inputs,
+        background,
+        stopped,
+        store,
+    })
 }
 
 fn comparison(app: &App) -> Comparison {
@@ -172,23 +194,33 @@ fn start_catch_up(app: &App) -> Vec<JoinHandle<()>> {
         return Vec::new();
     }
     let reader = app.tasks.runner.context.reader.clone();
-    let prober = Prober { reader: reader.clone(), ingest: app.ingest.clone() };
+    let prober = Prober {
+        reader: reader.clone(),
+        ingest: app.ingest.clone(),
+    };
     vec![tokio::spawn(reader.run()), tokio::spawn(prober.run())]
 }
 
 /// Creates the InfluxDB clients and starts syncing subscriptions.
 async fn connect_influxdbs(app: &App) -> anyhow::Result<FirstPasses> {
     let syncs = &app.subscription_syncs;
-    let change = syncs.prepare(&app.overrides.in_effect().influxdb).or_else(|error| {
-        // A broken override must not prevent the start, because only the API can remove it.
-        let change = syncs.prepare(&app.config.influxdb)?;
-        let error = connect::causes(&*error);
-        tracing::warn!(service = "config", error, "ignoring the API's overrides of [[influxdb]]");
-        anyhow::Ok(change)
-    })?;
+    let change = syncs
+        .prepare(&app.overrides.in_effect().influxdb)
+        .or_else(|error| {
+            // A broken override must not prevent the start, because only the API can remove it.
+            let change = syncs.prepare(&app.config.influxdb)?;
+            let error = connect::causes(&*error);
+            tracing::warn!(
+                service = "config",
+                error,
+                "ignoring the API's overrides of [[influxdb]]"
+            );
+            anyhow::Ok(change)
+        })?;
     let first_passes = syncs.follow(change).await;
     if app.config.alert.history_influxdb {
-        app.influxdb_writer.create_database(&chronograf::DESTINATION);
+        app.influxdb_writer
+            .create_database(&chronograf::DESTINATION);
     }
     Ok(first_passes)
 }
@@ -204,16 +236,14 @@ async fn start_tasks(app: &App) -> [JoinHandle<()>; 6] {
     load_directory::load(&app.loader).await;
     let files = tokio::spawn(load_directory::watch(app.loader.clone(), loaded));
     let placement = tokio::spawn(app.tasks.clone().follow_placement());
-    let snapshots = tokio::spawn(app.tasks.clone().save_periodically(app.config.snapshot_interval));
+    let snapshots = tokio::spawn(
+        app.tasks
+            .clone()
+            .save_periodically(app.config.snapshot_interval),
+    );
     let memory = tokio::spawn(app.tasks.clone().enforce_memory_limit());
-    [
-        functions,
-        files,
-        placement,
-        snapshots,
-        memory,
-        tokio::spawn(context.sideloads.clone().watch()),
-    ]
+    let sideloads = tokio::spawn(context.sideloads.clone().watch());
+    [functions, files, placement, snapshots, memory, sideloads]
 }
 
 fn listen_on_udp(app: &App) -> anyhow::Result<Vec<UdpListener>> {
@@ -241,10 +271,9 @@ fn serve_rpc(app: &Arc<App>, problems: &Arc<Problems>, socket: TcpListener) -> S
     let tls = Some(app.credentials.acceptor());
     let grace = Duration::from_secs(1);
     let (stop, stops) = watch::channel(false);
-    (
-        stop,
-        tokio::spawn(serve(socket, router, limits, tls, app.rpc_rejections.clone(), stops, grace)),
-    )
+    let rejections = app.rpc_rejections.clone();
+    let server = serve(socket, router, limits, tls, rejections, stops, grace);
+    (stop, tokio::spawn(server))
 }
 
 fn serve_http(
@@ -261,7 +290,10 @@ fn serve_http(
     let refused = app.http_rejections.clone();
     let grace = app.config.http.shutdown_timeout / 2;
     let (stop, stops) = watch::channel(false);
-    Ok((stop, tokio::spawn(serve(socket, router, limits, tls, refused, stops, grace))))
+    Ok((
+        stop,
+        tokio::spawn(serve(socket, router, limits, tls, refused, stops, grace)),
+    ))
 }
 
 impl Handle {
@@ -305,12 +337,16 @@ impl Handle {
     pub async fn stop(self) {
         let timeout = self.app.config.http.shutdown_timeout;
         let began = tokio::time::Instant::now();
+        // The deadline of a step, in tenths of the whole timeout.
         let by = |tenths| began + timeout * tenths / 10;
         let crash_file = self.app.crash_file.clone();
-        let forgotten = tokio::task::spawn_blocking(move || crash_file.stop());
+        let crash_file_removed = tokio::task::spawn_blocking(move || crash_file.stop());
         self.app.services.crash_guard.stop(timeout / 20).await;
-        let _ = tokio::time::timeout_at(by(1), forgotten).await;
-        if tokio::time::timeout_at(by(2), self.app.tasks.hand_over()).await.is_err() {
+        let _ = tokio::time::timeout_at(by(1), crash_file_removed).await;
+        if tokio::time::timeout_at(by(2), self.app.tasks.hand_over())
+            .await
+            .is_err()
+        {
             tracing::warn!(
                 service = "run",
                 "stopping before other members have taken over all tasks: raise [http] shutdown-timeout"

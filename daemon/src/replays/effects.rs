@@ -11,7 +11,7 @@ use model::{Str, Time};
 use replay::Host;
 
 use super::play::Job;
-use crate::cluster::member_handle::Backlog;
+use crate::cluster::member_handle::QueuedEvents;
 use crate::input::loopback::LoopbackPoints;
 use crate::runner::effects::TaskHost;
 use crate::runner::udf::Agent;
@@ -24,7 +24,7 @@ pub(super) struct ReplayHost<'a> {
     pub(super) name: Str,
     /// The version of the task in its events.
     pub(super) version: u64,
-    pub(super) backlog: Arc<Backlog>,
+    pub(super) queued_events: Arc<QueuedEvents>,
     pub(super) agents: Vec<Agent>,
 }
 
@@ -45,14 +45,26 @@ impl Host for ReplayHost<'_> {
                 return Some(self.task_host.wait_for_answer(request));
             }
             Effect::Raise { topic, body } => {
-                let event = Event { version: self.version, ..Event::new(topic, body) };
-                self.task_host.wait_to_raise(event, &self.backlog);
+                let event = Event {
+                    version: self.version,
+                    ..Event::new(topic, body)
+                };
+                self.task_host.wait_to_raise(event, &self.queued_events);
             }
             Effect::Restore { topic, id, state } => {
-                self.task_host.tell(Input::RestoreState { topic, id, state });
+                self.task_host
+                    .tell(Input::RestoreState { topic, id, state });
             }
-            Effect::Loopback { database, retention_policy, points } => {
-                let written = LoopbackPoints { database, retention_policy, points };
+            Effect::Loopback {
+                database,
+                retention_policy,
+                points,
+            } => {
+                let written = LoopbackPoints {
+                    database,
+                    retention_policy,
+                    points,
+                };
                 self.task_host.write_back(&self.name, written);
             }
             Effect::Write(write) => {
@@ -65,8 +77,20 @@ impl Host for ReplayHost<'_> {
                     agent.give(message);
                 }
             }
-            Effect::Log { node, level, prefix, entry } => {
-                log_entry(self.job.id, &self.job.task.id, &node, level, &prefix, &entry);
+            Effect::Log {
+                node,
+                level,
+                prefix,
+                entry,
+            } => {
+                log_entry(
+                    self.job.id,
+                    &self.job.task.id,
+                    &node,
+                    level,
+                    &prefix,
+                    &entry,
+                );
             }
             // A replay keeps no state for the next one, and no history of inhibited alerts.
             Effect::Correct(_) | Effect::Inhibited { .. } => {}

@@ -15,7 +15,7 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
 use super::workers::{CrashedTask, Host, Job, RequestId, RunningTask};
-use crate::cluster::member_handle::{Backlog, MemberHandle};
+use crate::cluster::member_handle::{MemberHandle, QueuedEvents};
 use crate::influxdb::InfluxDbs;
 use crate::influxdb::cluster_writer::{ClusterWriter, is_writer_of};
 use crate::influxdb::query::query;
@@ -44,7 +44,7 @@ pub(crate) struct TaskHost {
     loopback: mpsc::UnboundedSender<(LoopbackPoints, usize)>,
     loopback_quota: Arc<LoopbackQuota>,
     write_log: Arc<SharedLog>,
-    /// Bounded by the number of tasks.
+    /// Reports tasks that have panicked. The number of tasks bounds this channel.
     crashed: mpsc::UnboundedSender<CrashedTask>,
 }
 
@@ -100,7 +100,10 @@ impl TaskHost {
                 count.map(|count| Answer::Replicas(Some(count)))
             }
         };
-        (answer.unwrap_or_else(Answer::Failed), MemoryReservation::default())
+        (
+            answer.unwrap_or_else(Answer::Failed),
+            MemoryReservation::default(),
+        )
     }
 }
 
@@ -110,7 +113,9 @@ async fn take_back(
     ingest: Weak<Ingest>,
 ) {
     while let Some((written, bytes)) = coming.recv().await {
-        let Some(ingest) = ingest.upgrade() else { return };
+        let Some(ingest) = ingest.upgrade() else {
+            return;
+        };
         ingest.take_back(written, bytes).await;
         ingest.loopback_quota.arrived(bytes);
     }
@@ -119,13 +124,14 @@ async fn take_back(
 /// Blocking calls for replays, whose threads may wait.
 impl TaskHost {
     pub(crate) fn wait_for_answer(&self, request: NodeRequest) -> Answer {
-        self.runtime.block_on(self.answer(request)).0
+        let (answer, _reservation) = self.runtime.block_on(self.answer(request));
+        answer
     }
 
-    /// Raises an event, and waits if the backlog is full.
-    pub(crate) fn wait_to_raise(&self, event: Event, backlog: &Arc<Backlog>) {
-        self.member.raise(vec![event], Arc::clone(backlog));
-        if !backlog.has_room() {
+    /// Raises an event, and waits if too many are queued.
+    pub(crate) fn wait_to_raise(&self, event: Event, queued_events: &Arc<QueuedEvents>) {
+        self.member.raise(vec![event], Arc::clone(queued_events));
+        if !queued_events.has_room() {
             self.wait_until_raised();
         }
     }
@@ -168,15 +174,18 @@ async fn post(services: &Services, request: HttpPost) -> Result<Answer, String> 
     let exchange = async {
         let request = build(&client, http)?;
         let secrets = Secrets::default().with_request(&request);
-        let mut response =
-            connect::send(&client, request).await.map_err(|e| secrets.describe(e))?;
+        let mut response = connect::send(&client, request)
+            .await
+            .map_err(|e| secrets.describe(e))?;
         let status = response.status().as_u16();
         let body = head(&mut response, CAPTURE_LIMIT).await;
         let body = secrets.screen(&String::from_utf8_lossy(&body));
         Ok(Answer::Http { status, body })
     };
     let late = |_| Err(format!("no answer within {limit:?}"));
-    tokio::time::timeout(limit, exchange).await.unwrap_or_else(late)
+    tokio::time::timeout(limit, exchange)
+        .await
+        .unwrap_or_else(late)
 }
 
 impl World for TaskHost {
@@ -185,18 +194,24 @@ impl World for TaskHost {
     }
 
     fn last_event(&self, topic: &str, id: &str) -> Option<Time> {
-        let (topic, id) = (topic.to_owned(), id.to_owned());
-        let last = self.member.look_blocking(move |m| m.last_event(&topic, &id)).ok().flatten();
-        // An event with a wrong time must not hold back the right ones.
+        let topic = topic.to_owned();
+        let id = id.to_owned();
+        let last = self
+            .member
+            .look_blocking(move |member| member.last_event(&topic, &id))
+            .ok()
+            .flatten();
+        // An event from the future must not hold back those with a correct time.
         last.filter(|time| *time <= clock::now())
     }
 
     fn outage(&self, input: &TaskInput, since: Time) -> Option<Outage> {
         let sources = match input {
             TaskInput::Queries(names) => names.clone(),
-            TaskInput::Writes(dbrps) => {
-                dbrps.iter().flat_map(|dbrp| self.influxdbs.senders_of(dbrp)).collect()
-            }
+            TaskInput::Writes(dbrps) => dbrps
+                .iter()
+                .flat_map(|dbrp| self.influxdbs.senders_of(dbrp))
+                .collect(),
         };
         self.influxdbs.outage_of(&sources, since)
     }
@@ -211,16 +226,24 @@ impl Host for TaskHost {
         let host = self.clone();
         self.runtime.spawn(async move {
             let failed = |panic: panics::Panic| {
-                (Answer::Failed(panic.to_string()), MemoryReservation::default())
+                (
+                    Answer::Failed(panic.to_string()),
+                    MemoryReservation::default(),
+                )
             };
-            let (answer, reservation) =
-                panics::catch_async(host.answer(request)).await.unwrap_or_else(failed);
-            let _ = reply.send(Job::Answer { request_id, answer, reservation });
+            let (answer, reservation) = panics::catch_async(host.answer(request))
+                .await
+                .unwrap_or_else(failed);
+            let _ = reply.send(Job::Answer {
+                request_id,
+                answer,
+                reservation,
+            });
         });
     }
 
     fn has_room(&self, task: &RunningTask) -> bool {
-        task.backlog.has_room()
+        task.queued_events.has_room()
     }
 
     fn raise(&self, task: &RunningTask, events: Vec<Event>) {
@@ -230,7 +253,7 @@ impl Host for TaskHost {
         {
             self.cluster_writer.write(task.id(), write);
         }
-        self.member.raise(events, task.backlog.clone());
+        self.member.raise(events, task.queued_events.clone());
     }
 
     fn inhibited(&self, topic: &Str, body: Arc<alert::Body>) {

@@ -18,7 +18,7 @@ use crate::cluster::member_handle::Gone;
 use crate::cluster::resolve;
 use crate::system::clock;
 
-/// The value of [`Question::about`].
+/// The value of [`Question::about`] that asks a member for its check.
 pub(crate) const CHECK: &str = "check";
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -40,11 +40,11 @@ impl Checks {
     /// The check of this member.
     pub(crate) async fn own(&self, app: &App) -> Result<Json, Gone> {
         let mut last = self.last.lock().await;
-        let result = match last.take().filter(|(at, _)| at.elapsed() < CACHE_TTL) {
+        let (at, mut body) = match last.take().filter(|(at, _)| at.elapsed() < CACHE_TTL) {
             Some(cached) => cached,
             None => (Instant::now(), check(app).await?),
         };
-        let mut body = last.insert(result).1.clone();
+        *last = Some((at, body.clone()));
         // The time is never cached: clients compare the clocks of members with it.
         body["time"] = clock::now().to_string().into();
         Ok(body)
@@ -53,7 +53,10 @@ impl Checks {
     /// Asks another member for its check.
     pub(crate) async fn of(&self, app: &App, other: &Callee) -> Result<Json, String> {
         let _asking = self.asking.lock().await;
-        let question = Question { about: CHECK.into(), json: "null".into() };
+        let question = Question {
+            about: CHECK.into(),
+            json: "null".into(),
+        };
         let answer = ask(&app.dialer.caller, other, question, PEER_TIMEOUT).await?;
         serde_json::from_str(&answer).map_err(|error| error.to_string())
     }
@@ -62,7 +65,9 @@ impl Checks {
 async fn check(app: &App) -> Result<Json, Gone> {
     let mut others = app.member.look(Member::cluster_view).await?.members;
     others.retain(|member| member.id != app.member_id);
-    let ports = stream::iter(others).map(|member| probe(app, member)).buffered(CONCURRENCY);
+    let ports = stream::iter(others)
+        .map(|member| probe(app, member))
+        .buffered(CONCURRENCY);
     let ports: Vec<Json> = ports.concat().await;
     Ok(json!({
         "member-id": app.member_id,
@@ -84,7 +89,11 @@ async fn probe(app: &App, member: MemberView) -> Vec<Json> {
         let resolved = timeout(PROBE_TIMEOUT, resolve(address)).await;
         let failure = if let Err(error) = resolved.unwrap_or(Err(ErrorKind::TimedOut.into())) {
             Some(("name", error.to_string()))
-        } else if let Err(e) = app.dialer.probe(service, address, member.id, PROBE_TIMEOUT).await {
+        } else if let Err(e) = app
+            .dialer
+            .probe(service, address, member.id, PROBE_TIMEOUT)
+            .await
+        {
             Some(("port", e.why()))
         } else {
             let text = "its UDP packets do not arrive directly; other members relay them";

@@ -32,10 +32,10 @@ use observer::Observer;
 pub(crate) use share::PROBLEMS;
 
 /// Maximum number of problems of one kind that a member lists. It counts the rest.
-const SHOWN: usize = 30;
+const MAX_PER_KIND: usize = 30;
 
-/// Maximum characters of a text. Together with [`SHOWN`], this keeps a report well below the size
-/// limit of a call.
+/// Maximum characters of a text. Together with [`MAX_PER_KIND`], this keeps a report well below the
+/// size limit of a call.
 const MAX_TEXT: usize = 500;
 
 /// How long a member remembers a one-off event, such as an alert that was refused.
@@ -81,7 +81,7 @@ struct Report {
     problems: Vec<Problem>,
     /// The time of this member's last delivery for each handler that fails on other members.
     delivered: BTreeMap<String, Time>,
-    /// See [`HALTED_AFTER`].
+    /// The enabled tasks that this member has not run for [`HALTED_AFTER`].
     halted: Vec<Str>,
 }
 
@@ -95,9 +95,10 @@ struct ProblemList {
     /// The members that are up, with the addresses of their APIs.
     members: BTreeMap<MemberId, Str>,
     me: Option<MemberId>,
-    /// By index in [`KINDS`] and subject. Includes problems that are too young to be reported.
+    /// This member's problems, by index in [`KINDS`] and subject. Includes those that are too young
+    /// to be reported.
     own: BTreeMap<(usize, String), Problem>,
-    /// Those that are reported without a delay.
+    /// The keys of the problems in `own` that are reported without a delay.
     finals: BTreeSet<(usize, String)>,
     delivered: BTreeMap<String, Time>,
     /// The enabled tasks that are stopped or quiet on this member, and since when.
@@ -133,14 +134,18 @@ impl Problems {
 
     /// All problems of this member, the worst first.
     pub(crate) fn own(&self) -> Vec<Problem> {
-        self.lock().lasting().map(|(_, problem)| problem.clone()).collect()
+        self.lock()
+            .lasting()
+            .map(|(_, problem)| problem.clone())
+            .collect()
     }
 
     /// The number of this member's problems for every kind.
     pub(crate) fn counts(&self) -> BTreeMap<&'static str, usize> {
         let list = self.lock();
         let mut counts: BTreeMap<_, _> = KINDS.iter().map(|kind| (kind.name, 0)).collect();
-        list.lasting().for_each(|(kind, _)| *counts.entry(KINDS[kind].name).or_default() += 1);
+        list.lasting()
+            .for_each(|(kind, _)| *counts.entry(KINDS[kind].name).or_default() += 1);
         counts
     }
 
@@ -158,7 +163,9 @@ impl Problems {
         for (id, name) in &list.members {
             let report = list.others.get(id).into_iter();
             let place = format!(" (on {name})");
-            report.flat_map(|report| &report.problems).for_each(|problem| add(problem, &place));
+            report
+                .flat_map(|report| &report.problems)
+                .for_each(|problem| add(problem, &place));
         }
         found
     }
@@ -168,17 +175,38 @@ impl ProblemList {
     /// Replaces this member's problems. Those that persist keep their start time.
     fn update(&mut self, now: Time, found: impl Iterator<Item = (usize, Symptom)>) {
         self.now = now;
-        self.delivered_by_others.retain(|_, at| now.since(*at).to_std() < REMEMBERED);
+        self.delivered_by_others
+            .retain(|_, at| now.since(*at).to_std() < REMEMBERED);
         let before = std::mem::take(&mut self.own);
         self.finals.clear();
-        for (kind, Symptom { subject, count, text, remedy, is_final }) in found {
-            let key = (kind, subject);
-            self.finals.extend(is_final.then(|| key.clone()));
-            let since = before.get(&key).map_or(now, |problem| problem.since.min(now));
+        for (
+            kind,
+            Symptom {
+                subject,
+                count,
+                text,
+                remedy,
+                is_final,
+            },
+        ) in found
+        {
+            let key = (kind, subject.clone());
+            if is_final {
+                self.finals.insert(key.clone());
+            }
+            let since = before
+                .get(&key)
+                .map_or(now, |problem| problem.since.min(now));
             let text = text.chars().take(MAX_TEXT).collect();
             let kind = KINDS[kind].name.to_owned();
-            let subject = key.1.clone();
-            let problem = Problem { kind, subject, since, count, text, remedy };
+            let problem = Problem {
+                kind,
+                subject,
+                since,
+                count,
+                text,
+                remedy,
+            };
             self.own.entry(key).or_insert(problem);
         }
     }
@@ -189,17 +217,25 @@ impl ProblemList {
             self.finals.contains(key)
                 || self.now.since(problem.since).to_std() >= KINDS[key.0].delay
         };
-        self.own.iter().filter(is_lasting).map(|((kind, _), problem)| (*kind, problem))
+        self.own
+            .iter()
+            .filter(is_lasting)
+            .map(|((kind, _), problem)| (*kind, problem))
     }
 
     /// Lists the first problems of each kind.
     fn report(&self) -> Report {
         let mut problems = Vec::new();
         let all: Vec<(usize, &Problem)> = self.lasting().collect();
-        for some in all.chunk_by(|a, b| a.0 == b.0) {
-            problems.extend(some.iter().take(SHOWN).map(|(_, problem)| (*problem).clone()));
-            if let Some((_, next)) = some.get(SHOWN) {
-                let more = some.len() - SHOWN;
+        for of_kind in all.chunk_by(|a, b| a.0 == b.0) {
+            problems.extend(
+                of_kind
+                    .iter()
+                    .take(MAX_PER_KIND)
+                    .map(|(_, problem)| (*problem).clone()),
+            );
+            if let Some((_, next)) = of_kind.get(MAX_PER_KIND) {
+                let more = of_kind.len() - MAX_PER_KIND;
                 problems.push(Problem {
                     subject: String::new(),
                     count: more as u64,
@@ -213,14 +249,23 @@ impl ProblemList {
             .halted
             .iter()
             .filter(|(_, since)| self.now.since(**since).to_std() >= HALTED_AFTER);
-        let halted = halted.map(|(task, _)| task.clone()).take(MAX_HALTED).collect();
-        Report { problems, delivered: self.delivered.clone(), halted }
+        let halted = halted
+            .map(|(task, _)| task.clone())
+            .take(MAX_HALTED)
+            .collect();
+        Report {
+            problems,
+            delivered: self.delivered.clone(),
+            halted,
+        }
     }
 
     fn set_halted(&mut self, tasks: impl Iterator<Item = Str>) {
         let before = std::mem::take(&mut self.halted);
         for task in tasks {
-            let since = before.get(&task).map_or(self.now, |since| self.now.min(*since));
+            let since = before
+                .get(&task)
+                .map_or(self.now, |since| self.now.min(*since));
             self.halted.insert(task, since);
         }
     }
@@ -230,7 +275,11 @@ impl ProblemList {
         let own = self.report();
         let mut all = BTreeMap::<Str, BTreeSet<Str>>::new();
         for (id, name) in &self.members {
-            let report = if self.me == Some(*id) { Some(&own) } else { self.others.get(id) };
+            let report = if self.me == Some(*id) {
+                Some(&own)
+            } else {
+                self.others.get(id)
+            };
             for task in report.into_iter().flat_map(|report| &report.halted) {
                 all.entry(task.clone()).or_default().insert(name.clone());
             }
@@ -240,16 +289,27 @@ impl ProblemList {
 
     fn all(&self) -> Vec<ClusterProblem> {
         let own = self.report();
-        let report =
-            |id: &MemberId| if self.me == Some(*id) { Some(&own) } else { self.others.get(id) };
+        let report = |id: &MemberId| {
+            if self.me == Some(*id) {
+                Some(&own)
+            } else {
+                self.others.get(id)
+            }
+        };
         let mut all: BTreeMap<(usize, &str), ClusterProblem> = BTreeMap::new();
         for (id, name) in &self.members {
             for problem in report(id).into_iter().flat_map(|report| &report.problems) {
                 let kind = KINDS.iter().position(|kind| kind.name == problem.kind);
                 let key = (kind.unwrap_or(KINDS.len()), &*problem.subject);
                 let merged = all.entry(key).or_insert_with(|| {
-                    let problem = Problem { count: 0, ..problem.clone() };
-                    ClusterProblem { problem, members: Vec::new() }
+                    let problem = Problem {
+                        count: 0,
+                        ..problem.clone()
+                    };
+                    ClusterProblem {
+                        problem,
+                        members: Vec::new(),
+                    }
                 });
                 merged.members.push(name.clone());
                 merged.problem.count += problem.count;
@@ -274,13 +334,16 @@ impl ProblemList {
         self.others.retain(|id, _| all.contains(id));
     }
 
-    /// The pairs of this member and another one whose clocks differ: the one that is ahead, the
-    /// other, and the seconds.
-    fn skews(&self) -> Vec<(Str, Str, u64)> {
+    /// The pairs of this member and another one whose clocks differ.
+    fn skews(&self) -> Vec<clocks::Skew> {
         let skews = self.compared().filter_map(|(me, other, clock)| {
             let ahead = clock.ahead?;
             let (fast, slow) = if ahead > 0 { (other, me) } else { (me, other) };
-            Some((fast.clone(), slow.clone(), ahead.unsigned_abs()))
+            Some(clocks::Skew {
+                fast: fast.clone(),
+                slow: slow.clone(),
+                seconds: ahead.unsigned_abs(),
+            })
         });
         skews.collect()
     }
@@ -288,10 +351,14 @@ impl ProblemList {
     /// The pairs of this member and another one whose time zones differ: the member and the zone of
     /// each, sorted.
     fn zones(&self) -> Vec<[(Str, String); 2]> {
-        let differing = self.compared().filter(|(.., clock)| clock.zone.differs_from(&self.zone));
+        let differing = self
+            .compared()
+            .filter(|(.., clock)| clock.zone.differs_from(&self.zone));
         let pairs = differing.map(|(me, other, Comparison { zone, .. })| {
-            let mut pair =
-                [(me.clone(), self.zone.name.clone()), (other.clone(), zone.name.clone())];
+            let mut pair = [
+                (me.clone(), self.zone.name.clone()),
+                (other.clone(), zone.name.clone()),
+            ];
             pair.sort();
             pair
         });
@@ -301,8 +368,9 @@ impl ProblemList {
     /// The address of this member, that of another one, and the comparison of their clocks.
     fn compared(&self) -> impl Iterator<Item = (&Str, &Str, &Comparison)> {
         let clocks = self.clocks.iter();
-        clocks
-            .filter_map(|(id, it)| Some((self.members.get(&self.me?)?, self.members.get(id)?, it)))
+        clocks.filter_map(|(id, clock)| {
+            Some((self.members.get(&self.me?)?, self.members.get(id)?, clock))
+        })
     }
 
     /// The subjects of the handlers that fail on other members.

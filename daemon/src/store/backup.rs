@@ -16,21 +16,27 @@ use super::table::{Row, StoreError, Table, decode};
 pub(crate) struct Upload(PathBuf);
 
 impl Upload {
-    /// Replaces a file that a crash has left behind.
+    /// Creates the file, and replaces one that a crash has left behind.
     pub(crate) fn create(path: PathBuf) -> io::Result<(Self, File)> {
-        let file =
-            File::options().write(true).create(true).truncate(true).mode(FILE_MODE).open(&path)?;
+        let file = File::options()
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .mode(FILE_MODE)
+            .open(&path)?;
         Ok((Self(path), file))
     }
 
     /// Verifies the whole file. The error is the reason why it is not a usable backup.
     pub(crate) fn open(self) -> Result<Backup, String> {
         // The open database keeps the data after the file is deleted.
-        Database::open(&self.0).map(Backup).map_err(|error| match error {
-            OpenError::Database { reason, .. } => reason,
-            OpenError::TooNew { .. } => "it was written by a newer release".to_owned(),
-            other => other.to_string(),
-        })
+        Database::open(&self.0)
+            .map(Backup)
+            .map_err(|error| match error {
+                OpenError::Database { reason, .. } => reason,
+                OpenError::TooNew { .. } => "it was written by a newer release".to_owned(),
+                other => other.to_string(),
+            })
     }
 }
 
@@ -51,6 +57,9 @@ impl Backup {
 
     /// All definitions of a table.
     pub(crate) fn list<V: DeserializeOwned>(&self, table: Table<V>) -> Result<Vec<V>, StoreError> {
-        self.rows(table.name)?.iter().map(|(key, value)| decode(table, key, value)).collect()
+        self.rows(table.name)?
+            .iter()
+            .map(|(key, value)| decode(table, key, value))
+            .collect()
     }
 }

@@ -24,11 +24,18 @@ pub(crate) struct Crashes {
 impl Crashes {
     /// The number of crashes, or 0 once they are forgotten.
     pub(crate) fn count(self, now: Time) -> u64 {
-        if now.since(self.last).to_std() < REMEMBERED { self.count } else { 0 }
+        if now.since(self.last).to_std() < REMEMBERED {
+            self.count
+        } else {
+            0
+        }
     }
 
     pub(crate) fn add(&mut self, now: Time) {
-        *self = Self { count: self.count(now) + 1, last: now };
+        *self = Self {
+            count: self.count(now) + 1,
+            last: now,
+        };
     }
 }
 
@@ -43,7 +50,7 @@ struct Content {
 #[derive(Clone)]
 pub(crate) struct CrashFile {
     path: PathBuf,
-    /// The time of a crash is that of the start after it.
+    /// The crashes before this start. Each has the time of the start that followed it.
     pub(crate) crashes: Crashes,
 }
 
@@ -51,19 +58,27 @@ impl CrashFile {
     /// Records a start. Call it only while the data directory is locked.
     pub(crate) fn open(data_dir: &Path, now: Time) -> Self {
         let path = data_dir.join(FILE);
-        let content =
-            std::fs::read(&path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        let Content { is_running, mut crashes } = content.unwrap_or_default();
+        let content = std::fs::read(&path)
+            .ok()
+            .and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        let Content {
+            is_running,
+            mut crashes,
+        } = content.unwrap_or_default();
         if is_running {
             crashes.add(now);
-            tracing::warn!(service = "run", count = crashes.count, "starting after a crash");
+            tracing::warn!(
+                service = "run",
+                count = crashes.count,
+                "starting after a crash"
+            );
         }
         let file = Self { path, crashes };
         file.write(true);
         file
     }
 
-    /// A start that ends with an error is not a crash.
+    /// Records that the start has ended with an error, which does not count as a crash.
     pub(crate) fn start_failed(&self) {
         self.write(false);
     }
@@ -73,9 +88,12 @@ impl CrashFile {
         let _ = std::fs::remove_file(&self.path);
     }
 
-    /// A full disk must not prevent the start.
+    /// Writes the file. An error is only logged, because a full disk must not prevent the start.
     fn write(&self, is_running: bool) {
-        let content = serde_json::to_vec(&Content { is_running, crashes: self.crashes });
+        let content = serde_json::to_vec(&Content {
+            is_running,
+            crashes: self.crashes,
+        });
         if let Err(error) = write_whole(&self.path, &content.expect("plain data")) {
             let file = self.path.display();
             tracing::warn!(service = "run", %file, %error, "failed to write the file; a crash may go unreported");
@@ -104,7 +122,11 @@ mod tests {
         ] {
             let file = CrashFile::open(directory.path(), hour(at));
             assert_eq!(file.crashes.count(hour(at)), count, "hour {at}");
-            assert_eq!(file.crashes.count(hour(at + 24)), 0, "a day after hour {at}");
+            assert_eq!(
+                file.crashes.count(hour(at + 24)),
+                0,
+                "a day after hour {at}"
+            );
             end(&file);
         }
     }

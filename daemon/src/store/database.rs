@@ -50,32 +50,45 @@ pub(super) struct Database {
 impl Database {
     /// Opens or creates the file.
     pub(super) fn open(path: &Path) -> Result<Self, OpenError> {
-        let failed = |reason: String| OpenError::Database { path: path.to_owned(), reason };
+        let failed = |reason: String| OpenError::Database {
+            path: path.to_owned(),
+            reason,
+        };
         let existed = path.exists();
         if existed {
             // A restored backup may be world-readable. This fails harmlessly if another user owns
             // the file.
             let _ = std::fs::set_permissions(path, Permissions::from_mode(private::FILE_MODE));
         }
-        let redb = if existed { open_checked(path) } else { create(path) }.map_err(failed)?;
-        let database = Self { path: path.to_owned(), open: Mutex::new(Some(Arc::new(redb))) };
+        let redb = if existed {
+            open_checked(path)
+        } else {
+            create(path)
+        }
+        .map_err(failed)?;
+        let database = Self {
+            path: path.to_owned(),
+            open: Mutex::new(Some(Arc::new(redb))),
+        };
         let meta = database.rows(META).map_err(|e| failed(e.to_string()))?;
         let stored = |key: &[u8]| meta.iter().find(|(k, _)| k == key).map(|(_, v)| number(v));
         match stored(SCHEMA_KEY) {
             Some(SCHEMA) => Ok(database),
-            Some(..SCHEMA) => Err(failed(
-                "it was written by a development build from before release 0.1.0; start with an empty \
-                 data_dir, and copy the definitions from that build with `kapacitor import`"
-                    .to_owned(),
-            )),
-            Some(version) => Err(OpenError::TooNew { path: path.to_owned(), version }),
+            Some(version @ ..SCHEMA) => Err(failed(format!(
+                "its data version is {version}, but this release reads {SCHEMA}"
+            ))),
+            Some(version) => Err(OpenError::TooNew {
+                path: path.to_owned(),
+                version,
+            }),
             None => Err(failed("it is not a kapacitord database".to_owned())),
         }
     }
 
     /// Makes all `changes` durable, or none.
     pub(super) fn write(&self, changes: &[Change]) -> Result<(), StoreError> {
-        self.with(|redb| write_once(redb, changes)).map_err(StoreError::Write)
+        self.with(|redb| write_once(redb, changes))
+            .map_err(StoreError::Write)
     }
 
     /// All rows of a table, ordered by key. A missing table is empty.
@@ -146,8 +159,9 @@ impl Database {
                     table.insert((n as u64).to_be_bytes().as_slice(), value.as_slice())?;
                 }
                 // A restored journal starts counting from the beginning.
-                let noted = 0u64.to_le_bytes();
-                to.open_table(Bytes::new(META))?.insert(JOURNAL_KEY, noted.as_slice())?;
+                let position = 0u64.to_le_bytes();
+                to.open_table(Bytes::new(META))?
+                    .insert(JOURNAL_KEY, position.as_slice())?;
             }
             to.commit()?;
             copy.close()?;
@@ -161,8 +175,11 @@ impl Database {
             return Ok(None);
         }
         let rows = self.rows(SAVED_JOURNAL)?.into_iter();
-        let record =
-            |(_, value): Row| value.split_first().map(|(kind, rest)| (*kind, rest.to_vec()));
+        let record = |(_, value): Row| {
+            value
+                .split_first()
+                .map(|(kind, rest)| (*kind, rest.to_vec()))
+        };
         Ok(Some(rows.filter_map(record).collect()))
     }
 
@@ -219,10 +236,14 @@ fn write_once(redb: &Redb, changes: &[Change]) -> Result<(), redb::Error> {
     for change in changes {
         match change {
             Change::Put { table, key, value } => {
-                write.open_table(Bytes::new(table))?.insert(key.as_slice(), value.as_slice())?;
+                write
+                    .open_table(Bytes::new(table))?
+                    .insert(key.as_slice(), value.as_slice())?;
             }
             Change::Delete { table, key } => {
-                write.open_table(Bytes::new(table))?.remove(key.as_slice())?;
+                write
+                    .open_table(Bytes::new(table))?
+                    .remove(key.as_slice())?;
             }
         }
     }
@@ -231,7 +252,11 @@ fn write_once(redb: &Redb, changes: &[Change]) -> Result<(), redb::Error> {
 }
 
 fn put_meta(key: &[u8], value: u64) -> Change {
-    Change::Put { table: META, key: key.to_vec(), value: value.to_le_bytes().to_vec() }
+    Change::Put {
+        table: META,
+        key: key.to_vec(),
+        value: value.to_le_bytes().to_vec(),
+    }
 }
 
 fn number(bytes: &[u8]) -> u64 {
@@ -240,22 +265,31 @@ fn number(bytes: &[u8]) -> u64 {
 
 /// Creates the file atomically.
 fn create(path: &Path) -> Result<Redb, String> {
-    let beside = path.with_extension("redb.tmp");
-    let made = || -> Result<(), redb::Error> {
-        match std::fs::remove_file(&beside) {
+    let temporary = path.with_extension("redb.tmp");
+    let write_file = || -> Result<(), redb::Error> {
+        match std::fs::remove_file(&temporary) {
             Err(e) if e.kind() != std::io::ErrorKind::NotFound => return Err(e.into()),
             _ => {}
         }
-        OpenOptions::new().write(true).create_new(true).mode(private::FILE_MODE).open(&beside)?;
-        let redb = Redb::builder().set_cache_size(CACHE_BYTES).create(&beside)?;
+        OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .mode(private::FILE_MODE)
+            .open(&temporary)?;
+        let redb = Redb::builder()
+            .set_cache_size(CACHE_BYTES)
+            .create(&temporary)?;
         write_once(&redb, &[put_meta(SCHEMA_KEY, SCHEMA)])?;
         redb.close()?;
-        std::fs::rename(&beside, path)?;
-        let dir = path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        std::fs::rename(&temporary, path)?;
+        let dir = path
+            .parent()
+            .filter(|p| !p.as_os_str().is_empty())
+            .unwrap_or(Path::new("."));
         std::fs::File::open(dir)?.sync_all()?;
         Ok(())
     };
-    made().map_err(|e| e.to_string())?;
+    write_file().map_err(|e| e.to_string())?;
     open_file(path, false).map_err(|e| e.to_string())
 }
 
@@ -264,7 +298,7 @@ fn create(path: &Path) -> Result<Redb, String> {
 /// thread whose panics are caught.
 fn open_checked(path: &Path) -> Result<Redb, String> {
     let owned = path.to_owned();
-    let look = move || {
+    let verify = move || {
         let size = std::fs::metadata(&owned).map_err(|e| e.to_string())?.len();
         if size == 0 {
             return Err("it is empty".to_owned());
@@ -278,13 +312,16 @@ fn open_checked(path: &Path) -> Result<Redb, String> {
     };
     let thread = std::thread::Builder::new()
         .name(QUIET_THREAD.to_owned())
-        .spawn(|| panics::catch(look).ok());
+        .spawn(|| panics::catch(verify).ok());
     let opened = thread.map_err(|e| e.to_string())?.join().ok().flatten();
     opened.unwrap_or_else(|| Err("it is corrupt".to_owned()))
 }
 
 fn open_file(path: &Path, check: bool) -> Result<Redb, redb::DatabaseError> {
-    Redb::builder().set_cache_size(CACHE_BYTES).set_check_integrity_on_open(check).open(path)
+    Redb::builder()
+        .set_cache_size(CACHE_BYTES)
+        .set_check_integrity_on_open(check)
+        .open(path)
 }
 
 /// Reads every row once.
@@ -302,6 +339,8 @@ fn read_through(redb: &Redb) -> Result<(), redb::Error> {
 fn is_bolt(path: &Path) -> bool {
     use std::os::unix::fs::FileExt as _;
     let mut magic = [0; 4];
-    std::fs::File::open(path).and_then(|f| f.read_exact_at(&mut magic, 16)).is_ok()
+    std::fs::File::open(path)
+        .and_then(|f| f.read_exact_at(&mut magic, 16))
+        .is_ok()
         && magic == BOLT_MAGIC
 }

@@ -30,7 +30,7 @@ pub const RECORD_LIMIT: usize = 16 * 1024 * 1024;
 pub const SEGMENT_BYTES: u64 = 8 * 1024 * 1024;
 
 /// Attempts to read a segment during concurrent writes, before it counts as damaged.
-const READS: u32 = 5;
+const MAX_READS: u32 = 5;
 
 /// The sequence number of a record. The first record is 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -62,7 +62,11 @@ pub enum OpenJournalError {
          away to start without its events (tasks, handlers and identity are kept)",
         file.display(), dir.display()
     )]
-    Damaged { dir: PathBuf, file: PathBuf, reason: String },
+    Damaged {
+        dir: PathBuf,
+        file: PathBuf,
+        reason: String,
+    },
 }
 
 #[derive(Debug)]
@@ -95,7 +99,10 @@ impl Journal {
         segment_bytes: u64,
         replay: &mut dyn FnMut(Position, u8, &[u8]),
     ) -> Result<Self, OpenJournalError> {
-        let io = |source| OpenJournalError::Io { dir: dir.to_owned(), source };
+        let io = |source| OpenJournalError::Io {
+            dir: dir.to_owned(),
+            source,
+        };
         if !dir.is_dir() {
             super::private::create_dir(dir).map_err(io)?;
             dir.parent().map_or(Ok(()), segment::sync_dir).map_err(io)?;
@@ -160,12 +167,17 @@ impl Journal {
         }
         let first = segments.next;
         let bytes = frame_size(body.len());
-        if !segments.current.as_ref().is_some_and(|current| current.has_room(bytes)) {
+        if !segments
+            .current
+            .as_ref()
+            .is_some_and(|current| current.has_room(bytes))
+        {
             let size = self.segment_bytes.max((HEADER + bytes + HEADER) as u64);
             let new = Segment::start(&self.dir, segments.next_segment, first, size)?;
             segments.next_segment.0 += 1;
-            let old = segments.current.replace(new);
-            segments.sealed.extend(old.map(|old| old.id));
+            if let Some(full) = segments.current.replace(new) {
+                segments.sealed.push_back(full.id);
+            }
         }
         let current = segments.current.as_mut().expect("made above");
         let mut frame = Vec::with_capacity(bytes);
@@ -181,8 +193,11 @@ impl Journal {
     /// Preallocates the next segment, so that no append has to wait for that. Errors are ignored
     /// here and surface when the segment is needed.
     pub fn prepare(&self) {
-        let is_half_full =
-            self.lock().current.as_ref().is_none_or(|current| current.end * 2 > current.size);
+        let is_half_full = self
+            .lock()
+            .current
+            .as_ref()
+            .is_none_or(|current| current.end * 2 > current.size);
         if is_half_full && !segment::is_prepared(&self.dir) {
             let _ = segment::prepare(&self.dir, self.segment_bytes);
         }
@@ -205,14 +220,18 @@ impl Journal {
 
     /// The records of the oldest sealed segment.
     pub fn oldest(&self) -> Result<Option<(SegmentId, Vec<Record>)>, JournalError> {
-        let Some(id) = self.sealed().first().copied() else { return Ok(None) };
+        let Some(id) = self.sealed().first().copied() else {
+            return Ok(None);
+        };
         let path = segment::path(&self.dir, id);
         let read =
             |e: &dyn std::fmt::Display| JournalError::Read(format!("{}: {e}", path.display()));
         let bytes = std::fs::read(&path).map_err(|e| read(&e))?;
         let mut records = Vec::new();
-        format::scan(&bytes, &mut |_, kind, record| records.push((kind, record.to_vec())))
-            .map_err(|e| read(&e))?;
+        format::scan(&bytes, &mut |_, kind, record| {
+            records.push((kind, record.to_vec()))
+        })
+        .map_err(|e| read(&e))?;
         Ok(Some((id, records)))
     }
 
@@ -223,7 +242,9 @@ impl Journal {
         let mut last = SegmentId(0);
         loop {
             let ids = segment::list(&self.dir).map_err(|e| failed(&e))?;
-            let Some(id) = ids.into_iter().find(|id| *id > last) else { return Ok(()) };
+            let Some(id) = ids.into_iter().find(|id| *id > last) else {
+                return Ok(());
+            };
             last = id;
             let records = self.records_of(id).map_err(|e| failed(&e))?;
             for (kind, record) in &records {
@@ -241,13 +262,14 @@ impl Journal {
                 read => read?,
             };
             let mut records = Vec::new();
-            let found =
-                format::scan(&bytes, &mut |_, kind, record| records.push((kind, record.to_vec())));
+            let found = format::scan(&bytes, &mut |_, kind, record| {
+                records.push((kind, record.to_vec()))
+            });
             tries += 1;
             match found {
                 Ok(_) => return Ok(records),
                 // Two commits during the read can make the first one look damaged.
-                Err(_) if tries < READS => {}
+                Err(_) if tries < MAX_READS => {}
                 Err(damage) => return Err(io::Error::other(damage)),
             }
         }

@@ -66,7 +66,11 @@ pub enum OpenError {
          segment was lost or truncated. Restore the data directory from a backup; or move the journal away \
          to start without its events", dir.display()
     )]
-    JournalCut { dir: PathBuf, found: u64, expected: u64 },
+    JournalCut {
+        dir: PathBuf,
+        found: u64,
+        expected: u64,
+    },
 }
 
 impl Store {
@@ -77,7 +81,10 @@ impl Store {
         database: &Path,
         replay: &mut dyn FnMut(Position, u8, &[u8]),
     ) -> Result<Self, OpenError> {
-        let data = |source| OpenError::DataDir { dir: data_dir.to_owned(), source };
+        let data = |source| OpenError::DataDir {
+            dir: data_dir.to_owned(),
+            source,
+        };
         match private::create_dir(data_dir) {
             Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {}
             other => other.map_err(data)?,
@@ -86,26 +93,40 @@ impl Store {
         let path = database.to_owned();
         let database = Database::open(&path)?;
         let dir = data_dir.join("journal");
-        let broken =
-            |e: StoreError| OpenError::Database { path: path.clone(), reason: e.to_string() };
+        let broken = |e: StoreError| OpenError::Database {
+            path: path.clone(),
+            reason: e.to_string(),
+        };
         unpack_journal(&database, &dir)?;
         let expected = database.journal_position().map_err(broken)?;
         let had_journal = dir.is_dir();
         if !had_journal && expected > 0 {
-            // Reset it before a new journal is created, or the next start would report missing
-            // records.
+            // Reset the saved position before a new journal is created, or the next start would
+            // report missing records.
             database.forget_journal().map_err(broken)?;
         }
         let journal = Journal::open(&dir, SEGMENT_BYTES, replay)?;
         let found = journal.position().0;
         // Moving the whole journal away is allowed, as the error message suggests.
         if had_journal && found < expected {
-            return Err(OpenError::JournalCut { dir, found, expected });
+            return Err(OpenError::JournalCut {
+                dir,
+                found,
+                expected,
+            });
         }
         let identity = IdentityFiles::new(data_dir);
         let trouble = Mutex::default();
         let backup = Mutex::default();
-        Ok(Self { journal, database, identity, path, trouble, backup, _lock: lock })
+        Ok(Self {
+            journal,
+            database,
+            identity,
+            path,
+            trouble,
+            backup,
+            _lock: lock,
+        })
     }
 
     pub fn journal(&self) -> &Journal {
@@ -152,7 +173,9 @@ impl Store {
         key: &str,
     ) -> Result<Option<V>, StoreError> {
         let value = self.database.row(table.name, key.as_bytes())?;
-        value.map(|value| decode(table, key.as_bytes(), &value)).transpose()
+        value
+            .map(|value| decode(table, key.as_bytes(), &value))
+            .transpose()
     }
 
     /// All definitions of a table, by key.
@@ -161,23 +184,35 @@ impl Store {
         table: Table<V>,
     ) -> Result<Vec<(String, V)>, StoreError> {
         let read = |key: &[u8], value: &[u8]| {
-            Ok((String::from_utf8_lossy(key).into_owned(), decode(table, key, value)?))
+            Ok((
+                String::from_utf8_lossy(key).into_owned(),
+                decode(table, key, value)?,
+            ))
         };
-        self.database.map_rows(table.name, read)?.into_iter().collect()
+        self.database
+            .map_rows(table.name, read)?
+            .into_iter()
+            .collect()
     }
 
     /// Writes all definitions and the journal into one file while the member runs. Replacing the
     /// database with this file restores both.
     pub fn back_up(&self) -> Result<File, StoreError> {
         let failed = |error: &dyn Display| StoreError::Write(error.to_string());
-        let _one = self.backup.lock();
+        let _backing_up = self.backup.lock();
         let path = self.path.with_extension("backup");
         // A crash may have left the file behind.
         let _ = std::fs::remove_file(&path);
         let mut journal = Vec::new();
         let mut take = |kind: u8, record: &[u8]| journal.push((kind, record.to_vec()));
-        self.journal.read_all(&mut take).map_err(|e| StoreError::Read(e.to_string()))?;
-        let private = OpenOptions::new().write(true).create_new(true).mode(FILE_MODE).open(&path);
+        self.journal
+            .read_all(&mut take)
+            .map_err(|e| StoreError::Read(e.to_string()))?;
+        let private = OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .mode(FILE_MODE)
+            .open(&path);
         private.map_err(|e| failed(&e))?;
         let copied = self.database.copy_to(&path, &journal);
         let opened = copied.and_then(|()| File::open(&path).map_err(|e| failed(&e)));
@@ -198,7 +233,12 @@ impl Store {
 
     /// Records the journal's position and closes the store.
     pub fn close(self) -> Result<(), StoreError> {
-        let Self { journal, database, _lock: lock, .. } = self;
+        let Self {
+            journal,
+            database,
+            _lock: lock,
+            ..
+        } = self;
         let result = database.close(journal.position().0);
         drop(lock);
         result
@@ -207,12 +247,18 @@ impl Store {
 
 /// Records per append when unpacking a backup. A segment can hold this many records of the maximum
 /// size.
-const TOGETHER: usize = 200;
+const RECORDS_PER_APPEND: usize = 200;
 
 /// A backup carries the journal in a table. At the first start, that replaces any existing journal.
 fn unpack_journal(database: &Database, dir: &Path) -> Result<(), OpenError> {
-    let failed = |reason: String| OpenError::Backup { dir: dir.to_owned(), reason };
-    let Some(records) = database.saved_journal().map_err(|e| failed(e.to_string()))? else {
+    let failed = |reason: String| OpenError::Backup {
+        dir: dir.to_owned(),
+        reason,
+    };
+    let Some(records) = database
+        .saved_journal()
+        .map_err(|e| failed(e.to_string()))?
+    else {
         return Ok(());
     };
     match std::fs::remove_dir_all(dir) {
@@ -220,9 +266,15 @@ fn unpack_journal(database: &Database, dir: &Path) -> Result<(), OpenError> {
         _ => {}
     }
     let journal = Journal::open(dir, SEGMENT_BYTES, &mut |_, _, _| {})?;
-    for some in records.chunks(TOGETHER) {
-        let written = journal.append(some.iter().map(|(kind, record)| (*kind, record.as_slice())));
+    for chunk in records.chunks(RECORDS_PER_APPEND) {
+        let written = journal.append(
+            chunk
+                .iter()
+                .map(|(kind, record)| (*kind, record.as_slice())),
+        );
         written.map_err(|e| failed(e.to_string()))?;
     }
-    database.forget_saved_journal().map_err(|e| failed(e.to_string()))
+    database
+        .forget_saved_journal()
+        .map_err(|e| failed(e.to_string()))
 }

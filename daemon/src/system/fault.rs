@@ -1,25 +1,27 @@
 //! Fault injection for tests: a crash, a panic or a hang at a named step, and a skewed wall clock.
 //! Only builds with debug assertions contain it. In release builds every function here is empty and
-//! the names are absent (checked by `e2e/tests/processes/faults/steps.rs`).
+//! the names are absent (checked by `e2e/tests/processes/faults/kill_at_each_step.rs`).
 //!
 //! `KAPACITOR_FAULT_POINT=FILE`: once the file contains `STEP` or `STEP@N`, the process sends
 //! itself SIGKILL the N-th time it reaches that step (by default the first time). With `panic STEP`
 //! it panics each time. With `hang STEP` it blocks there until the file changes; `hang write`
 //! blocks all steps that begin with `write:`. Steps:
 //!
-//! | step | reached |
-//! |---|---|
-//! | `raise` | a task's event is about to be passed to the member |
-//! | `write:RECORD`, `written:RECORD` | before and after the journal's commit of such a record (`event`, `done`, `state`), or of a `row` |
-//! | `write:attempts` | before the file of the deliveries in progress is written |
-//! | `send:CALL`, `sent:CALL` | before a call to a peer is sent, and after its response arrives (`frame`, `join`, `sync`, …) |
-//! | `recv:CALL` | a peer's call has arrived but has not been handled |
-//! | `send:MESSAGE`, `sent:MESSAGE`, `recv:MESSAGE` | the same for each message in a frame (`offer`, `progress`) |
-//! | `attempt`, `attempted` | before a delivery attempt, and after it but before its result is recorded |
-//! | `render` | in a delivery attempt, before its request is built |
-//! | `task` | on the worker of a task that has raised an event |
-//! | `request` | a request to the HTTP API has arrived |
-//! | `observe` | before each check for problems |
+//! - `raise`: a task's event is about to be passed to the member.
+//! - `write:RECORD`, `written:RECORD`: before and after the journal's commit of such a record
+//!   (`event`, `done`, `state`), or of a `row`.
+//! - `write:attempts`: before the file of the deliveries in progress is written.
+//! - `send:CALL`, `sent:CALL`: before a call to a peer is sent, and after its response arrives
+//!   (`frame`, `join`, `sync`, …).
+//! - `recv:CALL`: a peer's call has arrived but has not been handled.
+//! - `send:MESSAGE`, `sent:MESSAGE`, `recv:MESSAGE`: the same for each message in a frame (`offer`,
+//!   `progress`).
+//! - `attempt`, `attempted`: before a delivery attempt, and after it but before its result is
+//!   recorded.
+//! - `render`: in a delivery attempt, before its request is built.
+//! - `task`: on the worker of a task that has raised an event.
+//! - `request`: a request to the HTTP API has arrived.
+//! - `observe`: before each check for problems.
 //!
 //! `KAPACITOR_FAULT_CLOCK=FILE`: the file contains a number of seconds to add to the wall clock. It
 //! is read every 50 ms. A missing file means no skew.
@@ -78,17 +80,31 @@ mod armed {
     /// The file named by `KAPACITOR_FAULT_POINT`, if set.
     fn orders() -> Option<&'static PathBuf> {
         static FILE: OnceLock<Option<PathBuf>> = OnceLock::new();
-        FILE.get_or_init(|| std::env::var_os("KAPACITOR_FAULT_POINT").map(PathBuf::from)).as_ref()
+        FILE.get_or_init(|| std::env::var_os("KAPACITOR_FAULT_POINT").map(PathBuf::from))
+            .as_ref()
     }
 
     /// Carries out the fault if this step is armed and has been reached often enough.
     fn reached(kind: &str, name: &str) {
-        static ARMED: Mutex<Armed> = Mutex::new(Armed { order: String::new(), left: 0 });
+        static ARMED: Mutex<Armed> = Mutex::new(Armed {
+            order: String::new(),
+            left: 0,
+        });
         let read = || orders().and_then(|file| std::fs::read_to_string(file).ok());
         let Some(order) = read() else { return };
-        let here = if name.is_empty() { kind.to_owned() } else { format!("{kind}:{name}") };
-        assert!(order.strip_prefix("panic ") != Some(&here), "injected at {here}");
-        if order.strip_prefix("hang ").is_some_and(|steps| here.starts_with(steps)) {
+        let here = if name.is_empty() {
+            kind.to_owned()
+        } else {
+            format!("{kind}:{name}")
+        };
+        assert!(
+            order.strip_prefix("panic ") != Some(&here),
+            "injected at {here}"
+        );
+        if order
+            .strip_prefix("hang ")
+            .is_some_and(|steps| here.starts_with(steps))
+        {
             while read().as_ref() == Some(&order) {
                 std::thread::sleep(POLL_INTERVAL);
             }
@@ -100,7 +116,10 @@ mod armed {
         let mut armed = ARMED.lock().unwrap_or_else(PoisonError::into_inner);
         if armed.order != order {
             let left = times.parse().expect("STEP@N has a number");
-            *armed = Armed { order: order.clone(), left };
+            *armed = Armed {
+                order: order.clone(),
+                left,
+            };
         }
         armed.left = armed.left.saturating_sub(1);
         if armed.left == 0 {
@@ -136,7 +155,10 @@ mod armed {
         }
         reached(kind, request.call().name());
         if let Request::Frame(frame) = request {
-            frame.messages.iter().for_each(|message| reached(kind, message.name()));
+            frame
+                .messages
+                .iter()
+                .for_each(|message| reached(kind, message.name()));
         }
     }
 
@@ -173,9 +195,14 @@ mod armed {
         let Some(file) = file else { return 0 };
         let passed = ORIGIN.get_or_init(Instant::now).elapsed();
         if passed.as_millis() as u64 >= NEXT_LOOK.load(Ordering::Relaxed) {
-            NEXT_LOOK.store((passed + POLL_INTERVAL).as_millis() as u64, Ordering::Relaxed);
+            NEXT_LOOK.store(
+                (passed + POLL_INTERVAL).as_millis() as u64,
+                Ordering::Relaxed,
+            );
             let seconds = std::fs::read_to_string(file).ok();
-            let seconds = seconds.and_then(|text| text.trim().parse::<i64>().ok()).unwrap_or(0);
+            let seconds = seconds
+                .and_then(|text| text.trim().parse::<i64>().ok())
+                .unwrap_or(0);
             SKEW.store(seconds.saturating_mul(1_000_000_000), Ordering::Relaxed);
         }
         SKEW.load(Ordering::Relaxed)

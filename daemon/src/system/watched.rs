@@ -11,7 +11,7 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A file, its content at the last poll, and the content that was last reported.
 pub(crate) struct Watched {
     path: Option<PathBuf>,
-    taken: Option<Seen>,
+    reported: Option<Seen>,
     last: Option<Seen>,
 }
 
@@ -21,7 +21,11 @@ impl Watched {
     /// The initial content counts as a change, because the file may have changed since the
     /// configuration was loaded.
     pub(crate) fn new(path: Option<&PathBuf>) -> Self {
-        Self { path: path.cloned(), taken: None, last: None }
+        Self {
+            path: path.cloned(),
+            reported: None,
+            last: None,
+        }
     }
 
     /// Returns the path if the content has changed and is stable. A file that has become unreadable
@@ -31,10 +35,10 @@ impl Watched {
         let seen = Some(std::fs::read(path).map_err(|error| error.kind()));
         let stable = seen == self.last;
         self.last.clone_from(&seen);
-        if !stable || seen == self.taken {
+        if !stable || seen == self.reported {
             return None;
         }
-        self.taken = seen;
+        self.reported = seen;
         Some(path.clone())
     }
 }
@@ -57,7 +61,11 @@ mod tests {
         assert_eq!(watched.changed(), Some(path.clone()));
         assert_eq!(watched.changed(), None, "taken");
         std::fs::remove_file(&path).expect("removed");
-        assert_eq!((watched.changed(), watched.changed()), (None, Some(path)), "it is gone");
+        assert_eq!(
+            (watched.changed(), watched.changed()),
+            (None, Some(path)),
+            "it is gone"
+        );
         assert_eq!(watched.changed(), None, "already reported");
     }
 }

@@ -60,7 +60,10 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
     let topic = params.get("topic").to_owned();
     let id = params.get("id").to_owned();
     let now = clock::now();
-    let facts = app.member.look(move |member| AlertFacts::read(member, &topic, &id, now)).await?;
+    let facts = app
+        .member
+        .look(move |member| AlertFacts::read(member, &topic, &id, now))
+        .await?;
     let unknown = "no such alert: it recovered long ago, or its task or topic was deleted";
     let facts = facts.ok_or_else(|| ApiError::missing(unknown))?;
     let CurrentAlert { origin, id, .. } = &facts.alert;
@@ -69,10 +72,15 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
         memory: false,
         alert: Some((origin.source.node().into(), id.clone())),
     };
-    let (inspection, history) =
-        tokio::join!(inspect_task(&app, request), read_history(&app, &facts.alert, now));
+    let (inspection, history) = tokio::join!(
+        inspect_task(&app, request),
+        read_history(&app, &facts.alert, now)
+    );
     let history = history?;
-    let is_deadman = inspection.judged.as_ref().is_some_and(|it| it.deadman_interval.is_some());
+    let is_deadman = inspection
+        .judged
+        .as_ref()
+        .is_some_and(|judged| judged.deadman_interval.is_some());
     let token = form::token_field(&app, &caller).await?;
     let content = html! {
         (tokio::task::block_in_place(|| heading(&app, &facts, now, &token)))
@@ -101,7 +109,13 @@ pub(super) async fn end(
     body: Bytes,
 ) -> PageResult<Redirect> {
     let fields = form::read(&app, &caller, &body).await?;
-    alerts::end_one(&app, &caller, fields.get("topic").into(), fields.get("id").into()).await?;
+    alerts::end_one(
+        &app,
+        &caller,
+        fields.get("topic").into(),
+        fields.get("id").into(),
+    )
+    .await?;
     Ok(Redirect::to("alerts"))
 }
 
@@ -118,14 +132,20 @@ pub(super) async fn acknowledge(
     } else {
         acknowledgements::remove(&app, ids).await?;
     }
-    Ok(Redirect::to(&address("alert", ["topic", "id"].map(|name| (name, fields.get(name))))))
+    Ok(Redirect::to(&address(
+        "alert",
+        ["topic", "id"].map(|name| (name, fields.get(name))),
+    )))
 }
 
 impl AlertFacts {
     fn read(member: &Member, topic: &str, id: &str, now: Time) -> Option<Self> {
         let alert = member.topics().alert(topic, id)?;
         let silences = member.silences().filter(|silence| silence.is_active(now));
-        let acknowledgement = member.acknowledgements().get(id).filter(|it| it.covers(&alert));
+        let acknowledgement = member
+            .acknowledgements()
+            .get(id)
+            .filter(|acknowledgement| acknowledgement.covers(&alert));
         let names = member.handlers_of(topic).map(|handler| handler.name());
         let waiting = names
             .filter_map(|name| Some((name.handler.clone(), member.wait_reason(&name, &alert.id)?)));
@@ -145,24 +165,44 @@ async fn read_history(app: &App, alert: &CurrentAlert, now: Time) -> PageResult<
     let id = &alert.id;
     let query = HistoryQuery {
         until: now,
-        selector: Selector { task: task.to_string(), alert: literal(id), ..Selector::default() },
+        selector: Selector {
+            task: task.to_string(),
+            alert: literal(id),
+            ..Selector::default()
+        },
         ..HistoryQuery::default()
     };
-    let changes = HistoryQuery { changes_only: true, limit: MAX_CHANGES, ..query.clone() };
-    let latest = HistoryQuery { since: now.minus(DAY), limit: MAX_REPEATS, ..query };
+    let changes = HistoryQuery {
+        changes_only: true,
+        limit: MAX_CHANGES,
+        ..query.clone()
+    };
+    let latest = HistoryQuery {
+        since: now.minus(DAY),
+        limit: MAX_REPEATS,
+        ..query
+    };
     let (changes, latest) =
         tokio::try_join!(history::read(app, changes), history::read(app, latest))?;
     let records = changes.history.into_iter().chain(latest.history);
     // The pattern may match other ids, too.
     let records = records.filter(|record| record.id == *id && record.task == *task);
     let by_time: BTreeMap<_, _> = records.map(|record| (record.key(), record)).collect();
-    Ok(History { history: by_time.into_values().collect(), ..changes })
+    Ok(History {
+        history: by_time.into_values().collect(),
+        ..changes
+    })
 }
 
 /// The levels of the history, and the current one in case the history lacks it.
 fn changes(alert: &CurrentAlert, records: &[AlertRecord]) -> Vec<(Time, Level)> {
-    let mut changes: Vec<_> = records.iter().map(|record| (record.time, record.level)).collect();
-    let is_older = changes.first().is_none_or(|(first, _)| alert.since < *first);
+    let mut changes: Vec<_> = records
+        .iter()
+        .map(|record| (record.time, record.level))
+        .collect();
+    let is_older = changes
+        .first()
+        .is_none_or(|(first, _)| alert.since < *first);
     changes.push((if is_older { alert.since } else { alert.time }, alert.level));
     changes.sort();
     changes.dedup_by_key(|(_, level)| *level);
@@ -170,10 +210,24 @@ fn changes(alert: &CurrentAlert, records: &[AlertRecord]) -> Vec<(Time, Level)> 
 }
 
 fn heading(app: &App, facts: &AlertFacts, now: Time, token: &Markup) -> Markup {
-    let AlertFacts { alert, silences, acknowledgement, .. } = facts;
-    let silence = silences.iter().filter(|it| it.selector.matcher()(alert)).max_by_key(|it| it.end);
+    let AlertFacts {
+        alert,
+        silences,
+        acknowledgement,
+        ..
+    } = facts;
+    let silence = silences
+        .iter()
+        .filter(|silence| silence.selector.matcher()(alert))
+        .max_by_key(|silence| silence.end);
     let annotations = &alert.origin.annotations;
-    let configured = || app.config.http.alert_link.as_ref().map(|link| link.render(alert));
+    let configured = || {
+        app.config
+            .http
+            .alert_link
+            .as_ref()
+            .map(|link| link.render(alert))
+    };
     let link = annotations.link("dashboard").map(Ok).or_else(configured);
     let age = period(now.since(alert.since));
     html! {
@@ -282,7 +336,10 @@ fn values(level: Level, inspection: &TaskInspection) -> Markup {
 
 /// What a `deadman` has counted.
 fn point_count(field: &JudgedField, interval: Duration) -> Markup {
-    let latest = field.values.last().map_or(0, |(_, points)| points.round() as usize);
+    let latest = field
+        .values
+        .last()
+        .map_or(0, |(_, points)| points.round() as usize);
     html! {
         p #points {
             @if latest == 0 { "No points" } @else { "Only " (count(latest, "point")) }
@@ -298,7 +355,10 @@ fn notifications(facts: &AlertFacts, history: &History) -> Markup {
     let is_listed_as_waiting = |record: &DeliveryRecord| {
         record.state == DeliveryState::Waiting
             && record.topic == facts.alert.topic
-            && facts.waiting.iter().any(|(handler, _)| *handler == record.handler)
+            && facts
+                .waiting
+                .iter()
+                .any(|(handler, _)| *handler == record.handler)
     };
     html! {
         @if !history.unanswered.is_empty() {
@@ -319,7 +379,8 @@ fn notifications(facts: &AlertFacts, history: &History) -> Markup {
                 li {
                     p { (badge(record.level)) " " span .meta { (moment(record.time)) } }
                     ul {
-                        @for it in record.deliveries.iter().filter(|it| !is_listed_as_waiting(it)).take(MAX_ITEMS) { (delivery(it)) }
+                        @let shown = record.deliveries.iter().filter(|outcome| !is_listed_as_waiting(outcome));
+                        @for outcome in shown.take(MAX_ITEMS) { (delivery(outcome)) }
                     }
                 }
             }
@@ -377,7 +438,11 @@ fn plain_details(html: &str) -> String {
     let mut parts = html.split('<');
     let mut text = parts.next().unwrap_or_default().to_owned();
     for (tag, after) in parts.filter_map(|part| part.split_once('>')) {
-        let name = tag.trim_start_matches('/').split([' ', '/']).next().unwrap_or_default();
+        let name = tag
+            .trim_start_matches('/')
+            .split([' ', '/'])
+            .next()
+            .unwrap_or_default();
         text.push_str(if INLINE.contains(&name) { "" } else { "\n" });
         text.push_str(after);
     }
@@ -389,8 +454,14 @@ fn plain_details(html: &str) -> String {
         ("&#43;", "+"),
         ("&amp;", "&"),
     ];
-    let text = entities.iter().fold(text, |text, (entity, plain)| text.replace(entity, plain));
-    text.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
+    let text = entities
+        .iter()
+        .fold(text, |text, (entity, plain)| text.replace(entity, plain));
+    text.lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty())
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 #[cfg(test)]

@@ -29,7 +29,8 @@ const MAX_PROBLEMS: usize = 10;
 /// Tags offered for grouping.
 const MAX_CHOICES: usize = 20;
 
-/// The headline names a group that has this many alerts, and most of all.
+/// The headline names a group that has at least this many alerts, and more than half of all that
+/// are firing.
 const FLOOD: usize = 10;
 
 pub(super) async fn show(
@@ -40,14 +41,26 @@ pub(super) async fn show(
 ) -> PageResult {
     let filter = AlertFilter::parse(&params)?;
     // The chips count the other levels, too.
-    let selector = Selector { level: None, ..filter.selector.clone() };
+    let selector = Selector {
+        level: None,
+        ..filter.selector.clone()
+    };
     let selection = Selection::resolve(&app, &selector).await?;
     let mut snapshot = AlertSnapshot::take(&app).await?;
     if filter.state.is_some_and(AlertState::is_held) {
         snapshot.ask_tasks(&app, &selector).await;
     }
     let token = form::token_field(&app, &caller).await?;
-    let render = || render(&snapshot, &problems.all(), &filter, &selection, &params, &token);
+    let render = || {
+        render(
+            &snapshot,
+            &problems.all(),
+            &filter,
+            &selection,
+            &params,
+            &token,
+        )
+    };
     let (title, content) = tokio::task::block_in_place(render);
     layout::page(&app, Tab::Alerts, &title, content).await
 }
@@ -64,11 +77,21 @@ fn render(
     let now = snapshot.now;
     let all = snapshot.listed(&Selection::default());
     let firing: Vec<_> = all.iter().copied().filter(ListedAlert::is_active).collect();
-    let silenced = all.iter().filter(|it| it.state() == AlertState::Silenced).count();
-    let mut matching =
-        if filter.selector.is_empty() { all.clone() } else { snapshot.listed(selection) };
-    matching.retain(|it| filter.finds(it));
-    let shown: Vec<_> = matching.iter().copied().filter(|it| filter.shows(it)).collect();
+    let silenced = all
+        .iter()
+        .filter(|listed| listed.state() == AlertState::Silenced)
+        .count();
+    let mut matching = if filter.selector.is_empty() {
+        all.clone()
+    } else {
+        snapshot.listed(selection)
+    };
+    matching.retain(|listed| filter.finds(listed));
+    let shown: Vec<_> = matching
+        .iter()
+        .copied()
+        .filter(|listed| filter.shows(listed))
+        .collect();
     let tags = TagCounts::of(&shown);
     let best = Grouping::best(&shown, &tags);
     let groups = match Grouping::parse(&filter.group) {
@@ -109,7 +132,13 @@ fn render(
 /// `300 critical, 2 warnings`
 fn headline(firing: &[ListedAlert<'_>], problems: usize) -> String {
     let parts = Level::ALL.into_iter().rev().filter_map(|level| {
-        match (firing.iter().filter(|it| it.alert.level == level).count(), level) {
+        match (
+            firing
+                .iter()
+                .filter(|listed| listed.alert.level == level)
+                .count(),
+            level,
+        ) {
             (0, _) => None,
             (n, Level::Warning) => Some(count(n, "warning")),
             (n, _) => Some(format!("{} {}", number(n as u64), level_word(level))),
@@ -125,8 +154,11 @@ fn headline(firing: &[ListedAlert<'_>], problems: usize) -> String {
 /// The line below the headline. It does not depend on the filter.
 fn explanation(firing: &[ListedAlert<'_>], silenced: usize) -> Markup {
     let groups = Grouping::best(firing, &TagCounts::of(firing)).apply(firing);
-    let is_flood = |it: &&ListedGroup<'_>| it.alerts.len() >= FLOOD.max(firing.len() / 2 + 1);
-    let flood = groups.iter().find(is_flood).map(|it| (it.key, count(it.alerts.len(), "alert")));
+    let is_flood = |group: &&ListedGroup<'_>| group.alerts.len() >= FLOOD.max(firing.len() / 2 + 1);
+    let flood = groups
+        .iter()
+        .find(is_flood)
+        .map(|group| (group.key, count(group.alerts.len(), "alert")));
     html! {
         @match flood {
             Some((GroupedBy::Tag(name, value), alerts)) => { (alerts) " share " b { (pair(name, value)) } "." }
@@ -138,7 +170,8 @@ fn explanation(firing: &[ListedAlert<'_>], silenced: usize) -> Markup {
     }
 }
 
-/// One line until it is opened, so that the alerts stay on the first screen.
+/// The list of problems. It takes one line until it is opened, so that the alerts stay on the first
+/// screen.
 fn problem_list(problems: &[ClusterProblem], now: Time) -> Markup {
     html! {
         details #problems .notice .warning {
@@ -170,14 +203,25 @@ fn controls(
     best: Grouping<'_>,
 ) -> Markup {
     let chosen = filter.group.strip_prefix("tag:");
-    let names = tags.most_frequent().into_iter().map(|(name, ..)| name).take(MAX_CHOICES);
-    let mut names: Vec<&str> = names.filter(|name| name.len() <= NAME).chain(chosen).collect();
+    let names = tags
+        .most_frequent()
+        .into_iter()
+        .map(|(name, ..)| name)
+        .take(MAX_CHOICES);
+    let mut names: Vec<&str> = names
+        .filter(|name| name.len() <= NAME)
+        .chain(chosen)
+        .collect();
     names.sort_unstable();
     names.dedup();
     let option = |value: &str, label: &str| {
         html! { option id=(element_id(value)) value=(value) selected[filter.group == value] { (label) } }
     };
-    let best = if let Grouping::Tag(name) = best { name } else { "task" };
+    let best = if let Grouping::Tag(name) = best {
+        name
+    } else {
+        "task"
+    };
     html! {
         div #controls {
             (chips(filter, matching))
@@ -202,20 +246,34 @@ fn controls(
 /// shown, so their link is always there.
 fn chips(filter: &AlertFilter, matching: &[ListedAlert<'_>]) -> Markup {
     let with = |level, state| {
-        let selector = Selector { level, ..filter.selector.clone() };
-        AlertFilter { selector, state, ..filter.clone() }
+        let selector = Selector {
+            level,
+            ..filter.selector.clone()
+        };
+        AlertFilter {
+            selector,
+            state,
+            ..filter.clone()
+        }
     };
-    let levels = [None, Some(Level::Critical), Some(Level::Warning), Some(Level::Info)];
+    let levels = [
+        None,
+        Some(Level::Critical),
+        Some(Level::Warning),
+        Some(Level::Info),
+    ];
     let levels = levels.map(|level| with(level, None));
     let states = AlertState::ALL.map(|state| with(None, Some(state)));
     let is_cause =
         |alert: &alert::CurrentAlert| alert.level > Level::Ok && !alert.origin.inhibits.is_empty();
     let has_cause = matching.iter().any(|listed| is_cause(listed.alert));
-    let has_acknowledged = matching.iter().any(|it| it.state() == AlertState::Acknowledged);
+    let has_acknowledged = matching
+        .iter()
+        .any(|listed| listed.state() == AlertState::Acknowledged);
     html! {
         nav .chips aria-label="Levels and states" {
             @for chip in levels.iter().chain(&states) {
-                @let count = matching.iter().filter(|it| chip.shows(it)).count();
+                @let count = matching.iter().filter(|listed| chip.shows(listed)).count();
                 @let is_current = chip_name(chip) == chip_name(filter);
                 @let is_useful = match (chip.state, chip.selector.level) {
                     (None, None) | (Some(AlertState::Pending), _) => true,
@@ -236,7 +294,11 @@ fn chips(filter: &AlertFilter, matching: &[ListedAlert<'_>]) -> Markup {
 
 fn chip_name(filter: &AlertFilter) -> &'static str {
     let level = filter.selector.level.map(level_word);
-    filter.state.map(AlertState::name).or(level).unwrap_or("active")
+    filter
+        .state
+        .map(AlertState::name)
+        .or(level)
+        .unwrap_or("active")
 }
 
 /// The patterns of the filter, each as a link that removes it.

@@ -10,7 +10,8 @@ use crate::api::request::Params;
 use crate::api::response::ApiResult;
 use crate::app::App;
 
-/// Longer than Telegraf's default interval, and shorter than the time limit in `page.js`.
+/// How long the link "Wait for …" waits: longer than Telegraf's default interval, and shorter than
+/// the time limit in `page.js`.
 const WAIT: &str = "12s";
 
 /// The form, and the answer if there is one.
@@ -32,11 +33,21 @@ pub(super) fn explanation_card(params: &Params, answer: &Markup) -> Markup {
 
 /// Only for callers with the permission `api`.
 pub(super) async fn answer(app: &App, params: &Params) -> Markup {
-    let Explanation { verdict, series, notes, waits_for, .. } = match ask(app, params).await {
+    let Explanation {
+        verdict,
+        series,
+        notes,
+        waits_for,
+        ..
+    } = match ask(app, params).await {
         Ok(explanation) => explanation,
         Err(error) => return html! { p .notice .critical .sentence { (cut(&error.text, LINE)) } },
     };
-    let longer = [("id", params.get("id")), ("tags", params.get("tags")), ("wait", WAIT)];
+    let longer = [
+        ("id", params.get("id")),
+        ("tags", params.get("tags")),
+        ("wait", WAIT),
+    ];
     html! {
         div #explanation {
             @if series.is_empty() { (notice(&verdict)) }
@@ -59,7 +70,11 @@ pub(super) async fn answer(app: &App, params: &Params) -> Markup {
 }
 
 async fn ask(app: &App, params: &Params) -> ApiResult<Explanation> {
-    let terms = params.get("tags").split(',').map(str::trim).filter(|term| !term.is_empty());
+    let terms = params
+        .get("tags")
+        .split(',')
+        .map(str::trim)
+        .filter(|term| !term.is_empty());
     let selected = parse_tags(terms)?;
     let wait = parse_wait(params.get("wait"))?;
     explain(app, params.get("id"), selected, wait, None).await

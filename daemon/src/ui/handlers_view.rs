@@ -44,7 +44,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
                 code { "kapacitor apply" } "."
             }
         } @else {
-            @let rows = handlers[from..].iter().map(|it| row(it, results.get(&it.name()).copied(), &token));
+            @let rows = handlers[from..].iter().map(|spec| row(spec, results.get(&spec.name()).copied(), &token));
             (paged(rows, from, handlers.len(), "handlers"))
         }
     };
@@ -54,7 +54,10 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
 /// `POST /ui/test-handler`
 pub(super) async fn test(app: AppState, caller: Extension<Caller>, body: Bytes) -> PageResult {
     let fields = form::read(&app, &caller, &body).await?;
-    let name = HandlerName { topic: fields.get("topic").into(), handler: fields.get("id").into() };
+    let name = HandlerName {
+        topic: fields.get("topic").into(),
+        handler: fields.get("id").into(),
+    };
     let failure = handler_tests::send(&app, &caller, name.clone()).await?;
     let content = html! {
         h1 { "Test of " (cut(&name.to_string(), LINE)) }
@@ -73,14 +76,23 @@ pub(super) async fn test(app: AppState, caller: Extension<Caller>, body: Bytes) 
 /// The last time that each handler has tried to send, and the alert.
 fn last_results(alerts: &[AlertRecord]) -> BTreeMap<HandlerName, (&AlertRecord, &DeliveryRecord)> {
     use DeliveryState::{Failing, GivenUp, Published, Refused, Sent};
-    let all = alerts.iter().flat_map(|alert| alert.deliveries.iter().map(move |it| (alert, it)));
+    let all = alerts
+        .iter()
+        .flat_map(|alert| alert.deliveries.iter().map(move |record| (alert, record)));
     let mut tried: Vec<_> = all
-        .filter(|(_, it)| matches!(it.state, Failing | GivenUp | Published | Refused | Sent))
+        .filter(|(_, record)| {
+            matches!(record.state, Failing | GivenUp | Published | Refused | Sent)
+        })
         .collect();
-    tried.sort_by_key(|(_, it)| it.at);
-    let name =
-        |it: &DeliveryRecord| HandlerName { topic: it.topic.clone(), handler: it.handler.clone() };
-    tried.into_iter().map(|(alert, it)| (name(it), (alert, it))).collect()
+    tried.sort_by_key(|(_, record)| record.at);
+    let name = |record: &DeliveryRecord| HandlerName {
+        topic: record.topic.clone(),
+        handler: record.handler.clone(),
+    };
+    tried
+        .into_iter()
+        .map(|(alert, record)| (name(record), (alert, record)))
+        .collect()
 }
 
 /// The options are not shown: they may hold the keys of receivers.

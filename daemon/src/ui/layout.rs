@@ -31,12 +31,25 @@ pub(super) enum Tab {
 pub(super) async fn page(app: &App, tab: Tab, title: &str, content: Markup) -> PageResult {
     let now = clock::now();
     let look = move |member: &Member| {
-        (member.cluster_view(), member.silences().filter(|it| it.is_active(now)).count())
+        (
+            member.cluster_view(),
+            member
+                .silences()
+                .filter(|silence| silence.is_active(now))
+                .count(),
+        )
     };
     let (cluster, silences) = app.member.look(look).await?;
-    let down = cluster.members.iter().filter(|member| !member.status.is_active()).count();
+    let down = cluster
+        .members
+        .iter()
+        .filter(|member| !member.status.is_active())
+        .count();
     let failing = app.tasks.find(0, |_| false).failing;
-    let me = cluster.members.iter().find(|member| member.id == cluster.member);
+    let me = cluster
+        .members
+        .iter()
+        .find(|member| member.id == cluster.member);
     let tabs = [
         (Tab::Alerts, "alerts", "Alerts", 0, ""),
         (Tab::Silences, "silences", "Silences", silences, "active"),
@@ -46,11 +59,11 @@ pub(super) async fn page(app: &App, tab: Tab, title: &str, content: Markup) -> P
     ];
     let navigation = html! {
         nav aria-label="Sections" {
-            @for (it, view, name, count, meaning) in tabs {
-                a href=(view) aria-current=[(it == tab).then_some("page")] {
+            @for (section, view, name, count, meaning) in tabs {
+                a href=(view) aria-current=[(section == tab).then_some("page")] {
                     (name)
                     @if count > 0 {
-                        " " span .count .critical[it != Tab::Silences] {
+                        " " span .count .critical[section != Tab::Silences] {
                             (count) span .unseen { " " (meaning) }
                         }
                     }
@@ -125,7 +138,12 @@ fn document(
 
 /// The index of the first row to show, from the parameter `from`.
 pub(super) fn first_row(params: &Params, total: usize) -> usize {
-    params.get("from").parse().ok().filter(|from| *from < total).unwrap_or(0)
+    params
+        .get("from")
+        .parse()
+        .ok()
+        .filter(|from| *from < total)
+        .unwrap_or(0)
 }
 
 /// Renders one page of a list of `total` rows. `rows` begins at index `from`. `base` is the address

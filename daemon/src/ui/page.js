@@ -1,12 +1,13 @@
-// Keeps the page up to date and shows times in the reader's zone. The page works without this script.
-// A refresh changes only what differs, so open groups, typed text, the focus and the scroll position stay.
+// Keeps the page up to date and shows times in the reader's zone. The page works without this
+// script. A refresh changes only what differs, so open groups, typed text, the focus and the scroll
+// position stay.
 "use strict";
 
-const MIN_PAUSE = 5000; // milliseconds between refreshes
-const HIDDEN_PAUSE = 60000; // in a background tab, whose title shows the headline
-const PAUSE_FACTOR = 10; // a slow response lengthens the pause, to spare a busy member
+const MIN_DELAY = 5000; // milliseconds between refreshes
+const HIDDEN_DELAY = 60000; // in a background tab, whose title shows the headline
+const DELAY_FACTOR = 10; // a slow response lengthens the delay, to spare a busy member
 const TIMEOUT = 15000; // milliseconds until a request counts as failed
-const TYPING_PAUSE = 250; // milliseconds between a keystroke and the search
+const TYPING_DELAY = 250; // milliseconds between a keystroke and the search
 
 const clock = { hour: "2-digit", minute: "2-digit", hourCycle: "h23" };
 const formats = {
@@ -29,14 +30,15 @@ function currentAddress() {
   return location.origin + location.pathname + location.search;
 }
 
-function schedule(pause) {
+function schedule(delay) {
   clearTimeout(timer);
   // A refresh would discard the results of a preview.
-  if (!document.getElementById("draft")) timer = setTimeout(refresh, pause);
+  if (!document.getElementById("draft")) timer = setTimeout(refresh, delay);
 }
 
 async function refresh() {
-  const [address, start] = [currentAddress(), performance.now()];
+  const address = currentAddress();
+  const start = performance.now();
   const stale = document.getElementById("stale");
   try {
     const response = await fetch(address, { signal: AbortSignal.timeout(TIMEOUT) });
@@ -55,7 +57,8 @@ async function refresh() {
   } catch {
     stale.hidden = false;
   }
-  schedule(Math.max(document.hidden ? HIDDEN_PAUSE : MIN_PAUSE, PAUSE_FACTOR * Math.min(performance.now() - start, 3000)));
+  const took = Math.min(performance.now() - start, 3000);
+  schedule(Math.max(document.hidden ? HIDDEN_DELAY : MIN_DELAY, DELAY_FACTOR * took));
 }
 
 // Makes `old` equal to `fresh`. Children are paired by id or, without one, by position.
@@ -96,11 +99,11 @@ document.addEventListener("input", ({ target: { form } }) => {
   if (form?.id !== "search") return;
   const query = new URLSearchParams([...new FormData(form)].filter(([, value]) => value)).toString();
   history.replaceState(null, "", location.pathname + (query && `?${query}`));
-  schedule(TYPING_PAUSE);
+  schedule(TYPING_DELAY);
 });
 document.addEventListener("visibilitychange", () => schedule(0));
 // On a phone, the current chip may be beyond the edge.
 const chip = document.querySelector(".chip[aria-current]");
 if (chip) chip.parentNode.scrollLeft = chip.offsetLeft + chip.offsetWidth / 2 - innerWidth / 2;
 localizeTimes(document);
-schedule(MIN_PAUSE);
+schedule(MIN_DELAY);

@@ -1,5 +1,5 @@
-// Runs a preview without leaving the page, and shows its progress. The form works without this script.
-// `update` and `localizeTimes` come from page.js.
+// Runs a preview without leaving the page, and shows its progress. The form works without this
+// script. `update` and `localizeTimes` come from page.js.
 "use strict";
 
 const byId = (id) => document.getElementById(id);

@@ -36,13 +36,17 @@ pub(crate) fn routes() -> Vec<Route> {
         route("POST /ui/end-silence", Silence, silences_view::end),
         route("GET /ui/tasks", Read, tasks_view::show),
         route("GET /ui/task", Read, task_view::show),
-        // The same page. It makes the browser ask for a login.
+        // The same page as `/ui/task`. Its permission makes the browser ask for a login.
         route("GET /ui/script", Api, task_view::show),
         route("GET /ui/explain", Api, task_view::explain),
         route("GET /ui/preview", Api, preview_view::show),
         route("POST /ui/preview", Api, preview_view::run),
         route("GET /ui/members", Read, members_view::show),
-        route("GET /ui/page.css", Read, file("text/css; charset=utf-8", include_str!("page.css"))),
+        route(
+            "GET /ui/page.css",
+            Read,
+            file("text/css; charset=utf-8", include_str!("page.css")),
+        ),
         route(
             "GET /ui/page.js",
             Read,
@@ -53,10 +57,17 @@ pub(crate) fn routes() -> Vec<Route> {
             Read,
             file("text/javascript; charset=utf-8", include_str!("preview.js")),
         ),
-        route("GET /ui/icon.svg", Read, file("image/svg+xml", include_str!("icon.svg"))),
+        route(
+            "GET /ui/icon.svg",
+            Read,
+            file("image/svg+xml", include_str!("icon.svg")),
+        ),
     ];
     let protect = |mut route: Route| {
-        let layers = (from_fn(refuse_other_sites), DefaultBodyLimit::max(FORM_LIMIT));
+        let layers = (
+            from_fn(refuse_other_sites),
+            DefaultBodyLimit::max(FORM_LIMIT),
+        );
         route.handler = route.handler.route_layer(layers);
         route
     };
@@ -65,7 +76,10 @@ pub(crate) fn routes() -> Vec<Route> {
 
 /// `GET /`
 async fn start(params: Params) -> PageResult<Redirect> {
-    Ok(Redirect::to(&format!("ui/{}", AlertFilter::parse(&params)?.address())))
+    Ok(Redirect::to(&format!(
+        "ui/{}",
+        AlertFilter::parse(&params)?.address()
+    )))
 }
 
 /// Other sites may link to the page, but may not fetch it, embed it or submit its forms.

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 /// Fewer failures may be the typing errors of a person.
 const MIN_REPORTED: u64 = 20;
 
-/// A pause of this length ends a series of failures.
-const PAUSE: Duration = Duration::from_mins(2);
+/// A series of failures ends after this long without another one.
+const QUIET_TIME: Duration = Duration::from_mins(2);
 
 #[derive(Default)]
 pub(super) struct LoginFailures(Option<FailureSeries>);
@@ -23,15 +23,20 @@ pub(crate) struct FailureSeries {
 impl LoginFailures {
     pub(super) fn add(&mut self, now: Instant, from: IpAddr) {
         let count = self.current(now).map_or(0, |series| series.count) + 1;
-        self.0 = Some(FailureSeries { count, last_from: from, last_at: now });
+        self.0 = Some(FailureSeries {
+            count,
+            last_from: from,
+            last_at: now,
+        });
     }
 
     pub(super) fn reported(&self, now: Instant) -> Option<FailureSeries> {
-        self.current(now).filter(|series| series.count >= MIN_REPORTED)
+        self.current(now)
+            .filter(|series| series.count >= MIN_REPORTED)
     }
 
     fn current(&self, now: Instant) -> Option<FailureSeries> {
-        self.0.filter(|series| now < series.last_at + PAUSE)
+        self.0.filter(|series| now < series.last_at + QUIET_TIME)
     }
 }
 
@@ -43,14 +48,22 @@ mod tests {
     fn failures_are_reported_while_they_go_on() {
         let start = Instant::now();
         let mut failures = LoginFailures::default();
-        for (second, added, expect) in
-            [(0, 19, None), (60, 1, Some(20)), (179, 0, Some(20)), (180, 0, None), (181, 1, None)]
-        {
+        for (second, added, expect) in [
+            (0, 19, None),
+            (60, 1, Some(20)),
+            (179, 0, Some(20)),
+            (180, 0, None),
+            (181, 1, None),
+        ] {
             let now = start + Duration::from_secs(second);
             for _ in 0..added {
                 failures.add(now, [10, 0, 0, 1].into());
             }
-            assert_eq!(failures.reported(now).map(|series| series.count), expect, "{second}");
+            assert_eq!(
+                failures.reported(now).map(|series| series.count),
+                expect,
+                "{second}"
+            );
         }
     }
 }

@@ -24,7 +24,8 @@ pub(crate) enum Needs {
     Subscription,
     Api,
     ConfigApi,
-    /// No permission is enough, because the route leads to all others, and to running programs.
+    /// An admin. No permission is enough, because with such a route a caller could gain all
+    /// permissions, and run programs.
     Admin,
 }
 
@@ -121,7 +122,11 @@ impl Caller {
 
     /// True if the login has the permission `exec`.
     pub(crate) fn may_run_programs(&self) -> bool {
-        let has_exec = |user: &User| user.permissions.iter().any(|it| it == Permission::Exec);
+        let has_exec = |user: &User| {
+            user.permissions
+                .iter()
+                .any(|granted| granted == Permission::Exec)
+        };
         self.has(Needs::Admin) || matches!(&self.identity, Identity::User(user) if has_exec(user))
     }
 
@@ -141,18 +146,33 @@ mod tests {
 
     fn caller(identity: Identity, anonymous: &[Permission]) -> Caller {
         let anonymous = Arc::new(anonymous.to_vec().into());
-        Caller { identity, address: [192, 0, 2, 1].into(), anonymous }
+        Caller {
+            identity,
+            address: [192, 0, 2, 1].into(),
+            anonymous,
+        }
     }
 
     fn user(kind: Kind, permissions: &[Permission]) -> Identity {
         let permissions = permissions.to_vec().into();
         let password = Password::None;
-        Identity::User(Arc::new(User { name: "ann".into(), kind, permissions, password }))
+        Identity::User(Arc::new(User {
+            name: "ann".into(),
+            kind,
+            permissions,
+            password,
+        }))
     }
 
     fn subscriber() -> Identity {
-        let (influxdb, database, policy) = ("main".into(), "d".into(), "r".into());
-        Identity::Subscriber(Arc::new(Grant { influxdb, database, policy }))
+        let influxdb = "main".into();
+        let database = "d".into();
+        let policy = "r".into();
+        Identity::Subscriber(Arc::new(Grant {
+            influxdb,
+            database,
+            policy,
+        }))
     }
 
     #[test]
@@ -161,8 +181,16 @@ mod tests {
         let normal = |permission| user(Kind::Normal, &[permission]);
         let cases: [(Identity, &[Permission], &str); 14] = [
             (Identity::Anonymous, &[], ""),
-            (Identity::Anonymous, &[Read, WritePoints, Silence], "Any Read Silence WritePoints"),
-            (Identity::Anonymous, &[All], "Any Read Silence WritePoints Api ConfigApi"),
+            (
+                Identity::Anonymous,
+                &[Read, WritePoints, Silence],
+                "Any Read Silence WritePoints",
+            ),
+            (
+                Identity::Anonymous,
+                &[All],
+                "Any Read Silence WritePoints Api ConfigApi",
+            ),
             (normal(Exec), &[], ""),
             (normal(Read), &[], "Any Read"),
             (normal(Silence), &[], "Any Silence"),
@@ -170,13 +198,21 @@ mod tests {
             (normal(WritePoints), &[], "Any WritePoints"),
             (normal(Api), &[], "Any Read Silence Api"),
             (normal(ConfigApi), &[], "Any ConfigApi"),
-            (normal(All), &[], "Any Read Silence WritePoints Api ConfigApi"),
+            (
+                normal(All),
+                &[],
+                "Any Read Silence WritePoints Api ConfigApi",
+            ),
             (
                 user(Kind::Admin, &[]),
                 &[],
                 "Any Read Silence WritePoints Api ConfigApi Subscription Admin",
             ),
-            (Identity::Admin, &[], "Any Read Silence WritePoints Api ConfigApi Subscription Admin"),
+            (
+                Identity::Admin,
+                &[],
+                "Any Read Silence WritePoints Api ConfigApi Subscription Admin",
+            ),
             (subscriber(), &[], "Any WritePoints Subscription"),
         ];
         let all = [
@@ -191,7 +227,10 @@ mod tests {
         ];
         for (identity, anonymous, expect) in cases {
             let caller = caller(identity, anonymous);
-            let met = all.iter().filter(|it| caller.has(**it)).map(|it| format!("{it:?}"));
+            let met = all
+                .iter()
+                .filter(|needs| caller.has(**needs))
+                .map(|needs| format!("{needs:?}"));
             assert_eq!(met.collect::<Vec<_>>().join(" "), expect, "{caller:?}");
             assert!(caller.has(Needs::Nothing));
         }

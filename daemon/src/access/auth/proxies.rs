@@ -15,11 +15,16 @@ pub(crate) struct Proxies {
 
 impl Proxies {
     pub(crate) fn new(config: &Auth) -> Self {
-        Self { trusted: config.trusted_proxies.clone(), user_header: config.user_header.clone() }
+        Self {
+            trusted: config.trusted_proxies.clone(),
+            user_header: config.user_header.clone(),
+        }
     }
 
     fn trusts(&self, address: IpAddr) -> bool {
-        self.trusted.iter().any(|network| network.contains(&address))
+        self.trusted
+            .iter()
+            .any(|network| network.contains(&address))
     }
 
     /// The user that a trusted proxy has named. If there are two names, the client has sent one, so
@@ -32,12 +37,14 @@ impl Proxies {
 
     /// The address of the client: the last one on the way here that is not a trusted proxy.
     pub(crate) fn client(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
-        let lists =
-            headers.get_all("x-forwarded-for").iter().map(|it| it.to_str().unwrap_or_default());
+        let lists = headers
+            .get_all("x-forwarded-for")
+            .iter()
+            .map(|value| value.to_str().unwrap_or_default());
         let mut earlier = lists.flat_map(|list| list.split(',')).rev();
         let mut client = peer;
         while self.trusts(client)
-            && let Some(Ok(address)) = earlier.next().map(|it| it.trim().parse::<IpAddr>())
+            && let Some(Ok(address)) = earlier.next().map(|item| item.trim().parse::<IpAddr>())
         {
             client = address.to_canonical();
         }
@@ -52,7 +59,10 @@ mod tests {
     #[test]
     fn only_trusted_proxies_name_the_user_and_the_client() {
         let trusted = vec!["10.0.0.0/24".parse().expect("a network")];
-        let proxies = Proxies { trusted, user_header: Some("X-User".into()) };
+        let proxies = Proxies {
+            trusted,
+            user_header: Some("X-User".into()),
+        };
         type Case = (
             &'static str,
             &'static [&'static str],
@@ -63,7 +73,13 @@ mod tests {
         let cases: [Case; 7] = [
             ("10.0.0.1", &["ann"], "192.0.2.1", Some("ann"), "192.0.2.1"),
             ("10.0.1.1", &["ann"], "192.0.2.1", None, "10.0.1.1"),
-            ("10.0.0.1", &["boss", "ann"], "192.0.2.9, 192.0.2.1", None, "192.0.2.1"),
+            (
+                "10.0.0.1",
+                &["boss", "ann"],
+                "192.0.2.9, 192.0.2.1",
+                None,
+                "192.0.2.1",
+            ),
             ("10.0.0.1", &[""], "192.0.2.1, 10.0.0.2", None, "192.0.2.1"),
             ("10.0.0.1", &[], "192.0.2.1, unknown", None, "10.0.0.1"),
             ("10.0.0.1", &[], "10.0.0.2", None, "10.0.0.2"),
@@ -76,7 +92,10 @@ mod tests {
                 headers.append("x-user", name.parse().expect("a header"));
             }
             let peer = peer.parse().expect("an address");
-            let found = (proxies.user(peer, &headers), proxies.client(peer, &headers).to_string());
+            let found = (
+                proxies.user(peer, &headers),
+                proxies.client(peer, &headers).to_string(),
+            );
             assert_eq!(found, (user, client.to_owned()), "{peer} {headers:?}");
         }
     }

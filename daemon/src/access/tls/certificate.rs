@@ -22,11 +22,11 @@ use crate::system::text_file;
 pub(crate) struct Certificate {
     chain: PathBuf,
     key: PathBuf,
-    taken: Mutex<Taken>,
+    loaded: Mutex<Loaded>,
 }
 
 #[derive(Debug)]
-struct Taken {
+struct Loaded {
     stamps: [Option<Stamp>; 2],
     pair: Arc<CertifiedKey>,
 }
@@ -38,29 +38,35 @@ impl Certificate {
     /// Reads both files. The key must match the certificate.
     pub(crate) fn read(certificate: &Path, key: &Path) -> anyhow::Result<Arc<Self>> {
         let stamps = [stamp(certificate), stamp(key)];
-        let taken = Mutex::new(Taken { stamps, pair: pair(certificate, key)? });
+        let loaded = Mutex::new(Loaded {
+            stamps,
+            pair: pair(certificate, key)?,
+        });
         let chain = certificate.to_owned();
         let key = key.to_owned();
-        Ok(Arc::new(Self { chain, key, taken }))
+        Ok(Arc::new(Self { chain, key, loaded }))
     }
 
     fn current(&self) -> Arc<CertifiedKey> {
-        let mut taken = self.taken.lock();
+        let mut loaded = self.loaded.lock();
         let stamps = [stamp(&self.chain), stamp(&self.key)];
-        if stamps != taken.stamps {
-            taken.stamps = stamps;
+        if stamps != loaded.stamps {
+            loaded.stamps = stamps;
             match pair(&self.chain, &self.key) {
                 Ok(pair) => {
-                    taken.pair = pair;
+                    loaded.pair = pair;
                     let file = self.chain.display();
                     tracing::info!(service = "http", "reloaded the certificate from {file}");
                 }
                 Err(why) => {
-                    tracing::error!(service = "http", "keeping the previous certificate: {why:#}");
+                    tracing::error!(
+                        service = "http",
+                        "keeping the previous certificate: {why:#}"
+                    );
                 }
             }
         }
-        taken.pair.clone()
+        loaded.pair.clone()
     }
 }
 
@@ -98,7 +104,11 @@ fn chain(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
     let file = text_file::read(path).map_err(|e| about(&e))?;
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&file).collect();
     let all = all.map_err(|e| about(&e))?;
-    anyhow::ensure!(!all.is_empty(), "{} contains no certificate", path.display());
+    anyhow::ensure!(
+        !all.is_empty(),
+        "{} contains no certificate",
+        path.display()
+    );
     Ok(all)
 }
 
@@ -115,9 +125,11 @@ mod tests {
     #[test]
     fn a_new_certificate_is_used_once_its_key_matches() {
         let dir = tempfile::tempdir().expect("a directory");
-        let (certificate, key) = (dir.path().join("tls.crt"), dir.path().join("tls.key"));
+        let certificate = dir.path().join("tls.crt");
+        let key = dir.path().join("tls.key");
         let put = |path: &Path, text: &str| std::fs::write(path, text).expect("written");
-        let (old, new) = (made(), made());
+        let old = made();
+        let new = made();
         put(&certificate, &old.0);
         put(&key, &old.1);
         let followed = Certificate::read(&certificate, &key).expect("a pair");
@@ -140,8 +152,10 @@ mod tests {
     #[test]
     fn errors_name_the_invalid_file() {
         let dir = tempfile::tempdir().expect("a directory");
-        let (certificate, key) = (dir.path().join("tls.crt"), dir.path().join("tls.key"));
-        let (one, other) = (made(), made());
+        let certificate = dir.path().join("tls.crt");
+        let key = dir.path().join("tls.key");
+        let one = made();
+        let other = made();
         for (first, second, expect) in [
             ("", one.1.as_str(), "tls.crt contains no certificate"),
             (&one.0, "", "failed to read the key in"),

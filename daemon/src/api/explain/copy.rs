@@ -28,7 +28,7 @@ const MIN_LOOKBACK: Duration = Duration::from_secs(900);
 pub(super) struct TaskCopy {
     plan: Plan,
     settings: Settings,
-    /// It gets no data, and keeps the sources of `sideload` open.
+    /// An instance of the task that gets no data. It keeps the sources of `sideload` open.
     unused: Mutex<Task>,
     /// No copy computes the past after this time.
     deadline: Instant,
@@ -42,9 +42,9 @@ pub(super) struct Trace {
 }
 
 /// A world without topics.
-struct Nowhere;
+struct EmptyWorld;
 
-impl World for Nowhere {}
+impl World for EmptyWorld {}
 
 impl Trace {
     pub(super) fn of(&self, node: &PathNode) -> Option<&NodeTrace> {
@@ -53,7 +53,8 @@ impl Trace {
 
     /// True if the results of this node differ from those of the running task.
     pub(super) fn lacks_past_of(&self, node: &PathNode) -> bool {
-        // These only wait for their other inputs. Counts depend on when points arrived.
+        // These nodes only wait for their other inputs. The counts of `stats` depend on when points
+        // arrived, so a copy never has them.
         let only_waits = ["join", "union", "barrier"].contains(&node.kind);
         node.kind == "stats" || (node.remembers && !only_waits && !self.has_past)
     }
@@ -62,56 +63,78 @@ impl Trace {
 impl TaskCopy {
     pub(super) fn new(inquiry: &Inquiry<'_>) -> Result<Self, String> {
         let settings = Settings {
-            // Its points are in order.
+            // The copy gets its points in order.
             lateness: Duration(0),
             has_run: false,
             // In a replay, `query` nodes make no requests.
             replay: inquiry.at.map(|_| "explain".into()),
             inhibitors: Inhibitors::default(),
-            sideloads: Arc::new(WithoutReload(inquiry.app.tasks.runner.context.sideloads.clone())),
+            sideloads: Arc::new(WithoutReload(
+                inquiry.app.tasks.runner.context.sideloads.clone(),
+            )),
             budget: Budget::new(BUDGET_BYTES),
             ..inquiry.settings.clone()
         };
         let unused = Task::start(&inquiry.plan, &settings)?.into();
         let deadline = Instant::now() + inquiry.patience();
-        Ok(Self { plan: inquiry.plan.clone(), settings, unused, deadline })
+        Ok(Self {
+            plan: inquiry.plan.clone(),
+            settings,
+            unused,
+            deadline,
+        })
     }
 
     pub(super) fn lookback(&self) -> Duration {
-        self.unused.lock().limited_lookback(MIN_LOOKBACK).max(MIN_LOOKBACK)
+        self.unused
+            .lock()
+            .limited_lookback(MIN_LOOKBACK)
+            .max(MIN_LOOKBACK)
     }
 
     /// The handlers that the script defines for this anonymous topic.
     pub(super) fn inline_handlers(&self, topic: &str) -> Vec<HandlerSpec> {
         let all = self.unused.lock().handlers().into_iter();
-        all.filter(|(own, _)| **own == *topic).flat_map(|(_, specs)| specs).collect()
+        all.filter(|(own, _)| **own == *topic)
+            .flat_map(|(_, specs)| specs)
+            .collect()
     }
 
     pub(super) fn trace_latest(&self, sample: &Sample, samples: &Samples) -> Trace {
-        let Some(mut task) = self.start(sample) else { return Trace::default() };
+        let Some(mut task) = self.start(sample) else {
+            return Trace::default();
+        };
         let now = clock::now();
         match &sample.data {
             Data::Unknown(_) => {}
-            Data::Points(points) => _ = task.handle_points(now, points, &Nowhere),
+            Data::Points(points) => {
+                let _ = task.handle_points(now, points, &EmptyWorld);
+            }
             Data::Rows(_) => {
                 let shared = shared_tags(&self.plan, &sample.tags);
                 for rows in &samples.rows {
                     if tags_agree(rows.batch.group.tags(), &shared)
                         && Instant::now() < self.deadline
                     {
-                        task.handle_batch(now, rows.query, &rows.batch, &Nowhere);
+                        task.handle_batch(now, rows.query, &rows.batch, &EmptyWorld);
                     }
                 }
             }
         }
-        Trace { nodes: finish(task, now), has_past: false }
+        Trace {
+            nodes: finish(task, now),
+            has_past: false,
+        }
     }
 
     /// Plays each point at its own time. Returns `None` if that takes too long.
     pub(super) fn trace_past(&self, sample: &Sample, points: &[Arc<Point>]) -> Option<Trace> {
         let end = points.last()?.time;
         let task = self.play(sample, points, &[], end)?;
-        Some(Trace { nodes: finish(task, end), has_past: true })
+        Some(Trace {
+            nodes: finish(task, end),
+            has_past: true,
+        })
     }
 
     /// Like [`Self::trace_past`], but lets the time pass until `end`, and returns the state, too.
@@ -126,12 +149,21 @@ impl TaskCopy {
         if task.is_waiting() || !self.plan.agents().is_empty() {
             return Err("the task calls another program, and an explanation sends nothing");
         }
-        let request = SeriesRequest { series: vec![sample.tags.clone()], ..<_>::default() };
+        let request = SeriesRequest {
+            series: vec![sample.tags.clone()],
+            ..<_>::default()
+        };
         let mut state = read_state(&task, &request, end);
         for rows in rows {
             state.note_query(rows.node, rows.at);
         }
-        Ok((Trace { nodes: task.into_trace(), has_past: true }, state))
+        Ok((
+            Trace {
+                nodes: task.into_trace(),
+                has_past: true,
+            },
+            state,
+        ))
     }
 
     fn play(
@@ -142,16 +174,21 @@ impl TaskCopy {
         end: Time,
     ) -> Option<Task> {
         let mut task = self.start(sample)?;
-        let mut now =
-            points.first().map(|point| point.time).or(rows.first().map(|rows| rows.at))?;
+        let mut now = points
+            .first()
+            .map(|point| point.time)
+            .or(rows.first().map(|rows| rows.at))?;
         for point in points {
             now = self.advance(&mut task, now, point.time)?;
-            task.handle_points(now, slice::from_ref(point), &Nowhere);
+            task.handle_points(now, slice::from_ref(point), &EmptyWorld);
         }
         let shared = shared_tags(&self.plan, &sample.tags);
-        for rows in rows.iter().filter(|rows| tags_agree(rows.batch.group.tags(), &shared)) {
+        for rows in rows
+            .iter()
+            .filter(|rows| tags_agree(rows.batch.group.tags(), &shared))
+        {
             now = self.advance(&mut task, now, rows.at)?;
-            task.handle_batch(now, rows.query, &rows.batch, &Nowhere);
+            task.handle_batch(now, rows.query, &rows.batch, &EmptyWorld);
         }
         self.advance(&mut task, now, end)?;
         Some(task)
@@ -161,9 +198,11 @@ impl TaskCopy {
     fn advance(&self, task: &mut Task, mut now: Time, end: Time) -> Option<Time> {
         while Instant::now() < self.deadline {
             while task.poll_effect().is_some() {}
-            let Some(due) = task.poll_timeout().filter(|due| *due <= end) else { return Some(end) };
+            let Some(due) = task.poll_timeout().filter(|due| *due <= end) else {
+                return Some(end);
+            };
             now = now.max(due);
-            task.handle_timeout(now, &Nowhere);
+            task.handle_timeout(now, &EmptyWorld);
         }
         None
     }
@@ -175,10 +214,10 @@ impl TaskCopy {
     }
 }
 
-/// A script with a lateness of its own may still hold points.
+/// Releases the points that a script with a lateness of its own still holds, and returns the trace.
 fn finish(mut task: Task, now: Time) -> Vec<NodeTrace> {
     while let Some(due) = task.next_release() {
-        task.release_held(now.max(due), &Nowhere);
+        task.release_held(now.max(due), &EmptyWorld);
     }
     task.into_trace()
 }

@@ -21,7 +21,8 @@ pub(super) struct RunningCommand {
 }
 
 impl RunningCommand {
-    /// Definitions change at once, and some may change even though the command fails.
+    /// Passes a command to the member. Changes of definitions are recorded here, not on completion:
+    /// they apply at once, and some apply even though the command fails.
     pub(super) fn start(
         member: &mut Member,
         ticket: Ticket,
@@ -44,13 +45,20 @@ impl RunningCommand {
             Command::RemoveMember { id } => unconfirmed = Some(("remove", format!("member {id}"))),
             Command::Barrier => {}
         }
-        let before: Vec<_> = keys.iter().map(|key| member.specs().value(key).cloned()).collect();
+        let before: Vec<_> = keys
+            .iter()
+            .map(|key| member.specs().value(key).cloned())
+            .collect();
         member.handle(now(), Input::Command { ticket, command });
         for (key, before) in keys.iter().zip(before) {
             let after = member.specs().value(key).map(|json| &**json);
             actor.record_change(key, before.as_deref(), after);
         }
-        Self { actor, unconfirmed, answer }
+        Self {
+            actor,
+            unconfirmed,
+            answer,
+        }
     }
 
     pub(super) fn complete(self, result: CommandResult) {

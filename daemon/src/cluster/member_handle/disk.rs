@@ -29,11 +29,11 @@ pub(crate) const RECORD_KIND: u8 = 1;
 /// The member stops accepting events while this many bytes of writes are pending.
 const MAX_PENDING: usize = 8 << 20;
 
-/// Maximum bytes per journal append. After a full disk, the backlog can be much larger.
+/// Maximum bytes per journal append. After a full disk, far more than this may be pending.
 const MAX_APPEND: usize = 16 << 20;
 
 /// Delay before retrying a failed write.
-const RETRY: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// The writes of one round of the member, and the time at which the round ended.
 type Round = (Vec<(WriteNumber, Write)>, Duration);
@@ -67,10 +67,26 @@ impl Disk {
         let (batches, inbox) = channel();
         let (written, written_until) = watch::channel(Duration::ZERO);
         let compaction = Compaction::default();
-        let writer =
-            Writer { store, member: member.clone(), health, written, compaction, rewriting: None };
+        let writer = Writer {
+            store,
+            member: member.clone(),
+            health,
+            written,
+            compaction,
+            rewriting: None,
+        };
         let sent_until = Duration::ZERO;
-        (Self { waiting: Vec::new(), batches, member, sent_until, written_until }, writer, inbox)
+        (
+            Self {
+                waiting: Vec::new(),
+                batches,
+                member,
+                sent_until,
+                written_until,
+            },
+            writer,
+            inbox,
+        )
     }
 
     /// Logs when writes begin to fail or hang and when they recover, and tells the member. Runs
@@ -89,7 +105,10 @@ impl Disk {
 
     /// Adds a write to the current round.
     pub(crate) fn write(&mut self, number: WriteNumber, write: Write) {
-        self.member.load.writes.fetch_add(weight(&write), Ordering::Relaxed);
+        self.member
+            .load
+            .writes
+            .fetch_add(size_in_memory(&write), Ordering::Relaxed);
         self.waiting.push((number, write));
     }
 
@@ -97,7 +116,9 @@ impl Disk {
     pub(crate) fn flush(&mut self) {
         if !self.waiting.is_empty() {
             self.sent_until = clock::elapsed();
-            let _ = self.batches.send((std::mem::take(&mut self.waiting), self.sent_until));
+            let _ = self
+                .batches
+                .send((std::mem::take(&mut self.waiting), self.sent_until));
         }
     }
 
@@ -118,7 +139,7 @@ impl Disk {
     }
 }
 
-fn weight(write: &Write) -> usize {
+fn size_in_memory(write: &Write) -> usize {
     64 + match write {
         Write::Put(row, value) => row.key.len() + value.len(),
         Write::Delete(row) => row.key.len(),
@@ -146,10 +167,13 @@ impl Writer {
                 batch.extend(writes);
                 until = end;
             }
-            let bytes = batch.iter().map(|(_, write)| weight(write)).sum();
+            let bytes = batch.iter().map(|(_, write)| size_in_memory(write)).sum();
             let highest = batch.last().map(|(number, _)| *number).unwrap_or_default();
             let commit = health.time(|| fault::commit(&batch));
-            self.persist(batch, &|| _ = self.written.send_replace(until));
+            let report_written = || {
+                self.written.send_replace(until);
+            };
+            self.persist(batch, &report_written);
             commit.durable();
             self.member.load.writes.fetch_sub(bytes, Ordering::Relaxed);
             self.member.tell(Input::Committed(highest));
@@ -168,11 +192,18 @@ impl Writer {
             match write {
                 Write::Put(row, value) => {
                     self.append(&mut records, &|| {});
-                    changes.push(Change::Put { table: row.table, key: row.key, value });
+                    changes.push(Change::Put {
+                        table: row.table,
+                        key: row.key,
+                        value,
+                    });
                 }
                 Write::Delete(row) => {
                     self.append(&mut records, &|| {});
-                    changes.push(Change::Delete { table: row.table, key: row.key });
+                    changes.push(Change::Delete {
+                        table: row.table,
+                        key: row.key,
+                    });
                 }
                 Write::Journal(record) if record.len() > RECORD_LIMIT => self.refuse(&record),
                 Write::Journal(record) => {
@@ -208,7 +239,10 @@ impl Writer {
         }
         self.until_done(|| {
             let all = records.iter().map(|r| (RECORD_KIND, r.as_slice()));
-            self.store.journal().append_and_notify(all, written).map_err(|e| e.to_string())
+            self.store
+                .journal()
+                .append_and_notify(all, written)
+                .map_err(|e| e.to_string())
         });
         records.clear();
     }
@@ -228,7 +262,7 @@ impl Writer {
             self.health.set_error(result.as_ref().err().cloned());
             match result {
                 Ok(value) => return value,
-                Err(_) => thread::sleep(RETRY),
+                Err(_) => thread::sleep(RETRY_DELAY),
             }
         }
     }

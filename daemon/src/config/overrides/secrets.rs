@@ -18,7 +18,8 @@ pub(super) fn check(
 ) -> Result<(), String> {
     let given = |key: &ConfigKey| options.get(api_name(key));
     let is_changed = |key: &&ConfigKey| {
-        let (old, mut new) = (&current.0[key.name], current.0[key.name].clone());
+        let old = &current.0[key.name];
+        let mut new = current.0[key.name].clone();
         // An invalid value is rejected later, with the reason.
         let is_set = given(key).is_some_and(|given| super::set(&mut new, key, given).is_ok());
         is_set && !is_empty(key, &new) && new != *old
@@ -27,16 +28,28 @@ pub(super) fn check(
         !is_empty(key, &current.0[key.name]) && !given(key).is_some_and(|new| replaces(key, new))
     };
     let reroutes = |key: &ConfigKey| {
-        let mut names = given(key).and_then(Json::as_object).into_iter().flat_map(Map::keys);
+        let mut names = given(key)
+            .and_then(Json::as_object)
+            .into_iter()
+            .flat_map(Map::keys);
         key.name == "headers" && names.any(|name| check_header_for_endpoint(name).is_err())
     };
-    let mut addresses = section.keys.iter().filter(|key| is_address(key) || reroutes(key));
+    let mut addresses = section
+        .keys
+        .iter()
+        .filter(|key| is_address(key) || reroutes(key));
     let address = addresses.find(is_changed);
-    let secret = section.keys.iter().filter(|key| is_secret(key)).find(is_kept);
+    let secret = section
+        .keys
+        .iter()
+        .filter(|key| is_secret(key))
+        .find(is_kept);
     let Some((address, secret)) = address.zip(secret).map(|(a, s)| (a.name, s.name)) else {
         return Ok(());
     };
-    Err(format!("changing {address} requires setting {secret} again"))
+    Err(format!(
+        "changing {address} requires setting {secret} again"
+    ))
 }
 
 /// The API shows a secret that is not set as `false`, and Chronograf's form for mail sends that
@@ -54,14 +67,16 @@ fn is_address(key: &ConfigKey) -> bool {
     ADDRESSES.contains(&key.name)
 }
 
-/// Headers may contain tokens.
+/// True for secret keys, and for maps, because headers may contain tokens.
 fn is_secret(key: &ConfigKey) -> bool {
     key.is_secret() || matches!(key.kind, KeyType::Map)
 }
 
 /// True if `new` replaces the whole secret. A nested table keeps the options that are not given.
 fn replaces(key: &ConfigKey, new: &Json) -> bool {
-    let KeyType::Table(keys) = key.kind else { return true };
+    let KeyType::Table(keys) = key.kind else {
+        return true;
+    };
     let given = || new.as_object().into_iter().flat_map(Map::keys);
     let is_given = |key: &ConfigKey| given().any(|name| key.name.eq_ignore_ascii_case(name));
     keys.iter().filter(|key| key.is_secret()).all(is_given)
@@ -74,7 +89,7 @@ mod tests {
 
     #[test]
     fn each_section_with_a_secret_says_where_it_goes() {
-        for section in sections().filter(|it| is_overridable(it)) {
+        for section in sections().filter(|section| is_overridable(section)) {
             let has = |what: fn(&ConfigKey) -> bool| section.keys.iter().any(what);
             assert!(
                 !has(is_secret) || has(is_address),

@@ -41,7 +41,7 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// this option, including new ones. Definitions from a load directory are never shared.
         "share-definitions" = Bool(true);
         /// Number of members that run each shared task; 0 means all. With 2 or more, a task goes on
-        /// without a pause when a member fails. Fewer lets the cluster carry more tasks.
+        /// without interruption when a member fails. Fewer lets the cluster carry more tasks.
         "task-members" = Int(0), Between(0, 1000);
         /// Name of the zone that this member is in, such as a data centre or a rack. With
         /// `task-members`, the members of a task are in different zones. Members without a zone

@@ -114,7 +114,7 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         "dir" = Text("./replay");
     }),
     ConfigSection::table("task", "Tasks.").with(keys! {
-        /// Has no effect: very old releases stored tasks there.
+        /// Has no effect: very old releases of the original stored tasks there.
         "dir" = Text("./tasks");
         /// Interval between snapshots of the state of tasks. After a crash, tasks go on from the
         /// last one. 0s: take a snapshot only when the member stops.

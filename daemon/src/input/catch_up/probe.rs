@@ -20,17 +20,17 @@ use crate::system::clock;
 
 /// A point that InfluxDB has stored reaches a healthy subscription within this time.
 const IN_TRANSIT: Duration = Duration::from_millis(300);
-/// The same without a subscription. Each output of Telegraf flushes at its own moment, by default
-/// every 10 s.
+/// Without a subscription, a stored point comes here within this time. Each output of Telegraf
+/// flushes at its own moment, by default every 10 s.
 const IN_BUFFER: Duration = Duration::from_secs(12);
-/// The least pause between probes while a writer has a backlog. It lets tasks read each gap.
-const BACKLOG_PAUSE: Duration = Duration::from_secs(3);
+/// The least delay between probes while a writer has a backlog. It lets tasks read each gap.
+const MIN_DELAY_IN_BACKLOG: Duration = Duration::from_secs(3);
 /// The timers of tasks wait for a probe, so it ends after this time.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
-/// The pause after a probe is this many times as long as its queries took, which spares a large
+/// The delay after a probe is this many times as long as its queries took, which spares a large
 /// InfluxDB.
-const PAUSE_FACTOR: u32 = 10;
-/// Maximum number of points that came early that a probe looks past.
+const DELAY_FACTOR: u32 = 10;
+/// A probe skips the stored points that came here ahead of their timestamps, but at most this many.
 const MAX_EARLY: usize = 16;
 
 #[derive(Clone)]
@@ -45,8 +45,8 @@ impl Prober {
         let mut ticks = interval(COMPARE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut probes = JoinSet::new();
-        let mut open = BTreeSet::new();
-        // Older points than these times were written before a task read the database.
+        let mut probing = BTreeSet::new();
+        // Since when tasks have read each database. Older points are not missing.
         let mut watched_since = BTreeMap::<Dbrp, Time>::new();
         let mut looked = clock::now();
         loop {
@@ -54,20 +54,25 @@ impl Prober {
             // A task that is new now may have run since the last look.
             let last_looked = std::mem::replace(&mut looked, clock::now());
             while let Some(Ok(dbrp)) = probes.try_join_next() {
-                open.remove(&dbrp);
+                probing.remove(&dbrp);
             }
             let dbrps = self.ingest.wanted_dbrps();
             let way = |dbrp: &Dbrp| Some((dbrp.clone(), self.reader.sources.way(dbrp)?));
             let ways: Vec<_> = dbrps.iter().filter_map(way).collect();
             let since = |dbrp: &Dbrp| watched_since.get(dbrp).copied().unwrap_or(last_looked);
-            watched_since = dbrps.iter().map(|dbrp| (dbrp.clone(), since(dbrp))).collect();
+            watched_since = dbrps
+                .iter()
+                .map(|dbrp| (dbrp.clone(), since(dbrp)))
+                .collect();
             let due = self.ingest.write_log.write().watch(clock::instant(), &ways);
             for (dbrp, way) in ways {
+                if probing.contains(&dbrp) {
+                    continue;
+                }
                 // A backlog ends the silence, but the newest points are still only in InfluxDB.
-                if !open.contains(&dbrp)
-                    && (self.ingest.newest.take_backlog(&dbrp) || due.contains(&dbrp))
-                {
-                    open.insert(dbrp.clone());
+                let is_backlog_arriving = self.ingest.newest.take_backlog(&dbrp);
+                if is_backlog_arriving || due.contains(&dbrp) {
+                    probing.insert(dbrp.clone());
                     let since = watched_since[&dbrp];
                     probes.spawn(self.clone().probe(dbrp, way, since));
                 }
@@ -77,17 +82,28 @@ impl Prober {
 
     async fn probe(self, dbrp: Dbrp, way: WriteKind, since: Time) -> Dbrp {
         let began = Instant::now();
-        let found = timeout(TIME_LIMIT, self.find_newer(&dbrp, since)).await.ok().flatten();
-        let pause = (began.elapsed() * PAUSE_FACTOR).min(TIME_LIMIT);
+        let found = timeout(TIME_LIMIT, self.find_newer(&dbrp, since))
+            .await
+            .ok()
+            .flatten();
+        let delay = (began.elapsed() * DELAY_FACTOR).min(TIME_LIMIT);
         let probe = match found {
             Some(found) if found.is_empty() => Probe::Nothing,
             Some(found) => self.confirm(&dbrp, way, &found).await,
             None if self.reader.sources.influxdbs.away().is_empty() => Probe::Nothing,
             None => Probe::Unreachable,
         };
-        self.ingest.write_log.write().handle_probe(clock::instant(), &dbrp, probe);
+        self.ingest
+            .write_log
+            .write()
+            .handle_probe(clock::instant(), &dbrp, probe);
         let has_backlog = self.ingest.newest.expects_backlog(&dbrp);
-        sleep(if has_backlog { pause.max(BACKLOG_PAUSE) } else { pause }).await;
+        sleep(if has_backlog {
+            delay.max(MIN_DELAY_IN_BACKLOG)
+        } else {
+            delay
+        })
+        .await;
         dbrp
     }
 
@@ -96,8 +112,17 @@ impl Prober {
     async fn find_newer(&self, dbrp: &Dbrp, since: Time) -> Option<Vec<(Option<Str>, Time)>> {
         let mut found = Vec::new();
         let names = self.ingest.wanted_measurements(dbrp).into_iter();
-        let all: Vec<_> = names.map(|name| Measurements { dbrp: dbrp.clone(), name }).collect();
-        let Some(oldest) = all.iter().map(|wanted| self.known_until(wanted, since)).min() else {
+        let all: Vec<_> = names
+            .map(|name| Measurements {
+                dbrp: dbrp.clone(),
+                name,
+            })
+            .collect();
+        let Some(oldest) = all
+            .iter()
+            .map(|wanted| self.known_until(wanted, since))
+            .min()
+        else {
             return Some(found);
         };
         let times = oldest.max(clock::now().minus(READ_OVERLAP))..clock::now();
@@ -120,7 +145,10 @@ impl Prober {
 
     /// The points up to this time came here, or are older than the tasks.
     fn known_until(&self, measurements: &Measurements, since: Time) -> Time {
-        let newest = self.ingest.newest.get(&measurements.dbrp, measurements.name.as_ref());
+        let newest = self
+            .ingest
+            .newest
+            .get(&measurements.dbrp, measurements.name.as_ref());
         newest.map_or(since, |time| time.max(since))
     }
 
@@ -137,18 +165,22 @@ impl Prober {
         let mut times = after.plus(model::Duration(1))..clock::now();
         let mut early = None;
         for _ in 0..MAX_EARLY {
-            let Some(time) = measurements.newest(client, &times).await? else { break };
+            let Some(time) = measurements.newest(client, &times).await? else {
+                break;
+            };
             if !known.came_early(dbrp, name, time) {
                 return Ok(Some(time));
             }
             times.end = time;
             early = early.or(Some(time));
         }
-        early.inspect(|time| known.advance(dbrp, name, *time));
+        if let Some(time) = early {
+            known.advance(dbrp, name, time);
+        }
         Ok(None)
     }
 
-    /// It is a gap unless the points were only on their way.
+    /// Waits for the points that were `found` in InfluxDB. There is a gap unless they arrive.
     async fn confirm(&self, dbrp: &Dbrp, way: WriteKind, found: &[(Option<Str>, Time)]) -> Probe {
         let newest = &self.ingest.newest;
         let is_buffered = way != WriteKind::Subscription;
@@ -157,7 +189,10 @@ impl Prober {
             || newest.expects_backlog(dbrp) || self.ingest.write_log.read().is_broken(dbrp);
         loop {
             sleep(IN_TRANSIT).await;
-            if found.iter().all(|(name, time)| newest.get(dbrp, name.as_ref()) >= Some(*time)) {
+            if found
+                .iter()
+                .all(|(name, time)| newest.get(dbrp, name.as_ref()) >= Some(*time))
+            {
                 return Probe::Nothing;
             }
             if is_known() || deadline <= Instant::now() {

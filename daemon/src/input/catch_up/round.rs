@@ -43,7 +43,7 @@ pub(super) struct Round<'a> {
     active: BTreeMap<TaskKey, Request>,
     /// Selects the points of the active requests.
     index: Index,
-    /// One for each InfluxDB that has the measurements.
+    /// The integer fields of the measurements, for each InfluxDB that has them, by its index.
     integers: BTreeMap<(Measurements, usize), IntegerFields>,
 }
 
@@ -72,25 +72,44 @@ impl<'a> Round<'a> {
     pub(super) async fn run(mut self) {
         let mut start = Time(i64::MIN);
         let mut length = FIRST_LENGTH;
-        let mut end = self.later.iter().map(|(_, it)| it.read.until.plus(Duration(1))).max();
+        let mut end = self
+            .later
+            .iter()
+            .map(|(_, request)| request.read.until.plus(Duration(1)))
+            .max();
         let now = clock::now();
         let target = self.reader.slice_points;
         let mut attempt = None;
         loop {
             if self.active.is_empty() {
-                let Some((_, next)) = self.later.last() else { return };
+                let Some((_, next)) = self.later.last() else {
+                    return;
+                };
                 start = start.max(next.read.from);
             }
-            let waits = self.later.iter().map(|(_, request)| request.read.from.since(start));
-            length = waits.filter(|wait| *wait > MAX_EARLY).fold(length, Duration::min);
+            // End the slice where a request begins that is too late to join it.
+            let waits = self
+                .later
+                .iter()
+                .map(|(_, request)| request.read.from.since(start));
+            length = waits
+                .filter(|wait| *wait > MAX_EARLY)
+                .fold(length, Duration::min);
+            // Near the end, the slice takes all that is left: see `LAST_LENGTH`.
             let last = end.filter(|end| now.min(*end).minus(LAST_LENGTH) < start.plus(length));
             let times = start..last.unwrap_or(start.plus(length));
-            while let Some((key, request)) = self.later.pop_if(|(_, it)| it.read.from < times.end) {
+            while let Some((key, request)) = self
+                .later
+                .pop_if(|(_, request)| request.read.from < times.end)
+            {
                 self.index.insert(key, &request.dbrps, &request.wanted);
                 self.active.insert(key, request);
             }
-            let limit =
-                if times.end.since(start) > MIN_LENGTH { MAX_EXCESS * target } else { usize::MAX };
+            let limit = if times.end.since(start) > MIN_LENGTH {
+                MAX_EXCESS * target
+            } else {
+                usize::MAX
+            };
             let found = self.read(&times, limit).await;
             let count: usize = found.values().flatten().map(Vec::len).sum();
             if count > target / 2 && attempt.is_none() {
@@ -100,8 +119,10 @@ impl<'a> Round<'a> {
                 self.distribute(found, times.end).await;
                 start = times.end;
             } else if last.is_some() && length <= LAST_LENGTH {
+                // The rest has too many points for one slice, so read it like any other time.
                 end = None;
             }
+            // Aim at `target` points in the next slice.
             let factor = (target as f64 / count as f64).min(8.0);
             length = Duration((length.0 as f64 * factor) as i64).clamp(MIN_LENGTH, MAX_LENGTH);
         }
@@ -116,7 +137,11 @@ impl<'a> Round<'a> {
                 Some(why) => Err(why.clone()),
                 None => self.read_database(&dbrp, times, limit).await,
             };
-            if let Some(why) = points.as_ref().err().filter(|_| began.elapsed() >= QUICK_LIMIT) {
+            if let Some(why) = points
+                .as_ref()
+                .err()
+                .filter(|_| began.elapsed() >= QUICK_LIMIT)
+            {
                 self.hanging.insert(sources, why.clone());
             }
             found.insert(dbrp, points);
@@ -132,15 +157,24 @@ impl<'a> Round<'a> {
     ) -> Result<Vec<Arc<Point>>, String> {
         let mut points = Vec::new();
         for name in self.index.measurements(dbrp) {
-            let measurements = Measurements { dbrp: dbrp.clone(), name };
+            let measurements = Measurements {
+                dbrp: dbrp.clone(),
+                name,
+            };
             for (n, client) in self.reader.clients(dbrp).iter().enumerate() {
                 let integers = match self.integers.entry((measurements.clone(), n)) {
                     Entry::Occupied(known) => known.into_mut(),
                     Entry::Vacant(new) => new.insert(measurements.integer_fields(client).await?),
                 };
                 if integers.has_measurements() {
-                    let extent = Extent { times, tags: &Tags::empty(), only_latest: false };
-                    measurements.read(client, (extent, integers), limit, &mut points).await?;
+                    let extent = Extent {
+                        times,
+                        tags: &Tags::empty(),
+                        only_latest: false,
+                    };
+                    measurements
+                        .read(client, extent, integers, limit, &mut points)
+                        .await?;
                 }
             }
         }
@@ -153,20 +187,27 @@ impl<'a> Round<'a> {
         let mut shares = BTreeMap::<TaskKey, Vec<Arc<[Arc<Point>]>>>::new();
         let mut failed = BTreeMap::new();
         for (dbrp, points) in found {
-            let Some(matches) = self.index.matches(&dbrp.0, &dbrp.1) else { continue };
+            let Some(matches) = self.index.matches(&dbrp.0, &dbrp.1) else {
+                continue;
+            };
             match points {
                 Ok(points) => {
                     for (key, share) in matches.share(points) {
                         shares.entry(key).or_default().push(share);
                     }
                 }
-                Err(why) => _ = failed.insert(dbrp, why),
+                Err(why) => {
+                    failed.insert(dbrp, why);
+                }
             }
         }
         let sends = self.active.iter().map(|(key, request)| {
             let share = shares.remove(key).map(merged);
             let failure = request.dbrps.iter().find_map(|dbrp| failed.get(dbrp));
-            async move { (!request.pass_on(share, failure, end).await).then_some(*key) }
+            async move {
+                let goes_on = request.pass_on(share, failure, end).await;
+                (!goes_on).then_some(*key)
+            }
         });
         for key in join_all(sends).await.into_iter().flatten() {
             self.active.remove(&key);

@@ -97,10 +97,13 @@ impl SubscriptionSyncs {
         let clients = Clients::open(configs)?;
         let running = &self.tasks().running;
         let is_same = |config: &&InfluxDb| {
-            running.get(&config.name).is_some_and(|running| running.config == **config)
+            running
+                .get(&config.name)
+                .is_some_and(|running| running.config == **config)
         };
-        let subscribing =
-            configs.iter().filter(|it| it.enabled && it.subscription_mode != Mode::None);
+        let subscribing = configs
+            .iter()
+            .filter(|config| config.enabled && config.subscription_mode != Mode::None);
         let (same, new): (Vec<_>, Vec<_>) = subscribing.partition(is_same);
         let sync = |config: &InfluxDb| {
             let (_, client) = clients.get(&config.name)?;
@@ -119,11 +122,25 @@ impl SubscriptionSyncs {
         };
         let begin = new.into_iter().filter_map(sync).collect();
         let stays = |name: &String| same.iter().any(|config| config.name == *name);
-        let end = running.keys().filter(|name| !stays(name)).cloned().collect();
-        let has_none =
-            |it: &&InfluxDb| it.disable_subscriptions || it.subscription_mode == Mode::None;
-        let unsubscribed = configs.iter().filter(has_none).map(|it| it.name.clone()).collect();
-        Ok(Change { clients, begin, end, unsubscribed })
+        let end = running
+            .keys()
+            .filter(|name| !stays(name))
+            .cloned()
+            .collect();
+        let has_none = |config: &&InfluxDb| {
+            config.disable_subscriptions || config.subscription_mode == Mode::None
+        };
+        let unsubscribed = configs
+            .iter()
+            .filter(has_none)
+            .map(|config| config.name.clone())
+            .collect();
+        Ok(Change {
+            clients,
+            begin,
+            end,
+            unsubscribed,
+        })
     }
 
     /// Applies a change.
@@ -133,9 +150,17 @@ impl SubscriptionSyncs {
             self.influxdbs.note_subscribed(name, BTreeSet::new());
         }
         for name in &change.end {
-            self.end(name, change.begin.iter().find(|next| next.config.name == *name)).await;
+            self.end(
+                name,
+                change.begin.iter().find(|next| next.config.name == *name),
+            )
+            .await;
         }
-        let begun = change.begin.into_iter().map(|sync| self.begin(sync)).collect();
+        let begun = change
+            .begin
+            .into_iter()
+            .map(|sync| self.begin(sync))
+            .collect();
         let followed: BTreeSet<String> = self.tasks().running.keys().cloned().collect();
         let followed = followed.iter().map(String::as_str).collect();
         tokio::task::block_in_place(|| self.tokens.forget_others(&followed));
@@ -151,7 +176,7 @@ impl SubscriptionSyncs {
             if let Some(leaving) = tasks.leaving.remove(&config.name) {
                 leaving.abort();
             }
-            let compared = sync.compared(self.subscriptions.names());
+            let compared = sync.compared(self.subscriptions.identity());
             self.subscriptions.add(&config.name, compared, ask);
             let task = tokio::spawn(sync.run(
                 self.subscriptions.clone(),
@@ -159,14 +184,18 @@ impl SubscriptionSyncs {
                 asked,
                 answer,
             ));
-            tasks.running.insert(config.name.clone(), Running { config, task });
+            tasks
+                .running
+                .insert(config.name.clone(), Running { config, task });
         }
         answered
     }
 
     /// Stops a sync and drops its subscriptions, unless `next` takes them over.
     async fn end(&self, name: &str, next: Option<&SubscriptionSync>) {
-        let Some(mut old) = self.tasks().running.remove(name) else { return };
+        let Some(mut old) = self.tasks().running.remove(name) else {
+            return;
+        };
         let place = |config: &InfluxDb| (config.urls.clone(), config.subscription_mode);
         let is_taken_over =
             next.is_some_and(|next| next.subscribes && place(&next.config) == place(&old.config));
@@ -199,8 +228,13 @@ impl SubscriptionSyncs {
 
     /// Stops all syncs. Their subscriptions remain for the next start.
     pub(crate) async fn stop(&self) {
-        let tasks =
-            std::mem::replace(&mut *self.tasks(), Tasks { stopped: true, ..Tasks::default() });
+        let tasks = std::mem::replace(
+            &mut *self.tasks(),
+            Tasks {
+                stopped: true,
+                ..Tasks::default()
+            },
+        );
         let running = tasks.running.into_values().map(|running| running.task);
         for task in running.chain(tasks.leaving.into_values()) {
             task.abort();

@@ -14,7 +14,7 @@ struct Transfer {
     fails: bool,
 }
 
-/// By database and retention policy.
+/// The counters of the last check, by database and retention policy.
 #[derive(Debug, Default)]
 pub(super) struct Transfers(BTreeMap<String, Transfer>);
 
@@ -24,14 +24,22 @@ impl Transfers {
         let own = writers.iter().filter(|writer| writer.name == subscription);
         let read = |writer: &WriterStats| {
             let source = format!("{}.{}", writer.source.database, writer.source.policy);
-            let (written, failed) = (writer.points_written, writer.write_failures);
+            let written = writer.points_written;
+            let failed = writer.write_failures;
             let fails = match self.0.get(&source) {
                 // Ignore failures from before this member started.
                 None => false,
                 Some(before) if written != before.written => false,
                 Some(before) => before.fails || failed > before.failed,
             };
-            (source, Transfer { written, failed, fails })
+            (
+                source,
+                Transfer {
+                    written,
+                    failed,
+                    fails,
+                },
+            )
         };
         self.0 = own.map(read).collect();
         let failing = self.0.iter().filter(|(_, transfer)| transfer.fails);
@@ -48,7 +56,10 @@ mod tests {
     #[test]
     fn a_subscription_is_failing_while_all_its_writes_fail() {
         let writer = |name: &str, points_written, write_failures| WriterStats {
-            source: Source { database: "lab".into(), policy: "autogen".into() },
+            source: Source {
+                database: "lab".into(),
+                policy: "autogen".into(),
+            },
             name: name.into(),
             destination: "http://me:9092".parse().unwrap(),
             points_written,
@@ -66,10 +77,16 @@ mod tests {
             // InfluxDB was restarted.
             (0, 0, false),
         ] {
-            let seen =
-                [writer("kapacitor-other", 0, written + failed), writer("own", written, failed)];
+            let seen = [
+                writer("kapacitor-other", 0, written + failed),
+                writer("own", written, failed),
+            ];
             let failing = transfers.failing(&seen, "own");
-            assert_eq!(failing == ["lab.autogen"], fails, "{written} written, {failed} failed");
+            assert_eq!(
+                failing == ["lab.autogen"],
+                fails,
+                "{written} written, {failed} failed"
+            );
         }
     }
 }

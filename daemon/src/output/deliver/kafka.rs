@@ -31,7 +31,8 @@ const MAX_RESPONSE: usize = 4 << 20;
 
 #[derive(Default)]
 pub(crate) struct Producers {
-    /// By the options of their section, so that a changed section gets new connections.
+    /// The clusters by the options of their section, so that a changed section gets new
+    /// connections.
     clusters: Mutex<Vec<(Options, Arc<Cluster>)>>,
 }
 
@@ -64,7 +65,11 @@ impl Producers {
         guard: &Guard,
     ) -> Outcome {
         let timeout = section.duration("timeout").to_std();
-        let limit = if timeout.is_zero() { TIMEOUT } else { timeout.min(ATTEMPT_LIMIT) };
+        let limit = if timeout.is_zero() {
+            TIMEOUT
+        } else {
+            timeout.min(ATTEMPT_LIMIT)
+        };
         let cluster = self.cluster(section);
         *cluster.token.lock() =
             token.unwrap_or_else(|| section.text("sasl-access-token").to_owned());
@@ -78,11 +83,11 @@ impl Producers {
 
     fn cluster(&self, section: &Options) -> Arc<Cluster> {
         let mut clusters = self.clusters.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, cluster)) = clusters.iter().find(|(of, _)| of == section) {
+        if let Some((_, cluster)) = clusters.iter().find(|(options, _)| options == section) {
             return cluster.clone();
         }
         // Drop the previous version of this section.
-        clusters.retain(|(of, _)| of.text("id") != section.text("id"));
+        clusters.retain(|(options, _)| options.text("id") != section.text("id"));
         let cluster = Arc::<Cluster>::default();
         clusters.push((section.clone(), cluster.clone()));
         cluster
@@ -106,7 +111,13 @@ impl Cluster {
                 }
             }
         };
-        let KafkaRecord { topic, key, value, hash, .. } = record;
+        let KafkaRecord {
+            topic,
+            key,
+            value,
+            hash,
+            ..
+        } = record;
         let mut partitions = connected.partitions(&topic).await.map_err(failed)?;
         if partitions.is_empty() {
             connected.ask_for(&topic).await;
@@ -128,7 +139,10 @@ impl Cluster {
             timestamp: DateTime::from_timestamp_nanos(clock::now().0),
         };
         let partition = &partitions[chosen % partitions.len()];
-        partition.produce(vec![record], Compression::NoCompression).await.map_err(failed)?;
+        partition
+            .produce(vec![record], Compression::NoCompression)
+            .await
+            .map_err(failed)?;
         Ok(())
     }
 }
@@ -142,7 +156,11 @@ impl Connected {
         }
         let known = self.client.list_topics().await?;
         let mut partitions = Vec::new();
-        for number in known.into_iter().filter(|t| t.name == topic).flat_map(|t| t.partitions) {
+        for number in known
+            .into_iter()
+            .filter(|t| t.name == topic)
+            .flat_map(|t| t.partitions)
+        {
             let unknown = UnknownTopicHandling::Error;
             partitions.push(self.client.partition_client(topic, number, unknown).await?);
         }
@@ -155,7 +173,9 @@ impl Connected {
 
     /// A broker that may create topics does so when a client asks about one by name.
     async fn ask_for(&self, topic: &str) {
-        let asked = self.client.partition_client(topic, 0, UnknownTopicHandling::Retry);
+        let asked = self
+            .client
+            .partition_client(topic, 0, UnknownTopicHandling::Retry);
         let _ = tokio::time::timeout(CREATION_WAIT, asked).await;
     }
 }
@@ -165,8 +185,15 @@ async fn connect(
     token: SharedToken,
     guard: &Guard,
 ) -> Result<Connected, Outcome> {
-    let brokers = section.texts("brokers").into_iter().map(str::to_owned).collect();
-    let backoff = BackoffConfig { max_backoff: Duration::from_secs(1), ..BackoffConfig::default() };
+    let brokers = section
+        .texts("brokers")
+        .into_iter()
+        .map(str::to_owned)
+        .collect();
+    let backoff = BackoffConfig {
+        max_backoff: Duration::from_secs(1),
+        ..BackoffConfig::default()
+    };
     let mut builder = ClientBuilder::new(brokers)
         .client_id("kapacitor")
         .backoff_config(backoff)
@@ -185,7 +212,11 @@ async fn connect(
         relay = Some(started);
     }
     let client = builder.build().await.map_err(failed)?;
-    Ok(Connected { client, _relay: relay, topics: AsyncMutex::default() })
+    Ok(Connected {
+        client,
+        _relay: relay,
+        topics: AsyncMutex::default(),
+    })
 }
 
 fn sasl(section: &Options, token: SharedToken) -> Option<SaslConfig> {
@@ -203,7 +234,9 @@ fn sasl(section: &Options, token: SharedToken) -> Option<SaslConfig> {
                     Box::pin(async move { Ok(token) })
                 }),
                 authz_id: None,
-                bearer_kvs: extensions.map(|(name, value)| (name.clone(), text(value))).collect(),
+                bearer_kvs: extensions
+                    .map(|(name, value)| (name.clone(), text(value)))
+                    .collect(),
             })
         }
         _ if login.username.is_empty() => return None,

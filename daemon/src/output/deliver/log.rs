@@ -21,8 +21,13 @@ use crate::system::os;
 /// over.
 const LOCK_WAIT: Duration = Duration::from_secs(1);
 
-/// The path of a file, and true if the author of the handler had the permission `exec`.
-type Target = (String, bool);
+/// A file that a handler writes to.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Target {
+    pub(super) path: String,
+    /// True if the author of the handler had the permission `exec`.
+    pub(super) privileged: bool,
+}
 
 /// The files that handlers write to.
 pub(crate) struct Files {
@@ -41,7 +46,7 @@ pub(super) async fn attempt(
     mode: u32,
     data: String,
 ) -> Outcome {
-    let failed = |text: String| retryable(format!("failed to append to {}: {text}", target.0));
+    let failed = |text: String| retryable(format!("failed to append to {}: {text}", target.path));
     within(ATTEMPT_LIMIT, async {
         let lock = timeout(LOCK_WAIT, files.lock(&target).lock_owned()).await;
         let lock = lock.map_err(|_| failed("an earlier write has not finished".to_owned()))?;
@@ -52,15 +57,22 @@ pub(super) async fn attempt(
             files.open(&target, mode)?.write_all(data.as_bytes())
         };
         let written = tokio::task::spawn_blocking(write).await;
-        written.map_err(|e| failed(e.to_string()))?.map_err(|e| failed(e.to_string()))
+        written
+            .map_err(|e| failed(e.to_string()))?
+            .map_err(|e| failed(e.to_string()))
     })
     .await
 }
 
 impl Files {
     pub(crate) fn new(data_dir: &Path) -> Self {
-        let data_dir = data_dir.canonicalize().unwrap_or_else(|_| data_dir.to_owned());
-        Self { data_dir, locks: Mutex::default() }
+        let data_dir = data_dir
+            .canonicalize()
+            .unwrap_or_else(|_| data_dir.to_owned());
+        Self {
+            data_dir,
+            locks: Mutex::default(),
+        }
     }
 
     fn lock(&self, target: &Target) -> Arc<tokio::sync::Mutex<()>> {
@@ -73,10 +85,14 @@ impl Files {
     /// Without the permission `exec`, it must be a regular log file and not a link. Links to its
     /// directory are followed. The directory is held open, so that it cannot be replaced after the
     /// check.
-    fn open(&self, (path, privileged): &Target, mode: u32) -> io::Result<File> {
+    fn open(&self, Target { path, privileged }: &Target, mode: u32) -> io::Result<File> {
         let path = Path::new(path);
         if *privileged {
-            return OpenOptions::new().create(true).append(true).mode(mode).open(path);
+            return OpenOptions::new()
+                .create(true)
+                .append(true)
+                .mode(mode)
+                .open(path);
         }
         let refused = || io::Error::other(NOT_A_LOG_FILE);
         let (directory, name) = path.parent().zip(path.file_name()).ok_or_else(refused)?;
@@ -94,7 +110,11 @@ impl Files {
             error => error.into(),
         })?);
         let found = file.metadata()?;
-        if found.is_file() && found.nlink() <= 1 { Ok(file) } else { Err(refused()) }
+        if found.is_file() && found.nlink() <= 1 {
+            Ok(file)
+        } else {
+            Err(refused())
+        }
     }
 }
 
@@ -106,7 +126,10 @@ mod tests {
     async fn a_file_that_hangs_holds_up_its_own_lines_only() {
         let dir = tempfile::tempdir().unwrap();
         let files = Arc::new(Files::new(Path::new("/none")));
-        let target = |name: &str| (dir.path().join(name).to_str().unwrap().to_owned(), false);
+        let target = |name: &str| Target {
+            path: dir.path().join(name).to_str().unwrap().to_owned(),
+            privileged: false,
+        };
         let write = |name: &str| attempt(&files, target(name), 0o600, "a\n".to_owned());
         let hangs = files.lock(&target("hangs.log")).lock_owned().await;
         let mut waits = std::pin::pin!(write("hangs.log"));
@@ -115,11 +138,23 @@ mod tests {
             _ = &mut waits => panic!("the file is locked"),
             other = write("other.log") => assert_eq!(other, Outcome::Delivered),
         }
-        let Outcome::Failed { retryable: true, text } = waits.await else { panic!("it is locked") };
-        assert!(text.ends_with("an earlier write has not finished"), "{text}");
+        let Outcome::Failed {
+            retryable: true,
+            text,
+        } = waits.await
+        else {
+            panic!("it is locked")
+        };
+        assert!(
+            text.ends_with("an earlier write has not finished"),
+            "{text}"
+        );
         drop(hangs);
         assert_eq!(write("hangs.log").await, Outcome::Delivered);
-        assert_eq!(std::fs::read_to_string(target("hangs.log").0).unwrap(), "a\n");
+        assert_eq!(
+            std::fs::read_to_string(target("hangs.log").path).unwrap(),
+            "a\n"
+        );
         let Outcome::Failed { text, .. } = write("none/alerts.log").await else {
             panic!("no directory")
         };
@@ -139,7 +174,9 @@ mod tests {
         symlink(path("none"), path("dangling.log")).unwrap();
         symlink(path("logs"), path("to-logs")).unwrap();
         symlink(path("data"), path("to-data")).unwrap();
-        let mkfifo = std::process::Command::new("mkfifo").arg(path("fifo.log")).status();
+        let mkfifo = std::process::Command::new("mkfifo")
+            .arg(path("fifo.log"))
+            .status();
         assert!(mkfifo.unwrap().success());
         let files = Files::new(&path("data"));
         for (name, fits) in [
@@ -160,12 +197,23 @@ mod tests {
             ("logs/../data/x.log", false),
             ("none/alerts.log", false),
         ] {
-            let target = path(name).to_str().unwrap().to_owned();
-            let opened = files.open(&(target.clone(), false), 0o600).map(drop);
+            let target = Target {
+                path: path(name).to_str().unwrap().to_owned(),
+                privileged: false,
+            };
+            let opened = files.open(&target, 0o600).map(drop);
             assert_eq!(opened.is_ok(), fits, "{name}: {opened:?}");
             // The pipe has no reader, and the dangling link created the file "none".
             if !["fifo.log", "none/alerts.log"].contains(&name) {
-                files.open(&(target, true), 0o600).expect(name);
+                files
+                    .open(
+                        &Target {
+                            privileged: true,
+                            ..target
+                        },
+                        0o600,
+                    )
+                    .expect(name);
             }
         }
     }

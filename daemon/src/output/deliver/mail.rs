@@ -23,7 +23,7 @@ const MAX_WORD: usize = 900;
 
 /// Seconds before each retry for recipients that the server has deferred. Greylisting lasts a few
 /// minutes.
-const PAUSES: [u64; 9] = [1, 2, 5, 30, 60, 120, 240, 480, 840];
+const RETRY_DELAYS: [u64; 9] = [1, 2, 5, 30, 60, 120, 240, 480, 840];
 
 /// How long an attempt waits for those retries. Later events of the alert wait as long, for all
 /// recipients.
@@ -47,7 +47,10 @@ pub(super) async fn attempt(
     token: Option<String>,
     guard: &Guard,
 ) -> Outcome {
-    deliver(name, mail, token, guard).await.err().unwrap_or(Outcome::Delivered)
+    deliver(name, mail, token, guard)
+        .await
+        .err()
+        .unwrap_or(Outcome::Delivered)
 }
 
 async fn deliver(
@@ -58,21 +61,38 @@ async fn deliver(
 ) -> Result<(), Outcome> {
     let from = mailbox(&mail.from).map_err(permanent)?;
     let mut left_out = Vec::new();
-    let to = mail.to.iter().filter_map(|to| mailbox(to).map_err(|why| left_out.push(why)).ok());
-    let to: Vec<Mailbox> = to.collect();
+    let mut to = Vec::new();
+    for address in &mail.to {
+        match mailbox(address) {
+            Ok(mailbox) => to.push(mailbox),
+            Err(why) => left_out.push(why),
+        }
+    }
     if to.is_empty() {
         return Err(permanent(left_out.join("; ")));
     }
     let text = message(name, &mail, &from, &to).map_err(permanent)?;
     let server = Server::new(name, mail, token, guard);
-    let outgoing = Outgoing { server, from: from.email, text };
-    let to: Vec<Address> = to.into_iter().map(|it| it.email).collect();
-    let refused = outgoing.send(&to).await.map_err(|Failure { is_temporary, text }| {
-        if is_temporary { retryable(text) } else { permanent(text) }
-    })?;
+    let outgoing = Outgoing {
+        server,
+        from: from.email,
+        text,
+    };
+    let to: Vec<Address> = to.into_iter().map(|mailbox| mailbox.email).collect();
+    let refused = outgoing
+        .send(&to)
+        .await
+        .map_err(|Failure { is_temporary, text }| {
+            if is_temporary {
+                retryable(text)
+            } else {
+                permanent(text)
+            }
+        })?;
 
-    let (deferred, rejected): (Vec<_>, Vec<_>) =
-        refused.into_iter().partition(|it| it.is_temporary);
+    let (deferred, rejected): (Vec<_>, Vec<_>) = refused
+        .into_iter()
+        .partition(|recipient| recipient.is_temporary);
     left_out.extend(rejected.iter().map(Refused::to_string));
     if !deferred.is_empty() {
         left_out.extend(wait_for_retries(outgoing, deferred).await);
@@ -81,22 +101,30 @@ async fn deliver(
         return Ok(());
     }
     // Another attempt would send a duplicate to the other recipients.
-    Err(permanent(format!("the mail was sent, but not to all recipients: {}", left_out.join("; "))))
+    Err(permanent(format!(
+        "the mail was sent, but not to all recipients: {}",
+        left_out.join("; ")
+    )))
 }
 
-/// Returns the reasons of the recipients that do not have the mail soon. Their retries go on in the
-/// background.
+/// Retries for the deferred recipients. Returns a reason for each one that still lacks the mail
+/// after [`DEFERRED_WAIT`]; the retries then go on in the background.
 async fn wait_for_retries(outgoing: Outgoing, deferred: Vec<Refused>) -> Vec<String> {
     let reasons = |refused: &[Refused]| refused.iter().map(Refused::to_string).collect::<Vec<_>>();
     let first_reasons = reasons(&deferred);
-    let Ok(permit) = DEFERRED.try_acquire() else { return first_reasons };
+    let Ok(permit) = DEFERRED.try_acquire() else {
+        return first_reasons;
+    };
     let retries = async move {
         let _permit = permit;
         outgoing.retry(deferred).await
     };
     match tokio::time::timeout(DEFERRED_WAIT, tokio::spawn(retries.in_current_span())).await {
         Ok(Ok(refused)) => reasons(&refused),
-        _ => first_reasons.iter().map(|it| format!("{it} (retried for 30 minutes)")).collect(),
+        _ => first_reasons
+            .iter()
+            .map(|reason| format!("{reason} (retried for 30 minutes)"))
+            .collect(),
     }
 }
 
@@ -106,22 +134,27 @@ impl Outgoing {
         let sent =
             tokio::time::timeout(ATTEMPT_LIMIT, self.server.send(&self.from, to, &self.text));
         let text = format!("no response within {ATTEMPT_LIMIT:?}");
-        sent.await.unwrap_or(Err(Failure { is_temporary: true, text }))
+        sent.await.unwrap_or(Err(Failure {
+            is_temporary: true,
+            text,
+        }))
     }
 
     /// Sends the mail to the deferred recipients until all have it. Returns those that never got
     /// it.
     async fn retry(self, mut refused: Vec<Refused>) -> Vec<Refused> {
-        for pause in PAUSES {
-            let deferred = refused.iter().filter(|it| it.is_temporary);
-            let to: Vec<Address> = deferred.map(|it| it.address.clone()).collect();
+        for delay in RETRY_DELAYS {
+            let deferred = refused.iter().filter(|recipient| recipient.is_temporary);
+            let to: Vec<Address> = deferred
+                .map(|recipient| recipient.address.clone())
+                .collect();
             if to.is_empty() {
                 break;
             }
-            tokio::time::sleep(Duration::from_secs(pause)).await;
+            tokio::time::sleep(Duration::from_secs(delay)).await;
             match self.send(&to).await {
                 Ok(again) => {
-                    refused.retain(|it| !it.is_temporary);
+                    refused.retain(|recipient| !recipient.is_temporary);
                     refused.extend(again);
                 }
                 Err(failure) if failure.is_temporary => {}
@@ -136,7 +169,10 @@ impl Outgoing {
 }
 
 fn mailbox(address: &str) -> Result<Mailbox, String> {
-    address.trim().parse().map_err(|e| format!("invalid mail address {address:?}: {e}"))
+    address
+        .trim()
+        .parse()
+        .map_err(|e| format!("invalid mail address {address:?}: {e}"))
 }
 
 /// The complete message with its headers.

@@ -29,7 +29,8 @@ struct CachedToken {
 }
 
 impl TokenCache {
-    /// All failures are retried, because an admin can mend them meanwhile.
+    /// Returns a cached token, or fetches one. All failures are retryable, because an admin may fix
+    /// their cause meanwhile.
     pub(super) async fn get(
         &self,
         client: &reqwest::Client,
@@ -39,13 +40,17 @@ impl TokenCache {
         let get = async {
             let key = (request.url.clone(), request.body.clone());
             let mut cached = self.0.lock().await;
-            cached.retain(|it| clock::elapsed() < it.renew_at);
-            if let Some(it) = cached.iter().find(|it| it.request == key) {
-                return Ok(it.token.clone());
+            cached.retain(|entry| clock::elapsed() < entry.renew_at);
+            if let Some(entry) = cached.iter().find(|entry| entry.request == key) {
+                return Ok(entry.token.clone());
             }
             let (token, lifetime) = fetch(client, request, secrets).await?;
             let renew_at = clock::elapsed() + lifetime / 2;
-            cached.push(CachedToken { request: key, token: token.clone(), renew_at });
+            cached.push(CachedToken {
+                request: key,
+                token: token.clone(),
+                renew_at,
+            });
             Ok(token)
         };
         let token = tokio::time::timeout(TIMEOUT, get).await;
@@ -61,13 +66,20 @@ async fn fetch(
     secrets: &Secrets,
 ) -> Result<(String, Duration), String> {
     let request = http::build(client, request)?;
-    let mut response = connect::send(client, request).await.map_err(|e| secrets.describe(e))?;
+    let mut response = connect::send(client, request)
+        .await
+        .map_err(|e| secrets.describe(e))?;
     let status = response.status();
     let answer: Json =
         serde_json::from_slice(&head(&mut response, MAX_RESPONSE).await).unwrap_or_default();
     let Some(token) = answer["access_token"].as_str() else {
-        let why = ["error_description", "error"].iter().find_map(|key| answer[key].as_str());
-        return Err(format!("{status}: {}", secrets.screen(why.unwrap_or("no access_token"))));
+        let why = ["error_description", "error"]
+            .iter()
+            .find_map(|key| answer[key].as_str());
+        return Err(format!(
+            "{status}: {}",
+            secrets.screen(why.unwrap_or("no access_token"))
+        ));
     };
     let seconds = answer["expires_in"].as_u64().unwrap_or_default();
     Ok((token.to_owned(), Duration::from_secs(seconds)))
@@ -90,9 +102,10 @@ mod tests {
         let answer = move |body: String| async move {
             let token = count.fetch_add(1, Ordering::Relaxed).to_string();
             let (status, answer) = match body.parse::<u64>() {
-                Ok(seconds) => {
-                    (StatusCode::OK, json!({"access_token": token, "expires_in": seconds}))
-                }
+                Ok(seconds) => (
+                    StatusCode::OK,
+                    json!({"access_token": token, "expires_in": seconds}),
+                ),
                 Err(_) => (StatusCode::UNAUTHORIZED, json!({"error": "invalid_client"})),
             };
             (status, answer.to_string())

@@ -45,8 +45,14 @@ pub(super) fn ask_configured(flags: &Flags, question: Question) -> ExitCode {
         Some(host) => host,
     };
     let target = address::join(host, bind.port);
-    let scheme = if config.http.https.is_some() { "https" } else { "http" };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let scheme = if config.http.https.is_some() {
+        "https"
+    } else {
+        "http"
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build();
     let runtime = runtime.expect("a runtime can be created at start-up");
     let result = runtime.block_on(ask(&format!("{scheme}://{target}"), question));
     match result {
@@ -60,7 +66,7 @@ pub(super) fn ask_configured(flags: &Flags, question: Question) -> ExitCode {
 async fn ask(url: &str, question: Question) -> Result<String, String> {
     let client =
         connect::http_client_builder(&Trust::All.into(), "kapacitord health", &Guard::default());
-    let client = client.and_then(|it| Ok(it.no_proxy().timeout(CALL_TIMEOUT).build()?));
+    let client = client.and_then(|builder| Ok(builder.no_proxy().timeout(CALL_TIMEOUT).build()?));
     let client = client.map_err(|e| connect::causes(&e))?;
     let answer = client.get(format!("{url}{}", question.path())).send().await;
     let mut answer = answer.map_err(|e| format!("request failed: {}", connect::causes(&e)))?;
@@ -69,7 +75,11 @@ async fn ask(url: &str, question: Question) -> Result<String, String> {
     if answer.status().is_success() {
         Ok(body)
     } else {
-        Err(format!("status {}: {}", answer.status().as_u16(), body.trim()))
+        Err(format!(
+            "status {}: {}",
+            answer.status().as_u16(),
+            body.trim()
+        ))
     }
 }
 
@@ -92,7 +102,10 @@ mod tests {
         });
         let result = ask(&format!("http://{target}"), Question::Ready).await;
         let request = server.join().expect("served");
-        assert!(request.starts_with("GET /kapacitor/v1/ready HTTP/1.1\r\n"), "{request}");
+        assert!(
+            request.starts_with("GET /kapacitor/v1/ready HTTP/1.1\r\n"),
+            "{request}"
+        );
         result
     }
 
@@ -101,13 +114,16 @@ mod tests {
         for (answer, expect) in [
             ("HTTP/1.1 200 OK\r\nA: b\r\n\r\n{}", Ok("{}")),
             ("HTTP/1.1 204 No Content\r\n\r\n", Ok("")),
-            ("HTTP/1.1 503 Busy\r\n\r\nsyncing\n", Err("status 503: syncing")),
+            (
+                "HTTP/1.1 503 Busy\r\n\r\nsyncing\n",
+                Err("status 503: syncing"),
+            ),
             ("SSH-2.0-x\r\n", Err("request failed: ")),
         ] {
             match (answering(answer).await, expect) {
                 (Ok(text), expect) => assert_eq!(Ok(&*text), expect),
                 (Err(text), expect) => {
-                    assert!(expect.is_err_and(|it| text.starts_with(it)), "{text}");
+                    assert!(expect.is_err_and(|start| text.starts_with(start)), "{text}");
                 }
             }
         }

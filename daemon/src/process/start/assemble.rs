@@ -97,7 +97,11 @@ impl Base {
         notices: UnboundedSender<Notice>,
         crashed: UnboundedSender<CrashedTask>,
     ) -> anyhow::Result<Self> {
-        let Restored { member, header, addresses } = restored;
+        let Restored {
+            member,
+            header,
+            addresses,
+        } = restored;
         let (handle, mailbox) = MemberHandle::mailbox();
         let write_log = SharedLog::start();
         let services = services(&config, &store, &member, &addresses.api, write_log.clone())?;
@@ -132,7 +136,11 @@ impl Base {
                 in_cluster: member.state() == ClusterState::Initialized,
                 joining: member.readiness() == Readiness::Joining,
             },
-            dialer: Dialer { caller, api: api_client()?, header },
+            dialer: Dialer {
+                caller,
+                api: api_client()?,
+                header,
+            },
             workers: workers.collect(),
             shared: config.cluster.share_definitions.then(Arc::default),
             disk_health: Arc::default(),
@@ -159,7 +167,11 @@ impl Base {
         OutputExecutor {
             member: self.member.clone(),
             runtime: outbound_runtime(),
-            disk: Disk::start(self.store.clone(), self.member.clone(), self.disk_health.clone()),
+            disk: Disk::start(
+                self.store.clone(),
+                self.member.clone(),
+                self.disk_health.clone(),
+            ),
             packets: datagram::Sender::new(Runtime::current(), gossip),
             dialer: self.dialer.clone(),
             deliverer: Deliverer {
@@ -178,7 +190,13 @@ impl Base {
 
     /// Reads the task definitions without starting any task.
     fn open_tasks(&self, subscriptions: Arc<Subscriptions>) -> anyhow::Result<Arc<Tasks>> {
-        let Self { config, store, services, identity, .. } = self;
+        let Self {
+            config,
+            store,
+            services,
+            identity,
+            ..
+        } = self;
         let server = Arc::new(ServerInfo {
             hostname: config.hostname.as_str().into(),
             cluster_id: identity.cluster.to_string().into(),
@@ -191,7 +209,9 @@ impl Base {
         let disabled = &config.disabled_handlers;
         let interval = config.snapshot_interval;
         let runs_programs = !disabled.contains("exec");
-        let memory_limit = config.memory_limit.unwrap_or_else(|| memory::Share::State.bytes());
+        let memory_limit = config
+            .memory_limit
+            .unwrap_or_else(|| memory::Share::State.bytes());
         let context = TaskContext {
             services: services.clone(),
             influxdbs: self.influxdbs.clone(),
@@ -209,7 +229,12 @@ impl Base {
             lateness: model::Duration(config.lateness.as_nanos() as i64),
             subscriptions,
             delay_per_member: config.alert.delay_per_member,
-            disabled_handlers: Arc::new(disabled.iter().map(|it| Str::from(it.as_str())).collect()),
+            disabled_handlers: Arc::new(
+                disabled
+                    .iter()
+                    .map(|kind| Str::from(kind.as_str()))
+                    .collect(),
+            ),
             zone: clock::zone(),
             functions: Functions::open(&config.functions, runs_programs, interval, store.clone()),
             global_deadman: config.deadman.global,
@@ -229,11 +254,17 @@ impl Base {
         };
         let workers = self.workers.clone();
         let ingest = self.ingest.clone();
-        let member = (self.member.clone(), self.dialer.caller.clone());
+        let member = self.member.clone();
+        let caller = self.dialer.caller.clone();
         let snapshots = SnapshotFiles::open(&config.data_dir);
-        let runner = Runner::new(workers, ingest, member, cluster, context, snapshots);
+        let runner = Runner::new(workers, ingest, member, caller, cluster, context, snapshots);
         let spreads = config.cluster.task_members > 0;
-        Ok(Arc::new(Tasks::open(store.clone(), runner, self.shared.clone(), spreads)?))
+        Ok(Arc::new(Tasks::open(
+            store.clone(),
+            runner,
+            self.shared.clone(),
+            spreads,
+        )?))
     }
 
     /// Adds tasks, recordings, authentication and subscriptions. `port` is the port of the HTTP
@@ -246,16 +277,31 @@ impl Base {
     ) -> anyhow::Result<App> {
         let subscriptions = Arc::new(Subscriptions::new(self.identity));
         let tasks = self.open_tasks(subscriptions.clone())?;
-        let Self { config, store, member, services, dialer, ingest, task_host, .. } = self;
-        let recordings =
-            Arc::new(Recordings::open(&config.replay.dir, store.clone(), tasks.clone())?);
+        let Self {
+            config,
+            store,
+            member,
+            services,
+            dialer,
+            ingest,
+            task_host,
+            ..
+        } = self;
+        let recordings = Arc::new(Recordings::open(
+            &config.replay.dir,
+            store.clone(),
+            tasks.clone(),
+        )?);
         let auth = Arc::new(Auth::open(&config, &store)?);
         let admin_access = Arc::new(AdminAccess {
             token: store.identity().admin_token()?,
             token_file: config.data_dir.join("admin.token"),
             admin_keys: config.cluster.admin_keys.clone().into(),
         });
-        let Caller { credentials, rejections: rpc_rejections } = dialer.caller.clone();
+        let Caller {
+            credentials,
+            rejections: rpc_rejections,
+        } = dialer.caller.clone();
         let udp_inputs = UdpInputs::new(ingest.clone());
         let subscription_syncs = SubscriptionSyncs::new(
             member.clone(),
@@ -318,7 +364,11 @@ fn services(
     api: &str,
     write_log: Arc<SharedLog>,
 ) -> anyhow::Result<Arc<Services>> {
-    let scheme = if config.http.https.is_some() { "https" } else { "http" };
+    let scheme = if config.http.https.is_some() {
+        "https"
+    } else {
+        "http"
+    };
     Ok(Arc::new(Services {
         overrides: Arc::new(Overrides::open(config.clone(), store.clone(), member)?),
         clients: Clients::new(write_log.clone()),

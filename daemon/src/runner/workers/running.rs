@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 
 use super::account::Account;
 use super::turns::Reader;
-use crate::cluster::member_handle::Backlog;
+use crate::cluster::member_handle::QueuedEvents;
 use crate::input::feed::Feed;
 use crate::runner::udf::Agent;
 
@@ -55,7 +55,7 @@ pub(crate) struct RunningTask {
     pub(crate) start: u64,
     pub(crate) replica: Replica,
     pub(crate) feed: Arc<Feed>,
-    pub(crate) backlog: Arc<Backlog>,
+    pub(crate) queued_events: Arc<QueuedEvents>,
     /// The agents of its user-defined functions.
     pub(crate) agents: Box<[Agent]>,
     /// The version of its definition.
@@ -90,7 +90,7 @@ impl RunningTask {
             start: 0,
             replica,
             feed,
-            backlog: Arc::default(),
+            queued_events: Arc::default(),
             agents: Box::default(),
             version: 0,
             writes_history: false,
@@ -111,7 +111,10 @@ impl RunningTask {
         let supplier = self.supplier.get_or_insert_with(|| {
             // A channel of tokio would take 4 kB for each task.
             let (needs, receiver) = mpsc::unbounded();
-            Box::new(Supplier { needs, _task: (self.start_supplier)(receiver) })
+            Box::new(Supplier {
+                needs,
+                _task: (self.start_supplier)(receiver),
+            })
         });
         // The receiver is gone only if the member is stopping.
         let _ = supplier.needs.unbounded_send(need);

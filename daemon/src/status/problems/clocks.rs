@@ -34,13 +34,25 @@ impl Zone {
             let day = TimeZone::UTC.to_timestamp(date(year, month, 15).into());
             zone.to_offset(day.expect("the years of `Time` are in range"))
         });
-        let name = zone.iana_name().map_or_else(|| format!("UTC{}", offsets[0]), str::to_owned);
-        Self { name, offsets: offsets.map(jiff::tz::Offset::seconds) }
+        let name = zone
+            .iana_name()
+            .map_or_else(|| format!("UTC{}", offsets[0]), str::to_owned);
+        Self {
+            name,
+            offsets: offsets.map(jiff::tz::Offset::seconds),
+        }
     }
 
     pub(super) fn differs_from(&self, other: &Self) -> bool {
         self.offsets != other.offsets
     }
+}
+
+/// Two members whose clocks differ, by the addresses of their APIs.
+pub(super) struct Skew {
+    pub(super) fast: model::Str,
+    pub(super) slow: model::Str,
+    pub(super) seconds: u64,
 }
 
 /// What is known of another member's clock.
@@ -57,11 +69,17 @@ pub(super) struct Comparison {
 impl Comparison {
     /// `asked` and `answered` are the times of this member's clock around the reading.
     pub(super) fn new(theirs: Reading, asked: Time, answered: Time) -> Self {
-        let (from, to) = (asked.min(answered), asked.max(answered));
-        let least = theirs.time.since(theirs.time.clamp(from, to)).as_secs_f64();
-        let ahead = (least.abs() > MAX_SKEW.as_secs_f64()).then_some(least.round() as i64);
+        let from = asked.min(answered);
+        let to = asked.max(answered);
+        let least_difference = theirs.time.since(theirs.time.clamp(from, to)).as_secs_f64();
+        let ahead = (least_difference.abs() > MAX_SKEW.as_secs_f64())
+            .then_some(least_difference.round() as i64);
         let agrees = ahead.is_none() && to.since(from).to_std() <= MAX_SKEW;
-        Self { zone: theirs.zone, ahead, agrees }
+        Self {
+            zone: theirs.zone,
+            ahead,
+            agrees,
+        }
     }
 }
 
@@ -81,7 +99,10 @@ mod tests {
             // This member's clock was set back during the call.
             (60_000, 5, 10, (None, false)),
         ] {
-            let reading = Reading { time: at(theirs), zone: Zone::default() };
+            let reading = Reading {
+                time: at(theirs),
+                zone: Zone::default(),
+            };
             let found = Comparison::new(reading, at(asked), at(answered));
             assert_eq!((found.ahead, found.agrees), expect, "{theirs}");
         }

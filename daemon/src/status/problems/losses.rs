@@ -8,6 +8,15 @@ use model::Time;
 /// How long a loss is shown.
 const SHOWN: Duration = Duration::from_hours(1);
 
+/// Things of one kind, some of which were lost recently.
+pub(super) struct Loss {
+    /// Their name in the plural, such as `points of task cpu`.
+    pub(super) what: String,
+    /// The total that were lost.
+    pub(super) lost: u64,
+    pub(super) why: String,
+}
+
 /// The last value of each counter, and when it last rose.
 #[derive(Debug, Default)]
 pub(super) struct Losses(BTreeMap<String, (u64, Time)>);
@@ -43,7 +52,11 @@ mod tests {
             (130, 6, false),
         ] {
             let now = Time((1_000 + minute) * 60_000_000_000);
-            assert_eq!(losses.is_recent("points", total, now), is_shown, "minute {minute}");
+            assert_eq!(
+                losses.is_recent("points", total, now),
+                is_shown,
+                "minute {minute}"
+            );
         }
     }
 }

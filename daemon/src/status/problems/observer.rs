@@ -16,10 +16,11 @@ use tokio::time::Instant;
 
 use super::Problems;
 use super::alerts::{self, ProblemAlerts};
+use super::clocks::Skew;
 use super::cpu::{CpuWatch, Shortage};
 use super::heartbeat::Heartbeat;
 use super::kinds::KINDS;
-use super::losses::Losses;
+use super::losses::{Loss, Losses};
 use super::traffic::Traffic;
 use crate::app::App;
 use crate::cluster::member_handle::Gone;
@@ -35,9 +36,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const AUDIT_INTERVAL: Duration = Duration::from_mins(1);
 
-/// A pause lasts this many times as long as the work before it, which caps the work at 2 % of the
-/// time.
-const PAUSE_FACTOR: u32 = 50;
+/// The observer waits this many times as long as its last check or audit took, which caps that work
+/// at 2 % of the time.
+const DELAY_FACTOR: u32 = 50;
 
 /// A task that failed on fewer inputs is reported only if no input succeeds for [`AUDIT_INTERVAL`].
 const CERTAIN_FAILURES: u64 = 3;
@@ -57,12 +58,12 @@ pub(super) struct Observation<'a> {
     pub(super) gaps: Vec<(Str, replica::Gap)>,
     /// Tasks that lack history, and the time until which they cannot alert.
     pub(super) lacking_history: Vec<(Str, Time)>,
-    /// Recent losses: the things lost, their number, and the reason.
-    pub(super) losses: Vec<(String, u64, String)>,
+    /// The losses of the last hour.
+    pub(super) losses: Vec<Loss>,
     /// Tasks that have recently dropped data because of its times.
     pub(super) mistimed: Vec<(Str, Vec<engine::DroppedSeries>)>,
-    /// Clocks that differ: the member that is ahead, the other one, and the seconds.
-    pub(super) skews: Vec<(Str, Str, u64)>,
+    /// Pairs of members whose clocks differ.
+    pub(super) skews: Vec<Skew>,
     /// Pairs of members with different time zones.
     pub(super) zones: Vec<[(Str, String); 2]>,
     pub(super) cpu: Option<Shortage>,
@@ -101,6 +102,20 @@ struct TaskFacts {
     /// The number of points that each task has dropped because it could not keep up.
     dropped: Vec<(Str, u64)>,
     mistimed: Vec<(Str, Vec<engine::DroppedSeries>)>,
+}
+
+/// What is wrong with one running task.
+struct TaskSymptoms {
+    failure: Option<engine::Failure>,
+    /// Why it has been behind for long or often.
+    cause: Option<replica::Cause>,
+    /// The number of points that its queue has dropped.
+    dropped: u64,
+    /// The series that it keeps dropping because of their times.
+    mistimed: Vec<engine::DroppedSeries>,
+    gap: Option<replica::Gap>,
+    /// The time until which it lacks the history to alert.
+    ready: Option<Time>,
 }
 
 /// Facts from the member thread.
@@ -159,8 +174,15 @@ impl MemberFacts {
                     reconnected.is_some_and(|end| counters.last_attempt <= end + ATTEMPT_LIMIT);
                 if !was_cut_off || lost > 0 || counters.pending > 0 {
                     let is_final = lost > 0 && counters.pending == 0;
-                    failing_handlers
-                        .insert(subject(), HandlerFailure { at, error, lost, is_final });
+                    failing_handlers.insert(
+                        subject(),
+                        HandlerFailure {
+                            at,
+                            error,
+                            lost,
+                            is_final,
+                        },
+                    );
                 }
             } else if counters.delivered > 0
                 && !failing_elsewhere.is_empty()
@@ -171,7 +193,10 @@ impl MemberFacts {
         }
         let mut unrouted = BTreeMap::new();
         for (topic, id) in member.unrouted_alerts() {
-            unrouted.entry(topic.clone()).or_insert_with(|| (id.clone(), 0)).1 += 1;
+            let (_, count) = unrouted
+                .entry(topic.clone())
+                .or_insert_with(|| (id.clone(), 0));
+            *count += 1;
         }
         Self {
             unrouted,
@@ -202,13 +227,25 @@ fn missing_tasks(
     spread: &BTreeSet<String>,
 ) -> Vec<(Str, Vec<(MemberId, Str)>)> {
     let placement = member.placement();
-    let ready = members.iter().filter(|member| member.status == Status::Alive && member.ready);
-    let running = member.tasks_view(usize::MAX).shown.into_iter().map(|task| task.id);
-    let tasks: BTreeSet<Str> = running.chain(spread.iter().map(|id| id.as_str().into())).collect();
+    let ready = members
+        .iter()
+        .filter(|member| member.status == Status::Alive && member.ready);
+    let running = member
+        .tasks_view(usize::MAX)
+        .shown
+        .into_iter()
+        .map(|task| task.id);
+    let tasks: BTreeSet<Str> = running
+        .chain(spread.iter().map(|id| id.as_str().into()))
+        .collect();
     let missing = tasks.into_iter().filter_map(|task| {
         let should_run = |id| !spread.contains(&*task) || placement.is_assigned(&task, id);
-        let lacking = ready.clone().filter(|it| !member.runs_on(&task, it.id) && should_run(it.id));
-        let lacking: Vec<_> = lacking.map(|it| (it.id, it.addresses.api.clone())).collect();
+        let lacking = ready
+            .clone()
+            .filter(|other| !member.runs_on(&task, other.id) && should_run(other.id));
+        let lacking: Vec<_> = lacking
+            .map(|other| (other.id, other.addresses.api.clone()))
+            .collect();
         (!lacking.is_empty()).then_some((task, lacking))
     });
     missing.collect()
@@ -234,21 +271,20 @@ pub(super) struct Observer {
 
 impl Observer {
     pub(super) fn new(app: Arc<App>, problems: Arc<Problems>) -> Self {
-        let (losses, traffic, audit, audited) = Default::default();
         // The first audit must not delay the start.
         let soon = Instant::now() + CHECK_INTERVAL;
         Self {
             app,
             problems,
-            losses,
-            traffic,
+            losses: Losses::default(),
+            traffic: Traffic::default(),
             alerts: ProblemAlerts::default(),
             heartbeat: Heartbeat::default(),
             cpu: CpuWatch::default(),
-            audit,
+            audit: Arc::default(),
             earliest_audit: soon,
             next_audit: soon,
-            audited,
+            audited: (0, None),
             started: clock::now(),
         }
     }
@@ -258,8 +294,8 @@ impl Observer {
         while self.audit_if_due().await.is_ok() {
             let began = Instant::now();
             let Ok(()) = self.check().await else { return };
-            let pause = began.elapsed() * PAUSE_FACTOR;
-            tokio::time::sleep(pause.clamp(CHECK_INTERVAL, MAX_CHECK_INTERVAL)).await;
+            let delay = began.elapsed() * DELAY_FACTOR;
+            tokio::time::sleep(delay.clamp(CHECK_INTERVAL, MAX_CHECK_INTERVAL)).await;
         }
     }
 
@@ -283,14 +319,21 @@ impl Observer {
         } = self.tasks(now).await;
         let losses = self.losses(member.overflowed, dropped, now);
         let cpu = self.cpu.check(&self.app.tasks.runner.workers).await;
-        let up = member.members.iter().filter(|member| member.status.is_active());
-        let up = up.map(|member| (member.id, member.addresses.api.clone())).collect();
+        let up = member
+            .members
+            .iter()
+            .filter(|member| member.status.is_active());
+        let up = up
+            .map(|member| (member.id, member.addresses.api.clone()))
+            .collect();
         let all: Vec<_> = member.members.iter().map(|member| member.id).collect();
         {
             let mut list = self.problems.lock();
             list.set_members(self.app.member_id, up, &all);
             list.delivered = std::mem::take(&mut member.delivered);
-            member.failing_handlers.retain(|name, failure| list.still_fails(name, failure.at, now));
+            member
+                .failing_handlers
+                .retain(|name, failure| list.still_fails(name, failure.at, now));
         }
         let app = &*self.app;
         let audit = &*self.audit;
@@ -316,7 +359,8 @@ impl Observer {
         let is_first = seen.member.is_first;
         let found: Vec<_> = KINDS.iter().map(|kind| (kind.find)(&seen)).collect();
         let found = found.into_iter().enumerate();
-        let found = found.flat_map(|(kind, all)| all.into_iter().map(move |it| (kind, it)));
+        let found =
+            found.flat_map(|(kind, all)| all.into_iter().map(move |symptom| (kind, symptom)));
         self.problems.lock().update(now, found);
         let stopped = app.tasks.stopped().into_iter().map(|(id, _)| id.into());
         self.problems.lock().set_halted(stopped.chain(quiet));
@@ -333,18 +377,31 @@ impl Observer {
         let tasks = &self.app.tasks.runner;
         let look = move |running: &RunningTask| {
             let failure = running.task().failure();
-            let cause = running.replica.lag().lasting_cause(clock::instant()).cloned();
+            let cause = running
+                .replica
+                .lag()
+                .lasting_cause(clock::instant())
+                .cloned();
             let dropped = running.feed.dropped();
-            let off: Vec<_> = running.task().dropped().lasting(now).cloned().collect();
+            let mistimed: Vec<_> = running.task().dropped().lasting(now).cloned().collect();
             let gap = running.gap.as_deref().cloned();
             let ready = running.task().cannot_alert_until(now);
             let is_well = failure.is_none()
                 && cause.is_none()
                 && dropped == 0
-                && off.is_empty()
+                && mistimed.is_empty()
                 && gap.is_none()
                 && ready.is_none();
-            let symptoms = (!is_well).then(|| Box::new((failure, cause, dropped, off, gap, ready)));
+            let symptoms = (!is_well).then(|| {
+                Box::new(TaskSymptoms {
+                    failure,
+                    cause,
+                    dropped,
+                    mistimed,
+                    gap,
+                    ready,
+                })
+            });
             (running.replica.is_quiet(), symptoms)
         };
         let seen = tasks.look_at(&tasks.running(), look).await;
@@ -356,66 +413,105 @@ impl Observer {
         };
         let mut facts = TaskFacts::default();
         for (id, (is_quiet, symptoms)) in seen {
-            facts.quiet.extend(is_quiet.then(|| id.clone()));
+            if is_quiet {
+                facts.quiet.push(id.clone());
+            }
             let Some(symptoms) = symptoms else { continue };
-            let (failure, cause, dropped, off, gap, ready) = *symptoms;
-            facts.lacking_history.extend(ready.map(|until| (id.clone(), until)));
-            let gap = gap.filter(|gap| now.since(gap.until).to_std() < GAP_SHOWN);
-            facts.gaps.extend(gap.map(|gap| (id.clone(), gap)));
+            let TaskSymptoms {
+                failure,
+                cause,
+                dropped,
+                mistimed,
+                gap,
+                ready,
+            } = *symptoms;
+            if let Some(until) = ready {
+                facts.lacking_history.push((id.clone(), until));
+            }
+            if let Some(gap) = gap.filter(|gap| now.since(gap.until).to_std() < GAP_SHOWN) {
+                facts.gaps.push((id.clone(), gap));
+            }
             if let Some(cause) = cause {
                 facts.lagging.entry(cause).or_default().push(id.clone());
             }
-            facts.mistimed.extend((!off.is_empty()).then(|| (id.clone(), off)));
-            let failure = failure.filter(is_tasks_fault);
-            facts.failing.extend(failure.map(|failure| (id.clone(), failure)));
-            facts.dropped.extend((dropped > 0).then_some((id, dropped)));
+            if !mistimed.is_empty() {
+                facts.mistimed.push((id.clone(), mistimed));
+            }
+            if let Some(failure) = failure.filter(is_tasks_fault) {
+                facts.failing.push((id.clone(), failure));
+            }
+            if dropped > 0 {
+                facts.dropped.push((id, dropped));
+            }
         }
         facts
     }
 
-    fn losses(
-        &mut self,
-        overflowed: u64,
-        dropped: Vec<(Str, u64)>,
-        now: Time,
-    ) -> Vec<(String, u64, String)> {
+    fn losses(&mut self, overflowed: u64, dropped: Vec<(Str, u64)>, now: Time) -> Vec<Loss> {
         let mut recent = Vec::new();
         let mut count = |what: String, lost: u64, why: &str| {
             if self.losses.is_recent(&what, lost, now) {
-                recent.push((what, lost, why.to_owned()));
+                recent.push(Loss {
+                    what,
+                    lost,
+                    why: why.to_owned(),
+                });
             }
         };
         for (database, status) in self.app.influxdb_writer.status() {
-            let why = format!("InfluxDB did not accept them: {}", status.loss.unwrap_or_default());
+            let why = format!(
+                "InfluxDB did not accept them: {}",
+                status.loss.unwrap_or_default()
+            );
             count(format!("points for {database}"), status.lost, &why);
         }
         for (id, points) in dropped {
-            count(format!("points of task {id}"), points, "the task cannot keep up");
+            count(
+                format!("points of task {id}"),
+                points,
+                "the task cannot keep up",
+            );
         }
         for (address, counts) in self.app.udp_inputs.counts() {
             let packets = counts.dropped.load(Ordering::Relaxed);
-            count(format!("UDP packets at {address}"), packets, "udp-buffer was full");
+            count(
+                format!("UDP packets at {address}"),
+                packets,
+                "udp-buffer was full",
+            );
         }
-        count("alerts".to_owned(), overflowed, "too many were waiting for receivers");
+        count(
+            "alerts".to_owned(),
+            overflowed,
+            "too many were waiting for receivers",
+        );
         count(
             "requests".to_owned(),
             self.app.bodies.refused(),
             "they were too large, or too much was being written at once",
         );
         let looped = self.app.ingest.loopback_quota.lost();
-        count("points of kapacitorLoopback".to_owned(), looped, "tasks write too many");
+        count(
+            "points of kapacitorLoopback".to_owned(),
+            looped,
+            "tasks write too many",
+        );
         recent
     }
 
     async fn audit_if_due(&mut self) -> Result<(), Gone> {
         let began = Instant::now();
         let state = self.app.tasks.last_change();
-        let due = if state == self.audited { self.next_audit } else { self.earliest_audit };
+        let due = if state == self.audited {
+            self.next_audit
+        } else {
+            self.earliest_audit
+        };
         if began >= due {
             self.audited = state;
             self.audit = Arc::new(self.audit().await?);
             let after =
-                |pause: Duration| Instant::now() + pause.max(began.elapsed() * PAUSE_FACTOR);
+                |delay: Duration| Instant::now() + delay.max(began.elapsed() * DELAY_FACTOR);
             self.earliest_audit = after(CHECK_INTERVAL);
             self.next_audit = after(AUDIT_INTERVAL);
         }
@@ -433,8 +529,18 @@ impl Observer {
         };
         let (members, missing_tasks, specs) = app.member.look(facts).await?;
         let tasks = app.tasks.select(|_, state| state.executing);
-        let databases = tasks.iter().flat_map(|task| &task.dbrps).map(|dbrp| &*dbrp.db).collect();
-        let inventory = app.tasks.runner.context.influxdbs.inventory(&databases).await;
+        let databases = tasks
+            .iter()
+            .flat_map(|task| &task.dbrps)
+            .map(|dbrp| &*dbrp.db)
+            .collect();
+        let inventory = app
+            .tasks
+            .runner
+            .context
+            .influxdbs
+            .inventory(&databases)
+            .await;
         let findings = tasks.iter().flat_map(|task| {
             let findings =
                 inspect::findings::examine(&app.tasks, task, inventory.as_ref()).into_iter();
@@ -445,7 +551,10 @@ impl Observer {
             let spec: HandlerSpec = serde_json::from_str(&text).ok()?;
             let action = Action::parse(&spec.kind, &spec.options).ok()?;
             let finding = missing_section(&sections, &action)?;
-            Some((format!("handler {} of topic {}", spec.id, spec.topic), finding))
+            Some((
+                format!("handler {} of topic {}", spec.id, spec.topic),
+                finding,
+            ))
         };
         let mut totals = BTreeMap::<Str, u64>::new();
         for ((database, policy, _), points) in app.ingest.received() {
@@ -454,11 +563,18 @@ impl Observer {
             }
         }
         let silent = self.traffic.stopped(clock::now(), totals);
-        let new_tasks = tasks.iter().filter(|task| task.last_enabled >= Some(self.started));
+        let new_tasks = tasks
+            .iter()
+            .filter(|task| task.last_enabled >= Some(self.started));
         let dbrps = new_tasks.flat_map(|task| &task.dbrps);
-        let newly_read = dbrps.map(|dbrp| (Str::from(&*dbrp.db), Str::from(&*dbrp.rp))).collect();
-        let two_sources =
-            if members.len() < 2 { Vec::new() } else { app.tasks.loaded_and_shared().await };
+        let newly_read = dbrps
+            .map(|dbrp| (Str::from(&*dbrp.db), Str::from(&*dbrp.rp)))
+            .collect();
+        let two_sources = if members.len() < 2 {
+            Vec::new()
+        } else {
+            app.tasks.loaded_and_shared().await
+        };
         Ok(tokio::task::block_in_place(|| Audit {
             two_sources,
             tasks: findings.collect(),

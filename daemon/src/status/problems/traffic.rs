@@ -7,11 +7,12 @@ use model::{Str, Time};
 
 use super::REMEMBERED;
 
-/// A flow is steady after this long without a gap. Some databases get points only once a day.
+/// A flow is steady after this long without interruption. Some databases get points only once a
+/// day.
 const STEADY: Duration = Duration::from_hours(1);
 
-/// The longest time without points in that hour. Must exceed the interval between audits.
-const GAP: Duration = Duration::from_secs(150);
+/// A longer time without points interrupts a flow. It must exceed the interval between audits.
+const MAX_SPACING: Duration = Duration::from_secs(150);
 
 /// A flow has stopped after this long without points, which leaves time to restart InfluxDB or
 /// Telegraf.
@@ -19,12 +20,12 @@ const STOPPED: Duration = Duration::from_mins(5);
 
 /// The points of each database that tasks read.
 #[derive(Debug, Default)]
-pub(super) struct Traffic(BTreeMap<Str, Stream>);
+pub(super) struct Traffic(BTreeMap<Str, Flow>);
 
 #[derive(Debug)]
-struct Stream {
+struct Flow {
     total: u64,
-    /// The start of the current flow without gaps.
+    /// The start of the current uninterrupted flow.
     since: Time,
     last: Time,
 }
@@ -35,23 +36,28 @@ impl Traffic {
     pub(super) fn stopped(&mut self, now: Time, totals: BTreeMap<Str, u64>) -> Vec<(Str, Time)> {
         self.0.retain(|database, _| totals.contains_key(database));
         for (database, total) in totals {
-            let stream =
-                self.0.entry(database).or_insert(Stream { total: 0, since: now, last: now });
+            let flow = self.0.entry(database).or_insert(Flow {
+                total: 0,
+                since: now,
+                last: now,
+            });
             // The total can fall when a task is removed.
-            if total != stream.total {
-                if now.since(stream.last).to_std() > GAP {
-                    stream.since = now;
+            if total != flow.total {
+                if now.since(flow.last).to_std() > MAX_SPACING {
+                    flow.since = now;
                 }
-                stream.total = total;
-                stream.last = now;
+                flow.total = total;
+                flow.last = now;
             }
         }
-        let stopped = self.0.iter().filter(|(_, stream)| {
-            let silence = now.since(stream.last).to_std();
-            stream.last.since(stream.since).to_std() >= STEADY
+        let stopped = self.0.iter().filter(|(_, flow)| {
+            let silence = now.since(flow.last).to_std();
+            flow.last.since(flow.since).to_std() >= STEADY
                 && (STOPPED..REMEMBERED).contains(&silence)
         });
-        stopped.map(|(database, stream)| (database.clone(), stream.last)).collect()
+        stopped
+            .map(|(database, flow)| (database.clone(), flow.last))
+            .collect()
     }
 }
 
@@ -67,8 +73,16 @@ mod tests {
             ((0..=60).collect::<Vec<i64>>(), vec![65, 66, 67, 68, 69]),
             ((0..=59).collect(), vec![]),
             ((0..=60).chain([66, 67]).collect(), vec![65]),
-            ((0..=60).filter(|minute| minute % 2 == 0).collect(), vec![65, 66, 67, 68, 69]),
-            ((0..=60).filter(|minute| *minute != 30 && *minute != 31).collect(), vec![]),
+            (
+                (0..=60).filter(|minute| minute % 2 == 0).collect(),
+                vec![65, 66, 67, 68, 69],
+            ),
+            (
+                (0..=60)
+                    .filter(|minute| *minute != 30 && *minute != 31)
+                    .collect(),
+                vec![],
+            ),
             (vec![0, 60], vec![]),
         ] {
             let mut traffic = Traffic::default();

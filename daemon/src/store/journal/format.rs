@@ -8,7 +8,7 @@
 //! | 0 | `KAPJRNL1` | `KJF1`, body length u32 |
 //! | 8 | segment number u64 | records u32, CRC32 u32 |
 //! | 16 | position of its first record u64 | position of its first record u64 |
-//! | 24 | size of the file u32, CRC32 of the 28 bytes u32 | position of the first record of its commit u64 |
+//! | 24 | file size u32, CRC32 of the 28 bytes u32 | position of its commit's first record u64 |
 //! | 32 | frames | body: per record length u32, kind u8, bytes |
 //!
 //! A file is allocated at full size before it is written to. The next start truncates the unused
@@ -69,15 +69,15 @@ pub(super) struct Scan {
 }
 
 pub(super) fn encode_header(header: SegmentHeader) -> [u8; HEADER] {
-    checked(SEGMENT_MAGIC, header.number, header.first, header.size)
+    encode_with_crc(SEGMENT_MAGIC, header.number, header.first, header.size)
 }
 
 /// The end mark of a truncated segment. `next` is the position after its last record.
 pub(super) fn encode_end(number: u64, next: Position) -> [u8; HEADER] {
-    checked(END_MAGIC, number, next.0, 0)
+    encode_with_crc(END_MAGIC, number, next.0, 0)
 }
 
-fn checked(magic: [u8; 8], first: u64, second: u64, third: u32) -> [u8; HEADER] {
+fn encode_with_crc(magic: [u8; 8], first: u64, second: u64, third: u32) -> [u8; HEADER] {
     let mut bytes = [0; HEADER];
     bytes[..8].copy_from_slice(&magic);
     bytes[8..16].copy_from_slice(&first.to_le_bytes());
@@ -189,7 +189,12 @@ pub(super) fn scan(
         at += frame_size(frame.body.len());
     }
     if bytes.get(at..at + HEADER) == Some(&encode_end(header.number, Position(next))) {
-        return Ok(Scan { header, next, end: at, ended: true });
+        return Ok(Scan {
+            header,
+            next,
+            end: at,
+            ended: true,
+        });
     }
     if bytes.len() < header.size as usize {
         return Err(Damage::Cut(at));
@@ -204,7 +209,12 @@ pub(super) fn scan(
         }
         probe += ALIGN;
     }
-    Ok(Scan { header, next, end: at, ended: false })
+    Ok(Scan {
+        header,
+        next,
+        end: at,
+        ended: false,
+    })
 }
 
 fn split_record(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
@@ -241,13 +251,24 @@ mod tests {
             for (first, text) in frames {
                 let mut body = Vec::new();
                 encode_record(&mut body, 1, text.as_bytes());
-                encode_frame(&mut bytes, NUMBER, Position(commit), Position(*first), 1, &body);
+                encode_frame(
+                    &mut bytes,
+                    NUMBER,
+                    Position(commit),
+                    Position(*first),
+                    1,
+                    &body,
+                );
             }
             ends.push(bytes.len());
         }
         bytes.resize(bytes.len() + 104, 0);
         let size = bytes.len() as u32;
-        let header = encode_header(SegmentHeader { number: NUMBER, first: 10, size });
+        let header = encode_header(SegmentHeader {
+            number: NUMBER,
+            first: 10,
+            size,
+        });
         bytes[..HEADER].copy_from_slice(&header);
         (bytes, ends)
     }
@@ -261,8 +282,10 @@ mod tests {
     fn records_are_read_back() {
         let (bytes, ends) = segment();
         let mut found = Vec::new();
-        let scan = scan(&bytes, &mut |p, kind, text| found.push((p.0, kind, text.to_vec())))
-            .expect("valid");
+        let scan = scan(&bytes, &mut |p, kind, text| {
+            found.push((p.0, kind, text.to_vec()))
+        })
+        .expect("valid");
         assert_eq!(found.len(), 4);
         assert_eq!(found[3], (13, 1, b"thirteen bytes".to_vec()));
         assert_eq!((scan.next, scan.end), (14, ends[3]));
@@ -346,7 +369,11 @@ mod tests {
     fn bytes_of_another_segment_are_not_read() {
         let (mut bytes, _) = segment();
         let size = bytes.len() as u32;
-        let header = encode_header(SegmentHeader { number: NUMBER + 1, first: 10, size });
+        let header = encode_header(SegmentHeader {
+            number: NUMBER + 1,
+            first: 10,
+            size,
+        });
         bytes[..HEADER].copy_from_slice(&header);
         assert_eq!(positions(&bytes), Ok(vec![]));
     }

@@ -9,13 +9,13 @@ use super::format::{HEADER, SegmentHeader, encode_end, encode_header};
 use super::{Position, SegmentId};
 use crate::store::private::FILE_MODE;
 
-const ENDING: &str = "segment";
+const EXTENSION: &str = "segment";
 
 /// The file that will be the next segment, already at its full size.
 const PREPARED: &str = "next.prepared";
 
 pub(super) fn path(dir: &Path, id: SegmentId) -> PathBuf {
-    dir.join(format!("{:016x}.{ENDING}", id.0))
+    dir.join(format!("{:016x}.{EXTENSION}", id.0))
 }
 
 /// All segments in `dir`, oldest first.
@@ -23,7 +23,7 @@ pub(super) fn list(dir: &Path) -> io::Result<Vec<SegmentId>> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(dir)? {
         let path = entry?.path();
-        if path.extension().is_some_and(|e| e == ENDING)
+        if path.extension().is_some_and(|e| e == EXTENSION)
             && let Some(stem) = path.file_stem().and_then(|s| s.to_str())
             && let Ok(number) = u64::from_str_radix(stem, 16)
         {
@@ -48,7 +48,7 @@ pub(super) struct Segment {
     /// Where the next frame goes.
     pub(super) end: u64,
     /// True once the directory entry is durable.
-    named: bool,
+    is_name_durable: bool,
 }
 
 impl Segment {
@@ -63,12 +63,22 @@ impl Segment {
         }
         let file = OpenOptions::new().read(true).write(true).open(&prepared)?;
         let size = file.metadata()?.len();
-        let says = u32::try_from(size).map_err(|_| io::ErrorKind::FileTooLarge)?;
-        let header = encode_header(SegmentHeader { number: id.0, first: first.0, size: says });
+        let size_in_header = u32::try_from(size).map_err(|_| io::ErrorKind::FileTooLarge)?;
+        let header = encode_header(SegmentHeader {
+            number: id.0,
+            first: first.0,
+            size: size_in_header,
+        });
         file.write_all_at(&header, 0)?;
         file.sync_data()?;
         std::fs::rename(&prepared, path(dir, id))?;
-        Ok(Self { id, size, file, end: HEADER as u64, named: false })
+        Ok(Self {
+            id,
+            size,
+            file,
+            end: HEADER as u64,
+            is_name_durable: false,
+        })
     }
 
     /// Writes frames at `end` without advancing it, so that the write can be repeated after an
@@ -79,9 +89,9 @@ impl Segment {
 
     pub(super) fn sync(&mut self, dir: &Path) -> io::Result<()> {
         self.file.sync_data()?;
-        if !self.named {
+        if !self.is_name_durable {
             sync_dir(dir)?;
-            self.named = true;
+            self.is_name_durable = true;
         }
         Ok(())
     }
@@ -96,7 +106,11 @@ impl Segment {
 pub(super) fn prepare(dir: &Path, size: u64) -> io::Result<()> {
     let path = dir.join(PREPARED);
     let mut options = OpenOptions::new();
-    options.write(true).create(true).truncate(true).mode(FILE_MODE);
+    options
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .mode(FILE_MODE);
     let file = options.open(&path)?;
     let reserved = rustix::fs::fallocate(&file, rustix::fs::FallocateFlags::empty(), 0, size);
     if let Err(e) = reserved {

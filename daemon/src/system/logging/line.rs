@@ -25,9 +25,14 @@ impl Line {
         if !fields.others.iter().any(|(name, _)| *name == "service")
             && let Some(service) = service_of(event.metadata().target())
         {
-            fields.others.insert(0, ("service", FieldValue::Text(service.to_owned())));
+            fields
+                .others
+                .insert(0, ("service", FieldValue::Text(service.to_owned())));
         }
-        Self { level: *event.metadata().level(), fields }
+        Self {
+            level: *event.metadata().level(),
+            fields,
+        }
     }
 
     /// The value of a field, or the message for `msg`.
@@ -35,7 +40,11 @@ impl Line {
         if name == "msg" {
             return Some(&self.fields.message);
         }
-        let (_, value) = self.fields.others.iter().find(|(field, _)| *field == name)?;
+        let (_, value) = self
+            .fields
+            .others
+            .iter()
+            .find(|(field, _)| *field == name)?;
         match value {
             FieldValue::Text(text) | FieldValue::Plain(text) => Some(text),
             FieldValue::Nested(_) => None,
@@ -109,7 +118,11 @@ fn render(format: Format, now: Time, level: &str, fields: &Fields) -> String {
 fn service_of(target: &str) -> Option<&str> {
     let mut parts = target.split("::");
     let root = parts.next()?;
-    if root == "kapacitord" { parts.next() } else { Some(root) }
+    if root == "kapacitord" {
+        parts.next()
+    } else {
+        Some(root)
+    }
 }
 
 #[derive(Clone, Default)]
@@ -146,7 +159,8 @@ impl Visit for Fields {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
         let text = cut(format!("{value:?}"));
         let Some(name) = field.name().strip_prefix("json.") else {
-            return self.put(field, FieldValue::Text(text));
+            self.put(field, FieldValue::Text(text));
+            return;
         };
         let value = serde_json::from_str(&text).map_or(FieldValue::Text(text), FieldValue::Nested);
         self.others.push((name, value));
@@ -172,7 +186,11 @@ impl Visit for Fields {
         let text = value.to_string();
         self.put(
             field,
-            if value.is_finite() { FieldValue::Plain(text) } else { FieldValue::Text(text) },
+            if value.is_finite() {
+                FieldValue::Plain(text)
+            } else {
+                FieldValue::Text(text)
+            },
         );
     }
 }

@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 /// Buffer size in bytes.
-const WAITING: usize = 4 << 20;
+const BUFFER_BYTES: usize = 4 << 20;
 
 /// A handle on the writer thread.
 pub(super) struct Pipe(Arc<Shared>);
@@ -31,14 +31,16 @@ impl Pipe {
     pub(super) fn start(to: impl Write + Send + 'static) -> io::Result<Self> {
         let shared = Arc::new(Shared::default());
         let of_thread = shared.clone();
-        thread::Builder::new().name("log".to_owned()).spawn(move || of_thread.run(to))?;
+        thread::Builder::new()
+            .name("log".to_owned())
+            .spawn(move || of_thread.run(to))?;
         Ok(Self(shared))
     }
 
     /// Queues a line. Fails if the buffer is full.
     pub(super) fn write(&self, line: &[u8]) -> io::Result<()> {
         let mut state = self.0.lock();
-        if state.waiting.len() + line.len() > WAITING {
+        if state.waiting.len() + line.len() > BUFFER_BYTES {
             return Err(io::ErrorKind::WouldBlock.into());
         }
         state.waiting.extend_from_slice(line);
@@ -52,7 +54,9 @@ impl Pipe {
         let shared = self.0.clone();
         move |within| {
             let waits = |state: &mut PipeBuffer| state.writing || !state.waiting.is_empty();
-            let _ = shared.changed.wait_timeout_while(shared.lock(), within, waits);
+            let _ = shared
+                .changed
+                .wait_timeout_while(shared.lock(), within, waits);
         }
     }
 
@@ -92,7 +96,10 @@ impl Shared {
             } else if state.ended {
                 return;
             } else {
-                state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
+                state = self
+                    .changed
+                    .wait(state)
+                    .unwrap_or_else(PoisonError::into_inner);
             }
         }
     }

@@ -14,7 +14,8 @@ use rustix::fs::{Mode, OFlags};
 use sysinfo::{Pid, Process, ProcessRefreshKind, ProcessesToUpdate, System};
 use tokio::net::TcpStream;
 
-/// There is only one, because each takes a reference to a Mach port and never returns it.
+/// The process has only one `System`, because each takes a reference to a Mach port and never
+/// returns it.
 static SYSTEM: LazyLock<Option<Mutex<System>>> =
     LazyLock::new(|| System::new().ok().map(Mutex::new));
 
@@ -44,7 +45,7 @@ pub(crate) fn resident_memory() -> usize {
     measure(ProcessRefreshKind::nothing().with_memory(), Process::memory).unwrap_or(0) as usize
 }
 
-/// Mapped files are not told apart here.
+/// The same as [`resident_memory`]: mapped files are not told apart here.
 pub(crate) fn anonymous_memory() -> usize {
     resident_memory()
 }

@@ -13,24 +13,30 @@ pub(super) struct Compaction {
     /// The last segment of the pass.
     until: Option<SegmentId>,
     /// The next pass starts when there are more segments than this.
-    most: usize,
+    threshold: usize,
 }
 
 impl Default for Compaction {
     fn default() -> Self {
-        Self { until: None, most: MIN_SEGMENTS }
+        Self {
+            until: None,
+            threshold: MIN_SEGMENTS,
+        }
     }
 }
 
 impl Compaction {
     /// True if the oldest sealed segment should be rewritten now.
     pub(super) fn is_due(&mut self, sealed: &[SegmentId]) -> bool {
-        if self.until.is_none() && sealed.len() > self.most {
+        if self.until.is_none() && sealed.len() > self.threshold {
             self.until = sealed.last().copied();
         }
-        let is_due = sealed.first().is_some_and(|first| Some(*first) <= self.until);
-        if !is_due && self.until.take().is_some() {
-            self.most = MIN_SEGMENTS.max(sealed.len() * 2);
+        let is_due = sealed
+            .first()
+            .is_some_and(|first| Some(*first) <= self.until);
+        if !is_due && self.until.is_some() {
+            self.until = None;
+            self.threshold = MIN_SEGMENTS.max(sealed.len() * 2);
         }
         is_due
     }
