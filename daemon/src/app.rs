@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use crate::access::auth::Auth;
 use crate::access::auth::admin::AdminAccess;
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::access::auth::origin::Origins;
 use crate::access::listener::ClosedConnections;
 use crate::access::listener::bodies::Bodies;
 use crate::access::listener::rejections::{Rejections, Tally};
 use crate::access::listener::unread::UnreadResponses;
 use crate::cluster::credentials::Credentials;
-use crate::cluster::forward::Forwarder;
+use crate::cluster::forward_writes::Forwarder;
 use crate::cluster::keys::Keys;
 use crate::cluster::member_handle::MemberHandle;
 use crate::cluster::overrides::Overrides;
@@ -28,7 +28,7 @@ use crate::preview::Previews;
 use crate::recordings::Recordings;
 use crate::replays::Replays;
 use crate::store::crashes::CrashFile;
-use crate::store::health::DiskHealth;
+use crate::store::disk_health::DiskHealth;
 use crate::system::logging::Log;
 use crate::tasks::Tasks;
 

@@ -4,15 +4,15 @@
 pub(crate) mod ask;
 pub(crate) mod call;
 pub(crate) mod credentials;
-pub(crate) mod datagram;
-pub(crate) mod forward;
+pub(crate) mod forward_writes;
+pub(crate) mod gossip_tcp;
+pub(crate) mod gossip_udp;
 pub(crate) mod keys;
 pub(crate) mod member_handle;
 pub(crate) mod overrides;
 pub(crate) mod probe;
 pub(crate) mod remote_log;
 pub(crate) mod seeds;
-pub(crate) mod stream;
 
 use std::io;
 use std::net::SocketAddr;

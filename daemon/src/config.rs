@@ -14,10 +14,10 @@ mod influxdb;
 pub mod keys;
 pub mod kubernetes;
 pub mod overrides;
-mod read;
 mod sample;
 pub mod schema;
 mod settings;
+mod toml_file;
 mod typed;
 mod unsupported;
 pub(crate) mod user;
@@ -92,7 +92,7 @@ impl Environment {
 /// Finds, reads and validates the configuration.
 pub fn load(flags: &Flags, environment: &Environment) -> Result<Config, ConfigErrors> {
     let draft = match find(flags, environment) {
-        Some(path) => read_text(&path).map(|text| read::read(&path, &text)),
+        Some(path) => read_text(&path).map(|text| toml_file::read(&path, &text)),
         None => Ok(defaults_at_home(environment)),
     };
     let mut draft = draft.map_err(|error| ConfigErrors(vec![error]))?;
@@ -112,7 +112,7 @@ pub fn load(flags: &Flags, environment: &Environment) -> Result<Config, ConfigEr
 
 /// Like [`load`], but from a text, without environment and flags.
 pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigErrors> {
-    finish(read::read(path, text), &Flags::default())
+    finish(toml_file::read(path, text), &Flags::default())
 }
 
 fn finish(mut draft: Draft, flags: &Flags) -> Result<Config, ConfigErrors> {

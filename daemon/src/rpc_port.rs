@@ -30,7 +30,7 @@ use crate::end_alerts::{self, END_ALERTS};
 use crate::input::write_body;
 use crate::inspect;
 use crate::inspect::live::LIVE;
-use crate::status::check::{CHECK, Checks};
+use crate::status::doctor::{CHECK, Checks};
 use crate::status::problems::{PROBLEMS, Problems};
 use crate::system::clock;
 use crate::tasks::alerts_of_deleted::HAS_TASK;
@@ -51,9 +51,7 @@ struct Caller {
 pub(crate) fn router(port: Port) -> Router {
     let permits = Arc::new(Semaphore::new(MAX_INBOUND_CALLS));
     let measure = from_fn_with_state(port.app.bodies.clone(), bodies::measure);
-    let writes = Router::new()
-        .route(Call::Write.path(), any(answer))
-        .route_layer(measure);
+    let writes = Router::new().route(Call::Write.path(), any(answer)).route_layer(measure);
     writes.fallback(answer).with_state((port, permits))
 }
 
@@ -68,19 +66,11 @@ async fn answer(
         // An HTTP error would tell a member of a later release that this one is down.
         return respond(&Err(WireError::UnknownPath(path.to_owned()).into()));
     };
-    let caller = Caller {
-        address,
-        connection,
-    };
+    let caller = Caller { address, connection };
     match admit(&port, &permits, call, &caller, request).await {
         Ok((_permit, body)) => {
-            let answer = match read(
-                &port.app.member,
-                &port.app.rpc_rejections,
-                call,
-                &caller,
-                body,
-            ) {
+            let answer = match read(&port.app.member, &port.app.rpc_rejections, call, &caller, body)
+            {
                 Ok((header, request)) => port.handle(&caller, header, request).await,
                 Err(refusal) => Err(refusal),
             };
@@ -115,33 +105,18 @@ async fn admit<'a>(
     caller: &Caller,
     request: axum::extract::Request,
 ) -> Result<(Option<SemaphorePermit<'a>>, Bytes), Refusal> {
-    if !port
-        .app
-        .credentials
-        .permits(call, caller.connection.certificates())
-    {
+    if !port.app.credentials.permits(call, caller.connection.certificates()) {
         return Err(Refusal::Unauthenticated);
     }
-    let busy = |_| Refusal::Busy {
-        retry_after_ms: RETRY_AFTER_MS,
-    };
-    let permit = if call == Call::Write {
-        None
-    } else {
-        Some(permits.try_acquire().map_err(busy)?)
-    };
+    let busy = |_| Refusal::Busy { retry_after_ms: RETRY_AFTER_MS };
+    let permit =
+        if call == Call::Write { None } else { Some(permits.try_acquire().map_err(busy)?) };
     let body = axum::body::to_bytes(request.into_body(), call.request_limit());
     // A caller that is short of CPU waits for longer than usual.
-    let deadline = if call == Call::Compare {
-        replica::MAX_WAIT
-    } else {
-        call.deadline()
-    };
+    let deadline = if call == Call::Compare { replica::MAX_WAIT } else { call.deadline() };
     match timeout(deadline, body).await {
         Ok(Ok(body)) => Ok((permit, body)),
-        _ => Err(Refusal::Malformed(
-            "the body is too large or timed out".into(),
-        )),
+        _ => Err(Refusal::Malformed("the body is too large or timed out".into())),
     }
 }
 
@@ -158,41 +133,25 @@ impl Port {
         let answer = self.app.member.request(header, request).await;
         let answer = answer.unwrap_or_else(|_| Err(Refusal::NotNow("going down".into())));
         if let Err(Refusal::Removed { .. }) = &answer {
-            self.app
-                .rpc_rejections
-                .note("removed", &caller.address, path);
+            self.app.rpc_rejections.note("removed", &caller.address, path);
         }
         let reply = answer?;
         match for_daemon {
             Some(Request::Write(write)) => {
-                let taken = write_body::take(
-                    &self.app.bodies,
-                    &self.app.ingest,
-                    WriteKind::Cluster,
-                    write,
-                )
-                .await;
-                taken
-                    .map(|_| reply)
-                    .map_err(|error| Refusal::NotNow(error.to_string().into()))
+                let taken =
+                    write_body::take(&self.app.bodies, &self.app.ingest, WriteKind::Cluster, write)
+                        .await;
+                taken.map(|_| reply).map_err(|error| Refusal::NotNow(error.to_string().into()))
             }
             Some(Request::AddMe(address)) => self.add(header.from, address).await.map(|()| reply),
             Some(Request::Ask(question)) => self.answer_question(header.from, question).await,
-            Some(Request::State(request)) => Ok(Reply::State(
-                self.app.tasks.runner.state(header.from, request).await,
-            )),
+            Some(Request::State(request)) => {
+                Ok(Reply::State(self.app.tasks.runner.state(header.from, request).await))
+            }
             Some(Request::Compare(request)) => {
                 let influxdb_up_for = self.app.tasks.runner.context.influxdbs.up_for();
-                let page = self
-                    .app
-                    .ingest
-                    .write_log
-                    .write()
-                    .serve(clock::instant(), request);
-                Ok(Reply::Log(rpc::LogPage {
-                    influxdb_up_for,
-                    ..page
-                }))
+                let page = self.app.ingest.write_log.write().serve(clock::instant(), request);
+                Ok(Reply::Log(rpc::LogPage { influxdb_up_for, ..page }))
             }
             _ => Ok(reply),
         }
@@ -203,18 +162,11 @@ impl Port {
         let app = &self.app;
         let answer = match &*about {
             PROBLEMS => return self.problems.take(from, &json),
-            CHECK => self
-                .checks
-                .own(app)
-                .await
-                .map_err(|_| Refusal::NotNow("going down".into()))?,
+            CHECK => {
+                self.checks.own(app).await.map_err(|_| Refusal::NotNow("going down".into()))?
+            }
             HISTORY => {
-                json!(
-                    app.services
-                        .history
-                        .read(parse(&json)?, &app.member_id.to_string())
-                        .await
-                )
+                json!(app.services.history.read(parse(&json)?, &app.member_id.to_string()).await)
             }
             LIVE => inspect::live::answer(&app.tasks, parse(&json)?).await,
             HAS_TASK => json!(app.tasks.task(&parse::<String>(&json)?).is_some()),
@@ -224,9 +176,7 @@ impl Port {
             }
             LOG => json!(self.followers.poll(&app.log, parse(&json)?)),
             _ => {
-                return Err(Refusal::Unsupported(
-                    format!("unknown query {about:?}").into(),
-                ));
+                return Err(Refusal::Unsupported(format!("unknown query {about:?}").into()));
             }
         };
         Ok(Reply::Text(answer.to_string().into()))
@@ -241,23 +191,11 @@ impl Port {
             return Err(Refusal::NotNow(why.into()));
         }
         let going = |_| Refusal::NotNow("going down".into());
-        if !self
-            .app
-            .member
-            .look(member::Member::has_cluster)
-            .await
-            .map_err(going)?
-        {
+        if !self.app.member.look(member::Member::has_cluster).await.map_err(going)? {
             return Err(Refusal::NoCluster);
         }
-        let added = self
-            .app
-            .member
-            .command(Command::AddMember { rpc_address })
-            .await;
-        added
-            .map(drop)
-            .map_err(|why| Refusal::NotNow(why.to_string().into()))
+        let added = self.app.member.command(Command::AddMember { rpc_address }).await;
+        added.map(drop).map_err(|why| Refusal::NotNow(why.to_string().into()))
     }
 }
 
@@ -276,9 +214,7 @@ fn read(
     let writes = matches!(call, Call::Frame | Call::Push);
     if writes && !member.hears_peers() {
         refused.note("busy", &caller.address, call.path());
-        return Err(Refusal::Busy {
-            retry_after_ms: RETRY_AFTER_MS,
-        });
+        return Err(Refusal::Busy { retry_after_ms: RETRY_AFTER_MS });
     }
     let (header, request) = rpc::decode_request(call.path(), &body)
         .inspect_err(|error| refused.note("undecodable", &caller.address, &error.to_string()))?;
@@ -301,10 +237,7 @@ mod tests {
         let (member, _mailbox) = MemberHandle::mailbox();
         let refused = Arc::new(Rejections::new("rpc"));
         let address = SocketAddr::from(([127, 0, 0, 1], 9));
-        let caller = Caller {
-            address,
-            connection: Arc::default(),
-        };
+        let caller = Caller { address, connection: Arc::default() };
         for (bytes, behind) in [(0, false), (1 << 30, true)] {
             member.load().writes.store(bytes, Ordering::Relaxed);
             for (call, writes) in [(Call::Frame, true), (Call::Push, true), (Call::Sync, false)] {

@@ -14,20 +14,20 @@
 pub(crate) mod backup;
 pub(crate) mod crashes;
 mod database;
+pub(crate) mod disk_health;
+mod file_permissions;
 pub(crate) mod files;
-pub(crate) mod health;
 mod identity;
 pub mod journal;
 mod lock;
 mod open;
-mod private;
 mod table;
 
 #[cfg(test)]
 mod tests;
 
+pub(crate) use file_permissions::{FILE_MODE, create_dir};
 pub use identity::IdentityFiles;
 pub use journal::{Journal, JournalError, Position};
 pub use open::{OpenError, Store};
-pub(crate) use private::{FILE_MODE, create_dir};
 pub use table::{Change, Row, StoreError, Table};

@@ -4,11 +4,11 @@
 pub(crate) mod audit;
 pub(crate) mod clock;
 pub(crate) mod cpu;
-pub(crate) mod fault;
+pub(crate) mod fault_injection;
 pub mod logging;
 pub(crate) mod memory;
 pub(crate) mod open_files;
 pub(crate) mod os;
 pub(crate) mod panics;
 pub(crate) mod text_file;
-pub(crate) mod watched;
+pub(crate) mod watched_file;

@@ -16,18 +16,18 @@ mod task_view;
 mod tasks_view;
 
 // Their parts
-mod actions;
+mod bulk_actions;
 mod deliveries;
 mod explanation;
 mod filter;
 mod form;
-mod graph;
 mod groups;
 mod layout;
+mod level_strip;
 mod plot;
 mod routes;
 mod rows;
-mod strip;
+mod task_graph;
 mod text;
 
 use axum::http::{HeaderValue, header};

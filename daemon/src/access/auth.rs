@@ -4,14 +4,14 @@
 //! All of it is local to the member. Headers and status codes belong to `api/login.rs`.
 
 pub(crate) mod admin;
-pub(crate) mod failures;
-pub(crate) mod host;
+pub(crate) mod exec_permission;
+pub(crate) mod failed_logins;
 pub(crate) mod jwt;
 pub(crate) mod origin;
 pub(crate) mod passwords;
 pub(crate) mod permissions;
-pub(crate) mod proxies;
-pub(crate) mod subscribers;
+pub(crate) mod single_sign_on;
+pub(crate) mod subscription_tokens;
 pub(crate) mod users;
 
 use std::net::IpAddr;
@@ -20,18 +20,18 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 
-use self::failures::{FailureSeries, LoginFailures};
+use self::failed_logins::{FailureSeries, LoginFailures};
 use self::passwords::{Busy, Passwords};
 use self::permissions::Needs;
-use self::proxies::Proxies;
-use self::subscribers::Subscribers;
+use self::single_sign_on::Proxies;
+use self::subscription_tokens::Subscribers;
 use self::users::Users;
 use super::listener::rejections::Tally;
 use crate::config::Config;
 use crate::config::user::{EVERYONE, Kind, Password, Permissions, User};
 use crate::store::{Store, StoreError};
 use crate::system::logging::Secret;
-use crate::system::watched::{POLL_INTERVAL, Watched};
+use crate::system::watched_file::{POLL_INTERVAL, Watched};
 
 pub(crate) struct Auth {
     /// `[http] auth-enabled`. Without it, an invalid login counts as no login, because clients of
@@ -56,10 +56,7 @@ pub(crate) struct Auth {
 impl Auth {
     pub(crate) fn open(config: &Config, store: &Arc<Store>) -> Result<Self, StoreError> {
         let auth = &config.auth;
-        if [Needs::Api, Needs::ConfigApi]
-            .iter()
-            .any(|needs| needs.is_met_by(&auth.anonymous))
-        {
+        if [Needs::Api, Needs::ConfigApi].iter().any(|needs| needs.is_met_by(&auth.anonymous)) {
             tracing::warn!(
                 service = "auth",
                 "anyone who can reach the HTTP API can read the keys of receivers and make changes without a login: see [auth] anonymous"
@@ -69,10 +66,7 @@ impl Auth {
             required: config.http.auth_enabled,
             anonymous: Arc::new(auth.anonymous.clone()),
             proxies: Proxies::new(auth),
-            users: auth
-                .enabled
-                .then(|| Users::open(store.clone(), &auth.users))
-                .transpose()?,
+            users: auth.enabled.then(|| Users::open(store.clone(), &auth.users)).transpose()?,
             subscribers: Arc::new(Subscribers::open(store.clone())?),
             shared_secret: config.http.shared_secret.clone(),
             passwords: Passwords::new(auth.bcrypt_cost, auth.cache_expiration),
@@ -92,17 +86,9 @@ impl Auth {
         let own = self.user(name);
         let kind = own.as_ref().map_or(Kind::Normal, |user| user.kind);
         let entries = [own, self.user(EVERYONE)];
-        let granted = entries
-            .iter()
-            .flatten()
-            .flat_map(|user| user.permissions.iter());
+        let granted = entries.iter().flatten().flat_map(|user| user.permissions.iter());
         let permissions = granted.collect::<Vec<_>>().into();
-        Arc::new(User {
-            name: name.to_owned(),
-            kind,
-            permissions,
-            password: Password::None,
-        })
+        Arc::new(User { name: name.to_owned(), kind, permissions, password: Password::None })
     }
 
     /// Returns the user if the password is correct. An unknown name takes as long as a wrong
@@ -117,10 +103,7 @@ impl Auth {
             return Ok(None);
         };
         let user = users.find(name);
-        let checked = self
-            .passwords
-            .check(name, user.as_deref(), password, from)
-            .await;
+        let checked = self.passwords.check(name, user.as_deref(), password, from).await;
         if checked != Ok(true) {
             self.failures.lock().add(Instant::now(), from);
         }
@@ -157,11 +140,7 @@ impl Auth {
         let read = crate::config::users_file::read_users(&path);
         match &read {
             Ok(read) if users.set_file(read) => {
-                tracing::info!(
-                    service = "auth",
-                    users = read.len(),
-                    "the users-file has changed"
-                );
+                tracing::info!(service = "auth", users = read.len(), "the users-file has changed");
             }
             Ok(_) => {}
             Err(error) => tracing::error!(service = "auth", %error, "keeping the previous users"),

@@ -2,7 +2,7 @@
 //! cluster keys.
 
 pub(crate) mod certificate;
-mod keyed;
+mod member_certificates;
 
 use std::fs::File;
 use std::io;
@@ -25,7 +25,7 @@ use tokio_rustls::server::TlsStream;
 use self::certificate::Certificate;
 use crate::config::{Config, TlsVersion};
 use crate::system::text_file::without_mark;
-pub(crate) use keyed::keyed;
+pub(crate) use member_certificates::keyed;
 
 /// Maximum size of a PEM file.
 const PEM_LIMIT: u64 = 4 << 20;
@@ -58,10 +58,7 @@ pub(crate) struct Acceptor {
 impl Acceptor {
     /// Marks the key as an invitation code.
     pub(crate) fn for_invitation(self, until: Instant) -> Self {
-        Self {
-            invitation: Some(until),
-            ..self
-        }
+        Self { invitation: Some(until), ..self }
     }
 
     pub(crate) fn is_for_invitation(&self) -> bool {
@@ -74,19 +71,8 @@ impl Acceptor {
         stream: S,
     ) -> io::Result<(TlsStream<S>, ClientCertificates)> {
         let stream = self.tls.accept(stream).await?;
-        let chain = stream
-            .get_ref()
-            .1
-            .peer_certificates()
-            .unwrap_or_default()
-            .to_vec();
-        Ok((
-            stream,
-            ClientCertificates {
-                chain,
-                accepted_by: Mutex::default(),
-            },
-        ))
+        let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+        Ok((stream, ClientCertificates { chain, accepted_by: Mutex::default() }))
     }
 
     /// True if a caller with these certificates may make this call now. Keys may have changed since
@@ -96,11 +82,7 @@ impl Acceptor {
             Some(until) => call == Call::TakeKey && Instant::now() < until,
             None => call != Call::TakeKey,
         };
-        is_open
-            && self
-                .members
-                .as_ref()
-                .is_some_and(|members| shown.are_accepted_by(members))
+        is_open && self.members.as_ref().is_some_and(|members| shown.are_accepted_by(members))
     }
 }
 
@@ -116,16 +98,11 @@ pub(crate) struct ClientCertificates {
 impl ClientCertificates {
     fn are_accepted_by(&self, verifier: &Arc<dyn ClientCertVerifier>) -> bool {
         let mut accepted_by = self.accepted_by.lock();
-        if accepted_by
-            .as_ref()
-            .is_some_and(|known| Arc::ptr_eq(known, verifier))
-        {
+        if accepted_by.as_ref().is_some_and(|known| Arc::ptr_eq(known, verifier)) {
             return true;
         }
         let is_accepted = self.chain.split_first().is_some_and(|(own, others)| {
-            verifier
-                .verify_client_cert(own, others, UnixTime::now())
-                .is_ok()
+            verifier.verify_client_cert(own, others, UnixTime::now()).is_ok()
         });
         *accepted_by = is_accepted.then(|| verifier.clone());
         is_accepted
@@ -152,11 +129,7 @@ pub(crate) fn http_server(config: &Config) -> anyhow::Result<Option<Acceptor>> {
         .with_cert_resolver(certificate);
     server.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     let tls = TlsAcceptor::from(Arc::new(server));
-    Ok(Some(Acceptor {
-        tls,
-        members: None,
-        invitation: None,
-    }))
+    Ok(Some(Acceptor { tls, members: None, invitation: None }))
 }
 
 /// True if a connection failed because either side rejected a certificate.
@@ -181,12 +154,8 @@ fn cause<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a rustls:
     let mut next = Some(error);
     while let Some(error) = next {
         // `io::Error` exposes a wrapped error through `get_ref`, not `source`.
-        let inner = error
-            .downcast_ref::<io::Error>()
-            .and_then(io::Error::get_ref);
-        let found = error
-            .downcast_ref()
-            .or_else(|| inner.and_then(|inner| cause(inner)));
+        let inner = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
+        let found = error.downcast_ref().or_else(|| inner.and_then(|inner| cause(inner)));
         if found.is_some() {
             return found;
         }

@@ -7,7 +7,7 @@ use client::apply::ApplyRequest;
 use super::AppState;
 use super::request::{Params, read};
 use super::response::{ApiError, ApiResult, ok};
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::deploy::apply::apply;
 use crate::system::audit::Actor;
 

@@ -1,20 +1,20 @@
 //! `GET /explain`: why a task has or has not sent an alert for a series.
 //!
 //! 1. [`points`] or [`queries`] finds the selected series, with their latest data.
-//! 2. A [`copy`] of the task computes the values from that data. Its effects are discarded.
+//! 2. A [`task_copy`] of the task computes the values from that data. Its effects are discarded.
 //! 3. [`rule`] puts them beside the state of the running task, which alone decides the level.
 //! 4. [`ranking`] picks the series to show, and [`handlers`] follows their alerts further.
 //!
-//! For an earlier time, [`past`] puts a replay in the place of the running task.
+//! For an earlier time, [`earlier_time`] puts a replay in the place of the running task.
 
-mod copy;
+mod earlier_time;
 mod handlers;
-mod past;
 mod points;
 mod queries;
 mod ranking;
 mod rule;
 mod sample;
+mod task_copy;
 mod words;
 
 use std::slice;
@@ -27,10 +27,10 @@ use model::{Tags, Time, nearest};
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
-use self::copy::TaskCopy;
 use self::rule::Story;
 pub(crate) use self::rule::closed_filter;
 use self::sample::Samples;
+use self::task_copy::TaskCopy;
 use super::AppState;
 use super::history::parse_time;
 use super::request::Params;
@@ -63,23 +63,15 @@ struct Inquiry<'a> {
 
 /// `GET /explain?task=cpu-high&tag=host=db1&wait=20s`, or with `at=3h`
 pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
-    let names = params
-        .pairs()
-        .map(|(name, _)| name)
-        .filter(|name| !["u", "p"].contains(name));
+    let names = params.pairs().map(|(name, _)| name).filter(|name| !["u", "p"].contains(name));
     if let Some(error) = model::unknown_key(names, &["task", "tag", "wait", "at"]) {
         return Err(ApiError::bad(error));
     }
-    let tags = params
-        .pairs()
-        .filter(|(name, _)| *name == "tag")
-        .map(|(_, tag)| tag);
+    let tags = params.pairs().filter(|(name, _)| *name == "tag").map(|(_, tag)| tag);
     let selected = parse_tags(tags)?;
     let wait = parse_wait(params.get("wait"))?;
     let at = parse_at(params.get("at"))?;
-    Ok(ok(
-        &explain(&app, params.get("task"), selected, wait, at).await?
-    ))
+    Ok(ok(&explain(&app, params.get("task"), selected, wait, at).await?))
 }
 
 pub(crate) fn parse_tags<'a>(terms: impl Iterator<Item = &'a str>) -> ApiResult<Tags> {
@@ -103,11 +95,7 @@ pub(crate) fn parse_tags<'a>(terms: impl Iterator<Item = &'a str>) -> ApiResult<
 pub(crate) fn parse_wait(text: &str) -> ApiResult<Duration> {
     let wait = model::Duration::parse_go(if text.is_empty() { "0s" } else { text });
     let wait = wait.filter(|wait| wait.0 >= 0).map(model::Duration::to_std);
-    let invalid = || {
-        ApiError::bad(format!(
-            "invalid wait {text:?}: expected 0s to {MAX_WAIT:?}"
-        ))
-    };
+    let invalid = || ApiError::bad(format!("invalid wait {text:?}: expected 0s to {MAX_WAIT:?}"));
     wait.filter(|wait| *wait <= MAX_WAIT).ok_or_else(invalid)
 }
 
@@ -116,9 +104,7 @@ fn parse_at(text: &str) -> ApiResult<Option<Time>> {
     match parse_time(text, now) {
         _ if text.is_empty() => Ok(None),
         Some(at) if at <= now => Ok(Some(at)),
-        Some(at) => Err(ApiError::bad(format!(
-            "{at} is in the future: give an earlier time"
-        ))),
+        Some(at) => Err(ApiError::bad(format!("{at} is in the future: give an earlier time"))),
         None => Err(ApiError::bad(format!(
             "invalid time {text:?}: expected an age such as 3h, or 2026-01-31T03:00:00Z"
         ))),
@@ -146,19 +132,7 @@ pub(crate) async fn explain(
         Err(error) => return Ok(not_running(id, &error.to_string())),
     };
     let settings = app.tasks.runner.settings(&task);
-    Box::pin(
-        Inquiry {
-            app,
-            task,
-            plan,
-            settings,
-            selected,
-            wait,
-            at,
-        }
-        .run(),
-    )
-    .await
+    Box::pin(Inquiry { app, task, plan, settings, selected, wait, at }.run()).await
 }
 
 fn unknown_task(app: &App, id: &str) -> ApiError {
@@ -197,7 +171,7 @@ impl Inquiry<'_> {
             return Ok(only(id, Cause::NoAlertNode.because(answer)));
         }
         match self.at {
-            Some(at) => past::explain(&self, &paths, at).await,
+            Some(at) => earlier_time::explain(&self, &paths, at).await,
             None => self.present(&paths).await,
         }
     }
@@ -261,54 +235,28 @@ impl Inquiry<'_> {
             (None, None) => samples.absence.clone().unwrap_or_else(words::no_alert_node),
         };
         notes.extend(samples.notes.iter().cloned());
-        notes.extend(
-            findings
-                .iter()
-                .map(|finding| words::sentence(&finding.to_string())),
-        );
+        notes.extend(findings.iter().map(|finding| words::sentence(&finding.to_string())));
         if state.is_catching_up {
             notes
                 .push("The task is reading earlier points, and judges new ones after that.".into());
         }
         let is_news = findings.is_empty() && verdict.cause != Cause::Error;
-        notes.extend(
-            state
-                .problem
-                .as_deref()
-                .filter(|_| is_news)
-                .map(words::sentence),
-        );
+        notes.extend(state.problem.as_deref().filter(|_| is_news).map(words::sentence));
         notes.retain(|note| !verdict.answer.contains(note));
         let waits_for = waits_for.map(str::to_owned);
-        Ok(Explanation {
-            series,
-            notes,
-            waits_for,
-            ..only(id, verdict)
-        })
+        Ok(Explanation { series, notes, waits_for, ..only(id, verdict) })
     }
 
     /// The time limit for a round of reading.
     fn patience(&self) -> Duration {
-        self.wait.max(if self.at.is_some() {
-            past::PATIENCE
-        } else {
-            MIN_PATIENCE
-        })
+        self.wait.max(if self.at.is_some() { earlier_time::PATIENCE } else { MIN_PATIENCE })
     }
 
     /// Without any data, the counts of the running task may show that a filter lets nothing pass.
     async fn closed_filter(&self, paths: &[AlertPath]) -> Option<Verdict> {
-        let request = InspectionRequest {
-            task: self.task.id.clone(),
-            ..<_>::default()
-        };
-        let inspection = timeout(
-            MIN_PATIENCE,
-            inspect::overview::read(&self.app.tasks, request),
-        )
-        .await
-        .ok()?;
+        let request = InspectionRequest { task: self.task.id.clone(), ..<_>::default() };
+        let inspection =
+            timeout(MIN_PATIENCE, inspect::overview::read(&self.app.tasks, request)).await.ok()?;
         closed_filter(paths, &inspection)
     }
 
@@ -332,11 +280,7 @@ impl Inquiry<'_> {
         SeriesRequest {
             task: self.task.id.clone(),
             selected: self.selected.clone(),
-            series: samples
-                .all
-                .iter()
-                .map(|sample| sample.tags.clone())
-                .collect(),
+            series: samples.all.iter().map(|sample| sample.tags.clone()).collect(),
             keys: samples
                 .all
                 .iter()
@@ -359,11 +303,7 @@ impl Inquiry<'_> {
             *alert.origin.task == *self.task.id
                 && engine::tags_agree(&alert.origin.tags, &self.selected)
         });
-        for alert in of_task
-            .iter()
-            .map(|listed| listed.alert)
-            .take(sample::MAX_SERIES)
-        {
+        for alert in of_task.iter().map(|listed| listed.alert).take(sample::MAX_SERIES) {
             let mut nodes = paths.iter().map(|path| &path.alert);
             let Some(node) = nodes.find(|node| *node.name == *alert.origin.source.node()) else {
                 continue;
@@ -398,17 +338,11 @@ impl Inquiry<'_> {
         alerts: &AlertSnapshot,
     ) -> ApiResult<(SeriesExplanation, Option<&'static str>)> {
         let Story { sample, path, .. } = story;
-        let remembers = path
-            .before
-            .iter()
-            .chain([&path.alert])
-            .any(|node| node.remembers);
+        let remembers = path.before.iter().chain([&path.alert]).any(|node| node.remembers);
         let needs_past = remembers && samples.is_stored && path.options.deadman.is_none();
         let past = async {
             let point = sample.point().filter(|_| needs_past)?;
-            points::before(self, point, copy.lookback(), point.time)
-                .await
-                .ok()
+            points::before(self, point, copy.lookback(), point.time).await.ok()
         };
         let (past, deliveries) = tokio::join!(past, handlers::deliveries(self, story.active));
         if let Some(trace) = past.and_then(|past| block_in_place(|| copy.trace_past(sample, &past)))
@@ -416,23 +350,9 @@ impl Inquiry<'_> {
             story = rule::tell(sample, path, &trace, state, clock::now());
         }
         let missing = deliveries.is_none().then_some("the history of alerts");
-        handlers::follow(
-            self,
-            &mut story,
-            copy,
-            alerts,
-            deliveries.unwrap_or_default(),
-        )
-        .await?;
+        handlers::follow(self, &mut story, copy, alerts, deliveries.unwrap_or_default()).await?;
         let Story { steps, verdict, .. } = story;
-        Ok((
-            SeriesExplanation {
-                tags: words::tags(&sample.tags),
-                steps,
-                verdict,
-            },
-            missing,
-        ))
+        Ok((SeriesExplanation { tags: words::tags(&sample.tags), steps, verdict }, missing))
     }
 }
 

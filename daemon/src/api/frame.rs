@@ -14,7 +14,7 @@ use super::response::{ApiError, ApiResult, raw};
 use super::routes::is_page;
 use crate::access::listener::bodies;
 use crate::app::App;
-use crate::system::{clock, fault};
+use crate::system::{clock, fault_injection};
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json; charset=utf-8");
 /// The content type of axum's rejections.
@@ -37,7 +37,7 @@ pub(super) async fn frame(
     request: Request,
     next: Next,
 ) -> Response {
-    fault::point("request");
+    fault_injection::point("request");
     let started = clock::elapsed();
     let method = request.method().clone();
     let uri = request.uri().clone();

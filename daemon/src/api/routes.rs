@@ -10,15 +10,15 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 
 use super::response::ApiError;
 use super::{
-    acknowledgements, alerts, apply, check, cluster, config, explain, history, logs, managed,
-    metrics, problems, query, recordings, server, service_tests, silences, storage, tasks, topics,
-    users, vars, write,
+    acknowledgements, alerts, apply, cluster, config, debug_vars, doctor, explain, history,
+    influxdb_query, logs, managed, metrics, problems, recordings, server, service_tests, silences,
+    storage, tasks, topics, users, write,
 };
 use crate::access::auth::permissions::Needs::{
     self, Admin, Any, Api, ConfigApi, Nothing, Read, Silence, Subscription, WritePoints,
 };
 use crate::app::App;
-use crate::status::check::Checks;
+use crate::status::doctor::Checks;
 
 pub(crate) struct Route {
     method: Method,
@@ -62,7 +62,7 @@ pub(super) fn is_page(path: &str) -> bool {
 
 /// The routes below `/kapacitor/v1`.
 fn v1() -> impl Iterator<Item = Route> {
-    let check = check::get.layer(Extension(Arc::<Checks>::default()));
+    let check = doctor::get.layer(Extension(Arc::<Checks>::default()));
     let restore = storage::restore.layer(Extension(storage::RestoreLock::default()));
     let own = [
         route("GET /ping", Any, server::ping),
@@ -73,9 +73,9 @@ fn v1() -> impl Iterator<Item = Route> {
         route("POST /loglevel", Api, server::loglevel),
         route("GET /problems", Read, problems::list),
         route("POST /subscriptions", Api, server::subscriptions),
-        route("GET /debug/vars", Read, vars::vars),
+        route("GET /debug/vars", Read, debug_vars::vars),
         route("POST /apply", Api, apply::post),
-        route("GET /influxdb/query", Api, query::get),
+        route("GET /influxdb/query", Api, influxdb_query::get),
         route("GET /managed", Api, managed::list),
         route("POST /managed", Admin, managed::change),
         route("GET /silences", Read, silences::list),

@@ -17,7 +17,7 @@ use super::request::{Params, read};
 use super::response::{ApiError, ApiResult, no_content, ok, raw, with_notes};
 use super::routes::{Route, missing_id, route};
 use super::{AppState, login};
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::access::auth::permissions::Caller;
 use crate::access::auth::permissions::Needs::{Api, Read};
 use crate::app::App;
@@ -88,10 +88,7 @@ async fn list_templates(app: AppState, params: Params) -> ApiResult {
 }
 
 fn names_secrets(params: &Params) -> bool {
-    params
-        .fields()
-        .iter()
-        .any(|field| ["script", "vars"].contains(field))
+    params.fields().iter().any(|field| ["script", "vars"].contains(field))
 }
 
 /// A list has all fields unless the request names some.
@@ -121,12 +118,7 @@ async fn create_template(app: AppState, right: Right, params: Params, body: Byte
         return Ok(no_content());
     }
     let template = deploy::template::create(&app.tasks, request, &right).await?;
-    Ok(ok(&render::template_json(
-        &app.tasks,
-        &template,
-        &[],
-        ViewOptions::default(),
-    )))
+    Ok(ok(&render::template_json(&app.tasks, &template, &[], ViewOptions::default())))
 }
 
 /// `GET /tasks/ID` and `GET /tasks/ID/ENDPOINT`
@@ -140,23 +132,15 @@ async fn get_task(
         // The points may come from an InfluxDB that asks for a login.
         login::require(&app, &caller, Api)?;
         let series = inspect::live::http_out(&app.tasks, id, endpoint).await?;
-        return Ok(raw(
-            StatusCode::OK,
-            series.ok_or_else(no_task)?.into_bytes(),
-        ));
+        return Ok(raw(StatusCode::OK, series.ok_or_else(no_task)?.into_bytes()));
     }
     let options = view_options(&params)?;
     let replay = params.get("replay-id");
-    let mut task = render::show(&app.tasks, &id, options)
-        .await
-        .ok_or_else(no_task)?;
+    let mut task = render::show(&app.tasks, &id, options).await.ok_or_else(no_task)?;
     if !replay.is_empty() {
         let name = id.clone();
         let inspect = move |task: &engine::Task, now| {
-            (
-                task.dot_running(&name, options.labels, now).into(),
-                stats(&task.stats(now)),
-            )
+            (task.dot_running(&name, options.labels, now).into(), stats(&task.stats(now)))
         };
         let (dot, counters) = app.replays.inspect(replay, &id, inspect).await?;
         task["dot"] = dot;
@@ -185,26 +169,16 @@ fn shown_to(caller: &Caller, mut task: Json) -> Json {
 
 async fn get_template(app: AppState, id: Path<String>, params: Params) -> ApiResult {
     let options = view_options(&params)?;
-    let template = app
-        .tasks
-        .template(&id)
-        .ok_or_else(|| ApiError::missing("no template exists"))?;
+    let template =
+        app.tasks.template(&id).ok_or_else(|| ApiError::missing("no template exists"))?;
     audit::record_read([SpecKey::template(&id)]);
-    Ok(ok(&render::template_json(
-        &app.tasks,
-        &template,
-        &[],
-        options,
-    )))
+    Ok(ok(&render::template_json(&app.tasks, &template, &[], options)))
 }
 
 async fn patch_task(app: AppState, right: Right, id: Path<String>, body: Bytes) -> ApiResult {
     let request = TaskRequest::from_json(read(&body)?, TASK_KEYS)?;
     let is_redefined = request.defines();
-    let was_started = app
-        .tasks
-        .task(&id)
-        .is_some_and(|(_, state)| state.is_started());
+    let was_started = app.tasks.task(&id).is_some_and(|(_, state)| state.is_started());
     let id = deploy::task::patch(&app.tasks, &id, request, &right).await?;
     if !was_started {
         deploy::ready::wait_for_task(&app.tasks, &id).await;
@@ -216,9 +190,7 @@ async fn patch_task(app: AppState, right: Right, id: Path<String>, body: Bytes) 
 
 /// `POST /tasks/ID/reload`
 async fn reload_task(app: AppState, right: Right, Path(path): Path<String>) -> ApiResult {
-    let id = path
-        .strip_suffix("/reload")
-        .ok_or_else(|| ApiError::missing("Not Found"))?;
+    let id = path.strip_suffix("/reload").ok_or_else(|| ApiError::missing("Not Found"))?;
     deploy::task::reload(&app.tasks, id, &right).await?;
     deploy::ready::wait_for_task(&app.tasks, id).await;
     changed_task(&app, id, false).await
@@ -228,12 +200,7 @@ async fn patch_template(app: AppState, right: Right, id: Path<String>, body: Byt
     let request = TaskRequest::from_json(read(&body)?, TEMPLATE_KEYS)?;
     let template = deploy::template::patch(&app.tasks, &id, request, &right).await?;
     audit::record_read([SpecKey::template(&template.id)]);
-    Ok(ok(&render::template_json(
-        &app.tasks,
-        &template,
-        &[],
-        ViewOptions::default(),
-    )))
+    Ok(ok(&render::template_json(&app.tasks, &template, &[], ViewOptions::default())))
 }
 
 async fn delete_task(app: AppState, id: Path<String>) -> ApiResult {
@@ -248,13 +215,8 @@ async fn delete_template(app: AppState, id: Path<String>) -> ApiResult {
 
 /// Responds with a task and its notes. InfluxDB is consulted only if the definition has changed.
 async fn changed_task(app: &App, id: &str, is_redefined: bool) -> ApiResult {
-    let task = render::show(&app.tasks, id, ViewOptions::default())
-        .await
-        .ok_or_else(no_task)?;
-    Ok(with_notes(
-        ok(&task),
-        deploy::notes::for_task(&app.tasks, id, is_redefined).await,
-    ))
+    let task = render::show(&app.tasks, id, ViewOptions::default()).await.ok_or_else(no_task)?;
+    Ok(with_notes(ok(&task), deploy::notes::for_task(&app.tasks, id, is_redefined).await))
 }
 
 fn no_task() -> ApiError {
@@ -270,10 +232,5 @@ fn view_options(params: &Params) -> ApiResult<ViewOptions> {
     let labels = switch("dot-view", "attributes", "labels")?;
     let memory = switch("memory", "false", "true")?;
     let usage = switch("usage", "false", "true")?;
-    Ok(ViewOptions {
-        raw,
-        labels,
-        memory,
-        usage,
-    })
+    Ok(ViewOptions { raw, labels, memory, usage })
 }

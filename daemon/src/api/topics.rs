@@ -17,7 +17,7 @@ use super::request::{Params, read};
 use super::response::{ApiError, ApiResult, no_content, ok, with_notes};
 use super::routes::{Route, route};
 use super::{AppState, handler_tests};
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::access::auth::permissions::Caller;
 use crate::access::auth::permissions::Needs::{Api, Read};
 use crate::app::App;
@@ -39,52 +39,20 @@ pub(super) fn routes() -> Vec<Route> {
         route("GET /alerts/topics", Read, list_topics),
         route("GET /alerts/topics/{topic}/events/{*id}", Read, get_event),
         route("PUT /alerts/topics/{topic}/events/{*id}", Api, put_event),
-        route(
-            "GET /alerts/topics/{topic}/handlers/{*id}",
-            Api,
-            get_handler,
-        ),
-        route(
-            "PUT /alerts/topics/{topic}/handlers/{*id}",
-            Api,
-            put_handler,
-        ),
-        route(
-            "PATCH /alerts/topics/{topic}/handlers/{*id}",
-            Api,
-            patch_handler,
-        ),
-        route(
-            "DELETE /alerts/topics/{topic}/handlers/{*id}",
-            Api,
-            delete_handler,
-        ),
-        route(
-            "POST /alerts/topics/{topic}/handler-tests/{*id}",
-            Api,
-            handler_tests::post,
-        ),
+        route("GET /alerts/topics/{topic}/handlers/{*id}", Api, get_handler),
+        route("PUT /alerts/topics/{topic}/handlers/{*id}", Api, put_handler),
+        route("PATCH /alerts/topics/{topic}/handlers/{*id}", Api, patch_handler),
+        route("DELETE /alerts/topics/{topic}/handlers/{*id}", Api, delete_handler),
+        route("POST /alerts/topics/{topic}/handler-tests/{*id}", Api, handler_tests::post),
     ];
     for end in ["", "/"] {
         let line = |start: &str| format!("{start}{end}");
         routes.extend([
             route(&line("GET /alerts/topics/{topic}"), Read, get_topic),
             route(&line("DELETE /alerts/topics/{topic}"), Api, delete_topic),
-            route(
-                &line("GET /alerts/topics/{topic}/events"),
-                Read,
-                list_events,
-            ),
-            route(
-                &line("GET /alerts/topics/{topic}/handlers"),
-                Read,
-                list_handlers,
-            ),
-            route(
-                &line("POST /alerts/topics/{topic}/handlers"),
-                Api,
-                create_handler,
-            ),
+            route(&line("GET /alerts/topics/{topic}/events"), Read, list_events),
+            route(&line("GET /alerts/topics/{topic}/handlers"), Read, list_handlers),
+            route(&line("POST /alerts/topics/{topic}/handlers"), Api, create_handler),
         ]);
     }
     routes
@@ -94,24 +62,13 @@ async fn list_topics(app: AppState, params: Params, uri: OriginalUri) -> ApiResu
     let pattern = pattern(&params)?;
     let min = min_level(&params)?;
     let look = move |member: &Member| member.topics().list(&pattern, min).collect::<Vec<_>>();
-    let topics: Json = app
-        .member
-        .look_durable(look)
-        .await?
-        .iter()
-        .map(topic_json)
-        .collect();
-    Ok(ok(
-        &json!({"link": Link::verbatim(uri.to_string()), "topics": topics}),
-    ))
+    let topics: Json = app.member.look_durable(look).await?.iter().map(topic_json).collect();
+    Ok(ok(&json!({"link": Link::verbatim(uri.to_string()), "topics": topics})))
 }
 
 async fn get_topic(app: AppState, Path(id): Path<Str>) -> ApiResult {
     let unknown = ApiError::missing(format!("unknown topic: {id:?}"));
-    let topic = app
-        .member
-        .look_durable(move |member| member.topics().topic(&id))
-        .await?;
+    let topic = app.member.look_durable(move |member| member.topics().topic(&id)).await?;
     Ok(ok(&topic_json(&topic.ok_or(unknown)?)))
 }
 
@@ -123,26 +80,15 @@ async fn delete_topic(app: AppState, Path(topic): Path<Str>) -> ApiResult {
 async fn list_events(app: AppState, Path(id): Path<Str>, uri: OriginalUri) -> ApiResult {
     let topic = id.clone();
     let min = min_level(&Params::of(&uri))?;
-    let events = app
-        .member
-        .look_durable(move |member| member.topics().events(&topic, min))
-        .await?;
+    let events = app.member.look_durable(move |member| member.topics().events(&topic, min)).await?;
     let unknown = || ApiError::failed(format!("failed to get topic events: unknown topic {id:?}"));
     let events = events.ok_or_else(unknown)?;
-    let events: Json = events
-        .iter()
-        .map(|(event, state)| event_json(&id, event, state))
-        .collect();
-    Ok(ok(
-        &json!({"link": Link::verbatim(uri.path()), "topic": id, "events": events}),
-    ))
+    let events: Json = events.iter().map(|(event, state)| event_json(&id, event, state)).collect();
+    Ok(ok(&json!({"link": Link::verbatim(uri.path()), "topic": id, "events": events})))
 }
 
 async fn get_event(app: AppState, Path((topic, id)): InTopic) -> ApiResult {
-    let state = app
-        .member
-        .look_durable(event_reader(topic.clone(), id.clone()))
-        .await?;
+    let state = app.member.look_durable(event_reader(topic.clone(), id.clone())).await?;
     let unknown = || ApiError::missing(format!("unknown event {id:?} in topic {topic:?}"));
     Ok(ok(&event_json(&topic, &id, &state.ok_or_else(unknown)?)))
 }
@@ -169,38 +115,19 @@ struct ImportedState {
 /// is called.
 async fn put_event(app: AppState, Path((topic, id)): InTopic, body: Bytes) -> ApiResult {
     let invalid = |why: &dyn Display| ApiError::bad(format!("invalid state of an event: {why}"));
-    let ImportedState {
-        message,
-        details,
-        time,
-        duration,
-        level,
-    } = serde_json::from_slice(&body).map_err(|e| invalid(&e))?;
+    let ImportedState { message, details, time, duration, level } =
+        serde_json::from_slice(&body).map_err(|e| invalid(&e))?;
     let time: Time = time.parse().map_err(|_| invalid(&"time is not RFC 3339"))?;
-    let duration = if duration.is_empty() {
-        Some(Duration(0))
-    } else {
-        Duration::parse_go(&duration)
-    };
+    let duration =
+        if duration.is_empty() { Some(Duration(0)) } else { Duration::parse_go(&duration) };
     let duration = duration.ok_or_else(|| invalid(&"expected a duration such as 5m0s"))?;
-    let known = app
-        .member
-        .look(event_reader(topic.clone(), id.clone()))
-        .await?;
+    let known = app.member.look(event_reader(topic.clone(), id.clone())).await?;
     if known.is_none_or(|known| known.time < time) {
         let origin = alert::EventOrigin::default();
-        let state = EventState {
-            message,
-            details,
-            time,
-            duration,
-            level,
-            origin,
-            level_since: None,
-        };
+        let state =
+            EventState { message, details, time, duration, level, origin, level_since: None };
         audit::record("import", format_args!("alert {id} of topic {topic}"));
-        app.member
-            .tell(member::Input::RestoreState { topic, id, state });
+        app.member.tell(member::Input::RestoreState { topic, id, state });
         app.member.command(Command::Barrier).await?;
     }
     Ok(no_content())
@@ -224,9 +151,7 @@ async fn list_handlers(
         }
     }
     let handlers: Json = specs.iter().map(handler_json).collect();
-    Ok(ok(
-        &json!({"link": Link::verbatim(uri.to_string()), "topic": topic, "handlers": handlers}),
-    ))
+    Ok(ok(&json!({"link": Link::verbatim(uri.to_string()), "topic": topic, "handlers": handlers})))
 }
 
 /// Returns the handlers of a topic, sorted by id. Handlers in scripts are not included.
@@ -236,18 +161,13 @@ async fn specs(app: &App, topic: Str) -> ApiResult<Vec<HandlerSpec>> {
             rpc::SpecKey::Handler { topic: of, .. } if *of == topic => state.value.as_ref(),
             _ => None,
         });
-        specs
-            .filter_map(|json| HandlerSpec::from_json(json.as_bytes()).ok())
-            .collect()
+        specs.filter_map(|json| HandlerSpec::from_json(json.as_bytes()).ok()).collect()
     };
     Ok(app.member.look(look).await?)
 }
 
 async fn find_handler(app: &App, (topic, id): &(Str, Str)) -> ApiResult<HandlerSpec> {
-    let found = specs(app, topic.clone())
-        .await?
-        .into_iter()
-        .find(|spec| spec.id == **id);
+    let found = specs(app, topic.clone()).await?.into_iter().find(|spec| spec.id == **id);
     found.ok_or_else(|| ApiError::missing(format!("unknown handler: {id:?}")))
 }
 
@@ -269,27 +189,13 @@ async fn create_handler(
     body: Bytes,
 ) -> ApiResult {
     let context = "failed to create handler";
-    let spec = check(
-        &right,
-        read_spec(&body, &topic, "invalid handler json")?,
-        context,
-    )?;
-    if params.is_dry_run() {
-        Ok(no_content())
-    } else {
-        save(&app, spec, true, context).await
-    }
+    let spec = check(&right, read_spec(&body, &topic, "invalid handler json")?, context)?;
+    if params.is_dry_run() { Ok(no_content()) } else { save(&app, spec, true, context).await }
 }
 
 async fn put_handler(app: AppState, right: Right, path: InTopic, body: Bytes) -> ApiResult {
     let old = find_handler(&app, &path).await?;
-    replace(
-        &app,
-        &right,
-        &old,
-        read_spec(&body, &old.topic, "failed to unmarshal JSON")?,
-    )
-    .await
+    replace(&app, &right, &old, read_spec(&body, &old.topic, "failed to unmarshal JSON")?).await
 }
 
 /// Applies an RFC 6902 patch to `{id, topic, kind, options, match}`.
@@ -325,9 +231,7 @@ async fn patch_handler(app: AppState, right: Right, path: InTopic, body: Bytes) 
     let new = HandlerSpec::from_json(new.to_string().as_bytes())
         .map_err(|e| ApiError::failed(format!("failed to unmarshal patched json: {e}")))?;
     if new.topic != old.topic {
-        return Err(ApiError::failed(
-            "failed to update handler: cannot change topic in update",
-        ));
+        return Err(ApiError::failed("failed to update handler: cannot change topic in update"));
     }
     replace(&app, &right.and(old.privileged), &old, new).await
 }
@@ -335,26 +239,16 @@ async fn patch_handler(app: AppState, right: Right, path: InTopic, body: Bytes) 
 /// Returns a field that a later release has stored in a handler, and that `spec` therefore lacks.
 async fn later_field(app: &App, spec: &HandlerSpec) -> ApiResult<Option<String>> {
     let key = key_of(spec);
-    let stored = app
-        .member
-        .look(move |member| member.specs().value(&key).cloned())
-        .await?;
-    let stored: Map<String, Json> = stored
-        .and_then(|text| serde_json::from_str(&text).ok())
-        .unwrap_or_default();
+    let stored = app.member.look(move |member| member.specs().value(&key).cloned()).await?;
+    let stored: Map<String, Json> =
+        stored.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default();
     let known = json!(spec);
-    Ok(stored
-        .into_iter()
-        .map(|(field, _)| field)
-        .find(|field| known.get(field).is_none()))
+    Ok(stored.into_iter().map(|(field, _)| field).find(|field| known.get(field).is_none()))
 }
 
 /// Applies a JSON patch, and checks the limits after each operation: a `copy` can double the size.
 fn patched(mut document: Json, patch: Vec<Map<String, Json>>) -> anyhow::Result<Json> {
-    anyhow::ensure!(
-        patch.len() <= MAX_OPERATIONS,
-        "it has more than {MAX_OPERATIONS} operations"
-    );
+    anyhow::ensure!(patch.len() <= MAX_OPERATIONS, "it has more than {MAX_OPERATIONS} operations");
     for operation in patch {
         json_patch::patch(&mut document, &[serde_json::from_value(operation.into())?])?;
         let text = document.to_string();
@@ -369,9 +263,7 @@ fn patched(mut document: Json, patch: Vec<Map<String, Json>>) -> anyhow::Result<
 
 /// Succeeds even if the handler does not exist.
 async fn delete_handler(app: AppState, Path((topic, id)): InTopic) -> ApiResult {
-    app.member
-        .command(Command::DeleteHandler { topic, id })
-        .await?;
+    app.member.command(Command::DeleteHandler { topic, id }).await?;
     Ok(no_content())
 }
 
@@ -380,10 +272,7 @@ fn read_spec(body: &[u8], topic: &str, context: &str) -> ApiResult<HandlerSpec> 
     let spec = HandlerSpec::from_json(without_mark(body));
     let spec = spec.map_err(|e| ApiError::bad(format!("{context}: {e}")))?;
     check_keys(&read(body)?, &HandlerSpec::KEYS)?;
-    Ok(HandlerSpec {
-        topic: topic.to_owned(),
-        ..spec
-    })
+    Ok(HandlerSpec { topic: topic.to_owned(), ..spec })
 }
 
 async fn replace(app: &App, right: &HostRight, old: &HandlerSpec, new: HandlerSpec) -> ApiResult {
@@ -391,23 +280,13 @@ async fn replace(app: &App, right: &HostRight, old: &HandlerSpec, new: HandlerSp
     let context = "failed to update handler";
     // Clearing the revision of a managed handler makes its controller send it again.
     let managed = old.managed.as_ref().map(|_| ManagedHandler::default());
-    let set = if is_renamed {
-        String::new()
-    } else {
-        old.set.clone()
-    };
-    let new = HandlerSpec {
-        managed,
-        set,
-        ..new
-    };
+    let set = if is_renamed { String::new() } else { old.set.clone() };
+    let new = HandlerSpec { managed, set, ..new };
     let response = save(app, check(right, new, context)?, is_renamed, context).await?;
     if is_renamed {
         let topic = old.topic.as_str().into();
         let id = old.id.as_str().into();
-        app.member
-            .command(Command::DeleteHandler { topic, id })
-            .await?;
+        app.member.command(Command::DeleteHandler { topic, id }).await?;
     }
     Ok(response)
 }
@@ -419,8 +298,7 @@ fn check(right: &HostRight, spec: HandlerSpec, context: &str) -> ApiResult<Arc<H
         modified_by: right.author.clone(),
         ..spec
     });
-    spec.validate()
-        .map_err(|e| ApiError::bad(format!("invalid handler spec: {e}")))?;
+    spec.validate().map_err(|e| ApiError::bad(format!("invalid handler spec: {e}")))?;
     let handler = notify::Handler::compile(spec.clone());
     let handler = handler.map_err(|e| ApiError::failed(format!("{context}: {e}")))?;
     let permitted = right.check(right.needed_by(handler.action()));
@@ -429,11 +307,7 @@ fn check(right: &HostRight, spec: HandlerSpec, context: &str) -> ApiResult<Arc<H
 }
 
 async fn save(app: &App, spec: Arc<HandlerSpec>, create: bool, context: &str) -> ApiResult {
-    let put = Command::PutHandler {
-        spec: spec.clone(),
-        create,
-        file: None,
-    };
+    let put = Command::PutHandler { spec: spec.clone(), create, file: None };
     app.member.command(put).await.map_err(|error| match error {
         CommandError::HandlerExists { id, .. } => ApiError::failed(format!(
             "{context}: cannot register handler, handler with ID {id:?} already exists"
@@ -444,16 +318,10 @@ async fn save(app: &App, spec: Arc<HandlerSpec>, create: bool, context: &str) ->
     let finding = handler
         .as_ref()
         .and_then(|handler| missing_section(&app.services.sections(), handler.action()));
-    let advice = handler
-        .as_ref()
-        .and_then(notify::Handler::advice)
-        .map(str::to_owned);
+    let advice = handler.as_ref().and_then(notify::Handler::advice).map(str::to_owned);
     Ok(with_notes(
         ok(&handler_json(&spec)),
-        finding
-            .map(|finding| finding.to_string())
-            .into_iter()
-            .chain(advice),
+        finding.map(|finding| finding.to_string()).into_iter().chain(advice),
     ))
 }
 
@@ -518,9 +386,7 @@ mod tests {
             json!({"op": "copy", "from": "/options/x", "path": format!("/options/x{innermost}/-")})
         }));
         let patch = serde_json::from_value(patch.into()).expect("operations");
-        let refused = patched(json!({"options": {}}), patch)
-            .expect_err("too deep")
-            .to_string();
+        let refused = patched(json!({"options": {}}), patch).expect_err("too deep").to_string();
         assert!(refused.contains("recursion limit"), "{refused}");
     }
 }

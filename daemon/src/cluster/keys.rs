@@ -16,7 +16,7 @@ use super::member_handle::MemberHandle;
 use crate::access::auth::admin::AdminAccess;
 use crate::config::keys::{AdminKey, ClusterKey, read_admin_keys, read_cluster_keys};
 use crate::config::{Cluster, Config};
-use crate::system::watched::{POLL_INTERVAL, Watched};
+use crate::system::watched_file::{POLL_INTERVAL, Watched};
 
 /// Passes key changes on to the parts that use the keys.
 pub(crate) struct Keys {
@@ -55,14 +55,7 @@ impl Keys {
         let files = Mutex::new(Files::new(&config.cluster));
         let changes = AtomicU64::new(0);
         let failures = AtomicU64::new(0);
-        Self {
-            member,
-            credentials,
-            admin_access,
-            files,
-            changes,
-            failures,
-        }
+        Self { member, credentials, admin_access, files, changes, failures }
     }
 
     /// A fingerprint of each cluster key, safe to compare with other members.
@@ -94,8 +87,7 @@ impl Keys {
         *files = Files::new(&config.cluster);
         if !same {
             self.use_keys(&config.cluster);
-            self.admin_access
-                .set_admin_keys(config.cluster.admin_keys.clone());
+            self.admin_access.set_admin_keys(config.cluster.admin_keys.clone());
             self.changes.fetch_add(1, Ordering::Relaxed);
         }
     }
@@ -148,8 +140,7 @@ impl Keys {
 
     fn use_keys(&self, cluster: &Cluster) {
         self.credentials.set_configured(configured(cluster));
-        self.member
-            .tell(Input::Keys(KeyRing::sealed(configured(cluster))));
+        self.member.tell(Input::Keys(KeyRing::sealed(configured(cluster))));
     }
 }
 
@@ -182,10 +173,7 @@ fn admin_keys(path: &Path, cluster: &Cluster) -> Result<Vec<AdminKey>, String> {
 
 /// Generates a random cluster id and key.
 pub(crate) fn new_cluster() -> NewCluster {
-    NewCluster {
-        id: ClusterId::from_uuid(uuid::Uuid::new_v4()),
-        key: new_key(),
-    }
+    NewCluster { id: ClusterId::from_uuid(uuid::Uuid::new_v4()), key: new_key() }
 }
 
 /// Generates a random key.
@@ -197,9 +185,5 @@ pub(crate) fn new_key() -> Key {
 
 /// The configured keys. If there are none, the cluster uses its generated key.
 pub(crate) fn configured(cluster: &Cluster) -> Vec<Key> {
-    cluster
-        .keys
-        .iter()
-        .map(|key| Key::new(*key.expose()))
-        .collect()
+    cluster.keys.iter().map(|key| Key::new(*key.expose())).collect()
 }

@@ -28,7 +28,7 @@ use self::commands::RunningCommand;
 use self::in_transit::{Affected, InTransit};
 use crate::system::audit::Actor;
 use crate::system::memory::Share;
-use crate::system::{clock, fault};
+use crate::system::{clock, fault_injection};
 
 /// Maximum number of messages to handle before dispatching outputs.
 const MESSAGES_PER_ROUND: usize = 512;
@@ -65,11 +65,7 @@ enum Message {
     Packet(SocketAddr, Vec<u8>),
     Raise(Vec<Event>, Arc<QueuedEvents>),
     Raised(oneshot::Sender<()>),
-    Command(
-        Command,
-        Arc<Actor>,
-        oneshot::Sender<Result<Done, CommandError>>,
-    ),
+    Command(Command, Arc<Actor>, oneshot::Sender<Result<Done, CommandError>>),
     Request(Header, Request, oneshot::Sender<Answer>),
     Sync(SocketAddr, Vec<u8>, oneshot::Sender<Vec<u8>>),
     Rewrite(Vec<Vec<u8>>, oneshot::Sender<bool>),
@@ -121,14 +117,7 @@ impl MemberHandle {
     /// needs the handle.
     pub(crate) fn mailbox() -> (Self, Mailbox) {
         let (mail, inbox) = channel();
-        (
-            Self {
-                mail,
-                load: Arc::default(),
-                in_transit: Arc::default(),
-            },
-            Mailbox(inbox),
-        )
+        (Self { mail, load: Arc::default(), in_transit: Arc::default() }, Mailbox(inbox))
     }
 
     pub(crate) fn load(&self) -> &Load {
@@ -176,23 +165,17 @@ impl MemberHandle {
     /// Runs a command. Its effects are durable when this returns.
     pub(crate) async fn command(&self, command: Command) -> Result<Done, CommandError> {
         let answered = self.ask(|answer| Message::Command(command, Actor::current(), answer));
-        answered
-            .await
-            .unwrap_or(Err(CommandError::Leaving("going down")))
+        answered.await.unwrap_or(Err(CommandError::Leaving("going down")))
     }
 
     /// Handles a call from a peer.
     pub(crate) async fn request(&self, header: Header, request: Request) -> Result<Answer, Gone> {
-        self.ask(|answer| Message::Request(header, request, answer))
-            .await
-            .map_err(|_| Gone)
+        self.ask(|answer| Message::Request(header, request, answer)).await.map_err(|_| Gone)
     }
 
     /// Handles a peer's push/pull. On an error, the caller closes the stream.
     pub(crate) async fn sync(&self, from: SocketAddr, bytes: Vec<u8>) -> Result<Vec<u8>, Gone> {
-        self.ask(|answer| Message::Sync(from, bytes, answer))
-            .await
-            .map_err(|_| Gone)
+        self.ask(|answer| Message::Sync(from, bytes, answer)).await.map_err(|_| Gone)
     }
 
     /// Reads from the state machine, after all earlier messages have been handled.
@@ -326,18 +309,11 @@ impl<E: Executor> Driver<E> {
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return,
             }
-            inbox
-                .try_iter()
-                .take(MESSAGES_PER_ROUND)
-                .for_each(|message| self.take(message));
+            inbox.try_iter().take(MESSAGES_PER_ROUND).for_each(|message| self.take(message));
             self.events_until = clock::elapsed() + EVENTS_TIME;
             self.raise_waiting();
             let now = now();
-            if self
-                .member
-                .next_timeout()
-                .is_some_and(|at| at <= now.elapsed)
-            {
+            if self.member.next_timeout().is_some_and(|at| at <= now.elapsed) {
                 self.member.handle(now, Input::Tick);
             }
         }
@@ -347,16 +323,11 @@ impl<E: Executor> Driver<E> {
         match message {
             Message::Input(input) => self.handle(input),
             Message::Packet(from, bytes) => {
-                self.executor
-                    .member()
-                    .load
-                    .packets
-                    .fetch_sub(1, Ordering::Relaxed);
+                self.executor.member().load.packets.fetch_sub(1, Ordering::Relaxed);
                 self.member.handle(now(), Input::Datagram { from, bytes });
             }
             Message::Raise(events, queued) => {
-                self.waiting
-                    .push_back(Waiting::Events(events.into_iter(), queued));
+                self.waiting.push_back(Waiting::Events(events.into_iter(), queued));
                 self.raise_waiting();
             }
             Message::Raised(reached) => {
@@ -373,28 +344,19 @@ impl<E: Executor> Driver<E> {
                 let id = InboundId(self.number());
                 self.requests.retain(|_, caller| !caller.is_closed());
                 self.requests.insert(id, answer);
-                fault::received(&request);
-                self.member.handle(
-                    now(),
-                    Input::Request {
-                        id,
-                        header,
-                        request,
-                    },
-                );
+                fault_injection::received(&request);
+                self.member.handle(now(), Input::Request { id, header, request });
             }
             Message::Sync(from, bytes, answer) => {
                 let id = InboundId(self.number());
                 self.syncs.retain(|_, caller| !caller.is_closed());
                 self.syncs.insert(id, answer);
-                self.member
-                    .handle(now(), Input::GossipSync { id, from, bytes });
+                self.member.handle(now(), Input::GossipSync { id, from, bytes });
             }
             Message::Rewrite(records, answer) => {
                 let ticket = Ticket(self.number());
                 self.rewrites.insert(ticket, answer);
-                self.member
-                    .handle(now(), Input::Rewrite { ticket, records });
+                self.member.handle(now(), Input::Rewrite { ticket, records });
             }
             Message::Look(look) => look(&self.member),
             Message::End => self.ended = true,
@@ -440,7 +402,7 @@ impl<E: Executor> Driver<E> {
             if left == MAX_QUEUED_EVENTS - 1 {
                 self.executor.wake_tasks();
             }
-            fault::point("raise");
+            fault_injection::point("raise");
             self.handle(Input::Raise(event));
             taken += 1;
             if taken % MESSAGES_PER_ROUND == 0 {
@@ -478,10 +440,7 @@ impl<E: Executor> Driver<E> {
 
 /// The current time on both clocks.
 pub(crate) fn now() -> Now {
-    Now {
-        elapsed: clock::elapsed(),
-        wall: clock::now(),
-    }
+    Now { elapsed: clock::elapsed(), wall: clock::now() }
 }
 
 #[cfg(test)]
@@ -495,30 +454,15 @@ mod tests {
         let (member, Mailbox(inbox)) = MemberHandle::mailbox();
         let mut topics = SharedTopics::new(Topics::new(true));
         let reader = topics.reader();
-        topics
-            .write()
-            .collect(sample::event("t", "old", Level::Warning, 1));
-        member.raise(
-            vec![sample::event("t", "new", Level::Critical, 2)],
-            Arc::default(),
-        );
-        let level = |id| {
-            member
-                .topic_state(&reader, "t", id)
-                .map(|state| state.level)
-        };
+        topics.write().collect(sample::event("t", "old", Level::Warning, 1));
+        member.raise(vec![sample::event("t", "new", Level::Critical, 2)], Arc::default());
+        let level = |id| member.topic_state(&reader, "t", id).map(|state| state.level);
         // No thread reads the mailbox, so a wait would never end.
-        assert_eq!(
-            [level("old"), level("unknown")],
-            [Some(Level::Warning), None]
-        );
+        assert_eq!([level("old"), level("unknown")], [Some(Level::Warning), None]);
         thread::scope(|scope| {
             scope.spawn(|| level("new"));
             let next = || inbox.recv_timeout(Duration::from_secs(20)).ok();
-            assert!(matches!(
-                [next(), next()],
-                [Some(Message::Raise(..)), Some(Message::Look(_))]
-            ));
+            assert!(matches!([next(), next()], [Some(Message::Raise(..)), Some(Message::Look(_))]));
         });
     }
 

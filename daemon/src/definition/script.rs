@@ -11,12 +11,12 @@ use tick::TaskType;
 use tick::ast::Program;
 
 use super::{Dbrp, TaskError, TaskKind, TaskResult};
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 
 pub(crate) struct CheckedScript {
     pub(crate) plan: Plan,
     pub(crate) kind: TaskKind,
-    /// From its `dbrp` statements.
+    /// The databases and retention policies that the script's `dbrp` statements name.
     pub(crate) dbrps: Vec<Dbrp>,
 }
 
@@ -29,6 +29,7 @@ impl CheckedScript {
     }
 
     /// Returns the dbrps of the script or those of the request. Exactly one of them must have some.
+    /// `both` ends the error for having both, which the original words in two ways.
     pub(crate) fn dbrps_or(&self, requested: Vec<Dbrp>, both: &str) -> TaskResult<Vec<Dbrp>> {
         match (self.dbrps.is_empty(), requested.is_empty()) {
             (true, true) => Err(TaskError::Invalid("must specify dbrp".into())),
@@ -59,7 +60,8 @@ pub(crate) fn check_template(script: &str, udfs: &Functions) -> TaskResult<Check
     evaluate(script, None, udfs, None)
 }
 
-/// `vars` is `None` for a template. `deadman` is the switch that `[deadman] global` adds.
+/// `vars` is `None` for a template. `deadman` has the threshold and the interval of the node that
+/// `[deadman] global` adds.
 pub(crate) fn evaluate(
     script: &str,
     vars: Option<&Map<String, Json>>,
@@ -84,7 +86,10 @@ pub(crate) fn normalize_vars(
 ) -> TaskResult<Map<String, Json>> {
     parse(script)?;
     let normalized = typed_vars(script, vars, udfs)?;
-    undeclared(script, &normalized).pop().map_or(Ok(normalized), |e| Err(TaskError::Invalid(e)))
+    match undeclared(script, &normalized).pop() {
+        Some(error) => Err(TaskError::Invalid(error)),
+        None => Ok(normalized),
+    }
 }
 
 /// Like [`normalize_vars`], but a var with a type need not be declared.

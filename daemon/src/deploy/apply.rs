@@ -21,7 +21,7 @@ use self::scope::Scope;
 use super::files::{self, Parse};
 use super::notes::{self, alerts_on, lacking_history};
 use super::ready;
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::definition::{TaskError, TaskResult};
 use crate::system::audit;
 use crate::tasks::Tasks;
@@ -37,14 +37,12 @@ pub(crate) async fn apply(
     let secret = |name: &str| {
         request.secrets.get(name).cloned().ok_or_else(|| format!("the secret {name} is missing"))
     };
-    let (template_files, task_files, handler_files) = block_in_place(|| {
-        check_paths(request, &mut report);
-        (
-            parse(request, TEMPLATES, &files::template, &mut report),
-            parse(request, TASKS, &files::task, &mut report),
-            parse(request, HANDLERS, &|_, text| files::handler(text, secret), &mut report),
-        )
-    });
+    block_in_place(|| check_paths(request, &mut report));
+    let template_files =
+        block_in_place(|| parse(request, TEMPLATES, &files::template, &mut report));
+    let task_files = block_in_place(|| parse(request, TASKS, &files::task, &mut report));
+    let parse_handler = |_: &Path, text: &str| files::handler(text, secret);
+    let handler_files = block_in_place(|| parse(request, HANDLERS, &parse_handler, &mut report));
     let mut task_plan = tasks::begin_apply(tasks, scope).await?;
     block_in_place(|| task_plan.plan(&template_files, &task_files, &mut report));
     let handler_plan = HandlerPlan::new(&tasks.runner, &handler_files, scope, &mut report).await?;
@@ -63,14 +61,14 @@ pub(crate) async fn apply(
     });
     if dry_run {
         drop(task_plan);
-        // The differences show the current definitions.
+        // A dry run is audited, because its differences reveal the current definitions.
         let shown: Vec<&str> = applied.changes.iter().map(|change| &*change.name).collect();
         audit::record(
             "dry-run",
             if shown.is_empty() { "no change".to_owned() } else { shown.join(", ") },
         );
     } else {
-        // Every task finds its handlers: they come before it, and go after it.
+        // Handlers are added before tasks and deleted after them, so that no alert misses one.
         handler_plan.put(&tasks.runner).await.map_err(interrupted)?;
         task_plan.commit().await.map_err(interrupted)?;
         handler_plan.delete(&tasks.runner).await.map_err(interrupted)?;
@@ -119,7 +117,9 @@ fn parse<K: Ord, V>(
             Some((first, _)) => {
                 report.fail(path, format!("{first} defines the same ID: remove one of them"));
             }
-            None => drop(parsed.insert(id, (path.clone(), definition))),
+            None => {
+                parsed.insert(id, (path.clone(), definition));
+            }
         }
     }
     parsed

@@ -23,7 +23,7 @@ use serde::Serialize;
 
 use super::files::{self, Parse};
 use super::{task, template};
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::cluster::member_handle::MemberHandle;
 use crate::config::Config;
 use crate::definition::TaskResult;
@@ -59,8 +59,14 @@ pub(crate) struct Loader {
 impl Loader {
     pub(crate) fn new(config: &Config, tasks: Arc<Tasks>, member: MemberHandle) -> Self {
         let right = HostRight::new(config).full();
-        let (errors, loading) = Default::default();
-        Self { config: config.load.clone(), tasks, member, right, errors, loading }
+        Self {
+            config: config.load.clone(),
+            tasks,
+            member,
+            right,
+            errors: Mutex::default(),
+            loading: tokio::sync::Mutex::default(),
+        }
     }
 
     pub(crate) fn error_count(&self) -> usize {
@@ -81,7 +87,8 @@ pub(crate) async fn watch(loader: Arc<Loader>, mut seen: u64) {
     }
     loop {
         let now = tokio::task::block_in_place(|| fingerprint(&loader.config));
-        if std::mem::replace(&mut seen, now) != now {
+        if seen != now {
+            seen = now;
             tracing::info!(service = "load", "the load directory has changed");
             reload(&loader).await;
         }
@@ -200,7 +207,10 @@ impl Load<'_> {
             if folder.complete && !folder.files.contains_key(&id) {
                 let result = delete(&self.loader.tasks, &id).await;
                 let result = result.map_err(|error| format!("failed to delete {id}: {error}"));
-                self.check(self.dir, result.map(|()| loaded.remove(&id)));
+                if result.is_ok() {
+                    loaded.remove(&id);
+                }
+                self.check(self.dir, result);
             }
         }
         loaded.extend(folder.files.into_keys());
@@ -240,10 +250,14 @@ impl Load<'_> {
             for (id, seen) in ids {
                 let has_file = folder.files.contains_key(&(topic.clone(), id.clone()));
                 if folder.complete && !has_file && *seen != SeenFile::Gone {
-                    let (topic, id) = (topic.as_str().into(), id.as_str().into());
+                    let topic = topic.as_str().into();
+                    let id = id.as_str().into();
                     let deleted =
                         self.loader.member.command(Command::DeleteHandler { topic, id }).await;
-                    self.check(self.dir, deleted.map(|_| *seen = SeenFile::Gone));
+                    if deleted.is_ok() {
+                        *seen = SeenFile::Gone;
+                    }
+                    self.check(self.dir, deleted);
                 }
             }
         }

@@ -8,7 +8,7 @@ use client::managed::{
 use engine::Plan;
 
 use super::{task, template};
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::definition::namespace::confine;
 use crate::definition::{
     Dbrp, Management, TaskDefinition, TaskError, TaskKind, TaskRequest, TaskResult, TaskStatus,
@@ -27,11 +27,10 @@ pub(crate) fn states(tasks: &Tasks) -> Vec<ManagedState> {
     };
     let sections = tasks.runner.context.services.sections();
     let lacks_section =
-        |plan: &Plan| script::actions(plan).find_map(|it| missing_section(&sections, &it));
-    let templates = tasks
-        .templates()
-        .into_iter()
-        .filter_map(|it| Some(state(DefinitionKind::Template, &it.id, it.managed.as_ref()?)));
+        |plan: &Plan| script::actions(plan).find_map(|action| missing_section(&sections, &action));
+    let templates = tasks.templates().into_iter().filter_map(|template| {
+        Some(state(DefinitionKind::Template, &template.id, template.managed.as_ref()?))
+    });
     let task_states = tasks.tasks().into_iter().filter_map(|(task, run)| {
         let state = state(DefinitionKind::Task, &task.id, task.managed.as_ref()?);
         let stopped = tasks.run_error(&task.id, &run).map(|error| (Fault::NotRunning, error));
@@ -54,7 +53,7 @@ pub(crate) fn states(tasks: &Tasks) -> Vec<ManagedState> {
     templates.chain(task_states).collect()
 }
 
-/// Makes the valid changes of tasks and templates, and returns the others.
+/// Makes the valid changes of tasks and templates, and returns a rejection for each invalid one.
 pub(crate) async fn apply_changes(
     tasks: &Tasks,
     changes: Vec<ManagedChange>,
@@ -70,7 +69,8 @@ pub(crate) async fn apply_changes(
                 DefinitionKind::Task => tasks.task(&key.id).map(|(task, _)| task.managed),
                 _ => tasks.template(&key.id).map(|template| template.managed),
             };
-            if matches!(management, Some(None)) {
+            let exists_unmanaged = matches!(management, Some(None));
+            if exists_unmanaged {
                 rejections.push(conflict(key));
                 continue;
             }
@@ -129,7 +129,7 @@ fn build_managed(
         id,
         vars,
         script,
-        dbrps: dbrps.into_iter().map(|it| Dbrp { db: it.db, rp: it.rp }).collect(),
+        dbrps: dbrps.into_iter().map(|dbrp| Dbrp { db: dbrp.db, rp: dbrp.rp }).collect(),
         status: Some(if enabled { TaskStatus::Enabled } else { TaskStatus::Disabled }),
         ..TaskRequest::default()
     };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::definition::{
     Management, TaskDefinition, TaskError, TaskRequest, TaskResult, TaskStatus, check_id,
     id_or_new, script,
@@ -96,7 +96,7 @@ pub(crate) async fn patch(
         check_before_storing(tasks, &new)?;
     }
     let is_same =
-        (&new.id, &new.template_id, new.status) == (&old.id, &old.template_id, old.status);
+        new.id == old.id && new.template_id == old.template_id && new.status == old.status;
     if is_same && new.runs_like(&old) && !restarts {
         return Ok(old.id);
     }
@@ -141,14 +141,14 @@ fn patched(
     // Chronograf sends the script back as it was shown, even if only the databases change.
     let is_known = |known: &str| is_same_script(&request.script, known);
     if !(request.script.is_empty() || is_known(&new.script) || is_known(&old.script)) {
-        // It has no colon, because Chronograf shows only the text after the last one.
+        // The error has no colon, because Chronograf shows only the text after the last one.
         return Err(TaskError::Invalid(format!(
             "task {} gets its script from the template {template}, so change that template or \
              the task's vars, or save this script as a new task",
             old.id
         )));
     }
-    // Old vars are kept even if the new script does not declare them: the old one may return.
+    // Old vars are kept even if the new script does not declare them: the old script may return.
     if !request.vars.is_empty() {
         // A template can gain a required var only after its tasks have values for it.
         new.vars = match template {
@@ -169,7 +169,7 @@ fn patched(
     }
     new.kind = checked.kind;
     new.status = request.status.unwrap_or(old.status);
-    if (old.status, new.status) == (TaskStatus::Disabled, TaskStatus::Enabled) {
+    if old.status == TaskStatus::Disabled && new.status == TaskStatus::Enabled {
         new.last_enabled = Some(new.modified);
     }
     if !request.template_id.is_empty() {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use client::vars;
 
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::definition::{
     Management, TaskDefinition, TaskError, TaskRequest, TaskResult, TaskStatus, TaskTemplate,
     check_id, id_or_new, script,
@@ -77,7 +77,8 @@ pub(crate) async fn patch(
             let text = "failed to create new template for ID change: template already exists";
             return Err(TaskError::Failed(text.into()));
         }
-        edits.push(Edit::DeleteTemplate(std::mem::replace(&mut new.id, request.id)));
+        edits.push(Edit::DeleteTemplate(new.id));
+        new.id = request.id;
         new.set.clear();
     }
     if !request.script.is_empty() && request.script != new.script {

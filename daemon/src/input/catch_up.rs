@@ -1,11 +1,11 @@
 //! Reads the points that tasks lack from InfluxDB. [`replica::Replica`] decides which those are.
 //!
 //! Requests for the same measurements that come close together are served in one [`round`].
-//! [`probe`] finds the gaps of running tasks.
+//! [`gap_probe`] finds the gaps of running tasks.
 
-pub(crate) mod attempt;
 mod budget;
-pub(crate) mod probe;
+pub(crate) mod crash_guard;
+pub(crate) mod gap_probe;
 mod round;
 
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ use replica::{Dbrp, Read, Slice, TaskSpec};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep};
 
-use self::attempt::Attempts;
+use self::crash_guard::Attempts;
 use self::round::{Hanging, Round};
 use super::sources::Sources;
 use crate::system::clock;
@@ -75,23 +75,14 @@ impl Reader {
     pub(crate) fn new(sources: Sources, memory_limit: usize, attempts: Attempts) -> Self {
         let slice_points =
             (memory_limit / BYTES_PER_SLICE_POINT).clamp(MIN_SLICE_POINTS, MAX_SLICE_POINTS);
-        Self {
-            sources,
-            slice_points,
-            attempts,
-            short: Lane::default(),
-            long: Lane::default(),
-        }
+        Self { sources, slice_points, attempts, short: Lane::default(), long: Lane::default() }
     }
 
     /// The InfluxDBs that have the points of this database.
     fn clients(&self, dbrp: &Dbrp) -> Vec<Arc<Client>> {
         let clients = self.sources.influxdbs.now();
         let names = self.sources.names(dbrp);
-        names
-            .iter()
-            .filter_map(|name| Some(clients.get(name)?.1.clone()))
-            .collect()
+        names.iter().filter_map(|name| Some(clients.get(name)?.1.clone())).collect()
     }
 
     /// Returns the next slice of a read. `open` keeps the task's place between calls.
@@ -104,29 +95,20 @@ impl Reader {
         if self.attempts.is_suspect(read.from, clock::now()) {
             return Slice::Failed("the member crashed while it was reading them".to_owned());
         }
-        let mut reading = open
-            .take()
-            .filter(|open| open.read == read)
-            .unwrap_or_else(|| {
-                let (sender, slices) = mpsc::channel(1);
-                let dbrps = spec.settings.dbrps.clone();
-                let wanted = spec.plan.wanted();
-                let lane = if read.until.since(read.from) <= MAX_SHORT_READ {
-                    &self.short
-                } else {
-                    &self.long
-                };
-                let usual_from = read.until.min(clock::now()).minus(spec.usual_history());
-                lane.waiting.lock().push(Request {
-                    read,
-                    usual_from,
-                    dbrps,
-                    wanted,
-                    slices: sender,
-                });
-                lane.requested.notify_one();
-                Reading { read, slices }
-            });
+        let mut reading = open.take().filter(|open| open.read == read).unwrap_or_else(|| {
+            let (sender, slices) = mpsc::channel(1);
+            let dbrps = spec.settings.dbrps.clone();
+            let wanted = spec.plan.wanted();
+            let lane = if read.until.since(read.from) <= MAX_SHORT_READ {
+                &self.short
+            } else {
+                &self.long
+            };
+            let usual_from = read.until.min(clock::now()).minus(spec.usual_history());
+            lane.waiting.lock().push(Request { read, usual_from, dbrps, wanted, slices: sender });
+            lane.requested.notify_one();
+            Reading { read, slices }
+        });
         let slice = reading.slices.recv().await;
         if matches!(slice, Some(Slice::Begins(_) | Slice::Points(_))) {
             *open = Some(reading);

@@ -8,14 +8,14 @@
 //! With `disable-subscriptions`, and for InfluxDB 2 and 3, which have no subscriptions, a pass only
 //! pings.
 //!
-//! With UDP, each source has a separate port ([`sockets`]).
+//! With UDP, each source has a separate port ([`udp_sockets`]).
 //!
 //! Over HTTP, each subscription gets a separate token, so that no one else can write as InfluxDB.
 //! Its destination URL is therefore a secret, and is never logged.
 
-mod sockets;
+mod failed_sends;
 mod syncs;
-mod unheard;
+mod udp_sockets;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -33,13 +33,13 @@ use rpc::ClusterState;
 use tokio::sync::{mpsc, oneshot};
 
 use super::udp::UdpInputs;
-use crate::access::auth::subscribers::Subscribers;
+use crate::access::auth::subscription_tokens::Subscribers;
 use crate::cluster::member_handle::MemberHandle;
 use crate::config::{Config, InfluxDb, Mode, Protocol, address};
 use crate::influxdb::InfluxDbs;
-use sockets::Sockets;
+use failed_sends::Transfers;
 pub(crate) use syncs::{FirstPasses, SubscriptionSyncs};
-use unheard::Transfers;
+use udp_sockets::Sockets;
 
 /// Bounds of the delay between retries.
 const MIN_BACKOFF: Duration = Duration::from_millis(500);
@@ -154,12 +154,7 @@ impl Subscriptions {
     pub(crate) fn set_cluster(&self, cluster: ClusterId, state: ClusterState, joining: bool) {
         let in_cluster = state == ClusterState::Initialized;
         let member = self.identity().member;
-        *self.identity.write() = SubscriberIdentity {
-            cluster,
-            member,
-            in_cluster,
-            joining,
-        };
+        *self.identity.write() = SubscriberIdentity { cluster, member, in_cluster, joining };
         for ask in self.requests().values() {
             // If the queue is full, a pass will run anyway.
             let _ = ask.try_send(SyncRequest::Pass(oneshot::channel().0));
@@ -196,13 +191,8 @@ impl Subscriptions {
         compared: Option<DesiredSubscriptions>,
         ask: mpsc::Sender<SyncRequest>,
     ) {
-        self.health_mut().insert(
-            name.to_owned(),
-            SubscriptionHealth {
-                compared,
-                ..<_>::default()
-            },
-        );
+        self.health_mut()
+            .insert(name.to_owned(), SubscriptionHealth { compared, ..<_>::default() });
         self.requests().insert(name.to_owned(), ask);
     }
 
@@ -228,16 +218,12 @@ impl Subscriptions {
     /// The names of the InfluxDBs that should send this member the writes to a database and
     /// retention policy over HTTP.
     pub(crate) fn sources(&self, (database, policy): &(Str, Str)) -> Vec<String> {
-        let source = Source {
-            database: database.to_string(),
-            policy: policy.to_string(),
-        };
+        let source = Source { database: database.to_string(), policy: policy.to_string() };
         let sends =
             |desired: &DesiredSubscriptions| !policy.is_empty() && desired.includes(&source);
         let health = self.health_mut();
-        let sending = health
-            .iter()
-            .filter(|(_, health)| health.compared.as_ref().is_some_and(sends));
+        let sending =
+            health.iter().filter(|(_, health)| health.compared.as_ref().is_some_and(sends));
         sending.map(|(name, _)| name.clone()).collect()
     }
 
@@ -248,10 +234,7 @@ impl Subscriptions {
 
     /// Databases and retention policies whose points InfluxDB fails to send here.
     pub(crate) fn unheard(&self) -> Vec<String> {
-        self.health_mut()
-            .values()
-            .flat_map(|health| health.unheard.clone())
-            .collect()
+        self.health_mut().values().flat_map(|health| health.unheard.clone()).collect()
     }
 
     fn note(&self, name: &str, result: &Result<BTreeSet<Source>, SyncError>) {
@@ -299,24 +282,11 @@ impl SubscriptionSync {
         packets: &Arc<UdpInputs>,
     ) -> Self {
         let is_udp = config.subscription_protocol == Protocol::Udp;
-        let port = if is_udp {
-            0
-        } else {
-            config.http_port.unwrap_or(api_port)
-        };
+        let port = if is_udp { 0 } else { config.http_port.unwrap_or(api_port) };
         let sockets = Sockets::new(packets.clone(), &config);
         let transfers = Transfers::default();
         let subscribes = !config.disable_subscriptions;
-        Self {
-            member,
-            config,
-            port,
-            client,
-            tokens,
-            sockets,
-            transfers,
-            subscribes,
-        }
+        Self { member, config, port, client, tokens, sockets, transfers, subscribes }
     }
 
     /// Runs until it is removed or replaced. `first` receives the result of the first pass.
@@ -363,9 +333,7 @@ impl SubscriptionSync {
         let mut unheard = Vec::new();
         if self.subscribes {
             let writers = writer_stats(&self.client).await;
-            unheard = self
-                .transfers
-                .failing(&writers, &self.desired(all.identity()).name);
+            unheard = self.transfers.failing(&writers, &self.desired(all.identity()).name);
         }
         if let Some(health) = all.health_mut().get_mut(&self.config.name) {
             health.unheard = unheard;
@@ -415,17 +383,12 @@ impl SubscriptionSync {
         if !desired.disabled {
             let address = address::join(&self.config.kapacitor_hostname, self.port);
             let guard = &self.config.subscription_guard;
-            guard
-                .check_address(&address)
-                .await
-                .map_err(SyncError::Refused)?;
+            guard.check_address(&address).await.map_err(SyncError::Refused)?;
         }
         let (sources, present) = observe(&self.client).await?;
         if self.is_udp() {
-            let ours: Vec<_> = present
-                .iter()
-                .filter(|subscription| subscription.name == desired.name)
-                .collect();
+            let ours: Vec<_> =
+                present.iter().filter(|subscription| subscription.name == desired.name).collect();
             self.sockets.follow(&ours);
         }
         if identity.joining && !desired.disabled {
@@ -435,17 +398,9 @@ impl SubscriptionSync {
                 .map(|subscription| subscription.source)
                 .collect());
         }
-        let steps = plan(&desired, &sources, &present, |subscription| {
-            self.takes(subscription)
-        });
+        let steps = plan(&desired, &sources, &present, |subscription| self.takes(subscription));
         let takes_over = steps.iter().any(|step| {
-            matches!(
-                step,
-                SubscriptionChange::Drop {
-                    reason: DropReason::Duplicate,
-                    ..
-                }
-            )
+            matches!(step, SubscriptionChange::Drop { reason: DropReason::Duplicate, .. })
         });
         if takes_over && self.member.look(may_be_replaced).await.unwrap_or(true) {
             return Err(SyncError::AddressTaken);
@@ -462,11 +417,7 @@ impl SubscriptionSync {
                     );
                     self.create(&desired, source).await?;
                 }
-                SubscriptionChange::Drop {
-                    source,
-                    name,
-                    reason,
-                } => {
+                SubscriptionChange::Drop { source, name, reason } => {
                     tracing::info!(
                         service = "influxdb",
                         cluster = %self.config.name,
@@ -482,22 +433,14 @@ impl SubscriptionSync {
         }
         let (_, mut present) = observe(&self.client).await?;
         present.retain(|subscription| subscription.name == desired.name);
-        self.sockets.retain(
-            &present
-                .iter()
-                .map(|subscription| &subscription.source)
-                .collect(),
-        );
+        self.sockets.retain(&present.iter().map(|subscription| &subscription.source).collect());
         let used: BTreeSet<&str> = present.iter().filter_map(Subscription::token).collect();
         let tokens = &self.tokens;
         tokio::task::block_in_place(|| tokens.retain(&self.config.name, &used));
         if present.iter().any(|subscription| subscription.is_stale) {
             return Err(SyncError::Stale);
         }
-        Ok(present
-            .into_iter()
-            .map(|subscription| subscription.source)
-            .collect())
+        Ok(present.into_iter().map(|subscription| subscription.source).collect())
     }
 
     fn is_udp(&self) -> bool {
@@ -523,9 +466,7 @@ impl SubscriptionSync {
         if self.is_udp() {
             return self.sockets.takes(subscription) && !subscription.has_login();
         }
-        let grant = subscription
-            .token()
-            .and_then(|token| self.tokens.find(token));
+        let grant = subscription.token().and_then(|token| self.tokens.find(token));
         // The token may be that of another section with the same InfluxDB.
         grant.is_some_and(|grant| grant.database == subscription.source.database)
     }
@@ -538,10 +479,7 @@ impl SubscriptionSync {
         if self.is_udp() {
             let port = self.sockets.port(source)?;
             let destination = self.destination(port);
-            let desired = DesiredSubscriptions {
-                destination,
-                ..desired.clone()
-            };
+            let desired = DesiredSubscriptions { destination, ..desired.clone() };
             return Ok(self.change(&desired.create_statement(source, None)).await?);
         }
         let issue = || self.tokens.issue(&self.config.name, source);

@@ -5,12 +5,12 @@ pub(crate) mod crash_guard;
 mod exec;
 pub(crate) mod http;
 pub(crate) mod kafka;
+mod kafka_proxy;
 pub(crate) mod latency;
-pub(crate) mod log;
+pub(crate) mod log_file;
 mod mail;
 pub(crate) mod mqtt;
 pub(crate) mod oauth;
-mod relay;
 pub(crate) mod secrets;
 pub(crate) mod services;
 mod tcp;
@@ -29,7 +29,7 @@ use tokio::runtime::Handle;
 use tracing::Instrument as _;
 
 use crate::cluster::member_handle::MemberHandle;
-use crate::system::{clock, fault, panics};
+use crate::system::{clock, fault_injection, panics};
 use crash_guard::CrashGuard;
 use services::Services;
 
@@ -70,7 +70,7 @@ impl Deliverer {
             attempt,
             handler,
         };
-        fault::point("attempt");
+        fault_injection::point("attempt");
         self.runtime.spawn(running.run(saved).instrument(span));
     }
 }
@@ -89,16 +89,10 @@ impl RunningAttempt {
         let token = self.attempt.token;
         let due = clock::instant();
         if self.attempt.number > 1
-            && let Err(why) = self
-                .services
-                .write_log
-                .clearance(|log| log.contact.clear_retry(due))
-                .await
+            && let Err(why) =
+                self.services.write_log.clearance(|log| log.contact.clear_retry(due)).await
         {
-            self.member.tell(Input::Attempted {
-                token,
-                outcome: retryable(why),
-            });
+            self.member.tell(Input::Attempted { token, outcome: retryable(why) });
             return;
         }
         let mut outcome = match self.send(saved).await {
@@ -112,33 +106,23 @@ impl RunningAttempt {
             *text = secrets::redact(self.handler.spec(), text);
         }
         self.report(&outcome);
-        fault::point("attempted");
+        fault_injection::point("attempted");
         self.member.tell(Input::Attempted { token, outcome });
     }
 
     /// Fails if this member cannot make the request at all.
     async fn send(&self, saved: impl Future<Output = ()>) -> Result<Outcome, String> {
-        let Self {
-            services,
-            attempt,
-            handler,
-            ..
-        } = self;
+        let Self { services, attempt, handler, .. } = self;
         let Action { kind, options } = handler.action();
         if self.is_disabled {
-            return Err(format!(
-                "handler kind {:?} is disabled on this member",
-                kind.name
-            ));
+            return Err(format!("handler kind {:?} is disabled on this member", kind.name));
         }
         services.sections().element(kind, options)?;
         let send = pin!(async {
             saved.await;
             let privileged = handler.spec().privileged;
             let send = pin!(services.attempt(kind, options, &attempt.event, privileged));
-            panics::catch_async(send)
-                .await
-                .unwrap_or_else(|panic| retryable(panic.to_string()))
+            panics::catch_async(send).await.unwrap_or_else(|panic| retryable(panic.to_string()))
         });
         let outcome = services.crash_guard.watch(delivery_id(attempt), send).await;
         outcome.ok_or_else(|| report_set_aside(attempt, &services.crash_guard))
@@ -155,9 +139,7 @@ impl RunningAttempt {
         let (again, error) = match outcome {
             Outcome::Delivered => {
                 let latency = clock::elapsed().saturating_sub(self.attempt.since);
-                self.services
-                    .latency
-                    .observe(self.handler.action().kind.name, latency);
+                self.services.latency.observe(self.handler.action().kind.name, latency);
                 tracing::debug!(?latency, "delivered the event");
                 return;
             }
@@ -165,9 +147,7 @@ impl RunningAttempt {
             Outcome::Busy { text, .. } => (true, text),
         };
         if again && self.attempt.number == 1 {
-            self.services
-                .history
-                .record(failing(&self.attempt, error.clone()));
+            self.services.history.record(failing(&self.attempt, error.clone()));
         }
         tracing::error!(again, %error, "failed to deliver the event");
     }
@@ -175,17 +155,10 @@ impl RunningAttempt {
 
 /// An id of the delivery that is stable across restarts.
 fn delivery_id(attempt: &Attempt) -> u128 {
-    let Position {
-        round,
-        time,
-        number,
-    } = attempt.event.body.position;
+    let Position { round, time, number } = attempt.event.body.position;
     // The key is a hash of everything except the position.
     let counts = (u128::from(round) << 96) | (u128::from(number) << 64);
-    attempt
-        .key
-        .wrapping_add(time.0 as u128)
-        .wrapping_add(counts)
+    attempt.key.wrapping_add(time.0 as u128).wrapping_add(counts)
 }
 
 /// Logs and reports a delivery that is set aside. Returns the reason.
@@ -204,32 +177,17 @@ fn failing(attempt: &Attempt, reason: String) -> AlertUpdate {
     let state = DeliveryState::Failing;
     let now = clock::now();
     let delivery = DeliveryRecord::new(&handler.topic, handler.handler.clone(), state, now);
-    let deliveries = vec![DeliveryRecord {
-        reason,
-        attempts: 1,
-        ..delivery
-    }];
+    let deliveries = vec![DeliveryRecord { reason, attempts: 1, ..delivery }];
     let is_forced = event.forced.is_some();
-    AlertUpdate {
-        body: Arc::clone(&event.body),
-        is_raised: false,
-        is_forced,
-        deliveries,
-    }
+    AlertUpdate { body: Arc::clone(&event.body), is_raised: false, is_forced, deliveries }
 }
 
 fn retryable(text: impl Into<String>) -> Outcome {
-    Outcome::Failed {
-        retryable: true,
-        text: text.into(),
-    }
+    Outcome::Failed { retryable: true, text: text.into() }
 }
 
 fn permanent(text: impl Into<String>) -> Outcome {
-    Outcome::Failed {
-        retryable: false,
-        text: text.into(),
-    }
+    Outcome::Failed { retryable: false, text: text.into() }
 }
 
 /// Runs an attempt with a timeout.

@@ -8,7 +8,7 @@ use serde_json::{Map, Value as Json};
 use tick::ast::Program;
 use tick::{Diagnostic, Var};
 
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::definition::{Dbrp, TaskDefinition, script};
 use crate::runner::Runner;
 
@@ -75,7 +75,7 @@ pub(crate) fn build(
     let task = TaskDefinition { dbrps, script, vars, ..current.clone() };
     let plan = runner.plan(&task).map_err(Mistake::general)?;
     if !task.runs_like(current) {
-        // Its handlers do nothing, but its messages could show what is in the files.
+        // The draft's handlers do nothing, but its messages could show what is in the files.
         let reads = plan.directories().map(|path| format!("reads the files of {path:?}"));
         right.check(reads).map_err(Mistake::general)?;
     }

@@ -12,10 +12,10 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::mpsc::UnboundedSender;
 
 use crate::cluster::member_handle::{Disk, Executor, MemberHandle};
-use crate::cluster::{datagram, probe::Dialer, stream};
+use crate::cluster::{gossip_tcp, gossip_udp, probe::Dialer};
 use crate::output::deliver::Deliverer;
 use crate::runner::workers::{Job, Worker};
-use crate::system::fault;
+use crate::system::fault_injection;
 use crate::tasks::shared::SharedChanges;
 
 /// A message from the member to the rest of the daemon.
@@ -36,7 +36,7 @@ pub(crate) struct OutputExecutor {
     pub(crate) member: MemberHandle,
     pub(crate) runtime: Handle,
     pub(crate) disk: Disk,
-    pub(crate) packets: datagram::Sender,
+    pub(crate) packets: gossip_udp::Sender,
     /// For calls and probes.
     pub(crate) dialer: Dialer,
     pub(crate) deliverer: Deliverer,
@@ -64,29 +64,17 @@ impl Executor for OutputExecutor {
             Output::Persist { number, write } => self.disk.write(number, write),
             Output::Datagram { to, bytes } => self.packets.send(&self.member, to.address, bytes),
             Output::GossipSync { to, bytes } => self.sync(to, bytes),
-            Output::Call {
-                id,
-                to,
-                header,
-                request,
-                deadline,
-            } => {
+            Output::Call { id, to, header, request, deadline } => {
                 let handle = self.member.clone();
                 let caller = self.dialer.caller.clone();
                 self.runtime.spawn(async move {
-                    fault::calling(&request);
+                    fault_injection::calling(&request);
                     let result = caller.call(&to, &header, &request, deadline).await;
-                    fault::answered(&request);
+                    fault_injection::answered(&request);
                     handle.tell(Input::Answer { id, result });
                 });
             }
-            Output::Probe {
-                id,
-                service,
-                address,
-                member,
-                deadline,
-            } => {
+            Output::Probe { id, service, address, member, deadline } => {
                 let handle = self.member.clone();
                 let dialer = self.dialer.clone();
                 self.runtime.spawn(async move {
@@ -156,7 +144,7 @@ impl OutputExecutor {
     fn sync(&self, to: gossip::Destination, bytes: Vec<u8>) {
         let handle = self.member.clone();
         self.runtime.spawn(async move {
-            let reply = stream::exchange(&to.address, &bytes).await;
+            let reply = gossip_tcp::exchange(&to.address, &bytes).await;
             if let Err(error) = &reply {
                 tracing::debug!(service = "gossip", to = %to.address, %error, "push/pull failed");
             }
@@ -171,21 +159,14 @@ impl OutputExecutor {
 /// writes. The next member would then repeat an alert before it hears that this one has sent it.
 pub(super) fn outbound_runtime() -> Handle {
     static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
-        let runtime = Builder::new_multi_thread()
-            .enable_all()
-            .thread_name("outbound")
-            .build();
+        let runtime = Builder::new_multi_thread().enable_all().thread_name("outbound").build();
         runtime.expect("a runtime can be created at start-up")
     });
     RUNTIME.handle().clone()
 }
 
 fn log(line: &LogLine) {
-    let fields: Vec<_> = line
-        .fields
-        .iter()
-        .map(|(key, value)| format!("{key}={value}"))
-        .collect();
+    let fields: Vec<_> = line.fields.iter().map(|(key, value)| format!("{key}={value}")).collect();
     let details = fields.join(" ");
     let message = line.message;
     match line.severity {

@@ -24,8 +24,8 @@ use crate::app::App;
 use crate::cluster::member_handle::Disk;
 use crate::config::{Config, Environment};
 use crate::deploy::load_directory;
-use crate::input::catch_up::probe::Prober;
-use crate::input::compare::Comparison;
+use crate::input::catch_up::gap_probe::Prober;
+use crate::input::compare_writes::Comparison;
 use crate::input::subscriptions::{FirstPasses, warn_of_mode};
 use crate::input::udp::UdpListener;
 use crate::output::history_recorder::chronograf;
@@ -120,25 +120,17 @@ async fn start_parts(
     let seeds = config.cluster.seeds.clone();
     let mut background = vec![
         tokio::spawn(MemberNotices { app: app.clone() }.run(notice_inbox, stopped_sender)),
-        tokio::spawn(cluster::datagram::receive(sockets.udp, member.clone())),
-        tokio::spawn(cluster::stream::serve(
+        tokio::spawn(cluster::gossip_udp::receive(sockets.udp, member.clone())),
+        tokio::spawn(cluster::gossip_tcp::serve(
             sockets.gossip,
             member.clone(),
             app.closed_connections.clone(),
         )),
         rpc,
-        tokio::spawn(Disk::report_trouble(
-            app.disk_health.clone(),
-            member.clone(),
-        )),
+        tokio::spawn(Disk::report_trouble(app.disk_health.clone(), member.clone())),
         tokio::spawn(app.keys.clone().watch()),
         tokio::spawn(app.auth.clone().watch()),
-        tokio::spawn(cluster::seeds::join(
-            member.clone(),
-            app.dialer.clone(),
-            rpc_address,
-            seeds,
-        )),
+        tokio::spawn(cluster::seeds::join(member.clone(), app.dialer.clone(), rpc_address, seeds)),
         tokio::spawn(app.overrides.clone().follow(member.clone())),
         tokio::spawn(comparison(&app).run()),
         tokio::spawn(app.tasks.runner.context.reader.sources.clone().survey()),
@@ -146,9 +138,7 @@ async fn start_parts(
     ];
 
     #[cfg(debug_assertions)]
-    background.push(tokio::spawn(super::later_release::exchange_specs(
-        member.clone(),
-    )));
+    background.push(tokio::spawn(super::later_release::exchange_specs(member.clone())));
     background.extend(start_catch_up(&app));
     background.extend(start_tasks(&app).await);
     app.tasks.compare_with_shared(Some(written)).await;
@@ -163,17 +153,7 @@ async fn start_parts(
     if let Some(advice) = app.old_database() {
         tracing::warn!(service = "run", "{advice}");
     }
-    Ok(Handle {
-        addrs,
-        app,
-        http_stop,
-        http,
-        rpc_stop,
-        inputs,
-        background,
-        stopped,
-        store,
-    })
+    Ok(Handle { addrs, app, http_stop, http, rpc_stop, inputs, background, stopped, store })
 }
 
 fn comparison(app: &App) -> Comparison {
@@ -194,33 +174,23 @@ fn start_catch_up(app: &App) -> Vec<JoinHandle<()>> {
         return Vec::new();
     }
     let reader = app.tasks.runner.context.reader.clone();
-    let prober = Prober {
-        reader: reader.clone(),
-        ingest: app.ingest.clone(),
-    };
+    let prober = Prober { reader: reader.clone(), ingest: app.ingest.clone() };
     vec![tokio::spawn(reader.run()), tokio::spawn(prober.run())]
 }
 
 /// Creates the InfluxDB clients and starts syncing subscriptions.
 async fn connect_influxdbs(app: &App) -> anyhow::Result<FirstPasses> {
     let syncs = &app.subscription_syncs;
-    let change = syncs
-        .prepare(&app.overrides.in_effect().influxdb)
-        .or_else(|error| {
-            // A broken override must not prevent the start, because only the API can remove it.
-            let change = syncs.prepare(&app.config.influxdb)?;
-            let error = connect::causes(&*error);
-            tracing::warn!(
-                service = "config",
-                error,
-                "ignoring the API's overrides of [[influxdb]]"
-            );
-            anyhow::Ok(change)
-        })?;
+    let change = syncs.prepare(&app.overrides.in_effect().influxdb).or_else(|error| {
+        // A broken override must not prevent the start, because only the API can remove it.
+        let change = syncs.prepare(&app.config.influxdb)?;
+        let error = connect::causes(&*error);
+        tracing::warn!(service = "config", error, "ignoring the API's overrides of [[influxdb]]");
+        anyhow::Ok(change)
+    })?;
     let first_passes = syncs.follow(change).await;
     if app.config.alert.history_influxdb {
-        app.influxdb_writer
-            .create_database(&chronograf::DESTINATION);
+        app.influxdb_writer.create_database(&chronograf::DESTINATION);
     }
     Ok(first_passes)
 }
@@ -236,11 +206,7 @@ async fn start_tasks(app: &App) -> [JoinHandle<()>; 6] {
     load_directory::load(&app.loader).await;
     let files = tokio::spawn(load_directory::watch(app.loader.clone(), loaded));
     let placement = tokio::spawn(app.tasks.clone().follow_placement());
-    let snapshots = tokio::spawn(
-        app.tasks
-            .clone()
-            .save_periodically(app.config.snapshot_interval),
-    );
+    let snapshots = tokio::spawn(app.tasks.clone().save_periodically(app.config.snapshot_interval));
     let memory = tokio::spawn(app.tasks.clone().enforce_memory_limit());
     let sideloads = tokio::spawn(context.sideloads.clone().watch());
     [functions, files, placement, snapshots, memory, sideloads]
@@ -290,10 +256,7 @@ fn serve_http(
     let refused = app.http_rejections.clone();
     let grace = app.config.http.shutdown_timeout / 2;
     let (stop, stops) = watch::channel(false);
-    Ok((
-        stop,
-        tokio::spawn(serve(socket, router, limits, tls, refused, stops, grace)),
-    ))
+    Ok((stop, tokio::spawn(serve(socket, router, limits, tls, refused, stops, grace))))
 }
 
 impl Handle {
@@ -343,10 +306,7 @@ impl Handle {
         let crash_file_removed = tokio::task::spawn_blocking(move || crash_file.stop());
         self.app.services.crash_guard.stop(timeout / 20).await;
         let _ = tokio::time::timeout_at(by(1), crash_file_removed).await;
-        if tokio::time::timeout_at(by(2), self.app.tasks.hand_over())
-            .await
-            .is_err()
-        {
+        if tokio::time::timeout_at(by(2), self.app.tasks.hand_over()).await.is_err() {
             tracing::warn!(
                 service = "run",
                 "stopping before other members have taken over all tasks: raise [http] shutdown-timeout"

@@ -28,7 +28,7 @@ use crate::output::deliver::secrets::Secrets;
 use crate::output::deliver::services::Services;
 use crate::output::history_recorder::chronograf;
 use crate::output::kubernetes;
-use crate::system::{clock, fault, panics};
+use crate::system::{clock, fault_injection, panics};
 
 /// How often a blocked replay checks the write queues.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -100,10 +100,7 @@ impl TaskHost {
                 count.map(|count| Answer::Replicas(Some(count)))
             }
         };
-        (
-            answer.unwrap_or_else(Answer::Failed),
-            MemoryReservation::default(),
-        )
+        (answer.unwrap_or_else(Answer::Failed), MemoryReservation::default())
     }
 }
 
@@ -174,18 +171,15 @@ async fn post(services: &Services, request: HttpPost) -> Result<Answer, String> 
     let exchange = async {
         let request = build(&client, http)?;
         let secrets = Secrets::default().with_request(&request);
-        let mut response = connect::send(&client, request)
-            .await
-            .map_err(|e| secrets.describe(e))?;
+        let mut response =
+            connect::send(&client, request).await.map_err(|e| secrets.describe(e))?;
         let status = response.status().as_u16();
         let body = head(&mut response, CAPTURE_LIMIT).await;
         let body = secrets.screen(&String::from_utf8_lossy(&body));
         Ok(Answer::Http { status, body })
     };
     let late = |_| Err(format!("no answer within {limit:?}"));
-    tokio::time::timeout(limit, exchange)
-        .await
-        .unwrap_or_else(late)
+    tokio::time::timeout(limit, exchange).await.unwrap_or_else(late)
 }
 
 impl World for TaskHost {
@@ -196,11 +190,8 @@ impl World for TaskHost {
     fn last_event(&self, topic: &str, id: &str) -> Option<Time> {
         let topic = topic.to_owned();
         let id = id.to_owned();
-        let last = self
-            .member
-            .look_blocking(move |member| member.last_event(&topic, &id))
-            .ok()
-            .flatten();
+        let last =
+            self.member.look_blocking(move |member| member.last_event(&topic, &id)).ok().flatten();
         // An event from the future must not hold back those with a correct time.
         last.filter(|time| *time <= clock::now())
     }
@@ -208,10 +199,9 @@ impl World for TaskHost {
     fn outage(&self, input: &TaskInput, since: Time) -> Option<Outage> {
         let sources = match input {
             TaskInput::Queries(names) => names.clone(),
-            TaskInput::Writes(dbrps) => dbrps
-                .iter()
-                .flat_map(|dbrp| self.influxdbs.senders_of(dbrp))
-                .collect(),
+            TaskInput::Writes(dbrps) => {
+                dbrps.iter().flat_map(|dbrp| self.influxdbs.senders_of(dbrp)).collect()
+            }
         };
         self.influxdbs.outage_of(&sources, since)
     }
@@ -226,19 +216,11 @@ impl Host for TaskHost {
         let host = self.clone();
         self.runtime.spawn(async move {
             let failed = |panic: panics::Panic| {
-                (
-                    Answer::Failed(panic.to_string()),
-                    MemoryReservation::default(),
-                )
+                (Answer::Failed(panic.to_string()), MemoryReservation::default())
             };
-            let (answer, reservation) = panics::catch_async(host.answer(request))
-                .await
-                .unwrap_or_else(failed);
-            let _ = reply.send(Job::Answer {
-                request_id,
-                answer,
-                reservation,
-            });
+            let (answer, reservation) =
+                panics::catch_async(host.answer(request)).await.unwrap_or_else(failed);
+            let _ = reply.send(Job::Answer { request_id, answer, reservation });
         });
     }
 
@@ -247,7 +229,7 @@ impl Host for TaskHost {
     }
 
     fn raise(&self, task: &RunningTask, events: Vec<Event>) {
-        fault::point("task");
+        fault_injection::point("task");
         if task.writes_history
             && let Some(write) = chronograf::points(&events)
         {

@@ -13,7 +13,7 @@ mod losses;
 mod memory;
 mod observer;
 mod share;
-mod traffic;
+mod silent_databases;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -134,18 +134,14 @@ impl Problems {
 
     /// All problems of this member, the worst first.
     pub(crate) fn own(&self) -> Vec<Problem> {
-        self.lock()
-            .lasting()
-            .map(|(_, problem)| problem.clone())
-            .collect()
+        self.lock().lasting().map(|(_, problem)| problem.clone()).collect()
     }
 
     /// The number of this member's problems for every kind.
     pub(crate) fn counts(&self) -> BTreeMap<&'static str, usize> {
         let list = self.lock();
         let mut counts: BTreeMap<_, _> = KINDS.iter().map(|kind| (kind.name, 0)).collect();
-        list.lasting()
-            .for_each(|(kind, _)| *counts.entry(KINDS[kind].name).or_default() += 1);
+        list.lasting().for_each(|(kind, _)| *counts.entry(KINDS[kind].name).or_default() += 1);
         counts
     }
 
@@ -163,9 +159,7 @@ impl Problems {
         for (id, name) in &list.members {
             let report = list.others.get(id).into_iter();
             let place = format!(" (on {name})");
-            report
-                .flat_map(|report| &report.problems)
-                .for_each(|problem| add(problem, &place));
+            report.flat_map(|report| &report.problems).for_each(|problem| add(problem, &place));
         }
         found
     }
@@ -175,38 +169,18 @@ impl ProblemList {
     /// Replaces this member's problems. Those that persist keep their start time.
     fn update(&mut self, now: Time, found: impl Iterator<Item = (usize, Symptom)>) {
         self.now = now;
-        self.delivered_by_others
-            .retain(|_, at| now.since(*at).to_std() < REMEMBERED);
+        self.delivered_by_others.retain(|_, at| now.since(*at).to_std() < REMEMBERED);
         let before = std::mem::take(&mut self.own);
         self.finals.clear();
-        for (
-            kind,
-            Symptom {
-                subject,
-                count,
-                text,
-                remedy,
-                is_final,
-            },
-        ) in found
-        {
+        for (kind, Symptom { subject, count, text, remedy, is_final }) in found {
             let key = (kind, subject.clone());
             if is_final {
                 self.finals.insert(key.clone());
             }
-            let since = before
-                .get(&key)
-                .map_or(now, |problem| problem.since.min(now));
+            let since = before.get(&key).map_or(now, |problem| problem.since.min(now));
             let text = text.chars().take(MAX_TEXT).collect();
             let kind = KINDS[kind].name.to_owned();
-            let problem = Problem {
-                kind,
-                subject,
-                since,
-                count,
-                text,
-                remedy,
-            };
+            let problem = Problem { kind, subject, since, count, text, remedy };
             self.own.entry(key).or_insert(problem);
         }
     }
@@ -217,10 +191,7 @@ impl ProblemList {
             self.finals.contains(key)
                 || self.now.since(problem.since).to_std() >= KINDS[key.0].delay
         };
-        self.own
-            .iter()
-            .filter(is_lasting)
-            .map(|((kind, _), problem)| (*kind, problem))
+        self.own.iter().filter(is_lasting).map(|((kind, _), problem)| (*kind, problem))
     }
 
     /// Lists the first problems of each kind.
@@ -228,12 +199,8 @@ impl ProblemList {
         let mut problems = Vec::new();
         let all: Vec<(usize, &Problem)> = self.lasting().collect();
         for of_kind in all.chunk_by(|a, b| a.0 == b.0) {
-            problems.extend(
-                of_kind
-                    .iter()
-                    .take(MAX_PER_KIND)
-                    .map(|(_, problem)| (*problem).clone()),
-            );
+            problems
+                .extend(of_kind.iter().take(MAX_PER_KIND).map(|(_, problem)| (*problem).clone()));
             if let Some((_, next)) = of_kind.get(MAX_PER_KIND) {
                 let more = of_kind.len() - MAX_PER_KIND;
                 problems.push(Problem {
@@ -249,23 +216,14 @@ impl ProblemList {
             .halted
             .iter()
             .filter(|(_, since)| self.now.since(**since).to_std() >= HALTED_AFTER);
-        let halted = halted
-            .map(|(task, _)| task.clone())
-            .take(MAX_HALTED)
-            .collect();
-        Report {
-            problems,
-            delivered: self.delivered.clone(),
-            halted,
-        }
+        let halted = halted.map(|(task, _)| task.clone()).take(MAX_HALTED).collect();
+        Report { problems, delivered: self.delivered.clone(), halted }
     }
 
     fn set_halted(&mut self, tasks: impl Iterator<Item = Str>) {
         let before = std::mem::take(&mut self.halted);
         for task in tasks {
-            let since = before
-                .get(&task)
-                .map_or(self.now, |since| self.now.min(*since));
+            let since = before.get(&task).map_or(self.now, |since| self.now.min(*since));
             self.halted.insert(task, since);
         }
     }
@@ -275,11 +233,7 @@ impl ProblemList {
         let own = self.report();
         let mut all = BTreeMap::<Str, BTreeSet<Str>>::new();
         for (id, name) in &self.members {
-            let report = if self.me == Some(*id) {
-                Some(&own)
-            } else {
-                self.others.get(id)
-            };
+            let report = if self.me == Some(*id) { Some(&own) } else { self.others.get(id) };
             for task in report.into_iter().flat_map(|report| &report.halted) {
                 all.entry(task.clone()).or_default().insert(name.clone());
             }
@@ -290,11 +244,7 @@ impl ProblemList {
     fn all(&self) -> Vec<ClusterProblem> {
         let own = self.report();
         let report = |id: &MemberId| {
-            if self.me == Some(*id) {
-                Some(&own)
-            } else {
-                self.others.get(id)
-            }
+            if self.me == Some(*id) { Some(&own) } else { self.others.get(id) }
         };
         let mut all: BTreeMap<(usize, &str), ClusterProblem> = BTreeMap::new();
         for (id, name) in &self.members {
@@ -302,14 +252,8 @@ impl ProblemList {
                 let kind = KINDS.iter().position(|kind| kind.name == problem.kind);
                 let key = (kind.unwrap_or(KINDS.len()), &*problem.subject);
                 let merged = all.entry(key).or_insert_with(|| {
-                    let problem = Problem {
-                        count: 0,
-                        ..problem.clone()
-                    };
-                    ClusterProblem {
-                        problem,
-                        members: Vec::new(),
-                    }
+                    let problem = Problem { count: 0, ..problem.clone() };
+                    ClusterProblem { problem, members: Vec::new() }
                 });
                 merged.members.push(name.clone());
                 merged.problem.count += problem.count;
@@ -351,14 +295,10 @@ impl ProblemList {
     /// The pairs of this member and another one whose time zones differ: the member and the zone of
     /// each, sorted.
     fn zones(&self) -> Vec<[(Str, String); 2]> {
-        let differing = self
-            .compared()
-            .filter(|(.., clock)| clock.zone.differs_from(&self.zone));
+        let differing = self.compared().filter(|(.., clock)| clock.zone.differs_from(&self.zone));
         let pairs = differing.map(|(me, other, Comparison { zone, .. })| {
-            let mut pair = [
-                (me.clone(), self.zone.name.clone()),
-                (other.clone(), zone.name.clone()),
-            ];
+            let mut pair =
+                [(me.clone(), self.zone.name.clone()), (other.clone(), zone.name.clone())];
             pair.sort();
             pair
         });

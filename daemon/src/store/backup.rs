@@ -8,8 +8,8 @@ use std::path::PathBuf;
 use serde::de::DeserializeOwned;
 
 use super::database::Database;
+use super::file_permissions::FILE_MODE;
 use super::open::OpenError;
-use super::private::FILE_MODE;
 use super::table::{Row, StoreError, Table, decode};
 
 /// A temporary file that receives a backup. Dropping it deletes the file.
@@ -18,25 +18,19 @@ pub(crate) struct Upload(PathBuf);
 impl Upload {
     /// Creates the file, and replaces one that a crash has left behind.
     pub(crate) fn create(path: PathBuf) -> io::Result<(Self, File)> {
-        let file = File::options()
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .mode(FILE_MODE)
-            .open(&path)?;
+        let file =
+            File::options().write(true).create(true).truncate(true).mode(FILE_MODE).open(&path)?;
         Ok((Self(path), file))
     }
 
     /// Verifies the whole file. The error is the reason why it is not a usable backup.
     pub(crate) fn open(self) -> Result<Backup, String> {
         // The open database keeps the data after the file is deleted.
-        Database::open(&self.0)
-            .map(Backup)
-            .map_err(|error| match error {
-                OpenError::Database { reason, .. } => reason,
-                OpenError::TooNew { .. } => "it was written by a newer release".to_owned(),
-                other => other.to_string(),
-            })
+        Database::open(&self.0).map(Backup).map_err(|error| match error {
+            OpenError::Database { reason, .. } => reason,
+            OpenError::TooNew { .. } => "it was written by a newer release".to_owned(),
+            other => other.to_string(),
+        })
     }
 }
 
@@ -57,9 +51,6 @@ impl Backup {
 
     /// All definitions of a table.
     pub(crate) fn list<V: DeserializeOwned>(&self, table: Table<V>) -> Result<Vec<V>, StoreError> {
-        self.rows(table.name)?
-            .iter()
-            .map(|(key, value)| decode(table, key, value))
-            .collect()
+        self.rows(table.name)?.iter().map(|(key, value)| decode(table, key, value)).collect()
     }
 }

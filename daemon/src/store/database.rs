@@ -12,9 +12,9 @@ use redb::{
     ReadableTableMetadata as _, TableDefinition, TableError, TableHandle as _,
 };
 
+use super::file_permissions;
 use super::journal::Record;
 use super::open::OpenError;
-use super::private;
 use super::table::{Change, Row, StoreError};
 use crate::system::logging::QUIET_THREAD;
 use crate::system::panics;
@@ -50,26 +50,16 @@ pub(super) struct Database {
 impl Database {
     /// Opens or creates the file.
     pub(super) fn open(path: &Path) -> Result<Self, OpenError> {
-        let failed = |reason: String| OpenError::Database {
-            path: path.to_owned(),
-            reason,
-        };
+        let failed = |reason: String| OpenError::Database { path: path.to_owned(), reason };
         let existed = path.exists();
         if existed {
             // A restored backup may be world-readable. This fails harmlessly if another user owns
             // the file.
-            let _ = std::fs::set_permissions(path, Permissions::from_mode(private::FILE_MODE));
+            let _ =
+                std::fs::set_permissions(path, Permissions::from_mode(file_permissions::FILE_MODE));
         }
-        let redb = if existed {
-            open_checked(path)
-        } else {
-            create(path)
-        }
-        .map_err(failed)?;
-        let database = Self {
-            path: path.to_owned(),
-            open: Mutex::new(Some(Arc::new(redb))),
-        };
+        let redb = if existed { open_checked(path) } else { create(path) }.map_err(failed)?;
+        let database = Self { path: path.to_owned(), open: Mutex::new(Some(Arc::new(redb))) };
         let meta = database.rows(META).map_err(|e| failed(e.to_string()))?;
         let stored = |key: &[u8]| meta.iter().find(|(k, _)| k == key).map(|(_, v)| number(v));
         match stored(SCHEMA_KEY) {
@@ -77,18 +67,14 @@ impl Database {
             Some(version @ ..SCHEMA) => Err(failed(format!(
                 "its data version is {version}, but this release reads {SCHEMA}"
             ))),
-            Some(version) => Err(OpenError::TooNew {
-                path: path.to_owned(),
-                version,
-            }),
+            Some(version) => Err(OpenError::TooNew { path: path.to_owned(), version }),
             None => Err(failed("it is not a kapacitord database".to_owned())),
         }
     }
 
     /// Makes all `changes` durable, or none.
     pub(super) fn write(&self, changes: &[Change]) -> Result<(), StoreError> {
-        self.with(|redb| write_once(redb, changes))
-            .map_err(StoreError::Write)
+        self.with(|redb| write_once(redb, changes)).map_err(StoreError::Write)
     }
 
     /// All rows of a table, ordered by key. A missing table is empty.
@@ -160,8 +146,7 @@ impl Database {
                 }
                 // A restored journal starts counting from the beginning.
                 let position = 0u64.to_le_bytes();
-                to.open_table(Bytes::new(META))?
-                    .insert(JOURNAL_KEY, position.as_slice())?;
+                to.open_table(Bytes::new(META))?.insert(JOURNAL_KEY, position.as_slice())?;
             }
             to.commit()?;
             copy.close()?;
@@ -175,11 +160,8 @@ impl Database {
             return Ok(None);
         }
         let rows = self.rows(SAVED_JOURNAL)?.into_iter();
-        let record = |(_, value): Row| {
-            value
-                .split_first()
-                .map(|(kind, rest)| (*kind, rest.to_vec()))
-        };
+        let record =
+            |(_, value): Row| value.split_first().map(|(kind, rest)| (*kind, rest.to_vec()));
         Ok(Some(rows.filter_map(record).collect()))
     }
 
@@ -236,14 +218,10 @@ fn write_once(redb: &Redb, changes: &[Change]) -> Result<(), redb::Error> {
     for change in changes {
         match change {
             Change::Put { table, key, value } => {
-                write
-                    .open_table(Bytes::new(table))?
-                    .insert(key.as_slice(), value.as_slice())?;
+                write.open_table(Bytes::new(table))?.insert(key.as_slice(), value.as_slice())?;
             }
             Change::Delete { table, key } => {
-                write
-                    .open_table(Bytes::new(table))?
-                    .remove(key.as_slice())?;
+                write.open_table(Bytes::new(table))?.remove(key.as_slice())?;
             }
         }
     }
@@ -252,11 +230,7 @@ fn write_once(redb: &Redb, changes: &[Change]) -> Result<(), redb::Error> {
 }
 
 fn put_meta(key: &[u8], value: u64) -> Change {
-    Change::Put {
-        table: META,
-        key: key.to_vec(),
-        value: value.to_le_bytes().to_vec(),
-    }
+    Change::Put { table: META, key: key.to_vec(), value: value.to_le_bytes().to_vec() }
 }
 
 fn number(bytes: &[u8]) -> u64 {
@@ -274,18 +248,13 @@ fn create(path: &Path) -> Result<Redb, String> {
         OpenOptions::new()
             .write(true)
             .create_new(true)
-            .mode(private::FILE_MODE)
+            .mode(file_permissions::FILE_MODE)
             .open(&temporary)?;
-        let redb = Redb::builder()
-            .set_cache_size(CACHE_BYTES)
-            .create(&temporary)?;
+        let redb = Redb::builder().set_cache_size(CACHE_BYTES).create(&temporary)?;
         write_once(&redb, &[put_meta(SCHEMA_KEY, SCHEMA)])?;
         redb.close()?;
         std::fs::rename(&temporary, path)?;
-        let dir = path
-            .parent()
-            .filter(|p| !p.as_os_str().is_empty())
-            .unwrap_or(Path::new("."));
+        let dir = path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
         std::fs::File::open(dir)?.sync_all()?;
         Ok(())
     };
@@ -318,10 +287,7 @@ fn open_checked(path: &Path) -> Result<Redb, String> {
 }
 
 fn open_file(path: &Path, check: bool) -> Result<Redb, redb::DatabaseError> {
-    Redb::builder()
-        .set_cache_size(CACHE_BYTES)
-        .set_check_integrity_on_open(check)
-        .open(path)
+    Redb::builder().set_cache_size(CACHE_BYTES).set_check_integrity_on_open(check).open(path)
 }
 
 /// Reads every row once.
@@ -339,8 +305,6 @@ fn read_through(redb: &Redb) -> Result<(), redb::Error> {
 fn is_bolt(path: &Path) -> bool {
     use std::os::unix::fs::FileExt as _;
     let mut magic = [0; 4];
-    std::fs::File::open(path)
-        .and_then(|f| f.read_exact_at(&mut magic, 16))
-        .is_ok()
+    std::fs::File::open(path).and_then(|f| f.read_exact_at(&mut magic, 16)).is_ok()
         && magic == BOLT_MAGIC
 }

@@ -62,11 +62,7 @@ pub enum OpenJournalError {
          away to start without its events (tasks, handlers and identity are kept)",
         file.display(), dir.display()
     )]
-    Damaged {
-        dir: PathBuf,
-        file: PathBuf,
-        reason: String,
-    },
+    Damaged { dir: PathBuf, file: PathBuf, reason: String },
 }
 
 #[derive(Debug)]
@@ -99,12 +95,9 @@ impl Journal {
         segment_bytes: u64,
         replay: &mut dyn FnMut(Position, u8, &[u8]),
     ) -> Result<Self, OpenJournalError> {
-        let io = |source| OpenJournalError::Io {
-            dir: dir.to_owned(),
-            source,
-        };
+        let io = |source| OpenJournalError::Io { dir: dir.to_owned(), source };
         if !dir.is_dir() {
-            super::private::create_dir(dir).map_err(io)?;
+            super::file_permissions::create_dir(dir).map_err(io)?;
             dir.parent().map_or(Ok(()), segment::sync_dir).map_err(io)?;
         }
         Ok(Self {
@@ -167,11 +160,7 @@ impl Journal {
         }
         let first = segments.next;
         let bytes = frame_size(body.len());
-        if !segments
-            .current
-            .as_ref()
-            .is_some_and(|current| current.has_room(bytes))
-        {
+        if !segments.current.as_ref().is_some_and(|current| current.has_room(bytes)) {
             let size = self.segment_bytes.max((HEADER + bytes + HEADER) as u64);
             let new = Segment::start(&self.dir, segments.next_segment, first, size)?;
             segments.next_segment.0 += 1;
@@ -193,11 +182,8 @@ impl Journal {
     /// Preallocates the next segment, so that no append has to wait for that. Errors are ignored
     /// here and surface when the segment is needed.
     pub fn prepare(&self) {
-        let is_half_full = self
-            .lock()
-            .current
-            .as_ref()
-            .is_none_or(|current| current.end * 2 > current.size);
+        let is_half_full =
+            self.lock().current.as_ref().is_none_or(|current| current.end * 2 > current.size);
         if is_half_full && !segment::is_prepared(&self.dir) {
             let _ = segment::prepare(&self.dir, self.segment_bytes);
         }
@@ -228,10 +214,8 @@ impl Journal {
             |e: &dyn std::fmt::Display| JournalError::Read(format!("{}: {e}", path.display()));
         let bytes = std::fs::read(&path).map_err(|e| read(&e))?;
         let mut records = Vec::new();
-        format::scan(&bytes, &mut |_, kind, record| {
-            records.push((kind, record.to_vec()))
-        })
-        .map_err(|e| read(&e))?;
+        format::scan(&bytes, &mut |_, kind, record| records.push((kind, record.to_vec())))
+            .map_err(|e| read(&e))?;
         Ok(Some((id, records)))
     }
 
@@ -262,9 +246,8 @@ impl Journal {
                 read => read?,
             };
             let mut records = Vec::new();
-            let found = format::scan(&bytes, &mut |_, kind, record| {
-                records.push((kind, record.to_vec()))
-            });
+            let found =
+                format::scan(&bytes, &mut |_, kind, record| records.push((kind, record.to_vec())));
             tries += 1;
             match found {
                 Ok(_) => return Ok(records),

@@ -5,8 +5,8 @@ use std::io::{Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
+use super::file_permissions::FILE_MODE;
 use super::open::OpenError;
-use super::private::FILE_MODE;
 
 /// The lock file, which contains the id of the owning process.
 const NAME: &str = "lock";

@@ -11,10 +11,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::database::{Database, SCHEMA};
+use super::file_permissions::{self, FILE_MODE};
 use super::identity::IdentityFiles;
 use super::journal::{Journal, OpenJournalError, Position, SEGMENT_BYTES};
 use super::lock::lock;
-use super::private::{self, FILE_MODE};
 use super::table::{Change, Row, StoreError, Table, decode};
 
 /// All persistent state of one member.
@@ -66,11 +66,7 @@ pub enum OpenError {
          segment was lost or truncated. Restore the data directory from a backup; or move the journal away \
          to start without its events", dir.display()
     )]
-    JournalCut {
-        dir: PathBuf,
-        found: u64,
-        expected: u64,
-    },
+    JournalCut { dir: PathBuf, found: u64, expected: u64 },
 }
 
 impl Store {
@@ -81,11 +77,8 @@ impl Store {
         database: &Path,
         replay: &mut dyn FnMut(Position, u8, &[u8]),
     ) -> Result<Self, OpenError> {
-        let data = |source| OpenError::DataDir {
-            dir: data_dir.to_owned(),
-            source,
-        };
-        match private::create_dir(data_dir) {
+        let data = |source| OpenError::DataDir { dir: data_dir.to_owned(), source };
+        match file_permissions::create_dir(data_dir) {
             Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {}
             other => other.map_err(data)?,
         }
@@ -93,10 +86,8 @@ impl Store {
         let path = database.to_owned();
         let database = Database::open(&path)?;
         let dir = data_dir.join("journal");
-        let broken = |e: StoreError| OpenError::Database {
-            path: path.clone(),
-            reason: e.to_string(),
-        };
+        let broken =
+            |e: StoreError| OpenError::Database { path: path.clone(), reason: e.to_string() };
         unpack_journal(&database, &dir)?;
         let expected = database.journal_position().map_err(broken)?;
         let had_journal = dir.is_dir();
@@ -109,24 +100,12 @@ impl Store {
         let found = journal.position().0;
         // Moving the whole journal away is allowed, as the error message suggests.
         if had_journal && found < expected {
-            return Err(OpenError::JournalCut {
-                dir,
-                found,
-                expected,
-            });
+            return Err(OpenError::JournalCut { dir, found, expected });
         }
         let identity = IdentityFiles::new(data_dir);
         let trouble = Mutex::default();
         let backup = Mutex::default();
-        Ok(Self {
-            journal,
-            database,
-            identity,
-            path,
-            trouble,
-            backup,
-            _lock: lock,
-        })
+        Ok(Self { journal, database, identity, path, trouble, backup, _lock: lock })
     }
 
     pub fn journal(&self) -> &Journal {
@@ -173,9 +152,7 @@ impl Store {
         key: &str,
     ) -> Result<Option<V>, StoreError> {
         let value = self.database.row(table.name, key.as_bytes())?;
-        value
-            .map(|value| decode(table, key.as_bytes(), &value))
-            .transpose()
+        value.map(|value| decode(table, key.as_bytes(), &value)).transpose()
     }
 
     /// All definitions of a table, by key.
@@ -184,15 +161,9 @@ impl Store {
         table: Table<V>,
     ) -> Result<Vec<(String, V)>, StoreError> {
         let read = |key: &[u8], value: &[u8]| {
-            Ok((
-                String::from_utf8_lossy(key).into_owned(),
-                decode(table, key, value)?,
-            ))
+            Ok((String::from_utf8_lossy(key).into_owned(), decode(table, key, value)?))
         };
-        self.database
-            .map_rows(table.name, read)?
-            .into_iter()
-            .collect()
+        self.database.map_rows(table.name, read)?.into_iter().collect()
     }
 
     /// Writes all definitions and the journal into one file while the member runs. Replacing the
@@ -205,14 +176,8 @@ impl Store {
         let _ = std::fs::remove_file(&path);
         let mut journal = Vec::new();
         let mut take = |kind: u8, record: &[u8]| journal.push((kind, record.to_vec()));
-        self.journal
-            .read_all(&mut take)
-            .map_err(|e| StoreError::Read(e.to_string()))?;
-        let private = OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(FILE_MODE)
-            .open(&path);
+        self.journal.read_all(&mut take).map_err(|e| StoreError::Read(e.to_string()))?;
+        let private = OpenOptions::new().write(true).create_new(true).mode(FILE_MODE).open(&path);
         private.map_err(|e| failed(&e))?;
         let copied = self.database.copy_to(&path, &journal);
         let opened = copied.and_then(|()| File::open(&path).map_err(|e| failed(&e)));
@@ -233,12 +198,7 @@ impl Store {
 
     /// Records the journal's position and closes the store.
     pub fn close(self) -> Result<(), StoreError> {
-        let Self {
-            journal,
-            database,
-            _lock: lock,
-            ..
-        } = self;
+        let Self { journal, database, _lock: lock, .. } = self;
         let result = database.close(journal.position().0);
         drop(lock);
         result
@@ -251,14 +211,8 @@ const RECORDS_PER_APPEND: usize = 200;
 
 /// A backup carries the journal in a table. At the first start, that replaces any existing journal.
 fn unpack_journal(database: &Database, dir: &Path) -> Result<(), OpenError> {
-    let failed = |reason: String| OpenError::Backup {
-        dir: dir.to_owned(),
-        reason,
-    };
-    let Some(records) = database
-        .saved_journal()
-        .map_err(|e| failed(e.to_string()))?
-    else {
+    let failed = |reason: String| OpenError::Backup { dir: dir.to_owned(), reason };
+    let Some(records) = database.saved_journal().map_err(|e| failed(e.to_string()))? else {
         return Ok(());
     };
     match std::fs::remove_dir_all(dir) {
@@ -267,14 +221,8 @@ fn unpack_journal(database: &Database, dir: &Path) -> Result<(), OpenError> {
     }
     let journal = Journal::open(dir, SEGMENT_BYTES, &mut |_, _, _| {})?;
     for chunk in records.chunks(RECORDS_PER_APPEND) {
-        let written = journal.append(
-            chunk
-                .iter()
-                .map(|(kind, record)| (*kind, record.as_slice())),
-        );
+        let written = journal.append(chunk.iter().map(|(kind, record)| (*kind, record.as_slice())));
         written.map_err(|e| failed(e.to_string()))?;
     }
-    database
-        .forget_saved_journal()
-        .map_err(|e| failed(e.to_string()))
+    database.forget_saved_journal().map_err(|e| failed(e.to_string()))
 }

@@ -7,13 +7,13 @@ use engine::ClockStep;
 use jiff::tz::TimeZone;
 use model::Time;
 
-use super::fault;
+use super::fault_injection;
 
 /// The wall clock.
 pub(crate) fn now() -> Time {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     let nanos = since.map_or(0, |d| i64::try_from(d.as_nanos()).unwrap_or(i64::MAX));
-    Time(nanos.saturating_add(fault::skew()))
+    Time(nanos.saturating_add(fault_injection::skew()))
 }
 
 /// The time zone for `hour()`, `cron` and times in messages: `TZ` if set, otherwise the host's.

@@ -8,8 +8,8 @@
 
 mod follow;
 mod line;
-mod pipe;
 mod secret;
+mod writer_thread;
 
 use std::fs::{File, OpenOptions};
 use std::path::Path;
@@ -34,7 +34,7 @@ pub use secret::Secret;
 
 use follow::Followers;
 use line::{Fields, Line};
-use pipe::Pipe;
+use writer_thread::Pipe;
 
 /// `[logging]`.
 #[derive(Clone, Debug)]
@@ -180,9 +180,7 @@ pub fn open(config: &Logging) -> Result<(impl Subscriber + Send + Sync + use<>, 
         lost: AtomicU64::new(0),
         followers: Followers::default(),
     };
-    let log = Log {
-        shared: Arc::new(shared),
-    };
+    let log = Log { shared: Arc::new(shared) };
     Ok((Registry::default().with(log.clone()), log))
 }
 
@@ -238,10 +236,7 @@ fn open_sink(target: &Target) -> Result<Pipe, LogError> {
         Target::Stdout => (Path::new("STDOUT"), Pipe::start(io::stdout())),
         Target::File(path) => (path.as_path(), open_file(path).and_then(Pipe::start)),
     };
-    opened.map_err(|source| LogError {
-        path: name.to_owned(),
-        source,
-    })
+    opened.map_err(|source| LogError { path: name.to_owned(), source })
 }
 
 fn open_file(path: &Path) -> io::Result<File> {
@@ -254,11 +249,7 @@ fn open_file(path: &Path) -> io::Result<File> {
 impl Log {
     /// The most verbose level that the log or a follower needs.
     fn seen_level(&self) -> LevelFilter {
-        if self.shared.followers.is_active() {
-            LevelFilter::DEBUG
-        } else {
-            self.level().filter()
-        }
+        if self.shared.followers.is_active() { LevelFilter::DEBUG } else { self.level().filter() }
     }
 
     fn shows(metadata: &Metadata<'_>, level: LevelFilter) -> bool {
@@ -299,9 +290,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {
     }
 
     fn on_event(&self, event: &Event<'_>, context: Context<'_, S>) {
-        let now = SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default();
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let now = model::Time(i64::try_from(now.as_nanos()).unwrap_or(i64::MAX));
         let span = context.event_span(event);
         let inherited = span.and_then(|span| span.extensions().get::<Fields>().cloned());

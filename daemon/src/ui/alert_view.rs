@@ -17,9 +17,9 @@ use notify::{
 
 use super::deliveries::delivery;
 use super::layout::{self, Tab, card, task_address};
+use super::level_strip::{DAY, strip};
 use super::plot::plot;
 use super::rows::{headline, silence_address};
-use super::strip::{DAY, strip};
 use super::text::{
     LINE, NAME, PARAGRAPH, address, badge, count, cut, level_word, literal, moment, pair, period,
 };
@@ -60,10 +60,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
     let topic = params.get("topic").to_owned();
     let id = params.get("id").to_owned();
     let now = clock::now();
-    let facts = app
-        .member
-        .look(move |member| AlertFacts::read(member, &topic, &id, now))
-        .await?;
+    let facts = app.member.look(move |member| AlertFacts::read(member, &topic, &id, now)).await?;
     let unknown = "no such alert: it recovered long ago, or its task or topic was deleted";
     let facts = facts.ok_or_else(|| ApiError::missing(unknown))?;
     let CurrentAlert { origin, id, .. } = &facts.alert;
@@ -72,15 +69,11 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
         memory: false,
         alert: Some((origin.source.node().into(), id.clone())),
     };
-    let (inspection, history) = tokio::join!(
-        inspect_task(&app, request),
-        read_history(&app, &facts.alert, now)
-    );
+    let (inspection, history) =
+        tokio::join!(inspect_task(&app, request), read_history(&app, &facts.alert, now));
     let history = history?;
-    let is_deadman = inspection
-        .judged
-        .as_ref()
-        .is_some_and(|judged| judged.deadman_interval.is_some());
+    let is_deadman =
+        inspection.judged.as_ref().is_some_and(|judged| judged.deadman_interval.is_some());
     let token = form::token_field(&app, &caller).await?;
     let content = html! {
         (tokio::task::block_in_place(|| heading(&app, &facts, now, &token)))
@@ -109,13 +102,7 @@ pub(super) async fn end(
     body: Bytes,
 ) -> PageResult<Redirect> {
     let fields = form::read(&app, &caller, &body).await?;
-    alerts::end_one(
-        &app,
-        &caller,
-        fields.get("topic").into(),
-        fields.get("id").into(),
-    )
-    .await?;
+    alerts::end_one(&app, &caller, fields.get("topic").into(), fields.get("id").into()).await?;
     Ok(Redirect::to("alerts"))
 }
 
@@ -132,10 +119,7 @@ pub(super) async fn acknowledge(
     } else {
         acknowledgements::remove(&app, ids).await?;
     }
-    Ok(Redirect::to(&address(
-        "alert",
-        ["topic", "id"].map(|name| (name, fields.get(name))),
-    )))
+    Ok(Redirect::to(&address("alert", ["topic", "id"].map(|name| (name, fields.get(name))))))
 }
 
 impl AlertFacts {
@@ -165,44 +149,24 @@ async fn read_history(app: &App, alert: &CurrentAlert, now: Time) -> PageResult<
     let id = &alert.id;
     let query = HistoryQuery {
         until: now,
-        selector: Selector {
-            task: task.to_string(),
-            alert: literal(id),
-            ..Selector::default()
-        },
+        selector: Selector { task: task.to_string(), alert: literal(id), ..Selector::default() },
         ..HistoryQuery::default()
     };
-    let changes = HistoryQuery {
-        changes_only: true,
-        limit: MAX_CHANGES,
-        ..query.clone()
-    };
-    let latest = HistoryQuery {
-        since: now.minus(DAY),
-        limit: MAX_REPEATS,
-        ..query
-    };
+    let changes = HistoryQuery { changes_only: true, limit: MAX_CHANGES, ..query.clone() };
+    let latest = HistoryQuery { since: now.minus(DAY), limit: MAX_REPEATS, ..query };
     let (changes, latest) =
         tokio::try_join!(history::read(app, changes), history::read(app, latest))?;
     let records = changes.history.into_iter().chain(latest.history);
     // The pattern may match other ids, too.
     let records = records.filter(|record| record.id == *id && record.task == *task);
     let by_time: BTreeMap<_, _> = records.map(|record| (record.key(), record)).collect();
-    Ok(History {
-        history: by_time.into_values().collect(),
-        ..changes
-    })
+    Ok(History { history: by_time.into_values().collect(), ..changes })
 }
 
 /// The levels of the history, and the current one in case the history lacks it.
 fn changes(alert: &CurrentAlert, records: &[AlertRecord]) -> Vec<(Time, Level)> {
-    let mut changes: Vec<_> = records
-        .iter()
-        .map(|record| (record.time, record.level))
-        .collect();
-    let is_older = changes
-        .first()
-        .is_none_or(|(first, _)| alert.since < *first);
+    let mut changes: Vec<_> = records.iter().map(|record| (record.time, record.level)).collect();
+    let is_older = changes.first().is_none_or(|(first, _)| alert.since < *first);
     changes.push((if is_older { alert.since } else { alert.time }, alert.level));
     changes.sort();
     changes.dedup_by_key(|(_, level)| *level);
@@ -210,24 +174,13 @@ fn changes(alert: &CurrentAlert, records: &[AlertRecord]) -> Vec<(Time, Level)> 
 }
 
 fn heading(app: &App, facts: &AlertFacts, now: Time, token: &Markup) -> Markup {
-    let AlertFacts {
-        alert,
-        silences,
-        acknowledgement,
-        ..
-    } = facts;
+    let AlertFacts { alert, silences, acknowledgement, .. } = facts;
     let silence = silences
         .iter()
         .filter(|silence| silence.selector.matcher()(alert))
         .max_by_key(|silence| silence.end);
     let annotations = &alert.origin.annotations;
-    let configured = || {
-        app.config
-            .http
-            .alert_link
-            .as_ref()
-            .map(|link| link.render(alert))
-    };
+    let configured = || app.config.http.alert_link.as_ref().map(|link| link.render(alert));
     let link = annotations.link("dashboard").map(Ok).or_else(configured);
     let age = period(now.since(alert.since));
     html! {
@@ -336,10 +289,7 @@ fn values(level: Level, inspection: &TaskInspection) -> Markup {
 
 /// What a `deadman` has counted.
 fn point_count(field: &JudgedField, interval: Duration) -> Markup {
-    let latest = field
-        .values
-        .last()
-        .map_or(0, |(_, points)| points.round() as usize);
+    let latest = field.values.last().map_or(0, |(_, points)| points.round() as usize);
     html! {
         p #points {
             @if latest == 0 { "No points" } @else { "Only " (count(latest, "point")) }
@@ -355,10 +305,7 @@ fn notifications(facts: &AlertFacts, history: &History) -> Markup {
     let is_listed_as_waiting = |record: &DeliveryRecord| {
         record.state == DeliveryState::Waiting
             && record.topic == facts.alert.topic
-            && facts
-                .waiting
-                .iter()
-                .any(|(handler, _)| *handler == record.handler)
+            && facts.waiting.iter().any(|(handler, _)| *handler == record.handler)
     };
     html! {
         @if !history.unanswered.is_empty() {
@@ -438,11 +385,7 @@ fn plain_details(html: &str) -> String {
     let mut parts = html.split('<');
     let mut text = parts.next().unwrap_or_default().to_owned();
     for (tag, after) in parts.filter_map(|part| part.split_once('>')) {
-        let name = tag
-            .trim_start_matches('/')
-            .split([' ', '/'])
-            .next()
-            .unwrap_or_default();
+        let name = tag.trim_start_matches('/').split([' ', '/']).next().unwrap_or_default();
         text.push_str(if INLINE.contains(&name) { "" } else { "\n" });
         text.push_str(after);
     }
@@ -454,14 +397,8 @@ fn plain_details(html: &str) -> String {
         ("&#43;", "+"),
         ("&amp;", "&"),
     ];
-    let text = entities
-        .iter()
-        .fold(text, |text, (entity, plain)| text.replace(entity, plain));
-    text.lines()
-        .map(str::trim)
-        .filter(|line| !line.is_empty())
-        .collect::<Vec<_>>()
-        .join("\n")
+    let text = entities.iter().fold(text, |text, (entity, plain)| text.replace(entity, plain));
+    text.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
 }
 
 #[cfg(test)]

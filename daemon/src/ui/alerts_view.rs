@@ -16,7 +16,7 @@ use super::rows::{group_row, incomplete_notice};
 use super::text::{
     NAME, PARAGRAPH, address, count, cut, element_id, level_word, number, pair, period, term,
 };
-use super::{PageResult, actions, form};
+use super::{PageResult, bulk_actions, form};
 use crate::access::auth::permissions::Caller;
 use crate::api::AppState;
 use crate::api::request::Params;
@@ -41,26 +41,14 @@ pub(super) async fn show(
 ) -> PageResult {
     let filter = AlertFilter::parse(&params)?;
     // The chips count the other levels, too.
-    let selector = Selector {
-        level: None,
-        ..filter.selector.clone()
-    };
+    let selector = Selector { level: None, ..filter.selector.clone() };
     let selection = Selection::resolve(&app, &selector).await?;
     let mut snapshot = AlertSnapshot::take(&app).await?;
     if filter.state.is_some_and(AlertState::is_held) {
         snapshot.ask_tasks(&app, &selector).await;
     }
     let token = form::token_field(&app, &caller).await?;
-    let render = || {
-        render(
-            &snapshot,
-            &problems.all(),
-            &filter,
-            &selection,
-            &params,
-            &token,
-        )
-    };
+    let render = || render(&snapshot, &problems.all(), &filter, &selection, &params, &token);
     let (title, content) = tokio::task::block_in_place(render);
     layout::page(&app, Tab::Alerts, &title, content).await
 }
@@ -77,21 +65,11 @@ fn render(
     let now = snapshot.now;
     let all = snapshot.listed(&Selection::default());
     let firing: Vec<_> = all.iter().copied().filter(ListedAlert::is_active).collect();
-    let silenced = all
-        .iter()
-        .filter(|listed| listed.state() == AlertState::Silenced)
-        .count();
-    let mut matching = if filter.selector.is_empty() {
-        all.clone()
-    } else {
-        snapshot.listed(selection)
-    };
+    let silenced = all.iter().filter(|listed| listed.state() == AlertState::Silenced).count();
+    let mut matching =
+        if filter.selector.is_empty() { all.clone() } else { snapshot.listed(selection) };
     matching.retain(|listed| filter.finds(listed));
-    let shown: Vec<_> = matching
-        .iter()
-        .copied()
-        .filter(|listed| filter.shows(listed))
-        .collect();
+    let shown: Vec<_> = matching.iter().copied().filter(|listed| filter.shows(listed)).collect();
     let tags = TagCounts::of(&shown);
     let best = Grouping::best(&shown, &tags);
     let groups = match Grouping::parse(&filter.group) {
@@ -113,7 +91,7 @@ fn render(
         @if !problems.is_empty() { (problem_list(problems, now)) }
         (incomplete_notice(snapshot))
         (controls(filter, &matching, &tags, best))
-        (actions::buttons(filter, selection, &shown, token))
+        (bulk_actions::buttons(filter, selection, &shown, token))
         div #list {
             @if groups.is_empty() {
                 p .card .empty {
@@ -132,13 +110,7 @@ fn render(
 /// `300 critical, 2 warnings`
 fn headline(firing: &[ListedAlert<'_>], problems: usize) -> String {
     let parts = Level::ALL.into_iter().rev().filter_map(|level| {
-        match (
-            firing
-                .iter()
-                .filter(|listed| listed.alert.level == level)
-                .count(),
-            level,
-        ) {
+        match (firing.iter().filter(|listed| listed.alert.level == level).count(), level) {
             (0, _) => None,
             (n, Level::Warning) => Some(count(n, "warning")),
             (n, _) => Some(format!("{} {}", number(n as u64), level_word(level))),
@@ -155,10 +127,8 @@ fn headline(firing: &[ListedAlert<'_>], problems: usize) -> String {
 fn explanation(firing: &[ListedAlert<'_>], silenced: usize) -> Markup {
     let groups = Grouping::best(firing, &TagCounts::of(firing)).apply(firing);
     let is_flood = |group: &&ListedGroup<'_>| group.alerts.len() >= FLOOD.max(firing.len() / 2 + 1);
-    let flood = groups
-        .iter()
-        .find(is_flood)
-        .map(|group| (group.key, count(group.alerts.len(), "alert")));
+    let flood =
+        groups.iter().find(is_flood).map(|group| (group.key, count(group.alerts.len(), "alert")));
     html! {
         @match flood {
             Some((GroupedBy::Tag(name, value), alerts)) => { (alerts) " share " b { (pair(name, value)) } "." }
@@ -203,25 +173,14 @@ fn controls(
     best: Grouping<'_>,
 ) -> Markup {
     let chosen = filter.group.strip_prefix("tag:");
-    let names = tags
-        .most_frequent()
-        .into_iter()
-        .map(|(name, ..)| name)
-        .take(MAX_CHOICES);
-    let mut names: Vec<&str> = names
-        .filter(|name| name.len() <= NAME)
-        .chain(chosen)
-        .collect();
+    let names = tags.most_frequent().into_iter().map(|(name, ..)| name).take(MAX_CHOICES);
+    let mut names: Vec<&str> = names.filter(|name| name.len() <= NAME).chain(chosen).collect();
     names.sort_unstable();
     names.dedup();
     let option = |value: &str, label: &str| {
         html! { option id=(element_id(value)) value=(value) selected[filter.group == value] { (label) } }
     };
-    let best = if let Grouping::Tag(name) = best {
-        name
-    } else {
-        "task"
-    };
+    let best = if let Grouping::Tag(name) = best { name } else { "task" };
     html! {
         div #controls {
             (chips(filter, matching))
@@ -246,30 +205,16 @@ fn controls(
 /// shown, so their link is always there.
 fn chips(filter: &AlertFilter, matching: &[ListedAlert<'_>]) -> Markup {
     let with = |level, state| {
-        let selector = Selector {
-            level,
-            ..filter.selector.clone()
-        };
-        AlertFilter {
-            selector,
-            state,
-            ..filter.clone()
-        }
+        let selector = Selector { level, ..filter.selector.clone() };
+        AlertFilter { selector, state, ..filter.clone() }
     };
-    let levels = [
-        None,
-        Some(Level::Critical),
-        Some(Level::Warning),
-        Some(Level::Info),
-    ];
+    let levels = [None, Some(Level::Critical), Some(Level::Warning), Some(Level::Info)];
     let levels = levels.map(|level| with(level, None));
     let states = AlertState::ALL.map(|state| with(None, Some(state)));
     let is_cause =
         |alert: &alert::CurrentAlert| alert.level > Level::Ok && !alert.origin.inhibits.is_empty();
     let has_cause = matching.iter().any(|listed| is_cause(listed.alert));
-    let has_acknowledged = matching
-        .iter()
-        .any(|listed| listed.state() == AlertState::Acknowledged);
+    let has_acknowledged = matching.iter().any(|listed| listed.state() == AlertState::Acknowledged);
     html! {
         nav .chips aria-label="Levels and states" {
             @for chip in levels.iter().chain(&states) {
@@ -294,11 +239,7 @@ fn chips(filter: &AlertFilter, matching: &[ListedAlert<'_>]) -> Markup {
 
 fn chip_name(filter: &AlertFilter) -> &'static str {
     let level = filter.selector.level.map(level_word);
-    filter
-        .state
-        .map(AlertState::name)
-        .or(level)
-        .unwrap_or("active")
+    filter.state.map(AlertState::name).or(level).unwrap_or("active")
 }
 
 /// The patterns of the filter, each as a link that removes it.

@@ -12,7 +12,7 @@ use notify::{AlertRecord, DeliveryRecord, DeliveryState, HistoryQuery};
 
 use super::deliveries::delivery;
 use super::layout::{self, Tab, first_row, paged};
-use super::strip::DAY;
+use super::level_strip::DAY;
 use super::text::{LINE, NAME, PARAGRAPH, cut, element_id};
 use super::{PageResult, form};
 use crate::access::auth::permissions::Caller;
@@ -54,10 +54,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
 /// `POST /ui/test-handler`
 pub(super) async fn test(app: AppState, caller: Extension<Caller>, body: Bytes) -> PageResult {
     let fields = form::read(&app, &caller, &body).await?;
-    let name = HandlerName {
-        topic: fields.get("topic").into(),
-        handler: fields.get("id").into(),
-    };
+    let name = HandlerName { topic: fields.get("topic").into(), handler: fields.get("id").into() };
     let failure = handler_tests::send(&app, &caller, name.clone()).await?;
     let content = html! {
         h1 { "Test of " (cut(&name.to_string(), LINE)) }
@@ -76,9 +73,8 @@ pub(super) async fn test(app: AppState, caller: Extension<Caller>, body: Bytes) 
 /// The last time that each handler has tried to send, and the alert.
 fn last_results(alerts: &[AlertRecord]) -> BTreeMap<HandlerName, (&AlertRecord, &DeliveryRecord)> {
     use DeliveryState::{Failing, GivenUp, Published, Refused, Sent};
-    let all = alerts
-        .iter()
-        .flat_map(|alert| alert.deliveries.iter().map(move |record| (alert, record)));
+    let all =
+        alerts.iter().flat_map(|alert| alert.deliveries.iter().map(move |record| (alert, record)));
     let mut tried: Vec<_> = all
         .filter(|(_, record)| {
             matches!(record.state, Failing | GivenUp | Published | Refused | Sent)
@@ -89,10 +85,7 @@ fn last_results(alerts: &[AlertRecord]) -> BTreeMap<HandlerName, (&AlertRecord, 
         topic: record.topic.clone(),
         handler: record.handler.clone(),
     };
-    tried
-        .into_iter()
-        .map(|(alert, record)| (name(record), (alert, record)))
-        .collect()
+    tried.into_iter().map(|(alert, record)| (name(record), (alert, record))).collect()
 }
 
 /// The options are not shown: they may hold the keys of receivers.

@@ -26,7 +26,7 @@ use self::editor::Editor;
 use super::layout::{self, Tab, task_address};
 use super::text::{LINE, NAME, PARAGRAPH, cut};
 use super::{PageResult, form, with_headers};
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::access::auth::permissions::Caller;
 use crate::api::AppState;
 use crate::api::request::Params;
@@ -50,10 +50,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
     let hint = html! {
         p .card .empty { "Change a variable or the script, and see what the task would have sent." }
     };
-    View::open(app.0, &caller, &params)
-        .await?
-        .render(None, hint)
-        .await
+    View::open(app.0, &caller, &params).await?.render(None, hint).await
 }
 
 pub(super) async fn run(
@@ -78,12 +75,7 @@ impl View {
         audit::record_read([rpc::SpecKey::task(&task.id)]);
         let editor = block_in_place(|| Editor::of(&app.tasks, &task));
         let token = form::token_field(&app, caller).await?;
-        Ok(Self {
-            app,
-            task,
-            editor,
-            token,
-        })
+        Ok(Self { app, task, editor, token })
     }
 
     /// Starts the preview of a submitted form. Also returns the card with the text for Git.
@@ -92,17 +84,10 @@ impl View {
         fields: &Params,
         right: &HostRight,
     ) -> Result<(Preview, Markup), Mistake> {
-        let Self {
-            app, task, editor, ..
-        } = self;
+        let Self { app, task, editor, .. } = self;
         let draft = block_in_place(|| editor.read(fields, &app.tasks, task, right))?;
         let files = files::render(task, &draft.task);
-        Ok((
-            app.previews
-                .start(task.clone(), draft, editor.length)
-                .await?,
-            files,
-        ))
+        Ok((app.previews.start(task.clone(), draft, editor.length).await?, files))
     }
 
     fn follow(self, preview: Preview, files: Markup) -> Response {
@@ -119,8 +104,7 @@ impl View {
                 Ok(outcome) => {
                     let results = block_in_place(|| results::render(&outcome));
                     let error = results::first_error(&outcome.draft);
-                    view.render(error.as_ref(), html! { (results) (files) })
-                        .await
+                    view.render(error.as_ref(), html! { (results) (files) }).await
                 }
                 Err(mistake) => view.render_failure(&mistake).await,
             };
@@ -159,12 +143,6 @@ impl View {
             }
             script src="preview.js" defer {}
         };
-        layout::page(
-            &self.app,
-            Tab::Tasks,
-            &format!("Preview of {}", cut(id, NAME)),
-            content,
-        )
-        .await
+        layout::page(&self.app, Tab::Tasks, &format!("Preview of {}", cut(id, NAME)), content).await
     }
 }

@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 
 use super::filter::AlertFilter;
 use super::{
-    PageError, PageResult, actions, alert_view, alerts_view, handlers_view, members_view,
+    PageError, PageResult, alert_view, alerts_view, bulk_actions, handlers_view, members_view,
     new_silence_view, preview_view, silences_view, task_view, tasks_view, with_headers,
 };
 use crate::access::auth::permissions::Needs::{Api, Read, Silence};
@@ -23,8 +23,8 @@ pub(crate) fn routes() -> Vec<Route> {
     let routes = [
         route("GET /", Read, start),
         route("GET /ui/alerts", Read, alerts_view::show),
-        route("POST /ui/acknowledge-alerts", Silence, actions::acknowledge),
-        route("POST /ui/end-alerts", Api, actions::end),
+        route("POST /ui/acknowledge-alerts", Silence, bulk_actions::acknowledge),
+        route("POST /ui/end-alerts", Api, bulk_actions::end),
         route("GET /ui/alert", Read, alert_view::show),
         route("POST /ui/end-alert", Api, alert_view::end),
         route("POST /ui/acknowledge", Silence, alert_view::acknowledge),
@@ -42,11 +42,7 @@ pub(crate) fn routes() -> Vec<Route> {
         route("GET /ui/preview", Api, preview_view::show),
         route("POST /ui/preview", Api, preview_view::run),
         route("GET /ui/members", Read, members_view::show),
-        route(
-            "GET /ui/page.css",
-            Read,
-            file("text/css; charset=utf-8", include_str!("page.css")),
-        ),
+        route("GET /ui/page.css", Read, file("text/css; charset=utf-8", include_str!("page.css"))),
         route(
             "GET /ui/page.js",
             Read,
@@ -57,17 +53,10 @@ pub(crate) fn routes() -> Vec<Route> {
             Read,
             file("text/javascript; charset=utf-8", include_str!("preview.js")),
         ),
-        route(
-            "GET /ui/icon.svg",
-            Read,
-            file("image/svg+xml", include_str!("icon.svg")),
-        ),
+        route("GET /ui/icon.svg", Read, file("image/svg+xml", include_str!("icon.svg"))),
     ];
     let protect = |mut route: Route| {
-        let layers = (
-            from_fn(refuse_other_sites),
-            DefaultBodyLimit::max(FORM_LIMIT),
-        );
+        let layers = (from_fn(refuse_other_sites), DefaultBodyLimit::max(FORM_LIMIT));
         route.handler = route.handler.route_layer(layers);
         route
     };
@@ -76,10 +65,7 @@ pub(crate) fn routes() -> Vec<Route> {
 
 /// `GET /`
 async fn start(params: Params) -> PageResult<Redirect> {
-    Ok(Redirect::to(&format!(
-        "ui/{}",
-        AlertFilter::parse(&params)?.address()
-    )))
+    Ok(Redirect::to(&format!("ui/{}", AlertFilter::parse(&params)?.address())))
 }
 
 /// Other sites may link to the page, but may not fetch it, embed it or submit its forms.

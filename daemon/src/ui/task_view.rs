@@ -14,9 +14,9 @@ use serde_json::Value as Json;
 
 use super::explanation::{answer, explanation_card};
 use super::filter::AlertFilter;
-use super::graph::graph;
 use super::layout::{self, Tab, card};
 use super::rows::alert_row;
+use super::task_graph::graph;
 use super::tasks_view::{runs_on, source, state_badge, usage_text};
 use super::text::{LINE, NAME, PARAGRAPH, count, cut, moment};
 use super::{PageResult, inspect_task};

@@ -6,8 +6,8 @@ use ed25519_dalek::SigningKey;
 use serde_json::{Value as Json, json};
 
 use crate::daemon::{Daemon, quoted, same, until};
-use crate::http::{Answer, request};
-use crate::permission::{LATER, jwt};
+use crate::http_client::{Answer, request};
+use crate::membership_permission::{LATER, jwt};
 
 const USERS: &str = "
 - {name: adm, password: pw, type: admin}
@@ -47,14 +47,8 @@ fn own_token(daemon: &Daemon) -> String {
 
 /// A request below `/kapacitor/v1` with this `Authorization`.
 async fn ask(daemon: &Daemon, by: &str, method: &str, path: &str, body: &Json) -> Answer {
-    let body = if body.is_null() {
-        String::new()
-    } else {
-        body.to_string()
-    };
-    daemon
-        .ask_with(method, path, &[("Authorization", by)], body.as_bytes())
-        .await
+    let body = if body.is_null() { String::new() } else { body.to_string() };
+    daemon.ask_with(method, path, &[("Authorization", by)], body.as_bytes()).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -72,27 +66,9 @@ async fn every_request_needs_authentication() {
         ("GET", "/kapacitor/v1/tasks", "Basic YWRtOnB3", 200, ""),
         ("GET", "/kapacitor/v1/tasks?u=adm&p=pw", "", 200, ""),
         ("GET", "/metrics?u=adm&p=pw", "", 200, ""),
-        (
-            "GET",
-            "/kapacitor/v1/tasks?u=adm&p=wrong",
-            "",
-            401,
-            "authorization failed",
-        ),
-        (
-            "GET",
-            "/kapacitor/v1/tasks?u=nobody&p=pw",
-            "",
-            401,
-            "authorization failed",
-        ),
-        (
-            "GET",
-            "/kapacitor/v1/tasks",
-            "Basic OnB3",
-            401,
-            "username required",
-        ),
+        ("GET", "/kapacitor/v1/tasks?u=adm&p=wrong", "", 401, "authorization failed"),
+        ("GET", "/kapacitor/v1/tasks?u=nobody&p=pw", "", 401, "authorization failed"),
+        ("GET", "/kapacitor/v1/tasks", "Basic OnB3", 401, "username required"),
         ("GET", "/kapacitor/v1/tasks", "Basic !!!", 401, none),
         (
             "GET",
@@ -103,28 +79,10 @@ async fn every_request_needs_authentication() {
         ),
         ("POST", "/kapacitor/v1/write?db=plant&u=a&p=b", "", 204, ""),
         ("POST", "/cluster/write?db=plant", "Basic YTpi", 204, ""),
-        (
-            "POST",
-            "/cluster/query?q=CREATE%20DATABASE%20a",
-            "Basic YTpi",
-            200,
-            "",
-        ),
-        (
-            "POST",
-            "/cluster/api/v2/write?bucket=plant",
-            "Token a:b",
-            204,
-            "",
-        ),
+        ("POST", "/cluster/query?q=CREATE%20DATABASE%20a", "Basic YTpi", 200, ""),
+        ("POST", "/cluster/api/v2/write?bucket=plant", "Token a:b", 204, ""),
         ("POST", "/api/v2/write?bucket=plant", "Token a:b", 204, ""),
-        (
-            "POST",
-            "/cluster/api/v2/write?bucket=plant",
-            "Token a:x",
-            401,
-            "authorization failed",
-        ),
+        ("POST", "/cluster/api/v2/write?bucket=plant", "Token a:x", 401, "authorization failed"),
         ("POST", "/cluster/api/v2/write?bucket=plant", "", 401, none),
         (
             "GET",
@@ -135,19 +93,14 @@ async fn every_request_needs_authentication() {
         ),
         ("OPTIONS", "/kapacitor/v1/tasks", "", 200, ""),
     ] {
-        let headers: Vec<_> = [("Authorization", authorization)]
-            .into_iter()
-            .filter(|h| !h.1.is_empty())
-            .collect();
+        let headers: Vec<_> =
+            [("Authorization", authorization)].into_iter().filter(|h| !h.1.is_empty()).collect();
         let answer = request(daemon.http(), method, path, &headers, b"").await;
         assert_eq!(answer.status, status, "{method} {path}: {}", answer.text());
         assert!(!answer.headers.contains_key("www-authenticate"));
         if !error.is_empty() {
             let text = answer.error();
-            assert!(
-                text.starts_with(&format!("{error}: this needs ")),
-                "{method} {path}: {text}"
-            );
+            assert!(text.starts_with(&format!("{error}: this needs ")), "{method} {path}: {text}");
             assert!(!answer.text().contains('\n'), "on one line");
         }
     }
@@ -159,11 +112,7 @@ async fn a_browser_is_asked_for_the_login_that_the_status_page_needs() {
     for path in ["/", "/ui/alerts?q=cpu", "/ui/task?id=t", "/ui/page.js"] {
         let answer = request(daemon.http(), "GET", path, &[], b"").await;
         let asks = answer.headers.get("www-authenticate").map(String::as_str);
-        assert_eq!(
-            (answer.status, asks),
-            (401, Some("Basic realm=\"Kapacitor\"")),
-            "{path}"
-        );
+        assert_eq!((answer.status, asks), (401, Some("Basic realm=\"Kapacitor\"")), "{path}");
     }
     for (login, status) in [("adm:pw", 200), ("adm:wrong", 401), ("a:b", 403)] {
         let login = basic(login);
@@ -180,12 +129,7 @@ async fn the_token_of_the_data_directory_makes_the_first_users() {
     let mut daemon = running("").await;
     let admin = own_token(&daemon);
     let ann = basic("ann:sesame");
-    assert_eq!(
-        ask(&daemon, &ann, "GET", "/tasks", &Json::Null)
-            .await
-            .status,
-        401
-    );
+    assert_eq!(ask(&daemon, &ann, "GET", "/tasks", &Json::Null).await.status, 401);
     for (method, path, body, status, expect) in [
         ("POST", "/users", json!("x"), 400, "invalid JSON"),
         (
@@ -203,35 +147,16 @@ async fn the_token_of_the_data_directory_makes_the_first_users() {
             400,
             "username must contain only letters, numbers, '-', '.', '@' and '_'. \"a b\"",
         ),
-        (
-            "POST",
-            "/users",
-            json!({"name": "ann"}),
-            400,
-            "password is required",
-        ),
+        ("POST", "/users", json!({"name": "ann"}), 400, "password is required"),
         ("GET", "/users/ann", Json::Null, 404, "no user exists"),
         ("PATCH", "/users/ann", json!({}), 404, "no user exists"),
-        (
-            "GET",
-            "/users/",
-            Json::Null,
-            400,
-            "must specify username on path",
-        ),
+        ("GET", "/users/", Json::Null, 400, "must specify username on path"),
     ] {
         let answer = ask(&daemon, &admin, method, path, &body).await;
-        assert_eq!(
-            (answer.status, &*answer.error()),
-            (status, expect),
-            "{method} {path} {body}"
-        );
+        assert_eq!((answer.status, &*answer.error()), (status, expect), "{method} {path} {body}");
     }
     let user = json!({"name": "ann", "password": "sesame", "permissions": ["api"]});
-    let made = ask(&daemon, &admin, "POST", "/users", &user)
-        .await
-        .success()
-        .json();
+    let made = ask(&daemon, &admin, "POST", "/users", &user).await.success().json();
     let shown = json!({
         "link": {"rel": "self", "href": "/kapacitor/v1/users/ann"},
         "name": "ann", "type": "normal", "permissions": ["api"],
@@ -243,67 +168,26 @@ async fn the_token_of_the_data_directory_makes_the_first_users() {
         (500, "failed to create user: user already exists")
     );
     // She may look at users, but not make herself an admin.
-    assert_eq!(
-        ask(&daemon, &ann, "GET", "/users/ann", &Json::Null)
-            .await
-            .success()
-            .json(),
-        shown
-    );
+    assert_eq!(ask(&daemon, &ann, "GET", "/users/ann", &Json::Null).await.success().json(), shown);
     let admin_please = json!({"type": "admin"});
-    assert_eq!(
-        ask(&daemon, &ann, "PATCH", "/users/ann", &admin_please)
-            .await
-            .status,
-        403
-    );
-    ask(&daemon, &admin, "PATCH", "/users/ann", &admin_please)
-        .await
-        .success();
+    assert_eq!(ask(&daemon, &ann, "PATCH", "/users/ann", &admin_please).await.status, 403);
+    ask(&daemon, &admin, "PATCH", "/users/ann", &admin_please).await.success();
     daemon.restart().await;
     let more = json!({"name": "bob", "password": "x"});
     ask(&daemon, &ann, "POST", "/users", &more).await.success();
     let changed = json!({"password": "other"});
-    ask(&daemon, &ann, "PATCH", "/users/ann", &changed)
-        .await
-        .success();
-    assert_eq!(
-        ask(&daemon, &ann, "GET", "/users", &Json::Null)
-            .await
-            .status,
-        401,
-        "at once"
-    );
+    ask(&daemon, &ann, "PATCH", "/users/ann", &changed).await.success();
+    assert_eq!(ask(&daemon, &ann, "GET", "/users", &Json::Null).await.status, 401, "at once");
     let ann = basic("ann:other");
-    let list = ask(&daemon, &ann, "GET", "/users?fields=type", &Json::Null)
-        .await
-        .success()
-        .json();
-    let names: Vec<_> = list["users"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .map(|u| &u["name"])
-        .collect();
+    let list = ask(&daemon, &ann, "GET", "/users?fields=type", &Json::Null).await.success().json();
+    let names: Vec<_> =
+        list["users"].as_array().into_iter().flatten().map(|u| &u["name"]).collect();
     assert_eq!(names, ["ann", "bob"]);
-    assert_eq!(
-        list["users"][0].as_object().map(serde_json::Map::len),
-        Some(3)
-    );
+    assert_eq!(list["users"][0].as_object().map(serde_json::Map::len), Some(3));
     for _ in 0..2 {
-        assert_eq!(
-            ask(&daemon, &ann, "DELETE", "/users/bob", &Json::Null)
-                .await
-                .status,
-            204
-        );
+        assert_eq!(ask(&daemon, &ann, "DELETE", "/users/bob", &Json::Null).await.status, 204);
     }
-    assert_eq!(
-        ask(&daemon, &ann, "GET", "/users/bob", &Json::Null)
-            .await
-            .status,
-        404
-    );
+    assert_eq!(ask(&daemon, &ann, "GET", "/users/bob", &Json::Null).await.status, 404);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -313,48 +197,23 @@ async fn the_file_of_users_is_followed_and_keeps_the_last_good_one() {
     let answer = ask(&daemon, &admin, "DELETE", "/users/adm", &Json::Null).await;
     assert_eq!(answer.status, 409);
     assert!(answer.error().contains("users-file"), "{}", answer.error());
-    let status = async |login: &str| {
-        ask(&daemon, &basic(login), "GET", "/tasks", &Json::Null)
-            .await
-            .status
-    };
-    daemon.put(
-        "users.yaml",
-        "- {name: cy, password: hunter2, permissions: [all]}",
-    );
+    let status =
+        async |login: &str| ask(&daemon, &basic(login), "GET", "/tasks", &Json::Null).await.status;
+    daemon.put("users.yaml", "- {name: cy, password: hunter2, permissions: [all]}");
     // Waiting with a login that is not valid yet would count as guessing.
     until("the member knows the new user", async || {
-        same(
-            &ask(&daemon, &admin, "GET", "/users/cy", &Json::Null)
-                .await
-                .status,
-            &200,
-        )
+        same(&ask(&daemon, &admin, "GET", "/users/cy", &Json::Null).await.status, &200)
     })
     .await;
-    assert_eq!(
-        (status("cy:hunter2").await, status("adm:pw").await),
-        (200, 401)
-    );
-    daemon.put(
-        "users.yaml",
-        "- {name: cy, password: hunter2, permissions: [everything]}",
-    );
+    assert_eq!((status("cy:hunter2").await, status("adm:pw").await), (200, 401));
+    daemon.put("users.yaml", "- {name: cy, password: hunter2, permissions: [everything]}");
     let said = until("the member says what is wrong", async || {
         let login = basic("cy:hunter2");
-        let ready = ask(&daemon, &login, "GET", "/ready", &Json::Null)
-            .await
-            .json();
-        ready["warnings"][0]
-            .as_str()
-            .map(str::to_owned)
-            .ok_or_else(|| ready.to_string())
+        let ready = ask(&daemon, &login, "GET", "/ready", &Json::Null).await.json();
+        ready["warnings"][0].as_str().map(str::to_owned).ok_or_else(|| ready.to_string())
     })
     .await;
-    assert!(
-        said.contains("user 1 (cy) has an invalid value for permissions"),
-        "{said}"
-    );
+    assert!(said.contains("user 1 (cy) has an invalid value for permissions"), "{said}");
     assert_eq!(status("cy:hunter2").await, 200, "the last good one holds");
 }
 
@@ -365,24 +224,12 @@ async fn liveness_and_readiness_need_no_authentication() {
         assert_eq!(daemon.ask(method, "/live", "").await.status, 204);
     }
     for path in ["/ready", "/ready?u=adm&p=guess"] {
-        assert_eq!(
-            daemon.get(path).await,
-            json!({"ready": true, "state": "ready"}),
-            "{path}"
-        );
+        assert_eq!(daemon.get(path).await, json!({"ready": true, "state": "ready"}), "{path}");
     }
-    let text = request(daemon.http(), "GET", "/metrics?u=adm&p=pw", &[], b"")
-        .await
-        .text();
+    let text = request(daemon.http(), "GET", "/metrics?u=adm&p=pw", &[], b"").await.text();
     let counted = "kapacitor_logins_refused_total{reason=\"password\"} 1\n";
-    assert!(
-        text.contains(counted),
-        "a guess is counted wherever it is made: {text}"
-    );
-    let shown = ask(&daemon, &basic("adm:pw"), "GET", "/ready", &Json::Null)
-        .await
-        .success()
-        .json();
+    assert!(text.contains(counted), "a guess is counted wherever it is made: {text}");
+    let shown = ask(&daemon, &basic("adm:pw"), "GET", "/ready", &Json::Null).await.success().json();
     assert_eq!(shown["warnings"], json!([]));
 }
 
@@ -395,39 +242,20 @@ async fn admin_keys_open_everything_and_change_the_cluster_they_name() {
     daemon.run().await;
     // A client that asks for the cluster id cannot know it yet.
     let stranger = format!("Bearer {}", jwt(&key, &json!({"exp": LATER})));
-    let shown = ask(&daemon, &stranger, "GET", "/cluster", &Json::Null)
-        .await
-        .success()
-        .json();
+    let shown = ask(&daemon, &stranger, "GET", "/cluster", &Json::Null).await.success().json();
     let path = "/cluster/members/00000000-0000-4000-8000-000000000001";
     let refused = ask(&daemon, &stranger, "DELETE", path, &Json::Null).await;
     assert_eq!(refused.status, 401);
-    assert!(
-        refused.error().contains("for another cluster"),
-        "{}",
-        refused.error()
-    );
+    assert!(refused.error().contains("for another cluster"), "{}", refused.error());
     let named = json!({"exp": LATER, "aud": shown["cluster-id"]});
     let named = format!("Bearer {}", jwt(&key, &named));
-    for (by, status) in [
-        (named, 404),
-        (basic("adm:pw"), 404),
-        (own_token(&daemon), 404),
-        (basic("a:b"), 403),
-    ] {
-        assert_eq!(
-            ask(&daemon, &by, "DELETE", path, &Json::Null).await.status,
-            status,
-            "{by}"
-        );
+    for (by, status) in
+        [(named, 404), (basic("adm:pw"), 404), (own_token(&daemon), 404), (basic("a:b"), 403)]
+    {
+        assert_eq!(ask(&daemon, &by, "DELETE", path, &Json::Null).await.status, status, "{by}");
     }
     let old = format!("Bearer {}", jwt(&key, &json!({"exp": 1})));
-    assert_eq!(
-        ask(&daemon, &old, "GET", "/cluster", &Json::Null)
-            .await
-            .status,
-        401
-    );
+    assert_eq!(ask(&daemon, &old, "GET", "/cluster", &Json::Null).await.status, 401);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -441,23 +269,12 @@ async fn the_shared_secret_signs_for_a_user() {
         format!("Bearer {signed}.{}", URL_SAFE_NO_PAD.encode(tag))
     };
     for (token, status) in [
-        (
-            token("s3cret", json!({"username": "adm", "exp": LATER})),
-            200,
-        ),
+        (token("s3cret", json!({"username": "adm", "exp": LATER})), 200),
         (token("s3cret", json!({"username": "a", "exp": LATER})), 403),
-        (
-            token("s3cret", json!({"username": "nobody", "exp": LATER})),
-            401,
-        ),
+        (token("s3cret", json!({"username": "nobody", "exp": LATER})), 401),
         (token("", json!({"username": "adm", "exp": LATER})), 401),
     ] {
-        assert_eq!(
-            ask(&daemon, &token, "GET", "/tasks", &Json::Null)
-                .await
-                .status,
-            status
-        );
+        assert_eq!(ask(&daemon, &token, "GET", "/tasks", &Json::Null).await.status, status);
     }
 }
 
@@ -471,9 +288,7 @@ async fn members_that_ask_for_logins_find_one_another() {
     until("both see both", async || {
         let mut seen = Vec::new();
         for member in [&one, &other] {
-            let shown = ask(member, &basic("adm:pw"), "GET", "/cluster", &Json::Null)
-                .await
-                .json();
+            let shown = ask(member, &basic("adm:pw"), "GET", "/cluster", &Json::Null).await.json();
             seen.push(shown["members"].as_array().map(Vec::len));
         }
         same(&seen, &vec![Some(2), Some(2)])
@@ -486,9 +301,5 @@ async fn without_users_there_are_none() {
     let daemon = Daemon::start().await;
     let answer = daemon.ask("GET", "/users", "").await;
     assert_eq!(answer.status, 404);
-    assert!(
-        answer.error().contains("[auth] enabled"),
-        "{}",
-        answer.error()
-    );
+    assert!(answer.error().contains("[auth] enabled"), "{}", answer.error());
 }

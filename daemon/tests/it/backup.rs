@@ -4,7 +4,7 @@ use serde_json::{Value as Json, json};
 
 use crate::cluster::cluster_with;
 use crate::daemon::{ALERT, Daemon, MIRROR, quoted, same, until};
-use crate::http::Answer;
+use crate::http_client::Answer;
 
 async fn as_admin(member: &Daemon, method: &str, path: &str, body: &[u8]) -> Answer {
     let login = format!("Bearer {}", member.token());

@@ -12,7 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value as Json, json};
 
 use crate::daemon::{Daemon, quoted};
-use crate::http::{Answer, request};
+use crate::http_client::{Answer, request};
 use crate::influxdb::Influx;
 
 const USERS: &str = "- {name: chronograf, password: pw, permissions: [api, config_api, exec]}";

@@ -6,7 +6,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::daemon::{ALERT, Daemon, alerts_in, holds_nothing, same, until};
-use crate::http::Answer;
+use crate::http_client::Answer;
 
 /// Forms a cluster by adding members to the first one.
 async fn cluster(n: usize) -> Vec<Daemon> {

@@ -14,7 +14,7 @@ use kapacitord::start::{Handle, start};
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;
 
-use crate::http::{Answer, request};
+use crate::http_client::{Answer, request};
 
 /// How long to wait for a condition, allowing for a busy machine.
 const LIMIT: Duration = Duration::from_secs(30);
@@ -74,16 +74,9 @@ impl Daemon {
 
     /// A member that does not run yet.
     pub(crate) fn prepare() -> Self {
-        let directory = tempfile::Builder::new()
-            .prefix("daemon-")
-            .tempdir()
-            .expect("a directory");
-        let mut daemon = Self {
-            directory,
-            sections: BTreeMap::new(),
-            flags: Flags::default(),
-            running: None,
-        };
+        let directory = tempfile::Builder::new().prefix("daemon-").tempdir().expect("a directory");
+        let mut daemon =
+            Self { directory, sections: BTreeMap::new(), flags: Flags::default(), running: None };
         let any = "\"127.0.0.1:0\"";
         for (section, key, value) in [
             ("", "hostname", "\"127.0.0.1\"".to_owned()),
@@ -126,10 +119,7 @@ impl Daemon {
         let text = self.text();
         let file = self.path("kapacitor.conf");
         std::fs::write(&file, &text).expect("the directory takes files");
-        let flags = Flags {
-            config: Some(file),
-            ..self.flags.clone()
-        };
+        let flags = Flags { config: Some(file), ..self.flags.clone() };
         let config = load(&flags, &Environment::default()).unwrap_or_else(|e| panic!("{e}"));
         let (_, log) = logging::open(&config.logging).expect("a log");
         self.running = Some((Box::pin(start(config, log.clone())).await?, log));
@@ -214,14 +204,7 @@ impl Daemon {
         headers: &[(&str, &str)],
         body: &[u8],
     ) -> Answer {
-        request(
-            self.http(),
-            method,
-            &format!("/kapacitor/v1{path}"),
-            headers,
-            body,
-        )
-        .await
+        request(self.http(), method, &format!("/kapacitor/v1{path}"), headers, body).await
     }
 
     /// Gets JSON from a path below `/kapacitor/v1`, expecting status 200.
@@ -251,47 +234,36 @@ impl Daemon {
     /// Defines a handler of a topic that appends to a file in its directory.
     pub(crate) async fn define_log_handler(&self, topic: &str, id: &str, file: &Path) {
         let spec = json!({"id": id, "kind": "log", "options": {"path": file}});
-        self.send("POST", &format!("/alerts/topics/{topic}/handlers"), &spec)
-            .await;
+        self.send("POST", &format!("/alerts/topics/{topic}/handlers"), &spec).await;
     }
 
     /// Writes line protocol to `telegraf.autogen`.
     pub(crate) async fn write(&self, lines: &str) {
-        let answer = self
-            .ask("POST", "/write?db=telegraf&rp=autogen", lines)
-            .await;
+        let answer = self.ask("POST", "/write?db=telegraf&rp=autogen", lines).await;
         assert_eq!(answer.status, 204, "{}", answer.text());
     }
 
     /// Events of a topic: (id, level), by id.
     pub(crate) async fn events(&self, topic: &str) -> BTreeMap<String, String> {
-        let answer = self
-            .ask("GET", &format!("/alerts/topics/{topic}/events"), "")
-            .await;
+        let answer = self.ask("GET", &format!("/alerts/topics/{topic}/events"), "").await;
         let json = answer.json();
         let text = |json: &Json| json.as_str().unwrap_or("?").to_owned();
         let events = json["events"].as_array().into_iter().flatten();
-        events
-            .map(|e| (text(&e["id"]), text(&e["state"]["level"])))
-            .collect()
+        events.map(|e| (text(&e["id"]), text(&e["state"]["level"]))).collect()
     }
 
     /// Ids of the handlers of a topic.
     pub(crate) async fn handlers(&self, topic: &str) -> Vec<String> {
         let json = self.get(&format!("/alerts/topics/{topic}/handlers")).await;
         let handlers = json["handlers"].as_array().into_iter().flatten();
-        handlers
-            .map(|h| h["id"].as_str().unwrap_or("?").to_owned())
-            .collect()
+        handlers.map(|h| h["id"].as_str().unwrap_or("?").to_owned()).collect()
     }
 
     /// Ids of the tasks.
     pub(crate) async fn tasks(&self) -> Vec<String> {
         let json = self.get("/tasks?fields=id").await;
         let tasks = json["tasks"].as_array().into_iter().flatten();
-        tasks
-            .map(|t| t["id"].as_str().unwrap_or("?").to_owned())
-            .collect()
+        tasks.map(|t| t["id"].as_str().unwrap_or("?").to_owned()).collect()
     }
 }
 
@@ -325,15 +297,9 @@ pub(crate) fn alerts_in(file: &Path) -> Vec<(String, String)> {
 
 /// The value of a series.
 pub(crate) async fn metric(member: &Daemon, series: &str) -> u64 {
-    let text = request(member.http(), "GET", "/metrics", &[], b"")
-        .await
-        .text();
-    let line = text
-        .lines()
-        .find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
-    line.unwrap_or_else(|| panic!("no {series}"))
-        .parse()
-        .expect("a whole number")
+    let text = request(member.http(), "GET", "/metrics", &[], b"").await.text();
+    let line = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
+    line.unwrap_or_else(|| panic!("no {series}")).parse().expect("a whole number")
 }
 
 /// Waits until a member has no pending events.
@@ -360,9 +326,5 @@ pub(crate) async fn until<T>(what: &str, mut look: impl AsyncFnMut() -> Result<T
 
 /// Returns `Ok` if both are equal, otherwise the actual value.
 pub(crate) fn same<T: PartialEq + std::fmt::Debug>(seen: &T, wanted: &T) -> Result<(), String> {
-    if seen == wanted {
-        Ok(())
-    } else {
-        Err(format!("{seen:?}"))
-    }
+    if seen == wanted { Ok(()) } else { Err(format!("{seen:?}")) }
 }

@@ -1,7 +1,7 @@
 //! A task tells which points it has dropped, and how long its results wait.
 
 use crate::daemon::{Daemon, until};
-use crate::http::request;
+use crate::http_client::request;
 
 const SCRIPT: &str =
     "stream.lateness(2s)|from()|window().period(10s).every(10s)|sum('v')|httpOut('sum')";

@@ -14,7 +14,7 @@ use serde_json::{Value as Json, json};
 
 use crate::cluster::{all_run_the_task, cluster_with};
 use crate::daemon::{Daemon, MIRROR, alerts_in, holds_nothing, metric, same, until};
-use crate::http::request;
+use crate::http_client::request;
 use crate::write::packed;
 
 type Params = BTreeMap<String, String>;

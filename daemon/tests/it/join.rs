@@ -12,7 +12,7 @@ use serde_json::Value as Json;
 
 use crate::cluster::{add, add_invited, all_see, change, invite, remove};
 use crate::daemon::{ALERT, Daemon, KEY, OWN_KEY, alerts_in, metric, quoted, same, until};
-use crate::http::{call, rpc_client};
+use crate::http_client::{call, rpc_client};
 use crate::influxdb::Influx;
 
 /// Events that wait on a member.
@@ -22,50 +22,28 @@ const PENDING: &str = "kapacitor_alert_pending";
 fn header() -> Header {
     let from = MemberId::from_uuid(uuid::Uuid::nil());
     let cluster = ClusterId::from_uuid(uuid::Uuid::nil());
-    Header {
-        from,
-        boot: BootGeneration(1),
-        cluster,
-        to: None,
-    }
+    Header { from, boot: BootGeneration(1), cluster, to: None }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_call_of_a_later_release_gets_a_refusal_and_not_an_http_error() {
     let member = Daemon::start().await;
     let url = format!("https://{}/rpc/v1/later", member.rpc());
-    let response = rpc_client(Some(KEY))
-        .post(url)
-        .send()
-        .await
-        .expect("a response");
+    let response = rpc_client(Some(KEY)).post(url).send().await.expect("a response");
     assert_eq!(response.status(), 200);
-    assert_eq!(
-        response.headers()["content-type"],
-        "application/vnd.kapacitor.rpc"
-    );
+    assert_eq!(response.headers()["content-type"], "application/vnd.kapacitor.rpc");
     let body = response.bytes().await.expect("the whole response");
     let refusal = Refusal::Unsupported("no such call: /rpc/v1/later".into());
-    assert_eq!(
-        rpc::decode_answer(rpc::Call::Hello, &body),
-        Ok(Err(refusal))
-    );
+    assert_eq!(rpc::decode_answer(rpc::Call::Hello, &body), Ok(Err(refusal)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn adding_a_member_needs_its_key_or_its_code() {
     let stranger = Daemon::with(&[OWN_KEY]).await;
     let mut loaded = Daemon::prepare();
-    loaded.put(
-        "load/tasks/t.tick",
-        &format!("dbrp \"telegraf\".\"autogen\"\n{ALERT}"),
-    );
+    loaded.put("load/tasks/t.tick", &format!("dbrp \"telegraf\".\"autogen\"\n{ALERT}"));
     let dir = quoted(&loaded.path("load"));
-    for (section, key, value) in [
-        OWN_KEY,
-        ("[load]", "enabled", "true"),
-        ("[load]", "dir", &dir),
-    ] {
+    for (section, key, value) in [OWN_KEY, ("[load]", "enabled", "true"), ("[load]", "dir", &dir)] {
         loaded.set(section, key, value);
     }
     loaded.run().await;
@@ -87,16 +65,8 @@ async fn adding_a_member_needs_its_key_or_its_code() {
             } else {
                 "run `kapacitorctl member invite` on it"
             };
-            assert!(
-                answer.error().contains(remedy),
-                "{what}: {}",
-                answer.error()
-            );
-            assert_eq!(
-                joiner.get("/cluster").await["state"],
-                "uninitialized",
-                "{what}"
-            );
+            assert!(answer.error().contains(remedy), "{what}: {}", answer.error());
+            assert_eq!(joiner.get("/cluster").await["state"], "uninitialized", "{what}");
         }
         for key in [None, Some([1; 32])] {
             let said = call(&rpc_client(key), member.rpc(), &header(), &Request::Hello).await;
@@ -105,11 +75,7 @@ async fn adding_a_member_needs_its_key_or_its_code() {
         let refused = "kapacitor_refused_total{port=\"rpc\",reason=\"certificate\"}";
         until("all are counted", async || {
             let count = metric(&member, refused).await;
-            if count >= 4 {
-                Ok(())
-            } else {
-                Err(count.to_string())
-            }
+            if count >= 4 { Ok(()) } else { Err(count.to_string()) }
         })
         .await;
     }
@@ -125,9 +91,7 @@ async fn a_code_permits_a_single_call() {
     let [mine, theirs, joiner] = &members;
     let client = async || {
         let invitation: Json = serde_json::from_str(&invite(joiner).await).expect("JSON");
-        let code = STANDARD
-            .decode(invitation["code"].as_str().expect("a code"))
-            .expect("base64");
+        let code = STANDARD.decode(invitation["code"].as_str().expect("a code")).expect("base64");
         rpc_client(Some(code.try_into().expect("32 bytes")))
     };
     let old = client().await;
@@ -136,11 +100,7 @@ async fn a_code_permits_a_single_call() {
     for (client, request, expected) in [
         (&old, &take_key, None),
         (&new, &Request::Hello, Some(Err(Refusal::Unauthenticated))),
-        (
-            &new,
-            &Request::AddMe("a:1".into()),
-            Some(Err(Refusal::Unauthenticated)),
-        ),
+        (&new, &Request::AddMe("a:1".into()), Some(Err(Refusal::Unauthenticated))),
         (&new, &take_key, Some(Ok(Reply::Ok))),
         (&new, &take_key, Some(Err(Refusal::Unauthenticated))),
     ] {
@@ -154,9 +114,7 @@ async fn a_code_permits_a_single_call() {
         (
             "another code",
             theirs,
-            &invite(mine)
-                .await
-                .replace(&mine.rpc().to_string(), &joiner.rpc().to_string()),
+            &invite(mine).await.replace(&mine.rpc().to_string(), &joiner.rpc().to_string()),
             400,
         ),
         ("the code", mine, &request, 204),
@@ -180,31 +138,21 @@ async fn each_cluster_has_a_unique_key_from_the_start() {
         assert_eq!(mode & 0o777, 0o600);
         std::fs::read_to_string(file).expect("a key")
     };
-    let mut members = [
-        Daemon::with(&[OWN_KEY]).await,
-        Daemon::with(&[OWN_KEY]).await,
-    ];
+    let mut members = [Daemon::with(&[OWN_KEY]).await, Daemon::with(&[OWN_KEY]).await];
     let first = [key(&members[0]), key(&members[1])];
     assert_ne!(first[0], first[1]);
     members[0].restart().await;
     assert_eq!(key(&members[0]), first[0]);
     add_invited(&members[0], &members[1]).await;
     all_see(&[&members[0], &members[1]], 2).await;
-    until("it has taken the key", async || {
-        same(&key(&members[1]), &first[0])
-    })
-    .await;
+    until("it has taken the key", async || same(&key(&members[1]), &first[0])).await;
     members[1].restart().await;
     all_see(&[&members[0], &members[1]], 2).await;
     let id = members[1].handle().member().to_string();
     assert_eq!(remove(&members[0], &id).await.status, 204);
     until("the removed one has another key", async || {
         let now = key(&members[1]);
-        if first.contains(&now) {
-            Err(now)
-        } else {
-            Ok(())
-        }
+        if first.contains(&now) { Err(now) } else { Ok(()) }
     })
     .await;
     assert_eq!(key(&members[0]), first[0]);
@@ -218,18 +166,11 @@ async fn members_that_come_back_with_each_others_addresses_find_each_other() {
     for round in ["first", "second"] {
         for (member, (gossip, rpc)) in members.iter_mut().zip(ports) {
             member.set("[rpc]", "bind-address", &format!("\"127.0.0.1:{rpc}\""));
-            member.set(
-                "[cluster]",
-                "bind-address",
-                &format!("\"127.0.0.1:{gossip}\""),
-            );
+            member.set("[cluster]", "bind-address", &format!("\"127.0.0.1:{gossip}\""));
             member.run().await;
         }
         if round == "first" {
-            assert_eq!(
-                add(&members[0], &members[1].rpc().to_string()).await.status,
-                204
-            );
+            assert_eq!(add(&members[0], &members[1].rpc().to_string()).await.status, 204);
         }
         all_see(&[&members[0], &members[1]], 2).await;
         for member in &mut members {
@@ -258,35 +199,22 @@ async fn a_member_with_seeds_takes_no_part_before_it_is_in_the_cluster() {
     let influx = Influx::default();
     let subscribes = || {
         let statements = influx.statements.lock().expect("no panic");
-        statements
-            .iter()
-            .any(|statement| statement.contains("CREATE+SUBSCRIPTION"))
+        statements.iter().any(|statement| statement.contains("CREATE+SUBSCRIPTION"))
     };
     let rpc = free(2);
     let mut first = with_seeds(&rpc[0], &rpc);
     let mut second = with_seeds(&rpc[1], &rpc);
     second.set("[[influxdb]]", "enabled", "true");
-    second.set(
-        "[[influxdb]]",
-        "urls",
-        &format!("[{:?}]", influx.start().await),
-    );
+    second.set("[[influxdb]]", "urls", &format!("[{:?}]", influx.start().await));
     second.run().await;
     let file = second.path("alerts");
     second.define("t", ALERT).await;
     second.define_log_handler("cpu", "h", &file).await;
     second.write("cpu,host=a value=99 1").await;
-    until("it has an alert", async || {
-        same(&metric(&second, PENDING).await, &1)
-    })
-    .await;
+    until("it has an alert", async || same(&metric(&second, PENDING).await, &1)).await;
     let ready = second.ask("GET", "/ready", "").await;
     assert_eq!(ready.status, 503);
-    assert!(
-        ready.text().contains("waiting to join a cluster"),
-        "{}",
-        ready.text()
-    );
+    assert!(ready.text().contains("waiting to join a cluster"), "{}", ready.text());
     assert_eq!((alerts_in(&file), subscribes()), (Vec::new(), false));
 
     first.run().await;
@@ -296,12 +224,7 @@ async fn a_member_with_seeds_takes_no_part_before_it_is_in_the_cluster() {
     until("both alerts are sent, once", async || {
         let mut alerts = alerts_in(&file);
         alerts.sort();
-        same(
-            &alerts,
-            &["a", "b"]
-                .map(|host| (host.to_owned(), "CRITICAL".to_owned()))
-                .to_vec(),
-        )
+        same(&alerts, &["a", "b"].map(|host| (host.to_owned(), "CRITICAL".to_owned())).to_vec())
     })
     .await;
     assert_eq!(second.ask("GET", "/ready", "").await.status, 200);
@@ -328,10 +251,7 @@ async fn members_with_the_same_seeds_form_one_cluster_by_themselves() {
     for n in [2, 0] {
         until("it is back in the cluster", async || {
             let seen = members[n].get("/cluster").await;
-            same(
-                &seen["cluster-id"],
-                &members[1].get("/cluster").await["cluster-id"],
-            )
+            same(&seen["cluster-id"], &members[1].get("/cluster").await["cluster-id"])
         })
         .await;
     }

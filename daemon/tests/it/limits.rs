@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 
 use crate::cluster::{add, all_see};
 use crate::daemon::{ALERT, Daemon, KEY, alerts_in, holds_nothing, metric, same, until};
-use crate::front::Front;
+use crate::proxy::Front;
 
 const TOPICS: usize = 6;
 
@@ -100,7 +100,7 @@ impl hyper::body::Body for Endless {
 #[tokio::test(flavor = "multi_thread")]
 async fn unfinished_calls_release_their_permits() {
     let members = [Daemon::start().await, Daemon::start().await];
-    let client = crate::http::rpc_client(Some(KEY));
+    let client = crate::http_client::rpc_client(Some(KEY));
     let url = format!("https://{}/rpc/v1/join", members[1].rpc());
     let call = |body: reqwest::Body| client.post(&url).body(body).send();
     let unfinished: Vec<_> =

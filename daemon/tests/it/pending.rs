@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::daemon::{Daemon, same, until};
-use crate::http::request;
+use crate::http_client::request;
 
 const SCRIPT: &str = r#"stream|from().groupBy('host')
     |alert().id('{{ index .Tags "host" }}').crit(lambda: "value" > 90).for(10m).topic('cpu')"#;

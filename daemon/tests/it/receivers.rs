@@ -32,7 +32,8 @@ async fn alert(member: &Daemon, handler: serde_json::Value, outcome: &str) {
         "kapacitor_alert_deliveries_total{{handler=\"h\",outcome=\"{outcome}\",topic=\"t\"}} 1"
     );
     until(&format!("{handler} has the outcome {outcome}"), async || {
-        let text = crate::http::request(member.http(), "GET", "/metrics", &[], b"").await.text();
+        let text =
+            crate::http_client::request(member.http(), "GET", "/metrics", &[], b"").await.text();
         same(&text.contains(&series), &true)
     })
     .await;

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::cluster::cluster_with;
 use crate::daemon::{Daemon, alerts_in, metric, same, task, until};
-use crate::http::request;
+use crate::http_client::request;
 
 const PING: &str = r#"stream|from('ping').groupBy(*)|alert().id('{{ index .Tags "host" }}')
     .warn(lambda: "loss" > 5).crit(lambda: "loss" > 99).topic('alerts')"#;

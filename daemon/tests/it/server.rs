@@ -7,7 +7,7 @@ use kapacitord::logging::Level;
 use serde_json::json;
 
 use crate::daemon::Daemon;
-use crate::http::{parse, raw, request};
+use crate::http_client::{parse, raw, request};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_answer_has_the_headers_of_the_original() {

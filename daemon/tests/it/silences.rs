@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::cluster::{all_run_the_task, cluster_with};
 use crate::daemon::{Daemon, alerts_in, metric, same, until};
-use crate::http::request;
+use crate::http_client::request;
 
 const BY_HOST: &str = "stream|from().groupBy('host')|alert().id('{{ index .Tags \"host\" }}').warn(lambda: \"v\" > 5).crit(lambda: \"v\" > 9).stateChangesOnly().topic('hosts')";
 

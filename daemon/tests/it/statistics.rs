@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value as Json;
 
 use crate::daemon::{ALERT, Daemon};
-use crate::http::request;
+use crate::http_client::request;
 
 /// The name, tags and values of each set, as recorded from the original.
 const SETS: [(&str, &[&str], &[&str]); 5] = [

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use serde_json::json;
 
 use crate::daemon::{Daemon, MIRROR, metric, same, until};
-use crate::http::request;
+use crate::http_client::request;
 
 /// The size limit of a body, also after decompression.
 const LIMIT: usize = 32 << 20;
@@ -115,8 +115,8 @@ async fn a_body_over_the_limit_is_refused_before_it_is_read() {
              Content-Length: {}\r\n\r\n",
             LIMIT + 1
         );
-        let answer = crate::http::raw(daemon.http(), head.as_bytes()).await;
-        let answer = crate::http::parse(&answer, "POST");
+        let answer = crate::http_client::raw(daemon.http(), head.as_bytes()).await;
+        let answer = crate::http_client::parse(&answer, "POST");
         assert_eq!(answer.status, 413, "{}", answer.text());
         if plain {
             assert!(answer.text().ends_with('\n'), "{:?}", answer.text());

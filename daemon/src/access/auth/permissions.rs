@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use influx::subscription::SUBSCRIBER;
 
-use super::subscribers::Grant;
+use super::subscription_tokens::Grant;
 use crate::config::user::{Kind, Permission, Permissions, User};
 
 /// What a caller needs for a route.
@@ -44,7 +44,7 @@ impl Needs {
 
     pub(crate) fn is_met_by(self, permissions: &Permissions) -> bool {
         let meets = |permission| match permission {
-            // `exec` limits handlers, not routes: see `host.rs`.
+            // `exec` limits handlers, not routes: see `exec_permission.rs`.
             Permission::None | Permission::Exec => false,
             Permission::Read => matches!(self, Self::Any | Self::Read),
             Permission::Silence => matches!(self, Self::Any | Self::Silence),
@@ -122,11 +122,8 @@ impl Caller {
 
     /// True if the login has the permission `exec`.
     pub(crate) fn may_run_programs(&self) -> bool {
-        let has_exec = |user: &User| {
-            user.permissions
-                .iter()
-                .any(|granted| granted == Permission::Exec)
-        };
+        let has_exec =
+            |user: &User| user.permissions.iter().any(|granted| granted == Permission::Exec);
         self.has(Needs::Admin) || matches!(&self.identity, Identity::User(user) if has_exec(user))
     }
 
@@ -146,33 +143,20 @@ mod tests {
 
     fn caller(identity: Identity, anonymous: &[Permission]) -> Caller {
         let anonymous = Arc::new(anonymous.to_vec().into());
-        Caller {
-            identity,
-            address: [192, 0, 2, 1].into(),
-            anonymous,
-        }
+        Caller { identity, address: [192, 0, 2, 1].into(), anonymous }
     }
 
     fn user(kind: Kind, permissions: &[Permission]) -> Identity {
         let permissions = permissions.to_vec().into();
         let password = Password::None;
-        Identity::User(Arc::new(User {
-            name: "ann".into(),
-            kind,
-            permissions,
-            password,
-        }))
+        Identity::User(Arc::new(User { name: "ann".into(), kind, permissions, password }))
     }
 
     fn subscriber() -> Identity {
         let influxdb = "main".into();
         let database = "d".into();
         let policy = "r".into();
-        Identity::Subscriber(Arc::new(Grant {
-            influxdb,
-            database,
-            policy,
-        }))
+        Identity::Subscriber(Arc::new(Grant { influxdb, database, policy }))
     }
 
     #[test]
@@ -181,16 +165,8 @@ mod tests {
         let normal = |permission| user(Kind::Normal, &[permission]);
         let cases: [(Identity, &[Permission], &str); 14] = [
             (Identity::Anonymous, &[], ""),
-            (
-                Identity::Anonymous,
-                &[Read, WritePoints, Silence],
-                "Any Read Silence WritePoints",
-            ),
-            (
-                Identity::Anonymous,
-                &[All],
-                "Any Read Silence WritePoints Api ConfigApi",
-            ),
+            (Identity::Anonymous, &[Read, WritePoints, Silence], "Any Read Silence WritePoints"),
+            (Identity::Anonymous, &[All], "Any Read Silence WritePoints Api ConfigApi"),
             (normal(Exec), &[], ""),
             (normal(Read), &[], "Any Read"),
             (normal(Silence), &[], "Any Silence"),
@@ -198,21 +174,13 @@ mod tests {
             (normal(WritePoints), &[], "Any WritePoints"),
             (normal(Api), &[], "Any Read Silence Api"),
             (normal(ConfigApi), &[], "Any ConfigApi"),
-            (
-                normal(All),
-                &[],
-                "Any Read Silence WritePoints Api ConfigApi",
-            ),
+            (normal(All), &[], "Any Read Silence WritePoints Api ConfigApi"),
             (
                 user(Kind::Admin, &[]),
                 &[],
                 "Any Read Silence WritePoints Api ConfigApi Subscription Admin",
             ),
-            (
-                Identity::Admin,
-                &[],
-                "Any Read Silence WritePoints Api ConfigApi Subscription Admin",
-            ),
+            (Identity::Admin, &[], "Any Read Silence WritePoints Api ConfigApi Subscription Admin"),
             (subscriber(), &[], "Any WritePoints Subscription"),
         ];
         let all = [
@@ -227,10 +195,8 @@ mod tests {
         ];
         for (identity, anonymous, expect) in cases {
             let caller = caller(identity, anonymous);
-            let met = all
-                .iter()
-                .filter(|needs| caller.has(**needs))
-                .map(|needs| format!("{needs:?}"));
+            let met =
+                all.iter().filter(|needs| caller.has(**needs)).map(|needs| format!("{needs:?}"));
             assert_eq!(met.collect::<Vec<_>>().join(" "), expect, "{caller:?}");
             assert!(caller.has(Needs::Nothing));
         }

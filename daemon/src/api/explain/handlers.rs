@@ -15,8 +15,8 @@ use notify::{
 use tokio::time::timeout;
 
 use super::Inquiry;
-use super::copy::TaskCopy;
 use super::rule::Story;
+use super::task_copy::TaskCopy;
 use super::words::{self, time};
 use crate::api::history;
 use crate::api::response::ApiResult;
@@ -44,9 +44,7 @@ pub(super) async fn deliveries(
     inquiry: &Inquiry<'_>,
     active: Option<&ActiveAlert>,
 ) -> Option<Deliveries> {
-    let alert = active
-        .map(|active| &active.alert)
-        .filter(|alert| alert.level > Level::Ok);
+    let alert = active.map(|active| &active.alert).filter(|alert| alert.level > Level::Ok);
     let Some(alert) = alert else {
         return Some(Deliveries::new());
     };
@@ -60,34 +58,19 @@ pub(super) async fn recorded(
     inquiry: &Inquiry<'_>,
     id: &Str,
     level: Level,
-    Range {
-        start: since,
-        end: until,
-    }: Range<Time>,
+    Range { start: since, end: until }: Range<Time>,
 ) -> Option<Deliveries> {
     let mut deliveries = Deliveries::new();
-    let selector = Selector {
-        task: inquiry.task.id.clone(),
-        alert: id.to_string(),
-        ..Selector::default()
-    };
-    let query = HistoryQuery {
-        since,
-        until,
-        selector,
-        changes_only: false,
-        limit: LAST_EVENTS,
-    };
+    let selector =
+        Selector { task: inquiry.task.id.clone(), alert: id.to_string(), ..Selector::default() };
+    let query = HistoryQuery { since, until, selector, changes_only: false, limit: LAST_EVENTS };
     let read = async {
         let last = history::read(inquiry.app, query.clone()).await.ok()?;
         if !last.more {
             return Some(last.history);
         }
         // A handler that sends only changes has handled the first event of the level.
-        let changes = HistoryQuery {
-            changes_only: true,
-            ..query
-        };
+        let changes = HistoryQuery { changes_only: true, ..query };
         let mut all = history::read(inquiry.app, changes).await.ok()?.history;
         all.extend(last.history);
         all.sort_by_key(|record| record.raised);
@@ -103,10 +86,8 @@ pub(super) async fn recorded(
     };
     for record in own.take_while(|record| record.level == level) {
         for delivery in record.deliveries.into_iter().rev() {
-            let name = HandlerName {
-                topic: delivery.topic.clone(),
-                handler: delivery.handler.clone(),
-            };
+            let name =
+                HandlerName { topic: delivery.topic.clone(), handler: delivery.handler.clone() };
             if !deliveries.get(&name).is_some_and(is_telling) {
                 deliveries.insert(name, delivery);
             }
@@ -130,9 +111,7 @@ pub(super) async fn follow(
     if !active.is_published {
         if active.is_inhibited {
             let causes = alerts.matching(|other| other.inhibits(&active.alert));
-            let cause = causes
-                .first()
-                .map_or("another alert", |cause| &cause.alert.id);
+            let cause = causes.first().map_or("another alert", |cause| &cause.alert.id);
             story.verdict.answer =
                 format!("{} Not sent: inhibited by {cause}.", story.verdict.answer);
         }
@@ -140,15 +119,11 @@ pub(super) async fn follow(
     }
     let body = event_body(active);
     let inline = copy.inline_handlers(body.source.name()).into_iter();
-    let inline = inline
-        .filter_map(|spec| Handler::compile(spec.into()).ok().map(Arc::new))
-        .collect();
+    let inline =
+        inline.filter_map(|spec| Handler::compile(spec.into()).ok().map(Arc::new)).collect();
     let topic = story.path.options.topic.clone();
-    let routes = inquiry
-        .app
-        .member
-        .look(move |member| routes(member, inline, topic, &body))
-        .await?;
+    let routes =
+        inquiry.app.member.look(move |member| routes(member, inline, topic, &body)).await?;
 
     let is_on = active.alert.level > Level::Ok;
     let mut outcomes = Vec::new();
@@ -160,33 +135,20 @@ pub(super) async fn follow(
         } else {
             format!("{}/{}", name.topic, name.handler)
         };
-        story.steps.push(Step::new(
-            if is_on { "handler" } else { "then" },
-            subject,
-            &result,
-        ));
+        story.steps.push(Step::new(if is_on { "handler" } else { "then" }, subject, &result));
         outcomes.extend(cause.map(|cause| (cause, format!("{}: {result}", name.handler))));
     }
     outcomes.sort_by_key(|(cause, _)| std::cmp::Reverse(*cause));
-    let mut cause = outcomes
-        .first()
-        .map_or(Cause::NoHandler, |(cause, _)| *cause);
+    let mut cause = outcomes.first().map_or(Cause::NoHandler, |(cause, _)| *cause);
     let mut sentences = vec![story.verdict.answer.clone()];
     let is_own = |alert: &alert::CurrentAlert| alert.key() == active.alert.key();
-    if let Some(author) = alerts
-        .matching(is_own)
-        .first()
-        .and_then(|listed| listed.acknowledged_by)
+    if let Some(author) = alerts.matching(is_own).first().and_then(|listed| listed.acknowledged_by)
     {
         cause = cause.max(Cause::Acknowledged);
         sentences.push(format!("Acknowledged by {author}."));
     }
     if outcomes.is_empty() {
-        let start = if is_on {
-            "Not sent"
-        } else {
-            "It will not be sent"
-        };
+        let start = if is_on { "Not sent" } else { "It will not be sent" };
         sentences.push(match &story.path.options.topic {
             None => format!("{start}: the alert has no topic and no handler."),
             Some(topic) if routes.is_empty() => format!("{start}: topic {topic} has no handler."),
@@ -197,9 +159,7 @@ pub(super) async fn follow(
         });
     } else if is_on {
         sentences.extend(
-            outcomes
-                .iter()
-                .map(|(_, outcome)| words::sentence(&format!("Handler {outcome}"))),
+            outcomes.iter().map(|(_, outcome)| words::sentence(&format!("Handler {outcome}"))),
         );
     }
     if story.verdict.cause != Cause::Waiting {
@@ -219,22 +179,13 @@ fn last_recovery(inquiry: &Inquiry<'_>, story: &Story<'_>, alerts: &AlertSnapsho
             && alert.origin.source == source
             && tags_agree(&alert.origin.tags, story.group)
     })?;
-    let result = format!(
-        "recovered at {}: see `kapacitor history -task {task}`",
-        time(alert.since)
-    );
+    let result =
+        format!("recovered at {}: see `kapacitor history -task {task}`", time(alert.since));
     Some(Step::new("earlier", &*alert.id, result))
 }
 
 /// An event with all that a `match` or a silence can test. A pending alert has its next level.
-fn event_body(
-    ActiveAlert {
-        alert,
-        name,
-        pending,
-        ..
-    }: &ActiveAlert,
-) -> Arc<Body> {
+fn event_body(ActiveAlert { alert, name, pending, .. }: &ActiveAlert) -> Arc<Body> {
     let mut body = Body::of_rows(&alert.id, name, clock::now(), Vec::new());
     body.level = alert.level;
     match pending {
@@ -255,19 +206,11 @@ fn routes(
     body: &Arc<Body>,
 ) -> Vec<Route> {
     let mut silences = Silences::default();
-    for silence in member
-        .silences()
-        .filter(|silence| silence.is_active(body.time))
-    {
+    for silence in member.silences().filter(|silence| silence.is_active(body.time)) {
         silences.put(&silence.id.as_str().into(), silence.clone());
     }
     let mut open = VecDeque::from(inline);
-    open.extend(
-        topic
-            .iter()
-            .flat_map(|topic| member.handlers_of(topic))
-            .cloned(),
-    );
+    open.extend(topic.iter().flat_map(|topic| member.handlers_of(topic)).cloned());
     let mut visited = BTreeSet::from_iter(topic);
     let mut routes = Vec::new();
     while let Some(handler) = open.pop_front() {
@@ -281,17 +224,9 @@ fn routes(
                 }
             }
         }
-        let silenced = || {
-            silences
-                .active_until(&event, body.time)
-                .map(WaitReason::Silenced)
-        };
+        let silenced = || silences.active_until(&event, body.time).map(WaitReason::Silenced);
         let waits = member.wait_reason(&name, &body.id).or_else(silenced);
-        routes.push(Route {
-            handler,
-            is_matched,
-            waits,
-        });
+        routes.push(Route { handler, is_matched, waits });
     }
     routes
 }
@@ -299,11 +234,7 @@ fn routes(
 /// What a handler has done with an alert, or will do. There is no cause if it tells no one of the
 /// alert.
 fn outcome(route: &Route, record: Option<&DeliveryRecord>, is_on: bool) -> (Option<Cause>, String) {
-    let Route {
-        handler,
-        is_matched,
-        waits,
-    } = route;
+    let Route { handler, is_matched, waits } = route;
     if let Some((cause, mut result)) = record.and_then(attempt) {
         if let Some(silenced @ WaitReason::Silenced(_)) = waits {
             result = format!("{result}; now {silenced}");
@@ -314,10 +245,7 @@ fn outcome(route: &Route, record: Option<&DeliveryRecord>, is_on: bool) -> (Opti
     let is_fallback = handler.policy().is_some_and(|policy| policy.is_fallback);
     let waiting = |result: String| (Some(Cause::Waiting), result);
     match (waits, record.map(|record| record.state)) {
-        _ if !is_matched => (
-            None,
-            format!("does not match: {}", handler.spec().matching.trim()),
-        ),
+        _ if !is_matched => (None, format!("does not match: {}", handler.spec().matching.trim())),
         _ if handler.spec().kind == "publish" => (None, format!("passes it on to topic {targets}")),
         (Some(reason), _) => {
             let cause = match reason {
@@ -343,40 +271,30 @@ fn outcome(route: &Route, record: Option<&DeliveryRecord>, is_on: bool) -> (Opti
         (_, Some(DeliveryState::Filtered)) => {
             (None, "did not match when the alert was raised".to_owned())
         }
-        (_, Some(DeliveryState::Unchanged)) => (
-            Some(Cause::Sent),
-            "its receiver already has this level".to_owned(),
-        ),
+        (_, Some(DeliveryState::Unchanged)) => {
+            (Some(Cause::Sent), "its receiver already has this level".to_owned())
+        }
         _ => waiting("no delivery is recorded; a new handler gets only later events".to_owned()),
     }
 }
 
 /// The result of sending, if that was tried.
 pub(super) fn attempt(
-    DeliveryRecord {
-        state,
-        at,
-        member,
-        reason,
-        ..
-    }: &DeliveryRecord,
+    DeliveryRecord { state, at, member, reason, .. }: &DeliveryRecord,
 ) -> Option<(Cause, String)> {
     let at = time(*at);
     Some(match state {
         DeliveryState::Sent => (Cause::Sent, format!("sent at {at} by {member}")),
-        DeliveryState::Done => (
-            Cause::Sent,
-            format!("handled at {at} by another member, result unknown"),
-        ),
-        DeliveryState::Refused => (
-            Cause::NotDelivered,
-            format!("refused by the receiver at {at}: {reason}"),
-        ),
+        DeliveryState::Done => {
+            (Cause::Sent, format!("handled at {at} by another member, result unknown"))
+        }
+        DeliveryState::Refused => {
+            (Cause::NotDelivered, format!("refused by the receiver at {at}: {reason}"))
+        }
         DeliveryState::GivenUp => (Cause::NotDelivered, format!("given up at {at}: {reason}")),
-        DeliveryState::Failing => (
-            Cause::NotDelivered,
-            format!("failing since {at}, still retrying: {reason}"),
-        ),
+        DeliveryState::Failing => {
+            (Cause::NotDelivered, format!("failing since {at}, still retrying: {reason}"))
+        }
         _ => return None,
     })
 }
@@ -386,29 +304,16 @@ fn plan_of(handler: &Handler) -> String {
     let Some(policy) = handler.policy() else {
         return "sends it at once".to_owned();
     };
-    let mut parts = vec![match policy
-        .after
-        .unwrap_or_default()
-        .0
-        .saturating_add(policy.wait.0)
-    {
+    let mut parts = vec![match policy.after.unwrap_or_default().0.saturating_add(policy.wait.0) {
         0 => "sends it at once".to_owned(),
         delay => format!("sends it after {}", Duration(delay)),
     }];
     for (option, phrase) in [("during", "only during"), ("except", "except during")] {
-        let periods = handler
-            .spec()
-            .notify
-            .as_ref()
-            .and_then(|notify| notify.get(option));
+        let periods = handler.spec().notify.as_ref().and_then(|notify| notify.get(option));
         parts.extend(
             periods.map(|periods| format!("{phrase} {periods}").replace(['[', ']', '"'], "")),
         );
     }
-    parts.extend(
-        policy
-            .is_fallback
-            .then(|| "if no other handler does".to_owned()),
-    );
+    parts.extend(policy.is_fallback.then(|| "if no other handler does".to_owned()));
     parts.join(", ")
 }

@@ -16,7 +16,7 @@ use super::sample::{MAX_SERIES, NEXT_POINT, Samples, shared_tags};
 use super::words::{self, TagValues};
 use crate::input::feed::Feed;
 use crate::input::ingest::{Inbox, Tap, Target};
-use crate::input::query_results::{Extent, Measurements};
+use crate::input::stored_points::{Extent, Measurements};
 use crate::inspect::findings::suggest;
 use crate::inspect::series_state::has_tags;
 use crate::system::clock;
@@ -36,10 +36,7 @@ const MAX_PAST_POINTS: usize = 20_000;
 const MAX_COMPARED: usize = 10_000;
 
 pub(super) async fn latest(inquiry: &Inquiry<'_>) -> Samples {
-    let listener = Arc::new(Listener {
-        selected: inquiry.selected.clone(),
-        ..Listener::default()
-    });
+    let listener = Arc::new(Listener { selected: inquiry.selected.clone(), ..Listener::default() });
     let mut samples = Samples::default();
     let mut in_influxdb = Err("InfluxDB has not responded yet".to_owned());
     let ask_influxdb = async {
@@ -98,18 +95,9 @@ pub(super) async fn before(
 ) -> Result<Vec<Arc<Point>>, String> {
     let tags = shared_tags(&inquiry.plan, &point.tags);
     let times = point.time.minus(lookback)..end.plus(Duration(1));
-    let read = read(
-        inquiry,
-        Extent {
-            times: &times,
-            tags: &tags,
-            only_latest: false,
-        },
-        MAX_PAST_POINTS,
-    );
-    let mut points = timeout(inquiry.patience(), read)
-        .await
-        .map_err(|_| words::TOO_SLOW)??;
+    let read =
+        read(inquiry, Extent { times: &times, tags: &tags, only_latest: false }, MAX_PAST_POINTS);
+    let mut points = timeout(inquiry.patience(), read).await.map_err(|_| words::TOO_SLOW)??;
     if points.len() > MAX_PAST_POINTS {
         return Err(format!(
             "the value depends on over {MAX_PAST_POINTS} points; use `kapacitor test -since`"
@@ -129,18 +117,10 @@ enum Stored {
 async fn stored(inquiry: &Inquiry<'_>) -> Result<Stored, String> {
     let failed = |error: String| format!("failed to query InfluxDB: {error}");
     let now = inquiry.at.unwrap_or_else(clock::now);
-    let end = now.plus(if inquiry.at.is_some() {
-        Duration(1)
-    } else {
-        MAX_AHEAD
-    });
+    let end = now.plus(if inquiry.at.is_some() { Duration(1) } else { MAX_AHEAD });
     for age in [RECENT, LONG_AGO] {
         let times = now.minus(age)..end;
-        let extent = Extent {
-            times: &times,
-            tags: &inquiry.selected,
-            only_latest: true,
-        };
+        let extent = Extent { times: &times, tags: &inquiry.selected, only_latest: true };
         let points = read(inquiry, extent, MAX_SERIES).await.map_err(failed)?;
         if !points.is_empty() {
             return Ok(Stored::Points(points));
@@ -148,20 +128,14 @@ async fn stored(inquiry: &Inquiry<'_>) -> Result<Stored, String> {
     }
     let known = tag_values(inquiry).await.unwrap_or_default();
     let unknown = words::unknown_tag(&source_name(inquiry), &inquiry.selected, &known);
-    Ok(Stored::Nothing(
-        unknown.filter(|_| !known.is_empty()).unwrap_or_else(|| {
-            format!(
-                "InfluxDB has no point of {} in the last {}{}",
-                series_name(inquiry),
-                words::length(LONG_AGO),
-                if inquiry.at.is_some() {
-                    " before that time"
-                } else {
-                    ""
-                }
-            )
-        }),
-    ))
+    Ok(Stored::Nothing(unknown.filter(|_| !known.is_empty()).unwrap_or_else(|| {
+        format!(
+            "InfluxDB has no point of {} in the last {}{}",
+            series_name(inquiry),
+            words::length(LONG_AGO),
+            if inquiry.at.is_some() { " before that time" } else { "" }
+        )
+    })))
 }
 
 async fn read(
@@ -173,9 +147,7 @@ async fn read(
     for (measurements, client) in sources(inquiry) {
         let integers = measurements.integer_fields(&client).await?;
         if integers.has_measurements() {
-            measurements
-                .read(&client, extent, &integers, limit, &mut points)
-                .await?;
+            measurements.read(&client, extent, &integers, limit, &mut points).await?;
         }
     }
     Ok(points)
@@ -186,15 +158,8 @@ fn measurements(inquiry: &Inquiry<'_>) -> BTreeSet<Measurements> {
     let mut all = BTreeSet::new();
     for filter in inquiry.plan.measurements() {
         let name = Some(filter.measurement.clone()).filter(|name| !name.is_empty());
-        let dbrps = inquiry
-            .settings
-            .dbrps
-            .iter()
-            .filter(|(db, rp)| filter.matches_pair(db, rp));
-        all.extend(dbrps.map(|dbrp| Measurements {
-            dbrp: dbrp.clone(),
-            name: name.clone(),
-        }));
+        let dbrps = inquiry.settings.dbrps.iter().filter(|(db, rp)| filter.matches_pair(db, rp));
+        all.extend(dbrps.map(|dbrp| Measurements { dbrp: dbrp.clone(), name: name.clone() }));
     }
     all
 }
@@ -219,17 +184,13 @@ fn sources(inquiry: &Inquiry<'_>) -> Vec<(Measurements, Arc<Client>)> {
 async fn tag_values(inquiry: &Inquiry<'_>) -> Result<TagValues, influx::Error> {
     let mut known = TagValues::new();
     for (Measurements { dbrp, name }, client) in sources(inquiry) {
-        let from = name
-            .map(|name| format!(" FROM {}", ident(&name)))
-            .unwrap_or_default();
+        let from = name.map(|name| format!(" FROM {}", ident(&name))).unwrap_or_default();
         let of = format!("ON {}{from}", ident(&dbrp.0));
         for tag in client.names(&format!("SHOW TAG KEYS {of}")).await? {
             let values = known.entry(tag.clone()).or_default();
             if inquiry.selected.get(&tag).is_some() {
-                let statement = format!(
-                    "SHOW TAG VALUES {of} WITH KEY = {} LIMIT {MAX_COMPARED}",
-                    ident(&tag)
-                );
+                let statement =
+                    format!("SHOW TAG VALUES {of} WITH KEY = {} LIMIT {MAX_COMPARED}", ident(&tag));
                 let rows = client
                     .query("", &statement)
                     .await?
@@ -265,31 +226,20 @@ fn series_name(inquiry: &Inquiry<'_>) -> String {
 /// Compares what the task reads with what is written to this member.
 fn not_arrived(inquiry: &Inquiry<'_>, heard: &Heard) -> String {
     let received: Vec<_> = inquiry.app.ingest.received().into_keys().collect();
-    let lacking = |Measurements {
-                       dbrp: (database, policy),
-                       name,
-                   }| {
+    let lacking = |Measurements { dbrp: (database, policy), name }| {
         let dbrp = format!("{database}.{policy}");
-        let dbrps: BTreeSet<_> = received
-            .iter()
-            .map(|(db, rp, _)| format!("{db}.{rp}"))
-            .collect();
+        let dbrps: BTreeSet<_> = received.iter().map(|(db, rp, _)| format!("{db}.{rp}")).collect();
         if !dbrps.contains(&dbrp) {
             return Some(format!(
                 "this member has got no points for {dbrp}: {}",
                 suggest(&dbrp, &dbrps)
             ));
         }
-        let of_dbrp = received
-            .iter()
-            .filter(|(db, rp, _)| *db == database && *rp == policy);
+        let of_dbrp = received.iter().filter(|(db, rp, _)| *db == database && *rp == policy);
         let names: BTreeSet<_> = of_dbrp.map(|(_, _, name)| name.to_string()).collect();
         // Beyond a limit, measurements are counted under an empty name.
         let name = name.filter(|name| !names.contains(&**name) && !names.contains(""))?;
-        Some(format!(
-            "this member has got no measurement {name:?}: {}",
-            suggest(&name, &names)
-        ))
+        Some(format!("this member has got no measurement {name:?}: {}", suggest(&name, &names)))
     };
     let all_lacking: Option<Vec<_>> = measurements(inquiry).into_iter().map(lacking).collect();
     let wait = inquiry.wait;
@@ -326,16 +276,8 @@ struct Heard {
 impl Listener {
     fn connect(self: &Arc<Self>, inquiry: &Inquiry<'_>) -> Tap {
         let key = inquiry.app.tasks.runner.new_key();
-        let target = Target {
-            inbox: self.clone(),
-            feed: self.feed.clone(),
-        };
-        inquiry.app.ingest.tap(
-            key,
-            &inquiry.settings.dbrps,
-            &inquiry.plan.measurements(),
-            target,
-        )
+        let target = Target { inbox: self.clone(), feed: self.feed.clone() };
+        inquiry.app.ingest.tap(key, &inquiry.settings.dbrps, &inquiry.plan.measurements(), target)
     }
 }
 

@@ -13,8 +13,8 @@ use engine::{
 use model::{Fields, Str, Tags, Time};
 use tick::ast::ExprKind;
 
-use super::copy::Trace;
 use super::sample::{Data, Sample};
+use super::task_copy::Trace;
 use super::words::{self, age, count, time};
 use crate::inspect::overview::TaskInspection;
 use crate::inspect::series_state::{SeriesState, has_tags};
@@ -89,12 +89,7 @@ pub(super) fn tell<'a>(
     }
     walk.alert();
     let verdict = walk.verdict();
-    let Facts {
-        group,
-        filter,
-        active,
-        ..
-    } = walk.facts;
+    let Facts { group, filter, active, .. } = walk.facts;
     let group = group.unwrap_or(&sample.tags);
     Story {
         sample,
@@ -110,11 +105,7 @@ pub(super) fn tell<'a>(
 /// Names a filter that has dropped all points so far, if no alert has got any.
 pub(crate) fn closed_filter(paths: &[AlertPath], inspection: &TaskInspection) -> Option<Verdict> {
     let activity = |node: &PathNode| inspection.nodes.get(node.id)?.activity.as_ref();
-    if paths
-        .iter()
-        .filter_map(|path| activity(&path.alert))
-        .any(|counts| counts.received > 0)
-    {
+    if paths.iter().filter_map(|path| activity(&path.alert)).any(|counts| counts.received > 0) {
         return None;
     }
     // A `from` also counts the points that are meant for the others.
@@ -138,18 +129,10 @@ impl<'a, 'b> Walk<'a, 'b> {
     fn point(&mut self) {
         if let Some(point) = self.sample.point() {
             self.fields = point.fields.clone();
-            let result = format!(
-                "{}: {}",
-                age(point.time, self.now),
-                words::fields(&point.fields)
-            );
+            let result = format!("{}: {}", age(point.time, self.now), words::fields(&point.fields));
             self.steps.push(Step::new("point", &*point.name, result));
         }
-        let dropped = self
-            .state
-            .dropped
-            .iter()
-            .filter(|dropped| self.includes(&dropped.tags));
+        let dropped = self.state.dropped.iter().filter(|dropped| self.includes(&dropped.tags));
         self.facts.dropped = dropped.max_by_key(|dropped| dropped.at);
         if let Some(dropped) = self.facts.dropped {
             let result = format!(
@@ -157,8 +140,7 @@ impl<'a, 'b> Walk<'a, 'b> {
                 age(dropped.at, self.now),
                 time(dropped.time)
             );
-            self.steps
-                .push(Step::new("point", dropped.reason.name(), result));
+            self.steps.push(Step::new("point", dropped.reason.name(), result));
         }
     }
 
@@ -185,29 +167,14 @@ impl<'a, 'b> Walk<'a, 'b> {
 
     fn state_step(&mut self, node: &PathNode, state: &GroupState) {
         let upcoming = |what: &str, at: Option<Time>| {
-            at.map(|at| format!("; {what} at {}", time(at)))
-                .unwrap_or_default()
+            at.map(|at| format!("; {what} at {}", time(at))).unwrap_or_default()
         };
         let result = match *state {
-            GroupState::TimeWindow {
-                points,
-                next,
-                full_at,
-                ..
-            } => {
+            GroupState::TimeWindow { points, next, full_at, .. } => {
                 let next = upcoming("next result", Some(next).filter(|next| *next > self.now));
-                format!(
-                    "holds {}{}{next}",
-                    count(points, "point"),
-                    upcoming("full", full_at)
-                )
+                format!("holds {}{}{next}", count(points, "point"), upcoming("full", full_at))
             }
-            GroupState::CountWindow {
-                points,
-                period,
-                remaining,
-                ..
-            } => {
+            GroupState::CountWindow { points, period, remaining, .. } => {
                 format!("holds {points} of {period} points; next result after {remaining} more")
             }
             GroupState::Counted { newest, next } => {
@@ -226,9 +193,8 @@ impl<'a, 'b> Walk<'a, 'b> {
             GroupState::Ok | GroupState::Active(_) => return,
         };
         let deadman = self.path.options.deadman.filter(|_| node.kind == "stats");
-        let subject = deadman.map_or(node.kind.to_owned(), |interval| {
-            format!("deadman {interval}")
-        });
+        let subject =
+            deadman.map_or(node.kind.to_owned(), |interval| format!("deadman {interval}"));
         self.step(node.line, subject, result);
         if let Data::Rows(rows) = &self.sample.data
             && let Some(last) = rows.batch.points.last().filter(|_| rows.node == node.id)
@@ -239,15 +205,12 @@ impl<'a, 'b> Walk<'a, 'b> {
                 count(rows.batch.points.len(), "row"),
                 words::fields(&last.fields)
             );
-            self.steps
-                .push(Step::new("result", &*rows.batch.name, result));
+            self.steps.push(Step::new("result", &*rows.batch.name, result));
         }
     }
 
     fn filter(&mut self, node: &PathNode, filter: &Condition, trace: &NodeTrace) {
-        let test = trace
-            .test_of(&filter.lambda)
-            .filter(|_| filter.text != "TRUE");
+        let test = trace.test_of(&filter.lambda).filter(|_| filter.text != "TRUE");
         let Some(test) = test else { return };
         let line = line_of(filter, node);
         let subject = format!("where {}", text_of(filter));
@@ -262,15 +225,10 @@ impl<'a, 'b> Walk<'a, 'b> {
         let mut later = self.path.before.iter().filter(|later| later.id > node.id);
         let earlier_points_count = passed.is_some() && later.any(|later| later.remembers);
         let is_other_way = |other: &PathNode| {
-            let has_output = self
-                .trace
-                .of(other)
-                .is_some_and(|trace| trace.output.is_some());
+            let has_output = self.trace.of(other).is_some_and(|trace| trace.output.is_some());
             other.id != node.id && other.kind == node.kind && has_output
         };
-        let has_other_way = self
-            .merging_node()
-            .is_some_and(|merging| merging.id > node.id)
+        let has_other_way = self.merging_node().is_some_and(|merging| merging.id > node.id)
             && self.path.before.iter().any(is_other_way);
         if test.result.is_some() && !earlier_points_count && !has_other_way {
             self.facts.filter = Some(format!(
@@ -282,10 +240,7 @@ impl<'a, 'b> Walk<'a, 'b> {
 
     /// The node that joins the branches of the path, if it has several.
     fn merging_node(&self) -> Option<&'a PathNode> {
-        self.path
-            .before
-            .iter()
-            .find(|node| ["join", "union"].contains(&node.kind))
+        self.path.before.iter().find(|node| ["join", "union"].contains(&node.kind))
     }
 
     fn error(&mut self, node: &PathNode) {
@@ -294,11 +249,7 @@ impl<'a, 'b> Walk<'a, 'b> {
         // An error of the running task may come from other series. It counts if nothing else is
         // known.
         let is_unknown = !self.is_computed || matches!(self.sample.data, Data::Unknown(_));
-        let live = self
-            .state
-            .failure
-            .as_ref()
-            .filter(|(name, _)| is_unknown && *name == node.name);
+        let live = self.state.failure.as_ref().filter(|(name, _)| is_unknown && *name == node.name);
         let live = live.map(|(_, error)| {
             error
                 .strip_prefix("line ")
@@ -308,19 +259,14 @@ impl<'a, 'b> Walk<'a, 'b> {
         if let Some(error) = own.or(live) {
             // The verdict of an alert that is on or pending does not repeat the error.
             self.step(node.line, node.kind, format!("fails: {error}"));
-            self.facts.error.get_or_insert(format!(
-                "{} in line {} fails: {error}",
-                node.kind, node.line
-            ));
+            self.facts
+                .error
+                .get_or_insert(format!("{} in line {} fails: {error}", node.kind, node.line));
         }
     }
 
     fn alert(&mut self) {
-        let AlertPath {
-            alert: node,
-            options,
-            ..
-        } = self.path;
+        let AlertPath { alert: node, options, .. } = self.path;
         let passes = self.facts.filter.is_none();
         for (group, state) in self.groups(node).collect::<Vec<_>>() {
             if let GroupState::Active(active) = state
@@ -359,12 +305,9 @@ impl<'a, 'b> Walk<'a, 'b> {
         if let Some(active) = self.facts.active {
             let tags = &active.alert.origin.tags;
             if !tags_agree(tags, &self.sample.tags) {
-                let result = format!(
-                    "shared by the whole group; it is about {}",
-                    words::tags(tags)
-                );
-                self.steps
-                    .push(Step::new("alert", &*active.alert.id, result));
+                let result =
+                    format!("shared by the whole group; it is about {}", words::tags(tags));
+                self.steps.push(Step::new("alert", &*active.alert.id, result));
             }
             self.timers(active);
         }
@@ -384,20 +327,12 @@ impl<'a, 'b> Walk<'a, 'b> {
     }
 
     fn timers(&mut self, active: &ActiveAlert) {
-        let AlertPath {
-            alert: node,
-            options,
-            ..
-        } = self.path;
+        let AlertPath { alert: node, options, .. } = self.path;
         let level = active.alert.level;
         if let Some(((since, next), delay)) = active.pending.zip(options.delay) {
-            let result = format!(
-                "true since {}; {next} at {}",
-                time(since),
-                time(since.plus(delay))
-            );
-            self.steps
-                .push(Step::new("alert", format!("for {delay}"), result));
+            let result =
+                format!("true since {}; {next} at {}", time(since), time(since.plus(delay)));
+            self.steps.push(Step::new("alert", format!("for {delay}"), result));
         }
         if let Some((until, keep)) = active.kept_until.zip(options.keep) {
             self.steps.push(Step::new(
@@ -407,11 +342,7 @@ impl<'a, 'b> Walk<'a, 'b> {
             ));
         } else if let Some((_, reset)) = options.resets.iter().find(|(of, _)| *of == level) {
             let subject = format!("{}Reset {}", property(level), text_of(reset));
-            self.step(
-                line_of(reset, node),
-                subject,
-                format!("stays {level} until this is true"),
-            );
+            self.step(line_of(reset, node), subject, format!("stays {level} until this is true"));
         }
     }
 
@@ -424,10 +355,7 @@ impl<'a, 'b> Walk<'a, 'b> {
 
     /// The groups of a running node that the series belongs to.
     fn groups(&self, node: &PathNode) -> impl Iterator<Item = &'a (Tags, GroupState)> {
-        self.state
-            .groups_of(node.id)
-            .iter()
-            .filter(|(group, _)| self.includes(group))
+        self.state.groups_of(node.id).iter().filter(|(group, _)| self.includes(group))
     }
 
     /// True if data with these tags may derive from the series.
@@ -442,8 +370,7 @@ impl<'a, 'b> Walk<'a, 'b> {
     }
 
     fn step(&mut self, line: u32, subject: impl Into<String>, result: impl Into<String>) {
-        self.steps
-            .push(Step::new(format!("line {line}"), subject, result));
+        self.steps.push(Step::new(format!("line {line}"), subject, result));
     }
 }
 
@@ -454,12 +381,7 @@ fn line_of(condition: &Condition, node: &PathNode) -> u32 {
 }
 
 fn text_of(condition: &Condition) -> String {
-    condition
-        .text
-        .lines()
-        .map(str::trim)
-        .collect::<Vec<_>>()
-        .join(" ")
+    condition.text.lines().map(str::trim).collect::<Vec<_>>().join(" ")
 }
 
 fn property(level: Level) -> &'static str {
@@ -468,29 +390,17 @@ fn property(level: Level) -> &'static str {
 
 /// `false for team=db`
 fn outcome(condition: &Condition, Test { point, result, .. }: &Test) -> String {
-    let names = condition
-        .lambda
-        .expr
-        .walk()
-        .filter_map(|expr| match &expr.kind {
-            ExprKind::Reference(name) => Some(name),
-            _ => None,
-        });
+    let names = condition.lambda.expr.walk().filter_map(|expr| match &expr.kind {
+        ExprKind::Reference(name) => Some(name),
+        _ => None,
+    });
     let value = |name: &Str| match (point.fields.get(name), point.tags.get(name)) {
         (Some(value), _) => words::field(name, value),
         (_, Some(value)) => format!("{name}={value}"),
         _ if &**name == "time" => format!("time {}", time(point.time)),
         _ => format!("a missing {name}"),
     };
-    let values: Vec<_> = names
-        .collect::<BTreeSet<_>>()
-        .into_iter()
-        .map(value)
-        .collect();
+    let values: Vec<_> = names.collect::<BTreeSet<_>>().into_iter().map(value).collect();
     let result = result.map_or("undecided".to_owned(), |holds| holds.to_string());
-    if values.is_empty() {
-        result
-    } else {
-        format!("{result} for {}", values.join(", "))
-    }
+    if values.is_empty() { result } else { format!("{result} for {}", values.join(", ")) }
 }

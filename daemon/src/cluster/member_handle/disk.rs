@@ -18,10 +18,10 @@ use tokio::time::timeout;
 
 use self::compaction::Compaction;
 use super::MemberHandle;
-use crate::store::health::{DISK_WAIT, DiskHealth};
+use crate::store::disk_health::{DISK_WAIT, DiskHealth};
 use crate::store::journal::RECORD_LIMIT;
 use crate::store::{Change, Store};
-use crate::system::{clock, fault};
+use crate::system::{clock, fault_injection};
 
 /// The kind of the member's records in the journal.
 pub(crate) const RECORD_KIND: u8 = 1;
@@ -67,26 +67,10 @@ impl Disk {
         let (batches, inbox) = channel();
         let (written, written_until) = watch::channel(Duration::ZERO);
         let compaction = Compaction::default();
-        let writer = Writer {
-            store,
-            member: member.clone(),
-            health,
-            written,
-            compaction,
-            rewriting: None,
-        };
+        let writer =
+            Writer { store, member: member.clone(), health, written, compaction, rewriting: None };
         let sent_until = Duration::ZERO;
-        (
-            Self {
-                waiting: Vec::new(),
-                batches,
-                member,
-                sent_until,
-                written_until,
-            },
-            writer,
-            inbox,
-        )
+        (Self { waiting: Vec::new(), batches, member, sent_until, written_until }, writer, inbox)
     }
 
     /// Logs when writes begin to fail or hang and when they recover, and tells the member. Runs
@@ -105,10 +89,7 @@ impl Disk {
 
     /// Adds a write to the current round.
     pub(crate) fn write(&mut self, number: WriteNumber, write: Write) {
-        self.member
-            .load
-            .writes
-            .fetch_add(size_in_memory(&write), Ordering::Relaxed);
+        self.member.load.writes.fetch_add(size_in_memory(&write), Ordering::Relaxed);
         self.waiting.push((number, write));
     }
 
@@ -116,9 +97,7 @@ impl Disk {
     pub(crate) fn flush(&mut self) {
         if !self.waiting.is_empty() {
             self.sent_until = clock::elapsed();
-            let _ = self
-                .batches
-                .send((std::mem::take(&mut self.waiting), self.sent_until));
+            let _ = self.batches.send((std::mem::take(&mut self.waiting), self.sent_until));
         }
     }
 
@@ -169,7 +148,7 @@ impl Writer {
             }
             let bytes = batch.iter().map(|(_, write)| size_in_memory(write)).sum();
             let highest = batch.last().map(|(number, _)| *number).unwrap_or_default();
-            let commit = health.time(|| fault::commit(&batch));
+            let commit = health.time(|| fault_injection::commit(&batch));
             let report_written = || {
                 self.written.send_replace(until);
             };
@@ -192,18 +171,11 @@ impl Writer {
             match write {
                 Write::Put(row, value) => {
                     self.append(&mut records, &|| {});
-                    changes.push(Change::Put {
-                        table: row.table,
-                        key: row.key,
-                        value,
-                    });
+                    changes.push(Change::Put { table: row.table, key: row.key, value });
                 }
                 Write::Delete(row) => {
                     self.append(&mut records, &|| {});
-                    changes.push(Change::Delete {
-                        table: row.table,
-                        key: row.key,
-                    });
+                    changes.push(Change::Delete { table: row.table, key: row.key });
                 }
                 Write::Journal(record) if record.len() > RECORD_LIMIT => self.refuse(&record),
                 Write::Journal(record) => {
@@ -239,10 +211,7 @@ impl Writer {
         }
         self.until_done(|| {
             let all = records.iter().map(|r| (RECORD_KIND, r.as_slice()));
-            self.store
-                .journal()
-                .append_and_notify(all, written)
-                .map_err(|e| e.to_string())
+            self.store.journal().append_and_notify(all, written).map_err(|e| e.to_string())
         });
         records.clear();
     }

@@ -8,7 +8,7 @@ use member::specs::{MAX_NAME_BYTES, MAX_VALUE_BYTES, SpecError};
 use rpc::SpecKey;
 
 use super::report::Report;
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::definition::{TaskError, TaskResult};
 
 /// Maximum length of the name of a set, in bytes.
@@ -76,8 +76,8 @@ impl<'a> Scope<'a> {
         Err(TaskError::Invalid(why))
     }
 
-    /// True if a definition without a file is to be deleted. One of this set that stays gets a
-    /// note.
+    /// True if a definition without a file is to be deleted. Without `-prune`, a definition of this
+    /// set gets a note instead.
     pub(crate) fn prunes(self, name: &str, origin: Origin<'_>, report: &mut Report) -> bool {
         let is_own = origin == Origin::Set(&self.request.set);
         if is_own && !self.request.prune {

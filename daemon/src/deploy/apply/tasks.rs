@@ -12,7 +12,7 @@ use rpc::SpecKey;
 use super::render;
 use super::report::{Files, Report};
 use super::scope::{Origin, Scope, check_size};
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::definition::{
     TaskDefinition, TaskError, TaskRequest, TaskResult, TaskStatus, TaskTemplate, check_id,
 };
@@ -45,7 +45,11 @@ pub(crate) async fn begin_apply<'a>(
         tasks,
         scope,
         loaded: loaded::keys(tasks.store())?,
-        templates: tasks.templates().into_iter().map(|it| (it.id.clone(), it)).collect(),
+        templates: tasks
+            .templates()
+            .into_iter()
+            .map(|template| (template.id.clone(), template))
+            .collect(),
         rewritten: BTreeMap::new(),
         invalid: BTreeSet::new(),
         edits: Vec::new(),
@@ -66,7 +70,9 @@ impl TaskPlan<'_> {
                 self.invalid.insert(id.clone());
             }
         }
-        for old in self.tasks.templates().iter().filter(|it| !templates.contains_key(&it.id)) {
+        for old in
+            self.tasks.templates().iter().filter(|template| !templates.contains_key(&template.id))
+        {
             self.plan_template_without_file(old, report);
         }
         for (file, request) in tasks.values() {
@@ -76,13 +82,15 @@ impl TaskPlan<'_> {
                 report.fail(file, error);
             }
         }
-        for (old, _) in self.tasks.tasks().iter().filter(|(it, _)| !tasks.contains_key(&it.id)) {
+        for (old, _) in self.tasks.tasks().iter().filter(|(task, _)| !tasks.contains_key(&task.id))
+        {
             self.plan_task_without_file(old, report);
         }
     }
 
     pub(crate) fn changed_tasks(&self) -> Vec<TaskDefinition> {
-        let task = |edit: &Edit| if let Edit::PutTask(it) = edit { Some(it.clone()) } else { None };
+        let task =
+            |edit: &Edit| if let Edit::PutTask(task) = edit { Some(task.clone()) } else { None };
         self.edits.iter().filter_map(task).collect()
     }
 
@@ -185,14 +193,13 @@ impl TaskPlan<'_> {
         if let Some(old) = &old {
             // A task that stays as it is needs no permission.
             let new = self.build_task(request, &self.scope.right.full())?;
-            if has_same_content(old, &new)
-                && (&old.template_id, &old.set) == (&new.template_id, &set)
-            {
+            if has_same_content(old, &new) && old.template_id == new.template_id && old.set == set {
                 return Ok(());
             }
             self.scope.check_origin(self.task_origin(old))?;
         }
-        let is_privileged = self.templates.get(&request.template_id).is_none_or(|it| it.privileged);
+        let is_privileged =
+            self.templates.get(&request.template_id).is_none_or(|template| template.privileged);
         let new = self.build_task(request, &self.scope.right.and(is_privileged))?;
         self.put_task(old.as_ref(), TaskDefinition { set, ..new }, report)
     }
@@ -265,6 +272,8 @@ impl TaskPlan<'_> {
 }
 
 fn has_same_content(one: &TaskDefinition, other: &TaskDefinition) -> bool {
-    (&one.script, &one.vars, &one.dbrps, one.status)
-        == (&other.script, &other.vars, &other.dbrps, other.status)
+    one.script == other.script
+        && one.vars == other.vars
+        && one.dbrps == other.dbrps
+        && one.status == other.status
 }

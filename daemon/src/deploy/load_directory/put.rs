@@ -3,7 +3,7 @@
 //! A template and its tasks are validated separately, and a task keeps its old script until it is
 //! put, too. So one load can change both.
 
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::definition::{
     TaskDefinition, TaskRequest, TaskResult, TaskStatus, TaskTemplate, check_id,
 };
@@ -65,6 +65,6 @@ async fn replace(tasks: &Tasks, mut new: TaskDefinition, status: Option<TaskStat
     task::check_before_storing(tasks, &new)?;
     let id = new.id.clone();
     tasks.apply_unshared(Edit::PutTask(new)).await?;
-    // Treating it as disabled before restarts it if it is running.
+    // The task counts as disabled until now, so that it restarts if it is running.
     tasks.follow_status(&id, TaskStatus::Disabled).await
 }

@@ -12,7 +12,7 @@ use replica::{Dbrp, Slice, TaskSpec};
 use tokio::time::{Instant, timeout_at};
 
 use super::{Reader, Request};
-use crate::input::query_results::{Measurements, QUICK_LIMIT};
+use crate::input::stored_points::{Measurements, QUICK_LIMIT};
 
 /// The budget of a round, in slices. Reading that many takes up to about 20 s.
 const SLICES: u64 = 15;

@@ -14,7 +14,7 @@ use tokio::task::block_in_place;
 use tokio::time::Instant;
 
 use super::{Reader, Request};
-use crate::input::query_results::{Extent, IntegerFields, Measurements, QUICK_LIMIT};
+use crate::input::stored_points::{Extent, IntegerFields, Measurements, QUICK_LIMIT};
 use crate::system::clock;
 
 /// The length of the first slice, and the bounds of the others.
@@ -72,11 +72,8 @@ impl<'a> Round<'a> {
     pub(super) async fn run(mut self) {
         let mut start = Time(i64::MIN);
         let mut length = FIRST_LENGTH;
-        let mut end = self
-            .later
-            .iter()
-            .map(|(_, request)| request.read.until.plus(Duration(1)))
-            .max();
+        let mut end =
+            self.later.iter().map(|(_, request)| request.read.until.plus(Duration(1))).max();
         let now = clock::now();
         let target = self.reader.slice_points;
         let mut attempt = None;
@@ -88,28 +85,19 @@ impl<'a> Round<'a> {
                 start = start.max(next.read.from);
             }
             // End the slice where a request begins that is too late to join it.
-            let waits = self
-                .later
-                .iter()
-                .map(|(_, request)| request.read.from.since(start));
-            length = waits
-                .filter(|wait| *wait > MAX_EARLY)
-                .fold(length, Duration::min);
+            let waits = self.later.iter().map(|(_, request)| request.read.from.since(start));
+            length = waits.filter(|wait| *wait > MAX_EARLY).fold(length, Duration::min);
             // Near the end, the slice takes all that is left: see `LAST_LENGTH`.
             let last = end.filter(|end| now.min(*end).minus(LAST_LENGTH) < start.plus(length));
             let times = start..last.unwrap_or(start.plus(length));
-            while let Some((key, request)) = self
-                .later
-                .pop_if(|(_, request)| request.read.from < times.end)
+            while let Some((key, request)) =
+                self.later.pop_if(|(_, request)| request.read.from < times.end)
             {
                 self.index.insert(key, &request.dbrps, &request.wanted);
                 self.active.insert(key, request);
             }
-            let limit = if times.end.since(start) > MIN_LENGTH {
-                MAX_EXCESS * target
-            } else {
-                usize::MAX
-            };
+            let limit =
+                if times.end.since(start) > MIN_LENGTH { MAX_EXCESS * target } else { usize::MAX };
             let found = self.read(&times, limit).await;
             let count: usize = found.values().flatten().map(Vec::len).sum();
             if count > target / 2 && attempt.is_none() {
@@ -137,11 +125,7 @@ impl<'a> Round<'a> {
                 Some(why) => Err(why.clone()),
                 None => self.read_database(&dbrp, times, limit).await,
             };
-            if let Some(why) = points
-                .as_ref()
-                .err()
-                .filter(|_| began.elapsed() >= QUICK_LIMIT)
-            {
+            if let Some(why) = points.as_ref().err().filter(|_| began.elapsed() >= QUICK_LIMIT) {
                 self.hanging.insert(sources, why.clone());
             }
             found.insert(dbrp, points);
@@ -157,24 +141,15 @@ impl<'a> Round<'a> {
     ) -> Result<Vec<Arc<Point>>, String> {
         let mut points = Vec::new();
         for name in self.index.measurements(dbrp) {
-            let measurements = Measurements {
-                dbrp: dbrp.clone(),
-                name,
-            };
+            let measurements = Measurements { dbrp: dbrp.clone(), name };
             for (n, client) in self.reader.clients(dbrp).iter().enumerate() {
                 let integers = match self.integers.entry((measurements.clone(), n)) {
                     Entry::Occupied(known) => known.into_mut(),
                     Entry::Vacant(new) => new.insert(measurements.integer_fields(client).await?),
                 };
                 if integers.has_measurements() {
-                    let extent = Extent {
-                        times,
-                        tags: &Tags::empty(),
-                        only_latest: false,
-                    };
-                    measurements
-                        .read(client, extent, integers, limit, &mut points)
-                        .await?;
+                    let extent = Extent { times, tags: &Tags::empty(), only_latest: false };
+                    measurements.read(client, extent, integers, limit, &mut points).await?;
                 }
             }
         }

@@ -11,7 +11,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{MAX_REQUESTS, SubscriptionSync, Subscriptions, SyncRequest};
-use crate::access::auth::subscribers::Subscribers;
+use crate::access::auth::subscription_tokens::Subscribers;
 use crate::cluster::member_handle::MemberHandle;
 use crate::config::{InfluxDb, Mode};
 use crate::influxdb::{Clients, InfluxDbs};
@@ -97,9 +97,7 @@ impl SubscriptionSyncs {
         let clients = Clients::open(configs)?;
         let running = &self.tasks().running;
         let is_same = |config: &&InfluxDb| {
-            running
-                .get(&config.name)
-                .is_some_and(|running| running.config == **config)
+            running.get(&config.name).is_some_and(|running| running.config == **config)
         };
         let subscribing = configs
             .iter()
@@ -122,25 +120,13 @@ impl SubscriptionSyncs {
         };
         let begin = new.into_iter().filter_map(sync).collect();
         let stays = |name: &String| same.iter().any(|config| config.name == *name);
-        let end = running
-            .keys()
-            .filter(|name| !stays(name))
-            .cloned()
-            .collect();
+        let end = running.keys().filter(|name| !stays(name)).cloned().collect();
         let has_none = |config: &&InfluxDb| {
             config.disable_subscriptions || config.subscription_mode == Mode::None
         };
-        let unsubscribed = configs
-            .iter()
-            .filter(has_none)
-            .map(|config| config.name.clone())
-            .collect();
-        Ok(Change {
-            clients,
-            begin,
-            end,
-            unsubscribed,
-        })
+        let unsubscribed =
+            configs.iter().filter(has_none).map(|config| config.name.clone()).collect();
+        Ok(Change { clients, begin, end, unsubscribed })
     }
 
     /// Applies a change.
@@ -150,17 +136,9 @@ impl SubscriptionSyncs {
             self.influxdbs.note_subscribed(name, BTreeSet::new());
         }
         for name in &change.end {
-            self.end(
-                name,
-                change.begin.iter().find(|next| next.config.name == *name),
-            )
-            .await;
+            self.end(name, change.begin.iter().find(|next| next.config.name == *name)).await;
         }
-        let begun = change
-            .begin
-            .into_iter()
-            .map(|sync| self.begin(sync))
-            .collect();
+        let begun = change.begin.into_iter().map(|sync| self.begin(sync)).collect();
         let followed: BTreeSet<String> = self.tasks().running.keys().cloned().collect();
         let followed = followed.iter().map(String::as_str).collect();
         tokio::task::block_in_place(|| self.tokens.forget_others(&followed));
@@ -184,9 +162,7 @@ impl SubscriptionSyncs {
                 asked,
                 answer,
             ));
-            tasks
-                .running
-                .insert(config.name.clone(), Running { config, task });
+            tasks.running.insert(config.name.clone(), Running { config, task });
         }
         answered
     }
@@ -228,13 +204,8 @@ impl SubscriptionSyncs {
 
     /// Stops all syncs. Their subscriptions remain for the next start.
     pub(crate) async fn stop(&self) {
-        let tasks = std::mem::replace(
-            &mut *self.tasks(),
-            Tasks {
-                stopped: true,
-                ..Tasks::default()
-            },
-        );
+        let tasks =
+            std::mem::replace(&mut *self.tasks(), Tasks { stopped: true, ..Tasks::default() });
         let running = tasks.running.into_values().map(|running| running.task);
         for task in running.chain(tasks.leaving.into_values()) {
             task.abort();

@@ -24,8 +24,8 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use crate::store::health::DISK_WAIT;
-use crate::system::{clock, fault};
+use crate::store::disk_health::DISK_WAIT;
+use crate::system::{clock, fault_injection};
 
 /// The file in the data directory. It is never synced, because a delivery cannot crash the host.
 const FILE: &str = "attempts";
@@ -76,12 +76,7 @@ impl CrashGuard {
     /// Loads the deliveries that a crash interrupted. `began` is the start time of the member.
     pub(crate) fn open(directory: &Path, began: Instant) -> io::Result<Self> {
         let mut options = OpenOptions::new();
-        options
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .mode(0o600);
+        options.read(true).write(true).create(true).truncate(false).mode(0o600);
         let file = options.open(directory.join(FILE))?;
         let mut left = Vec::new();
         (&file).take(MAX_BYTES).read_to_end(&mut left)?;
@@ -92,13 +87,8 @@ impl CrashGuard {
         }
         all.retain(|[.., crashes, _]| *crashes > 0);
         // A full disk must not prevent the start.
-        let _ = file
-            .set_len(0)
-            .and_then(|()| file.write_all_at(all.as_flattened(), 0));
-        let slots = Arc::new(Mutex::new(Slots {
-            all,
-            ..Slots::default()
-        }));
+        let _ = file.set_len(0).and_then(|()| file.write_all_at(all.as_flattened(), 0));
+        let slots = Arc::new(Mutex::new(Slots { all, ..Slots::default() }));
         let (wake, wakes) = sync_channel(1);
         let (done, written) = watch::channel(0);
         let of_thread = slots.clone();
@@ -124,11 +114,7 @@ impl CrashGuard {
         };
         let _ = self.wake.try_send(());
         let left = limit.saturating_sub(since.map_or(Duration::ZERO, |since| since.elapsed()));
-        let _ = timeout(
-            left,
-            self.written.clone().wait_for(|written| *written >= version),
-        )
-        .await;
+        let _ = timeout(left, self.written.clone().wait_for(|written| *written >= version)).await;
     }
 
     /// Runs an attempt. `delivery` must be stable across restarts. Returns `None` if it is set
@@ -139,13 +125,7 @@ impl CrashGuard {
         attempt: impl Future<Output = Outcome>,
     ) -> Option<Outcome> {
         let name = delivery.to_le_bytes();
-        let known = self
-            .slots
-            .lock()
-            .all
-            .iter()
-            .find(|slot| slot[..16] == name)
-            .copied();
+        let known = self.slots.lock().all.iter().find(|slot| slot[..16] == name).copied();
         let [.., crashes, _] = known.unwrap_or_default();
         let retry_lock = match crashes {
             0 => None,
@@ -220,9 +200,7 @@ impl Slots {
 
     fn stop(&mut self) {
         self.is_stopping = true;
-        self.all
-            .iter_mut()
-            .for_each(|[.., is_running]| *is_running = 0);
+        self.all.iter_mut().for_each(|[.., is_running]| *is_running = 0);
         self.changed.extend(0..self.all.len());
         self.version += 1;
     }
@@ -231,10 +209,7 @@ impl Slots {
     fn begin_write(&mut self) -> (u64, Vec<(usize, Slot)>) {
         self.writing_since = Some(Instant::now());
         let changed = std::mem::take(&mut self.changed).into_iter();
-        (
-            self.version,
-            changed.map(|index| (index, self.all[index])).collect(),
-        )
+        (self.version, changed.map(|index| (index, self.all[index])).collect())
     }
 }
 
@@ -248,7 +223,7 @@ fn write_changes(
 ) {
     for () in wakes {
         let (version, changed) = slots.lock().begin_write();
-        fault::point("write:attempts");
+        fault_injection::point("write:attempts");
         for (index, slot) in changed {
             let _ = file.write_all_at(&slot, (index * slot.len()) as u64);
         }
@@ -270,9 +245,7 @@ mod tests {
     async fn begin<const N: usize>(guard: &CrashGuard, deliveries: [u128; N]) -> [&'static str; N] {
         let begin = |delivery| {
             let mut watched = Box::pin(guard.watch(delivery, pending()));
-            let begun = watched
-                .as_mut()
-                .poll(&mut Context::from_waker(Waker::noop()));
+            let begun = watched.as_mut().poll(&mut Context::from_waker(Waker::noop()));
             // Simulates a crash: the delivery stays in the file.
             std::mem::forget(watched);
             match begun {
@@ -291,29 +264,18 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let now = Instant::now();
         let start = |began| CrashGuard::open(directory.path(), began).expect("opened");
-        let long_ago = now
-            .checked_sub(GRACE_PERIOD)
-            .expect("the host runs for longer");
+        let long_ago = now.checked_sub(GRACE_PERIOD).expect("the host runs for longer");
         let guard = start(now);
-        assert_eq!(
-            guard.watch(1, ready(Outcome::Delivered)).await,
-            Some(Outcome::Delivered)
-        );
+        assert_eq!(guard.watch(1, ready(Outcome::Delivered)).await, Some(Outcome::Delivered));
         assert_eq!(begin(&guard, [2, 3]).await, ["begun or waiting"; 2]);
         // From here on, each start follows a crash. A crash soon after the start does not count.
         assert_eq!(begin(&start(now), [2, 3]).await, ["later"; 2]);
         // Only the first is attempted; the other waits for it.
-        assert_eq!(
-            begin(&start(long_ago), [1, 2, 3]).await,
-            ["begun or waiting"; 3]
-        );
+        assert_eq!(begin(&start(long_ago), [1, 2, 3]).await, ["begun or waiting"; 3]);
         let guard = start(long_ago);
         assert_eq!(begin(&guard, [2, 3]).await, ["never", "begun or waiting"]);
         guard.stop(SOON).await;
-        assert_eq!(
-            begin(&start(long_ago), [2, 3]).await,
-            ["never", "begun or waiting"]
-        );
+        assert_eq!(begin(&start(long_ago), [2, 3]).await, ["never", "begun or waiting"]);
         assert_eq!(guard.set_aside(), 1);
     }
 }

@@ -16,7 +16,7 @@ use rskafka::client::{Client, ClientBuilder, Credentials, OauthBearerCredentials
 use tokio::sync::Mutex as AsyncMutex;
 
 use super::http::tls_config;
-use super::relay::Relay;
+use super::kafka_proxy::Relay;
 use super::{ATTEMPT_LIMIT, permanent, retryable, within};
 use crate::system::clock;
 
@@ -65,11 +65,7 @@ impl Producers {
         guard: &Guard,
     ) -> Outcome {
         let timeout = section.duration("timeout").to_std();
-        let limit = if timeout.is_zero() {
-            TIMEOUT
-        } else {
-            timeout.min(ATTEMPT_LIMIT)
-        };
+        let limit = if timeout.is_zero() { TIMEOUT } else { timeout.min(ATTEMPT_LIMIT) };
         let cluster = self.cluster(section);
         *cluster.token.lock() =
             token.unwrap_or_else(|| section.text("sasl-access-token").to_owned());
@@ -111,13 +107,7 @@ impl Cluster {
                 }
             }
         };
-        let KafkaRecord {
-            topic,
-            key,
-            value,
-            hash,
-            ..
-        } = record;
+        let KafkaRecord { topic, key, value, hash, .. } = record;
         let mut partitions = connected.partitions(&topic).await.map_err(failed)?;
         if partitions.is_empty() {
             connected.ask_for(&topic).await;
@@ -139,10 +129,7 @@ impl Cluster {
             timestamp: DateTime::from_timestamp_nanos(clock::now().0),
         };
         let partition = &partitions[chosen % partitions.len()];
-        partition
-            .produce(vec![record], Compression::NoCompression)
-            .await
-            .map_err(failed)?;
+        partition.produce(vec![record], Compression::NoCompression).await.map_err(failed)?;
         Ok(())
     }
 }
@@ -156,11 +143,7 @@ impl Connected {
         }
         let known = self.client.list_topics().await?;
         let mut partitions = Vec::new();
-        for number in known
-            .into_iter()
-            .filter(|t| t.name == topic)
-            .flat_map(|t| t.partitions)
-        {
+        for number in known.into_iter().filter(|t| t.name == topic).flat_map(|t| t.partitions) {
             let unknown = UnknownTopicHandling::Error;
             partitions.push(self.client.partition_client(topic, number, unknown).await?);
         }
@@ -173,9 +156,7 @@ impl Connected {
 
     /// A broker that may create topics does so when a client asks about one by name.
     async fn ask_for(&self, topic: &str) {
-        let asked = self
-            .client
-            .partition_client(topic, 0, UnknownTopicHandling::Retry);
+        let asked = self.client.partition_client(topic, 0, UnknownTopicHandling::Retry);
         let _ = tokio::time::timeout(CREATION_WAIT, asked).await;
     }
 }
@@ -185,15 +166,8 @@ async fn connect(
     token: SharedToken,
     guard: &Guard,
 ) -> Result<Connected, Outcome> {
-    let brokers = section
-        .texts("brokers")
-        .into_iter()
-        .map(str::to_owned)
-        .collect();
-    let backoff = BackoffConfig {
-        max_backoff: Duration::from_secs(1),
-        ..BackoffConfig::default()
-    };
+    let brokers = section.texts("brokers").into_iter().map(str::to_owned).collect();
+    let backoff = BackoffConfig { max_backoff: Duration::from_secs(1), ..BackoffConfig::default() };
     let mut builder = ClientBuilder::new(brokers)
         .client_id("kapacitor")
         .backoff_config(backoff)
@@ -212,11 +186,7 @@ async fn connect(
         relay = Some(started);
     }
     let client = builder.build().await.map_err(failed)?;
-    Ok(Connected {
-        client,
-        _relay: relay,
-        topics: AsyncMutex::default(),
-    })
+    Ok(Connected { client, _relay: relay, topics: AsyncMutex::default() })
 }
 
 fn sasl(section: &Options, token: SharedToken) -> Option<SaslConfig> {
@@ -234,9 +204,7 @@ fn sasl(section: &Options, token: SharedToken) -> Option<SaslConfig> {
                     Box::pin(async move { Ok(token) })
                 }),
                 authz_id: None,
-                bearer_kvs: extensions
-                    .map(|(name, value)| (name.clone(), text(value)))
-                    .collect(),
+                bearer_kvs: extensions.map(|(name, value)| (name.clone(), text(value))).collect(),
             })
         }
         _ if login.username.is_empty() => return None,

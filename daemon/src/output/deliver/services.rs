@@ -16,11 +16,11 @@ use super::latency::DeliveryLatency;
 use super::mqtt::Publisher;
 use super::oauth::TokenCache;
 use super::secrets::Secrets;
-use super::{ATTEMPT_LIMIT, exec, http, log, mail, permanent, retryable, tcp, udp};
+use super::{ATTEMPT_LIMIT, exec, http, log_file, mail, permanent, retryable, tcp, udp};
 use crate::cluster::overrides::Overrides;
 use crate::config::address::join;
 use crate::output::history_recorder::Recorder;
-use crate::system::{clock, fault};
+use crate::system::{clock, fault_injection};
 
 /// The clients and other resources for outgoing requests.
 pub(crate) struct Services {
@@ -33,7 +33,7 @@ pub(crate) struct Services {
     pub(crate) mqtt: Publisher,
     pub(crate) tokens: TokenCache,
     pub(crate) crash_guard: CrashGuard,
-    pub(crate) files: Arc<log::Files>,
+    pub(crate) files: Arc<log_file::Files>,
     pub(crate) history: Recorder,
     pub(crate) latency: DeliveryLatency,
     /// Base URL of this member's HTTP API.
@@ -56,7 +56,7 @@ impl Services {
         event: &Arc<Event>,
         privileged: bool,
     ) -> Outcome {
-        fault::point("render");
+        fault_injection::point("render");
         let sections = self.sections();
         let attempt = async {
             let section = sections.element(kind, options)?;
@@ -93,22 +93,13 @@ impl Services {
             HandlerRequest::Http(request) => {
                 http::attempt(&self.client(&request, section).await?, request, secrets).await
             }
-            HandlerRequest::Tcp {
-                address,
-                data,
-                answer,
-            } => {
+            HandlerRequest::Tcp { address, data, answer } => {
                 guard.check_address(&address).await?;
                 tcp::attempt(&address, guard, data.as_bytes(), answer).await
             }
             HandlerRequest::Mail(mut mail) => {
-                guard
-                    .check_address(&format!("{}:{}", mail.host, mail.port))
-                    .await?;
-                let request = mail
-                    .login
-                    .as_mut()
-                    .and_then(|login| login.token_request.take());
+                guard.check_address(&format!("{}:{}", mail.host, mail.port)).await?;
+                let request = mail.login.as_mut().and_then(|login| login.token_request.take());
                 match self.token(request, section, &secrets).await {
                     // Boxed because this future is much larger than the others.
                     Ok(token) => Box::pin(mail::attempt(&self.hostname, mail, token, guard)).await,
@@ -120,30 +111,24 @@ impl Services {
                 udp::attempt(&address, guard, &packet).await
             }
             HandlerRequest::Mqtt(message) => {
-                guard
-                    .check_address(&format!("{}:{}", message.host, message.port))
-                    .await?;
+                guard.check_address(&format!("{}:{}", message.host, message.port)).await?;
                 self.mqtt.attempt(message, section, guard).await
             }
             HandlerRequest::Kafka(mut record) => {
                 for broker in section.texts("brokers") {
                     guard.check_address(broker).await?;
                 }
-                match self
-                    .token(record.token_request.take(), section, &secrets)
-                    .await
-                {
+                match self.token(record.token_request.take(), section, &secrets).await {
                     Ok(token) => self.kafka.attempt(record, token, section, guard).await,
                     Err(failed) => failed,
                 }
             }
-            HandlerRequest::Exec {
-                program,
-                arguments,
-                input,
-            } => exec::attempt(&program, &arguments, input.as_bytes()).await,
+            HandlerRequest::Exec { program, arguments, input } => {
+                exec::attempt(&program, &arguments, input.as_bytes()).await
+            }
             HandlerRequest::File { path, mode, text } => {
-                log::attempt(&self.files, log::Target { path, privileged }, mode, text).await
+                log_file::attempt(&self.files, log_file::Target { path, privileged }, mode, text)
+                    .await
             }
         })
     }
@@ -161,10 +146,7 @@ impl Services {
         // The TLS options of the section are for the receiver, not for the server of tokens.
         let guard = self.overrides.guard_for(section, Some(&request.url));
         guard.check_url(&request.url).await.map_err(permanent)?;
-        let client = self
-            .clients
-            .client(&request, Options::none(), guard)
-            .map_err(permanent)?;
+        let client = self.clients.client(&request, Options::none(), guard).map_err(permanent)?;
         self.tokens.get(&client, *request, secrets).await.map(Some)
     }
 
@@ -184,32 +166,23 @@ impl Services {
             HandlerRequest::Tcp { address, .. } => vec![address.clone()],
             HandlerRequest::Mail(mail) => vec![join(&mail.host, mail.port)],
             HandlerRequest::Mqtt(message) => vec![join(&message.host, message.port)],
-            HandlerRequest::Kafka(_) => section
-                .texts("brokers")
-                .into_iter()
-                .map(str::to_owned)
-                .collect(),
+            HandlerRequest::Kafka(_) => {
+                section.texts("brokers").into_iter().map(str::to_owned).collect()
+            }
             _ => Vec::new(),
         };
         if addresses.is_empty() {
             return Ok(());
         }
         let began = clock::instant();
-        let connect = select_ok(
-            addresses
-                .iter()
-                .map(|address| Box::pin(guard.connect(address))),
-        );
+        let connect = select_ok(addresses.iter().map(|address| Box::pin(guard.connect(address))));
         match tokio::time::timeout(ATTEMPT_LIMIT, connect).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => return Err(format!("failed to connect: {error}")),
             Err(_) => return Err(format!("failed to connect within {ATTEMPT_LIMIT:?}")),
         }
         let connected = clock::instant();
-        Ok(self
-            .write_log
-            .clearance(|log| log.contact.clear_connection(began, connected))
-            .await?)
+        Ok(self.write_log.clearance(|log| log.contact.clear_connection(began, connected)).await?)
     }
 
     /// The client for a request with this element of a section. Fails if the address is blocked.
@@ -220,14 +193,9 @@ impl Services {
         // anyone.
         if let Some(name) = &self.overrides.in_effect().auth.user_header
             && !guard.is_open()
-            && http
-                .headers
-                .iter()
-                .any(|(other, _)| other.eq_ignore_ascii_case(name))
+            && http.headers.iter().any(|(other, _)| other.eq_ignore_ascii_case(name))
         {
-            return Err(format!(
-                "cannot set '{name}' header, which is the [auth] user-header"
-            ));
+            return Err(format!("cannot set '{name}' header, which is the [auth] user-header"));
         }
         self.clients.client(http, element, guard)
     }
@@ -239,11 +207,7 @@ impl Services {
     ) -> Result<(reqwest::Client, reqwest::Request), String> {
         let sections = self.sections();
         let is_url = source.starts_with("http://") || source.starts_with("https://");
-        let endpoint = if is_url {
-            Some(Options::none())
-        } else {
-            sections.endpoint(source)
-        };
+        let endpoint = if is_url { Some(Options::none()) } else { sections.endpoint(source) };
         let expected = "file:///directory, an http(s):// URL or an [[httppost]] endpoint";
         let endpoint = endpoint.ok_or(format!("invalid source {source:?}: expected {expected}"))?;
         let url = if is_url { source } else { endpoint.text("url") };
@@ -274,10 +238,7 @@ impl Services {
                 .ok_or_else(|| format!("endpoint '{name}' has changed: reload the task"))?,
         };
         http.add_endpoint(endpoint);
-        http = request
-            .headers
-            .iter()
-            .fold(http, |http, (name, value)| http.header(name, value));
+        http = request.headers.iter().fold(http, |http, (name, value)| http.header(name, value));
         http.timeout = request.timeout;
         Ok((self.client(&http, endpoint).await?, http))
     }

@@ -15,14 +15,14 @@ use tokio::sync::mpsc::UnboundedSender;
 use super::restore::Restored;
 use crate::access::auth::Auth;
 use crate::access::auth::admin::AdminAccess;
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::access::auth::origin::Origins;
 use crate::access::listener::rejections::{Rejections, Tally};
 use crate::app::App;
 use crate::cluster::call::Caller;
 use crate::cluster::credentials::Credentials;
-use crate::cluster::datagram;
-use crate::cluster::forward::Forwarder;
+use crate::cluster::forward_writes::Forwarder;
+use crate::cluster::gossip_udp;
 use crate::cluster::keys::{self, Keys};
 use crate::cluster::member_handle::{self, Disk, MemberHandle};
 use crate::cluster::overrides::Overrides;
@@ -33,7 +33,7 @@ use crate::influxdb::cluster_writer::ClusterWriter;
 use crate::influxdb::write::Writer;
 use crate::influxdb::{InfluxDbs, outage};
 use crate::input::catch_up::Reader;
-use crate::input::catch_up::attempt::Attempts;
+use crate::input::catch_up::crash_guard::Attempts;
 use crate::input::ingest::Ingest;
 use crate::input::sources::Sources;
 use crate::input::subscriptions::{SubscriberIdentity, SubscriptionSyncs, Subscriptions};
@@ -44,7 +44,7 @@ use crate::output::deliver::crash_guard::CrashGuard;
 use crate::output::deliver::http::Clients;
 use crate::output::deliver::kafka::Producers;
 use crate::output::deliver::latency::DeliveryLatency;
-use crate::output::deliver::log::Files;
+use crate::output::deliver::log_file::Files;
 use crate::output::deliver::mqtt::Publisher;
 use crate::output::deliver::oauth::TokenCache;
 use crate::output::deliver::services::Services;
@@ -61,7 +61,7 @@ use crate::runner::workers::{CrashedTask, Worker};
 use crate::runner::{ClusterInfo, Runner, TaskContext};
 use crate::store::Store;
 use crate::store::crashes::CrashFile;
-use crate::store::health::DiskHealth;
+use crate::store::disk_health::DiskHealth;
 use crate::system::logging::Log;
 use crate::system::{clock, memory};
 use crate::tasks::Tasks;
@@ -97,11 +97,7 @@ impl Base {
         notices: UnboundedSender<Notice>,
         crashed: UnboundedSender<CrashedTask>,
     ) -> anyhow::Result<Self> {
-        let Restored {
-            member,
-            header,
-            addresses,
-        } = restored;
+        let Restored { member, header, addresses } = restored;
         let (handle, mailbox) = MemberHandle::mailbox();
         let write_log = SharedLog::start();
         let services = services(&config, &store, &member, &addresses.api, write_log.clone())?;
@@ -136,11 +132,7 @@ impl Base {
                 in_cluster: member.state() == ClusterState::Initialized,
                 joining: member.readiness() == Readiness::Joining,
             },
-            dialer: Dialer {
-                caller,
-                api: api_client()?,
-                header,
-            },
+            dialer: Dialer { caller, api: api_client()?, header },
             workers: workers.collect(),
             shared: config.cluster.share_definitions.then(Arc::default),
             disk_health: Arc::default(),
@@ -167,12 +159,8 @@ impl Base {
         OutputExecutor {
             member: self.member.clone(),
             runtime: outbound_runtime(),
-            disk: Disk::start(
-                self.store.clone(),
-                self.member.clone(),
-                self.disk_health.clone(),
-            ),
-            packets: datagram::Sender::new(Runtime::current(), gossip),
+            disk: Disk::start(self.store.clone(), self.member.clone(), self.disk_health.clone()),
+            packets: gossip_udp::Sender::new(Runtime::current(), gossip),
             dialer: self.dialer.clone(),
             deliverer: Deliverer {
                 runtime: outbound_runtime(),
@@ -190,13 +178,7 @@ impl Base {
 
     /// Reads the task definitions without starting any task.
     fn open_tasks(&self, subscriptions: Arc<Subscriptions>) -> anyhow::Result<Arc<Tasks>> {
-        let Self {
-            config,
-            store,
-            services,
-            identity,
-            ..
-        } = self;
+        let Self { config, store, services, identity, .. } = self;
         let server = Arc::new(ServerInfo {
             hostname: config.hostname.as_str().into(),
             cluster_id: identity.cluster.to_string().into(),
@@ -209,9 +191,7 @@ impl Base {
         let disabled = &config.disabled_handlers;
         let interval = config.snapshot_interval;
         let runs_programs = !disabled.contains("exec");
-        let memory_limit = config
-            .memory_limit
-            .unwrap_or_else(|| memory::Share::State.bytes());
+        let memory_limit = config.memory_limit.unwrap_or_else(|| memory::Share::State.bytes());
         let context = TaskContext {
             services: services.clone(),
             influxdbs: self.influxdbs.clone(),
@@ -230,10 +210,7 @@ impl Base {
             subscriptions,
             delay_per_member: config.alert.delay_per_member,
             disabled_handlers: Arc::new(
-                disabled
-                    .iter()
-                    .map(|kind| Str::from(kind.as_str()))
-                    .collect(),
+                disabled.iter().map(|kind| Str::from(kind.as_str())).collect(),
             ),
             zone: clock::zone(),
             functions: Functions::open(&config.functions, runs_programs, interval, store.clone()),
@@ -259,12 +236,7 @@ impl Base {
         let snapshots = SnapshotFiles::open(&config.data_dir);
         let runner = Runner::new(workers, ingest, member, caller, cluster, context, snapshots);
         let spreads = config.cluster.task_members > 0;
-        Ok(Arc::new(Tasks::open(
-            store.clone(),
-            runner,
-            self.shared.clone(),
-            spreads,
-        )?))
+        Ok(Arc::new(Tasks::open(store.clone(), runner, self.shared.clone(), spreads)?))
     }
 
     /// Adds tasks, recordings, authentication and subscriptions. `port` is the port of the HTTP
@@ -277,31 +249,16 @@ impl Base {
     ) -> anyhow::Result<App> {
         let subscriptions = Arc::new(Subscriptions::new(self.identity));
         let tasks = self.open_tasks(subscriptions.clone())?;
-        let Self {
-            config,
-            store,
-            member,
-            services,
-            dialer,
-            ingest,
-            task_host,
-            ..
-        } = self;
-        let recordings = Arc::new(Recordings::open(
-            &config.replay.dir,
-            store.clone(),
-            tasks.clone(),
-        )?);
+        let Self { config, store, member, services, dialer, ingest, task_host, .. } = self;
+        let recordings =
+            Arc::new(Recordings::open(&config.replay.dir, store.clone(), tasks.clone())?);
         let auth = Arc::new(Auth::open(&config, &store)?);
         let admin_access = Arc::new(AdminAccess {
             token: store.identity().admin_token()?,
             token_file: config.data_dir.join("admin.token"),
             admin_keys: config.cluster.admin_keys.clone().into(),
         });
-        let Caller {
-            credentials,
-            rejections: rpc_rejections,
-        } = dialer.caller.clone();
+        let Caller { credentials, rejections: rpc_rejections } = dialer.caller.clone();
         let udp_inputs = UdpInputs::new(ingest.clone());
         let subscription_syncs = SubscriptionSyncs::new(
             member.clone(),
@@ -364,11 +321,7 @@ fn services(
     api: &str,
     write_log: Arc<SharedLog>,
 ) -> anyhow::Result<Arc<Services>> {
-    let scheme = if config.http.https.is_some() {
-        "https"
-    } else {
-        "http"
-    };
+    let scheme = if config.http.https.is_some() { "https" } else { "http" };
     Ok(Arc::new(Services {
         overrides: Arc::new(Overrides::open(config.clone(), store.clone(), member)?),
         clients: Clients::new(write_log.clone()),

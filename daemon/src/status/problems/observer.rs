@@ -21,7 +21,7 @@ use super::cpu::{CpuWatch, Shortage};
 use super::heartbeat::Heartbeat;
 use super::kinds::KINDS;
 use super::losses::{Loss, Losses};
-use super::traffic::Traffic;
+use super::silent_databases::Traffic;
 use crate::app::App;
 use crate::cluster::member_handle::Gone;
 use crate::config::check_protocols;
@@ -30,7 +30,7 @@ use crate::inspect::disagreements::Disagreement;
 use crate::inspect::findings::{Finding, missing_section};
 use crate::output::deliver::ATTEMPT_LIMIT;
 use crate::runner::workers::RunningTask;
-use crate::system::{clock, fault};
+use crate::system::{clock, fault_injection};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -174,15 +174,8 @@ impl MemberFacts {
                     reconnected.is_some_and(|end| counters.last_attempt <= end + ATTEMPT_LIMIT);
                 if !was_cut_off || lost > 0 || counters.pending > 0 {
                     let is_final = lost > 0 && counters.pending == 0;
-                    failing_handlers.insert(
-                        subject(),
-                        HandlerFailure {
-                            at,
-                            error,
-                            lost,
-                            is_final,
-                        },
-                    );
+                    failing_handlers
+                        .insert(subject(), HandlerFailure { at, error, lost, is_final });
                 }
             } else if counters.delivered > 0
                 && !failing_elsewhere.is_empty()
@@ -193,9 +186,7 @@ impl MemberFacts {
         }
         let mut unrouted = BTreeMap::new();
         for (topic, id) in member.unrouted_alerts() {
-            let (_, count) = unrouted
-                .entry(topic.clone())
-                .or_insert_with(|| (id.clone(), 0));
+            let (_, count) = unrouted.entry(topic.clone()).or_insert_with(|| (id.clone(), 0));
             *count += 1;
         }
         Self {
@@ -227,25 +218,15 @@ fn missing_tasks(
     spread: &BTreeSet<String>,
 ) -> Vec<(Str, Vec<(MemberId, Str)>)> {
     let placement = member.placement();
-    let ready = members
-        .iter()
-        .filter(|member| member.status == Status::Alive && member.ready);
-    let running = member
-        .tasks_view(usize::MAX)
-        .shown
-        .into_iter()
-        .map(|task| task.id);
-    let tasks: BTreeSet<Str> = running
-        .chain(spread.iter().map(|id| id.as_str().into()))
-        .collect();
+    let ready = members.iter().filter(|member| member.status == Status::Alive && member.ready);
+    let running = member.tasks_view(usize::MAX).shown.into_iter().map(|task| task.id);
+    let tasks: BTreeSet<Str> = running.chain(spread.iter().map(|id| id.as_str().into())).collect();
     let missing = tasks.into_iter().filter_map(|task| {
         let should_run = |id| !spread.contains(&*task) || placement.is_assigned(&task, id);
-        let lacking = ready
-            .clone()
-            .filter(|other| !member.runs_on(&task, other.id) && should_run(other.id));
-        let lacking: Vec<_> = lacking
-            .map(|other| (other.id, other.addresses.api.clone()))
-            .collect();
+        let lacking =
+            ready.clone().filter(|other| !member.runs_on(&task, other.id) && should_run(other.id));
+        let lacking: Vec<_> =
+            lacking.map(|other| (other.id, other.addresses.api.clone())).collect();
         (!lacking.is_empty()).then_some((task, lacking))
     });
     missing.collect()
@@ -300,7 +281,7 @@ impl Observer {
     }
 
     pub(super) async fn check(&mut self) -> Result<(), Gone> {
-        fault::point("observe");
+        fault_injection::point("observe");
         let failing = self.problems.lock().failing_elsewhere();
         let audit = self.audit.clone();
         let reconnected = self.app.ingest.write_log.read().contact.reconnected();
@@ -319,21 +300,14 @@ impl Observer {
         } = self.tasks(now).await;
         let losses = self.losses(member.overflowed, dropped, now);
         let cpu = self.cpu.check(&self.app.tasks.runner.workers).await;
-        let up = member
-            .members
-            .iter()
-            .filter(|member| member.status.is_active());
-        let up = up
-            .map(|member| (member.id, member.addresses.api.clone()))
-            .collect();
+        let up = member.members.iter().filter(|member| member.status.is_active());
+        let up = up.map(|member| (member.id, member.addresses.api.clone())).collect();
         let all: Vec<_> = member.members.iter().map(|member| member.id).collect();
         {
             let mut list = self.problems.lock();
             list.set_members(self.app.member_id, up, &all);
             list.delivered = std::mem::take(&mut member.delivered);
-            member
-                .failing_handlers
-                .retain(|name, failure| list.still_fails(name, failure.at, now));
+            member.failing_handlers.retain(|name, failure| list.still_fails(name, failure.at, now));
         }
         let app = &*self.app;
         let audit = &*self.audit;
@@ -377,11 +351,7 @@ impl Observer {
         let tasks = &self.app.tasks.runner;
         let look = move |running: &RunningTask| {
             let failure = running.task().failure();
-            let cause = running
-                .replica
-                .lag()
-                .lasting_cause(clock::instant())
-                .cloned();
+            let cause = running.replica.lag().lasting_cause(clock::instant()).cloned();
             let dropped = running.feed.dropped();
             let mistimed: Vec<_> = running.task().dropped().lasting(now).cloned().collect();
             let gap = running.gap.as_deref().cloned();
@@ -392,16 +362,8 @@ impl Observer {
                 && mistimed.is_empty()
                 && gap.is_none()
                 && ready.is_none();
-            let symptoms = (!is_well).then(|| {
-                Box::new(TaskSymptoms {
-                    failure,
-                    cause,
-                    dropped,
-                    mistimed,
-                    gap,
-                    ready,
-                })
-            });
+            let symptoms = (!is_well)
+                .then(|| Box::new(TaskSymptoms { failure, cause, dropped, mistimed, gap, ready }));
             (running.replica.is_quiet(), symptoms)
         };
         let seen = tasks.look_at(&tasks.running(), look).await;
@@ -417,14 +379,7 @@ impl Observer {
                 facts.quiet.push(id.clone());
             }
             let Some(symptoms) = symptoms else { continue };
-            let TaskSymptoms {
-                failure,
-                cause,
-                dropped,
-                mistimed,
-                gap,
-                ready,
-            } = *symptoms;
+            let TaskSymptoms { failure, cause, dropped, mistimed, gap, ready } = *symptoms;
             if let Some(until) = ready {
                 facts.lacking_history.push((id.clone(), until));
             }
@@ -451,62 +406,35 @@ impl Observer {
         let mut recent = Vec::new();
         let mut count = |what: String, lost: u64, why: &str| {
             if self.losses.is_recent(&what, lost, now) {
-                recent.push(Loss {
-                    what,
-                    lost,
-                    why: why.to_owned(),
-                });
+                recent.push(Loss { what, lost, why: why.to_owned() });
             }
         };
         for (database, status) in self.app.influxdb_writer.status() {
-            let why = format!(
-                "InfluxDB did not accept them: {}",
-                status.loss.unwrap_or_default()
-            );
+            let why = format!("InfluxDB did not accept them: {}", status.loss.unwrap_or_default());
             count(format!("points for {database}"), status.lost, &why);
         }
         for (id, points) in dropped {
-            count(
-                format!("points of task {id}"),
-                points,
-                "the task cannot keep up",
-            );
+            count(format!("points of task {id}"), points, "the task cannot keep up");
         }
         for (address, counts) in self.app.udp_inputs.counts() {
             let packets = counts.dropped.load(Ordering::Relaxed);
-            count(
-                format!("UDP packets at {address}"),
-                packets,
-                "udp-buffer was full",
-            );
+            count(format!("UDP packets at {address}"), packets, "udp-buffer was full");
         }
-        count(
-            "alerts".to_owned(),
-            overflowed,
-            "too many were waiting for receivers",
-        );
+        count("alerts".to_owned(), overflowed, "too many were waiting for receivers");
         count(
             "requests".to_owned(),
             self.app.bodies.refused(),
             "they were too large, or too much was being written at once",
         );
         let looped = self.app.ingest.loopback_quota.lost();
-        count(
-            "points of kapacitorLoopback".to_owned(),
-            looped,
-            "tasks write too many",
-        );
+        count("points of kapacitorLoopback".to_owned(), looped, "tasks write too many");
         recent
     }
 
     async fn audit_if_due(&mut self) -> Result<(), Gone> {
         let began = Instant::now();
         let state = self.app.tasks.last_change();
-        let due = if state == self.audited {
-            self.next_audit
-        } else {
-            self.earliest_audit
-        };
+        let due = if state == self.audited { self.next_audit } else { self.earliest_audit };
         if began >= due {
             self.audited = state;
             self.audit = Arc::new(self.audit().await?);
@@ -529,18 +457,8 @@ impl Observer {
         };
         let (members, missing_tasks, specs) = app.member.look(facts).await?;
         let tasks = app.tasks.select(|_, state| state.executing);
-        let databases = tasks
-            .iter()
-            .flat_map(|task| &task.dbrps)
-            .map(|dbrp| &*dbrp.db)
-            .collect();
-        let inventory = app
-            .tasks
-            .runner
-            .context
-            .influxdbs
-            .inventory(&databases)
-            .await;
+        let databases = tasks.iter().flat_map(|task| &task.dbrps).map(|dbrp| &*dbrp.db).collect();
+        let inventory = app.tasks.runner.context.influxdbs.inventory(&databases).await;
         let findings = tasks.iter().flat_map(|task| {
             let findings =
                 inspect::findings::examine(&app.tasks, task, inventory.as_ref()).into_iter();
@@ -551,10 +469,7 @@ impl Observer {
             let spec: HandlerSpec = serde_json::from_str(&text).ok()?;
             let action = Action::parse(&spec.kind, &spec.options).ok()?;
             let finding = missing_section(&sections, &action)?;
-            Some((
-                format!("handler {} of topic {}", spec.id, spec.topic),
-                finding,
-            ))
+            Some((format!("handler {} of topic {}", spec.id, spec.topic), finding))
         };
         let mut totals = BTreeMap::<Str, u64>::new();
         for ((database, policy, _), points) in app.ingest.received() {
@@ -563,18 +478,11 @@ impl Observer {
             }
         }
         let silent = self.traffic.stopped(clock::now(), totals);
-        let new_tasks = tasks
-            .iter()
-            .filter(|task| task.last_enabled >= Some(self.started));
+        let new_tasks = tasks.iter().filter(|task| task.last_enabled >= Some(self.started));
         let dbrps = new_tasks.flat_map(|task| &task.dbrps);
-        let newly_read = dbrps
-            .map(|dbrp| (Str::from(&*dbrp.db), Str::from(&*dbrp.rp)))
-            .collect();
-        let two_sources = if members.len() < 2 {
-            Vec::new()
-        } else {
-            app.tasks.loaded_and_shared().await
-        };
+        let newly_read = dbrps.map(|dbrp| (Str::from(&*dbrp.db), Str::from(&*dbrp.rp))).collect();
+        let two_sources =
+            if members.len() < 2 { Vec::new() } else { app.tasks.loaded_and_shared().await };
         Ok(tokio::task::block_in_place(|| Audit {
             two_sources,
             tasks: findings.collect(),

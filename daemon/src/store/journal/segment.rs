@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::format::{HEADER, SegmentHeader, encode_end, encode_header};
 use super::{Position, SegmentId};
-use crate::store::private::FILE_MODE;
+use crate::store::file_permissions::FILE_MODE;
 
 const EXTENSION: &str = "segment";
 
@@ -64,21 +64,12 @@ impl Segment {
         let file = OpenOptions::new().read(true).write(true).open(&prepared)?;
         let size = file.metadata()?.len();
         let size_in_header = u32::try_from(size).map_err(|_| io::ErrorKind::FileTooLarge)?;
-        let header = encode_header(SegmentHeader {
-            number: id.0,
-            first: first.0,
-            size: size_in_header,
-        });
+        let header =
+            encode_header(SegmentHeader { number: id.0, first: first.0, size: size_in_header });
         file.write_all_at(&header, 0)?;
         file.sync_data()?;
         std::fs::rename(&prepared, path(dir, id))?;
-        Ok(Self {
-            id,
-            size,
-            file,
-            end: HEADER as u64,
-            is_name_durable: false,
-        })
+        Ok(Self { id, size, file, end: HEADER as u64, is_name_durable: false })
     }
 
     /// Writes frames at `end` without advancing it, so that the write can be repeated after an
@@ -106,11 +97,7 @@ impl Segment {
 pub(super) fn prepare(dir: &Path, size: u64) -> io::Result<()> {
     let path = dir.join(PREPARED);
     let mut options = OpenOptions::new();
-    options
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(FILE_MODE);
+    options.write(true).create(true).truncate(true).mode(FILE_MODE);
     let file = options.open(&path)?;
     let reserved = rustix::fs::fallocate(&file, rustix::fs::FallocateFlags::empty(), 0, size);
     if let Err(e) = reserved {

@@ -11,8 +11,8 @@ use model::{Duration, Str, Time};
 use replay::{Curve, Plot, SLOTS, Track};
 
 use super::results::Version;
+use crate::ui::level_strip::DAY;
 use crate::ui::plot::{HEIGHT, MAX_THRESHOLDS, Scale, short};
-use crate::ui::strip::DAY;
 use crate::ui::text::{NAME, cut, hour_and_minute, level_word, weekday_and_time};
 
 /// A curve is interrupted where its values are this many times further apart than usual.
@@ -32,9 +32,8 @@ pub(super) fn chart(
     alerts: &[&Str],
     background: Background,
 ) -> Markup {
-    let plots = versions
-        .iter()
-        .filter_map(|version| Some((version, version.timeline.plots.get(index)?)));
+    let plots =
+        versions.iter().filter_map(|version| Some((version, version.timeline.plots.get(index)?)));
     let plots: Vec<_> = plots.collect();
     html! {
         @for (version, plot) in &plots {
@@ -87,11 +86,7 @@ pub(super) fn bands(levels: &[Level]) -> Markup {
 
 pub(super) fn axis((from, to): (Time, Time)) -> Markup {
     let length = to.since(from);
-    let label = if length > DAY {
-        weekday_and_time
-    } else {
-        hour_and_minute
-    };
+    let label = if length > DAY { weekday_and_time } else { hour_and_minute };
     html! {
         p .axis aria-hidden="true" {
             @for quarter in 0..=4 { span { (label(from.plus(Duration(length.0 / 4 * quarter)))) } }
@@ -101,34 +96,21 @@ pub(super) fn axis((from, to): (Time, Time)) -> Markup {
 
 fn numbers(plot: &Plot) -> impl Iterator<Item = f64> {
     let thresholds = plot.thresholds.iter().map(|(_, value)| *value);
-    plot.all
-        .slots()
-        .flat_map(|(_, low, high)| [low, high])
-        .chain(thresholds)
+    plot.all.slots().flat_map(|(_, low, high)| [low, high]).chain(thresholds)
 }
 
 fn highest_levels<'a>(tracks: impl Iterator<Item = &'a Track> + Clone) -> Vec<Level> {
     let highest = |slot: usize| tracks.clone().map(|track| track.levels[slot]).max();
-    (0..SLOTS)
-        .map(|slot| highest(slot).unwrap_or_default())
-        .collect()
+    (0..SLOTS).map(|slot| highest(slot).unwrap_or_default()).collect()
 }
 
 /// The values behind an alert, even if it has fired only in the other version.
 fn curve_of<'a>(versions: &[Version<'_>], plot: &'a Plot, id: &str) -> Option<&'a Curve> {
-    let track = versions
-        .iter()
-        .find_map(|version| version.timeline.tracks.get(id))?;
-    let matching = plot
-        .curves
-        .iter()
-        .rev()
-        .filter(|(tags, _)| tags_agree(tags, &track.tags));
+    let track = versions.iter().find_map(|version| version.timeline.tracks.get(id))?;
+    let matching = plot.curves.iter().rev().filter(|(tags, _)| tags_agree(tags, &track.tags));
     // A group that lacks a tag agrees with every value of it.
     let closest = matching.max_by_key(|(tags, _)| {
-        tags.iter()
-            .filter(|(name, value)| track.tags.get(name) == Some(value))
-            .count()
+        tags.iter().filter(|(name, value)| track.tags.get(name) == Some(value)).count()
     });
     closest.map(|(_, curve)| curve)
 }
@@ -136,11 +118,7 @@ fn curve_of<'a>(versions: &[Version<'_>], plot: &'a Plot, id: &str) -> Option<&'
 /// A path along the highest values and back along the lowest, so that no spike is lost.
 fn outline(curve: &Curve, scale: &Scale) -> String {
     let slots: Vec<_> = curve.slots().collect();
-    let usual_step = slots
-        .windows(2)
-        .map(|pair| pair[1].0 - pair[0].0)
-        .min()
-        .unwrap_or(1);
+    let usual_step = slots.windows(2).map(|pair| pair[1].0 - pair[0].0).min().unwrap_or(1);
     let mut path = String::new();
     for run in slots.chunk_by(|(one, ..), (next, ..)| next - one <= MAX_SPACING_FACTOR * usual_step)
     {

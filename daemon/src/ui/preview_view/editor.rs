@@ -7,18 +7,16 @@ use model::Duration;
 use tick::Var;
 
 use super::vars;
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::api::request::Params;
 use crate::definition::TaskDefinition;
 use crate::preview::draft::{self, Draft, Mistake, Place};
 use crate::tasks::Tasks;
-use crate::ui::strip::DAY;
+use crate::ui::level_strip::DAY;
 use crate::ui::text::{LINE, NAME, PARAGRAPH, address, cut};
 
-const RANGES: [(&str, &str, Duration); 2] = [
-    ("1d", "Last day", DAY),
-    ("7d", "Last week", Duration(7 * DAY.0)),
-];
+const RANGES: [(&str, &str, Duration); 2] =
+    [("1d", "Last day", DAY), ("7d", "Last week", Duration(7 * DAY.0))];
 
 /// Comes before the name of a var in the name of its field.
 const VAR_PREFIX: &str = "var-";
@@ -38,11 +36,7 @@ impl Editor {
             length: DAY,
             script: task.script.clone(),
             declared: draft::declared_vars(&tasks.runner, &task.script).unwrap_or_default(),
-            texts: task
-                .vars
-                .iter()
-                .map(|(name, var)| (name.clone(), vars::text(var)))
-                .collect(),
+            texts: task.vars.iter().map(|(name, var)| (name.clone(), vars::text(var))).collect(),
         }
     }
 
@@ -60,15 +54,10 @@ impl Editor {
         }
         let filled = fields.pairs().filter(|(_, text)| !text.is_empty());
         let texts = filled.filter_map(|(field, text)| {
-            Some((
-                field.strip_prefix(VAR_PREFIX)?.to_owned(),
-                with_line_feeds(text),
-            ))
+            Some((field.strip_prefix(VAR_PREFIX)?.to_owned(), with_line_feeds(text)))
         });
         let before = std::mem::replace(&mut self.texts, texts.collect());
-        let range = RANGES
-            .iter()
-            .find(|(since, ..)| *since == fields.get("since"));
+        let range = RANGES.iter().find(|(since, ..)| *since == fields.get("since"));
         let (_, _, length) =
             range.ok_or_else(|| Mistake::general("choose the last day or week"))?;
         self.length = *length;
@@ -83,10 +72,7 @@ impl Editor {
             let value = if is_unchanged {
                 task.vars[name].clone()
             } else {
-                let at_var = |text| Mistake {
-                    place: Place::Var(name.clone()),
-                    text,
-                };
+                let at_var = |text| Mistake { place: Place::Var(name.clone()), text };
                 vars::parse(name, declared, text).map_err(at_var)?
             };
             values.insert(name.clone(), value);

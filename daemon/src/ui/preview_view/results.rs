@@ -10,7 +10,7 @@ use replay::{Tally, Timeline};
 use super::chart::{Background, axis, bands, chart};
 use crate::preview::Outcome;
 use crate::preview::draft::{Mistake, Place};
-use crate::ui::strip::DAY;
+use crate::ui::level_strip::DAY;
 use crate::ui::text::{LINE, NAME, PARAGRAPH, badge, count, cut, moment, number, period};
 
 /// Alerts whose series are in the plots. `page.css` has a colour for each.

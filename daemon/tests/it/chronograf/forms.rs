@@ -13,7 +13,7 @@ use tokio::net::{TcpListener, TcpStream};
 use super::rules::create_with_handler;
 use super::{JSON, SCRIPTED, TEXT, from_page, page_reads, prepare};
 use crate::daemon::{Daemon, alerts_in, same, until};
-use crate::http::Answer;
+use crate::http_client::Answer;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -46,11 +46,7 @@ impl Heard {
     async fn wait_for(&self, texts: &[String]) {
         until(&format!("the receiver gets {texts:?}"), async || {
             let all = self.0.lock().expect("no panic").clone();
-            if texts.iter().all(|text| all.contains(text.as_str())) {
-                Ok(())
-            } else {
-                Err(all)
-            }
+            if texts.iter().all(|text| all.contains(text.as_str())) { Ok(()) } else { Err(all) }
         })
         .await;
         self.0.lock().expect("no panic").clear();
@@ -119,31 +115,16 @@ async fn save(member: &Daemon, path: &str, body: &Json) {
 
 /// The elements of a section. The page always reads the whole configuration.
 async fn elements(member: &Daemon, section: &str) -> Json {
-    let config = page_reads(member, "/kapacitor/v1/config")
-        .await
-        .success()
-        .json();
+    let config = page_reads(member, "/kapacitor/v1/config").await.success().json();
     config["sections"][section]["elements"].clone()
 }
 
 /// Presses the test button, and returns the result.
 async fn press_test(member: &Daemon, section: &str, options: &Json) -> Json {
-    let list = page_reads(member, "/kapacitor/v1/service-tests")
-        .await
-        .success()
-        .json();
-    let service = list["services"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .find(|s| s["name"] == section);
-    let href = service
-        .and_then(|s| s["link"]["href"].as_str())
-        .expect("a test of the section");
-    from_page(member, "POST", href, &[TEXT, SCRIPTED], options)
-        .await
-        .success()
-        .json()
+    let list = page_reads(member, "/kapacitor/v1/service-tests").await.success().json();
+    let service = list["services"].as_array().into_iter().flatten().find(|s| s["name"] == section);
+    let href = service.and_then(|s| s["link"]["href"].as_str()).expect("a test of the section");
+    from_page(member, "POST", href, &[TEXT, SCRIPTED], options).await.success().json()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -160,21 +141,9 @@ async fn each_form_is_saved_read_back_tested_and_used_by_a_rule() {
         member.set(section, "url", &format!("\"{url}/bot\""));
     }
     member.run().await;
-    for Form {
-        section,
-        mut set,
-        shown,
-        test,
-        heard: mut texts,
-        handler,
-    } in forms
-    {
+    for Form { section, mut set, shown, test, heard: mut texts, handler } in forms {
         let path = format!("{section}/");
-        assert_eq!(
-            elements(&member, &section).await[0]["options"]["enabled"],
-            false,
-            "{section}"
-        );
+        assert_eq!(elements(&member, &section).await[0]["options"]["enabled"], false, "{section}");
         set.insert("enabled".to_owned(), Json::Bool(true));
         save(&member, &path, &json!({"set": set})).await;
 
@@ -182,17 +151,9 @@ async fn each_form_is_saved_read_back_tested_and_used_by_a_rule() {
         let secrets = element["redacted"].as_array().cloned().unwrap_or_default();
         let is_secret = |key: &str| secrets.contains(&Json::from(key));
         for (key, value) in &set {
-            let usual = if is_secret(key) {
-                Json::Bool(true)
-            } else {
-                value.clone()
-            };
+            let usual = if is_secret(key) { Json::Bool(true) } else { value.clone() };
             let expected = shown.get(key).unwrap_or(&usual);
-            assert_eq!(
-                element["options"].get(key),
-                Some(expected),
-                "{section}: {key}"
-            );
+            assert_eq!(element["options"].get(key), Some(expected), "{section}: {key}");
         }
         // When it is saved again, the form leaves out the secrets that are set.
         set.retain(|key, _| !(is_secret(key) && element["options"][key.as_str()] == true));
@@ -221,10 +182,7 @@ async fn the_handlers_without_a_form_get_the_alert_of_a_rule() {
         ("post", format!(".post('{url}').header('X-Team', 'ops')")),
         ("tcp", format!(".tcp('{address}')")),
         ("log", format!(".log('{}')", log.display())),
-        (
-            "exec",
-            format!(".exec('/usr/bin/tee', '{}')", copy.display()),
-        ),
+        ("exec", format!(".exec('/usr/bin/tee', '{}')", copy.display())),
     ] {
         create_with_handler(&member, name, &handler).await;
         member.write(&format!("{name},host=a load=95")).await;
@@ -233,10 +191,7 @@ async fn the_handlers_without_a_form_get_the_alert_of_a_rule() {
     heard.wait_for(&texts).await;
     until("the file and the program have the alert", async || {
         let copied = std::fs::read_to_string(&copy).unwrap_or_default();
-        same(
-            &(alerts_in(&log).len(), copied.contains("exec-is-CRITICAL")),
-            &(1, true),
-        )
+        same(&(alerts_in(&log).len(), copied.contains("exec-is-CRITICAL")), &(1, true))
     })
     .await;
 }
@@ -252,23 +207,13 @@ async fn a_further_slack_workspace_is_added_changed_tested_and_deleted() {
     let second =
         json!({"enabled": true, "url": format!("{url}/second"), "channel": "", "workspace": "two"});
     save(&member, "slack/", &json!({"add": second})).await;
-    save(
-        &member,
-        "slack/two",
-        &json!({"set": {"enabled": true, "channel": "#b"}}),
-    )
-    .await;
+    save(&member, "slack/two", &json!({"set": {"enabled": true, "channel": "#b"}})).await;
     for (at, (workspace, hook)) in [("", "/first"), ("two", "/second")].into_iter().enumerate() {
         let options = elements(&member, "slack").await[at]["options"].clone();
         assert_eq!(options["workspace"], workspace);
         let test = json!({"workspace": workspace, "channel": options["channel"]});
         assert_eq!(press_test(&member, "slack", &test).await["success"], true);
-        heard
-            .wait_for(&[
-                hook.to_owned(),
-                format!("\"channel\":{}", options["channel"]),
-            ])
-            .await;
+        heard.wait_for(&[hook.to_owned(), format!("\"channel\":{}", options["channel"])]).await;
     }
     save(&member, "slack", &json!({"remove": ["two"]})).await;
     assert_eq!(elements(&member, "slack").await[1], Json::Null);
@@ -279,10 +224,7 @@ async fn a_further_slack_workspace_is_added_changed_tested_and_deleted() {
 async fn kafka_clusters_are_saved_added_used_by_a_rule_and_deleted() {
     let mut member = prepare().await;
     member.run().await;
-    assert_eq!(
-        elements(&member, "kafka").await[0]["options"]["id"],
-        "default"
-    );
+    assert_eq!(elements(&member, "kafka").await[0]["options"]["id"], "default");
     let mut form = json!({
         "enabled": true, "brokers": ["127.0.0.1:1"], "timeout": "5s", "batch-size": 0,
         "batch-timeout": "0s", "use-ssl": false, "ssl-ca": "", "ssl-cert": "", "ssl-key": "",
@@ -327,11 +269,7 @@ async fn the_page_can_show_why_saving_or_testing_failed() {
     let form = json!({"enabled": true, "routing-key": "s3cret", "url": "http://127.0.0.1:1"});
     save(&member, "pagerduty2/", &json!({"set": form})).await;
     for (path, form, shown) in [
-        (
-            "talk/",
-            json!({"enabled": true, "url": "", "author_name": ""}),
-            "must specify url",
-        ),
+        ("talk/", json!({"enabled": true, "url": "", "author_name": ""}), "must specify url"),
         (
             "pagerduty2/",
             json!({"enabled": true, "url": "http://127.0.0.1:2"}),
@@ -344,10 +282,5 @@ async fn the_page_can_show_why_saving_or_testing_failed() {
     }
     let result = press_test(&member, "pagerduty2", &json!({})).await;
     assert_eq!(result["success"], false);
-    assert!(
-        result["message"]
-            .as_str()
-            .is_some_and(|text| !text.is_empty()),
-        "{result}"
-    );
+    assert!(result["message"].as_str().is_some_and(|text| !text.is_empty()), "{result}");
 }

@@ -41,20 +41,13 @@ pub(crate) struct Sender {
 
 impl Sender {
     pub(crate) fn new(runtime: Handle, socket: Arc<UdpSocket>) -> Self {
-        Self {
-            runtime,
-            socket,
-            permits: Arc::new(Semaphore::new(MAX_WAITING_PACKETS)),
-        }
+        Self { runtime, socket, permits: Arc::new(Semaphore::new(MAX_WAITING_PACKETS)) }
     }
 
     /// Sends a packet without blocking.
     pub(crate) fn send(&self, member: &MemberHandle, to: Str, bytes: Vec<u8>) {
         if let Ok(address) = to.parse()
-            && self
-                .socket
-                .try_send_to(&bytes, in_family_of(&self.socket, address))
-                .is_ok()
+            && self.socket.try_send_to(&bytes, in_family_of(&self.socket, address)).is_ok()
         {
             return;
         }
@@ -102,10 +95,7 @@ mod tests {
     #[tokio::test]
     async fn packets_that_wait_for_a_name_are_bounded_and_counted() {
         let socket = Arc::new(UdpSocket::bind("127.0.0.1:0").await.expect("a socket"));
-        let to = Str::from(format!(
-            "localhost:{}",
-            socket.local_addr().expect("bound").port()
-        ));
+        let to = Str::from(format!("localhost:{}", socket.local_addr().expect("bound").port()));
         let sender = Sender::new(Handle::current(), socket.clone());
         let (member, _mailbox) = MemberHandle::mailbox();
         // Spawned tasks do not run until this task yields.

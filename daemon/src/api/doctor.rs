@@ -10,7 +10,7 @@ use member::Member;
 use super::AppState;
 use super::request::Params;
 use super::response::{ApiError, ApiResult, ok};
-use crate::status::check::Checks;
+use crate::status::doctor::Checks;
 
 pub(super) async fn get(
     app: AppState,

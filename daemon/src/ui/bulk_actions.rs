@@ -31,10 +31,7 @@ pub(super) async fn acknowledge(
     let alerts = select(&app, &snapshot, &filter).await?.into_iter();
     let id = |listed: ListedAlert<'_>| listed.alert.id.clone();
     if fields.get("undo").is_empty() {
-        let ids = alerts
-            .filter(|listed| listed.acknowledged_by.is_none())
-            .map(id)
-            .collect();
+        let ids = alerts.filter(|listed| listed.acknowledged_by.is_none()).map(id).collect();
         acknowledgements::add(&app, &caller, ids, "", "").await?;
     } else {
         let ids = alerts.map(id).collect();
@@ -53,13 +50,9 @@ pub(super) async fn end(
     let snapshot = AlertSnapshot::take(&app).await?;
     let alerts = select(&app, &snapshot, &filter).await?;
     let keys: BTreeSet<_> = alerts.iter().map(|listed| listed.alert.key()).collect();
-    end_alerts::end_matching(
-        &app.tasks,
-        |alert| keys.contains(&alert.key()),
-        &caller.author(),
-    )
-    .await
-    .map_err(ApiError::from)?;
+    end_alerts::end_matching(&app.tasks, |alert| keys.contains(&alert.key()), &caller.author())
+        .await
+        .map_err(ApiError::from)?;
     Ok(Redirect::to(&filter.address()))
 }
 
@@ -83,9 +76,7 @@ async fn select<'a>(
 fn has_actions(filter: &AlertFilter) -> bool {
     let is_narrowed = !filter.selector.is_empty() || !filter.words.is_empty();
     is_narrowed
-        && !filter
-            .state
-            .is_some_and(|state| state.is_held() || state == AlertState::Recovered)
+        && !filter.state.is_some_and(|state| state.is_held() || state == AlertState::Recovered)
 }
 
 pub(super) fn buttons(
@@ -99,10 +90,7 @@ pub(super) fn buttons(
     }
     let fields = html! { (token) (form::hidden_fields(&filter.parameters())) };
     let all = count(shown.len(), "alert");
-    let open = shown
-        .iter()
-        .filter(|listed| listed.acknowledged_by.is_none())
-        .count();
+    let open = shown.iter().filter(|listed| listed.acknowledged_by.is_none()).count();
     // A silence can select neither by search words nor by the id of a group.
     let can_silence = filter.words.is_empty() && !selection.is_group() && shown[0].is_active();
     html! {

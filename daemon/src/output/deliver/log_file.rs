@@ -14,7 +14,7 @@ use rustix::io::Errno;
 use tokio::time::timeout;
 
 use super::{ATTEMPT_LIMIT, retryable, within};
-use crate::access::auth::host::is_log_file;
+use crate::access::auth::exec_permission::is_log_file;
 use crate::system::os;
 
 /// An attempt fails if earlier writes to its file take this long, so that the next member can take
@@ -57,22 +57,15 @@ pub(super) async fn attempt(
             files.open(&target, mode)?.write_all(data.as_bytes())
         };
         let written = tokio::task::spawn_blocking(write).await;
-        written
-            .map_err(|e| failed(e.to_string()))?
-            .map_err(|e| failed(e.to_string()))
+        written.map_err(|e| failed(e.to_string()))?.map_err(|e| failed(e.to_string()))
     })
     .await
 }
 
 impl Files {
     pub(crate) fn new(data_dir: &Path) -> Self {
-        let data_dir = data_dir
-            .canonicalize()
-            .unwrap_or_else(|_| data_dir.to_owned());
-        Self {
-            data_dir,
-            locks: Mutex::default(),
-        }
+        let data_dir = data_dir.canonicalize().unwrap_or_else(|_| data_dir.to_owned());
+        Self { data_dir, locks: Mutex::default() }
     }
 
     fn lock(&self, target: &Target) -> Arc<tokio::sync::Mutex<()>> {
@@ -88,11 +81,7 @@ impl Files {
     fn open(&self, Target { path, privileged }: &Target, mode: u32) -> io::Result<File> {
         let path = Path::new(path);
         if *privileged {
-            return OpenOptions::new()
-                .create(true)
-                .append(true)
-                .mode(mode)
-                .open(path);
+            return OpenOptions::new().create(true).append(true).mode(mode).open(path);
         }
         let refused = || io::Error::other(NOT_A_LOG_FILE);
         let (directory, name) = path.parent().zip(path.file_name()).ok_or_else(refused)?;
@@ -110,11 +99,7 @@ impl Files {
             error => error.into(),
         })?);
         let found = file.metadata()?;
-        if found.is_file() && found.nlink() <= 1 {
-            Ok(file)
-        } else {
-            Err(refused())
-        }
+        if found.is_file() && found.nlink() <= 1 { Ok(file) } else { Err(refused()) }
     }
 }
 
@@ -138,23 +123,11 @@ mod tests {
             _ = &mut waits => panic!("the file is locked"),
             other = write("other.log") => assert_eq!(other, Outcome::Delivered),
         }
-        let Outcome::Failed {
-            retryable: true,
-            text,
-        } = waits.await
-        else {
-            panic!("it is locked")
-        };
-        assert!(
-            text.ends_with("an earlier write has not finished"),
-            "{text}"
-        );
+        let Outcome::Failed { retryable: true, text } = waits.await else { panic!("it is locked") };
+        assert!(text.ends_with("an earlier write has not finished"), "{text}");
         drop(hangs);
         assert_eq!(write("hangs.log").await, Outcome::Delivered);
-        assert_eq!(
-            std::fs::read_to_string(target("hangs.log").path).unwrap(),
-            "a\n"
-        );
+        assert_eq!(std::fs::read_to_string(target("hangs.log").path).unwrap(), "a\n");
         let Outcome::Failed { text, .. } = write("none/alerts.log").await else {
             panic!("no directory")
         };
@@ -174,9 +147,7 @@ mod tests {
         symlink(path("none"), path("dangling.log")).unwrap();
         symlink(path("logs"), path("to-logs")).unwrap();
         symlink(path("data"), path("to-data")).unwrap();
-        let mkfifo = std::process::Command::new("mkfifo")
-            .arg(path("fifo.log"))
-            .status();
+        let mkfifo = std::process::Command::new("mkfifo").arg(path("fifo.log")).status();
         assert!(mkfifo.unwrap().success());
         let files = Files::new(&path("data"));
         for (name, fits) in [
@@ -197,23 +168,13 @@ mod tests {
             ("logs/../data/x.log", false),
             ("none/alerts.log", false),
         ] {
-            let target = Target {
-                path: path(name).to_str().unwrap().to_owned(),
-                privileged: false,
-            };
+            let target =
+                Target { path: path(name).to_str().unwrap().to_owned(), privileged: false };
             let opened = files.open(&target, 0o600).map(drop);
             assert_eq!(opened.is_ok(), fits, "{name}: {opened:?}");
             // The pipe has no reader, and the dangling link created the file "none".
             if !["fifo.log", "none/alerts.log"].contains(&name) {
-                files
-                    .open(
-                        &Target {
-                            privileged: true,
-                            ..target
-                        },
-                        0o600,
-                    )
-                    .expect(name);
+                files.open(&Target { privileged: true, ..target }, 0o600).expect(name);
             }
         }
     }

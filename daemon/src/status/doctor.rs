@@ -53,10 +53,7 @@ impl Checks {
     /// Asks another member for its check.
     pub(crate) async fn of(&self, app: &App, other: &Callee) -> Result<Json, String> {
         let _asking = self.asking.lock().await;
-        let question = Question {
-            about: CHECK.into(),
-            json: "null".into(),
-        };
+        let question = Question { about: CHECK.into(), json: "null".into() };
         let answer = ask(&app.dialer.caller, other, question, PEER_TIMEOUT).await?;
         serde_json::from_str(&answer).map_err(|error| error.to_string())
     }
@@ -65,9 +62,7 @@ impl Checks {
 async fn check(app: &App) -> Result<Json, Gone> {
     let mut others = app.member.look(Member::cluster_view).await?.members;
     others.retain(|member| member.id != app.member_id);
-    let ports = stream::iter(others)
-        .map(|member| probe(app, member))
-        .buffered(CONCURRENCY);
+    let ports = stream::iter(others).map(|member| probe(app, member)).buffered(CONCURRENCY);
     let ports: Vec<Json> = ports.concat().await;
     Ok(json!({
         "member-id": app.member_id,
@@ -89,11 +84,7 @@ async fn probe(app: &App, member: MemberView) -> Vec<Json> {
         let resolved = timeout(PROBE_TIMEOUT, resolve(address)).await;
         let failure = if let Err(error) = resolved.unwrap_or(Err(ErrorKind::TimedOut.into())) {
             Some(("name", error.to_string()))
-        } else if let Err(e) = app
-            .dialer
-            .probe(service, address, member.id, PROBE_TIMEOUT)
-            .await
-        {
+        } else if let Err(e) = app.dialer.probe(service, address, member.id, PROBE_TIMEOUT).await {
             Some(("port", e.why()))
         } else {
             let text = "its UDP packets do not arrive directly; other members relay them";

@@ -31,9 +31,7 @@ impl Pipe {
     pub(super) fn start(to: impl Write + Send + 'static) -> io::Result<Self> {
         let shared = Arc::new(Shared::default());
         let of_thread = shared.clone();
-        thread::Builder::new()
-            .name("log".to_owned())
-            .spawn(move || of_thread.run(to))?;
+        thread::Builder::new().name("log".to_owned()).spawn(move || of_thread.run(to))?;
         Ok(Self(shared))
     }
 
@@ -54,9 +52,7 @@ impl Pipe {
         let shared = self.0.clone();
         move |within| {
             let waits = |state: &mut PipeBuffer| state.writing || !state.waiting.is_empty();
-            let _ = shared
-                .changed
-                .wait_timeout_while(shared.lock(), within, waits);
+            let _ = shared.changed.wait_timeout_while(shared.lock(), within, waits);
         }
     }
 
@@ -96,10 +92,7 @@ impl Shared {
             } else if state.ended {
                 return;
             } else {
-                state = self
-                    .changed
-                    .wait(state)
-                    .unwrap_or_else(PoisonError::into_inner);
+                state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
             }
         }
     }

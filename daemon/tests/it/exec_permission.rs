@@ -39,22 +39,10 @@ fn definitions() -> [(&'static str, &'static str, Json); 7] {
         ("POST", "/tasks", reads),
         ("POST", "/tasks", task("new", RUNS)),
         ("PATCH", "/tasks/old", json!({"script": RUNS})),
-        (
-            "PATCH",
-            "/tasks/writes",
-            json!({"vars": var("/proc/none/alerts")}),
-        ),
+        ("PATCH", "/tasks/writes", json!({"vars": var("/proc/none/alerts")})),
         ("POST", "/tasks", of_template),
-        (
-            "POST",
-            handlers,
-            handler("exec", json!({"prog": "/bin/true"})),
-        ),
-        (
-            "POST",
-            handlers,
-            handler("log", json!({"Path": "/proc/none/alerts"})),
-        ),
+        ("POST", handlers, handler("exec", json!({"prog": "/bin/true"}))),
+        ("POST", handlers, handler("log", json!({"Path": "/proc/none/alerts"}))),
     ]
 }
 
@@ -64,9 +52,7 @@ async fn outcomes(daemon: &Daemon, login: Option<&str>) -> Vec<(u16, String)> {
     let admin = format!("Bearer {}", daemon.token());
     let ask = async |by: Option<&str>, method: &str, path: &str, body: &Json| {
         let headers: Vec<_> = by.iter().map(|by| ("Authorization", *by)).collect();
-        daemon
-            .ask_with(method, path, &headers, body.to_string().as_bytes())
-            .await
+        daemon.ask_with(method, path, &headers, body.to_string().as_bytes()).await
     };
     for (path, body) in [
         ("/tasks", task("old", ALERT)),
@@ -78,21 +64,11 @@ async fn outcomes(daemon: &Daemon, login: Option<&str>) -> Vec<(u16, String)> {
     let mut all = Vec::new();
     for (method, path, body) in definitions() {
         let answer = ask(login, method, path, &body).await;
-        let text = if answer.status == 200 {
-            String::new()
-        } else {
-            answer.error()
-        };
+        let text = if answer.status == 200 { String::new() } else { answer.error() };
         all.push((answer.status, text));
     }
     for task in ["new", "of", "old", "reads", "writes"] {
-        ask(
-            Some(&admin),
-            "DELETE",
-            &format!("/tasks/{task}"),
-            &Json::Null,
-        )
-        .await;
+        ask(Some(&admin), "DELETE", &format!("/tasks/{task}"), &Json::Null).await;
     }
     ask(Some(&admin), "DELETE", "/templates/writes", &Json::Null).await;
     for id in ["exec", "log"] {
@@ -112,29 +88,20 @@ fn assert_all(outcomes: &[(u16, String)], status: u16, says: &str) {
 async fn anonymous_users_cannot_run_programs() {
     let mut daemon = strict();
     daemon.run().await;
-    assert_all(
-        &outcomes(&daemon, None).await,
-        403,
-        "set allow-exec = true in [alert]",
-    );
+    assert_all(&outcomes(&daemon, None).await, 403, "set allow-exec = true in [alert]");
     let token = format!("Bearer {}", daemon.token());
     assert_all(&outcomes(&daemon, Some(&token)).await, 200, "");
     daemon.stop().await;
     // Definitions from files on the host need no permission, and enabling a task does not define
     // it.
-    daemon.put(
-        "load/tasks/loaded.tick",
-        &format!("dbrp \"telegraf\".\"autogen\"\n{RUNS}"),
-    );
+    daemon.put("load/tasks/loaded.tick", &format!("dbrp \"telegraf\".\"autogen\"\n{RUNS}"));
     daemon.set("[load]", "enabled", "true");
     let load = quoted(&daemon.path("load"));
     daemon.set("[load]", "dir", &load);
     daemon.run().await;
     assert_eq!(daemon.get("/tasks/loaded").await["executing"], true);
     for status in ["disabled", "enabled"] {
-        daemon
-            .send("PATCH", "/tasks/loaded", &json!({"status": status}))
-            .await;
+        daemon.send("PATCH", "/tasks/loaded", &json!({"status": status})).await;
     }
     daemon.stop().await;
     daemon.set("[alert]", "allow-exec", "true");
@@ -151,9 +118,7 @@ async fn disabling_exec_forbids_programs_also_to_admins() {
         let of_task = daemon.path("of-task");
         let of_topic = daemon.path("of-topic");
         let touch = handler("exec", json!({"prog": "touch", "args": [of_topic]}));
-        daemon
-            .send("POST", "/alerts/topics/cpu/handlers", &touch)
-            .await;
+        daemon.send("POST", "/alerts/topics/cpu/handlers", &touch).await;
         let script = format!(
             "stream|from()|alert().crit(lambda: TRUE).topic('cpu').exec('touch', '{}')",
             of_task.display()
@@ -164,21 +129,14 @@ async fn disabling_exec_forbids_programs_also_to_admins() {
         if disabled {
             until("the refusal", async || {
                 let shown = daemon.get("/problems").await.to_string();
-                if shown.contains("is disabled on this member") {
-                    Ok(())
-                } else {
-                    Err(shown)
-                }
+                if shown.contains("is disabled on this member") { Ok(()) } else { Err(shown) }
             })
             .await;
             daemon.stop().await;
             assert!(!of_task.exists() && !of_topic.exists());
         } else {
             for file in [&of_task, &of_topic] {
-                until("the program", async || {
-                    file.metadata().map_err(|e| e.to_string())
-                })
-                .await;
+                until("the program", async || file.metadata().map_err(|e| e.to_string())).await;
             }
         }
     }
@@ -204,11 +162,7 @@ async fn running_programs_needs_a_separate_permission() {
     daemon.run().await;
     let all = "Basic YWxsOng=";
     let exec = "Basic ZXhlYzp4";
-    assert_all(
-        &outcomes(&daemon, Some(all)).await,
-        403,
-        "log in as a user who has it",
-    );
+    assert_all(&outcomes(&daemon, Some(all)).await, 403, "log in as a user who has it");
     assert_all(&outcomes(&daemon, Some(exec)).await, 200, "");
 }
 
@@ -229,9 +183,7 @@ async fn a_log_handler_follows_a_link_only_if_its_author_may_run_programs() {
         let spec = handler("log", json!({"path": in_topic}));
         for (path, body) in [("/tasks", task("t", &script)), (handlers, spec)] {
             let headers = [("Authorization", login)];
-            let answer = daemon
-                .ask_with("POST", path, &headers, body.to_string().as_bytes())
-                .await;
+            let answer = daemon.ask_with("POST", path, &headers, body.to_string().as_bytes()).await;
             assert!(!answer.success().text().contains("privileged"), "{path}");
         }
         daemon.write(&format!("cpu,host={host} value=99")).await;
@@ -247,15 +199,9 @@ async fn a_log_handler_follows_a_link_only_if_its_author_may_run_programs() {
             })
             .await;
         }
-        assert_eq!(
-            targets.each_ref().map(|target| target.exists()),
-            [!login.is_empty(); 2]
-        );
+        assert_eq!(targets.each_ref().map(|target| target.exists()), [!login.is_empty(); 2]);
         daemon.ask("DELETE", "/tasks/t", "").await.success();
-        daemon
-            .ask("DELETE", &format!("{handlers}/log"), "")
-            .await
-            .success();
+        daemon.ask("DELETE", &format!("{handlers}/log"), "").await.success();
     }
 }
 
@@ -285,20 +231,14 @@ async fn requests_for_an_endpoint_go_nowhere_else() {
         ("[[httppost]]", "endpoint", "\"pager\""),
         ("[[httppost]]", "url", &format!("\"{pager}\"")),
         ("[[httppost]]", "headers", "{X-Api-Key = \"secret\"}"),
-        (
-            "[[httppost]]",
-            "basic-auth",
-            "{username = \"me\", password = \"secret\"}",
-        ),
+        ("[[httppost]]", "basic-auth", "{username = \"me\", password = \"secret\"}"),
     ])
     .await;
     let handlers = "/alerts/topics/cpu/handlers";
     let both = json!({"endpoint": "pager", "url": thief});
     daemon.send("POST", "/service-tests/httppost", &both).await;
     daemon.send("POST", handlers, &handler("post", both)).await;
-    daemon
-        .define("t", &format!("{ALERT}.post('{thief}').endpoint('pager')"))
-        .await;
+    daemon.define("t", &format!("{ALERT}.post('{thief}').endpoint('pager')")).await;
     daemon.write("cpu,host=a value=99 1").await;
     // There would be no retry if the other server had accepted the alert. The first request is the
     // test.
@@ -306,10 +246,7 @@ async fn requests_for_an_endpoint_go_nowhere_else() {
         let head = heard.recv().await.expect("it is asked").to_lowercase();
         assert!(head.contains("x-api-key: secret") && head.contains("authorization: basic"));
     }
-    assert!(
-        stolen.try_recv().is_err(),
-        "a redirect is not followed to another address"
-    );
+    assert!(stolen.try_recv().is_err(), "a redirect is not followed to another address");
 }
 
 /// All paths in a directory, including itself, that are accessible to users other than the owner.
@@ -331,12 +268,8 @@ async fn other_users_on_the_host_cannot_read_a_members_data() {
     daemon.define("t", ALERT).await;
     daemon.write("cpu,host=a value=99 1").await;
     until("the event is collected", async || {
-        if daemon.events("cpu").await.is_empty() {
-            Err("none")
-        } else {
-            Ok(())
-        }
-        .map_err(str::to_owned)
+        if daemon.events("cpu").await.is_empty() { Err("none") } else { Ok(()) }
+            .map_err(str::to_owned)
     })
     .await;
     let data = daemon.path("data");
@@ -359,19 +292,10 @@ async fn a_backup_is_for_those_who_may_read_the_data_directory() {
     let refused = daemon.ask("GET", "/storage/backup", "").await;
     let file = daemon.path("data/admin.token").display().to_string();
     assert_eq!(refused.status, 401);
-    assert!(
-        refused.error().contains(&file),
-        "it says where the token is: {}",
-        refused.error()
-    );
+    assert!(refused.error().contains(&file), "it says where the token is: {}", refused.error());
     let admin = format!("Bearer {}", daemon.token());
-    let headers = [
-        ("Authorization", admin.as_str()),
-        ("Accept-Encoding", "gzip"),
-    ];
-    let backup = daemon
-        .ask_with("GET", "/storage/backup", &headers, b"")
-        .await;
+    let headers = [("Authorization", admin.as_str()), ("Accept-Encoding", "gzip")];
+    let backup = daemon.ask_with("GET", "/storage/backup", &headers, b"").await;
     assert_eq!((backup.status, &backup.body[..4]), (200, &b"redb"[..]));
 }
 
@@ -383,10 +307,7 @@ async fn definitions_by_other_users_do_not_inherit_admin_permissions() {
     let ask = async |login: &str, method: &str, path: &str, body: Json| {
         let headers = [("Authorization", login)];
         let body = body.to_string();
-        daemon
-            .ask_with(method, path, &headers, body.as_bytes())
-            .await
-            .status
+        daemon.ask_with(method, path, &headers, body.as_bytes()).await.status
     };
     let of = |chain: &str| format!("var run = ''\nstream|from()|alert().crit(lambda: TRUE){chain}");
     // Without the var it does nothing that needs the permission.
@@ -398,69 +319,19 @@ async fn definitions_by_other_users_do_not_inherit_admin_permissions() {
     let named = |id: &str, script: &str| json!({"id": id, "script": script});
     for (login, method, path, body, status) in [
         // A template replaces one that an admin defined.
-        (
-            &*admin,
-            "POST",
-            "/templates",
-            named("t", &of(".log('/tmp/x.log')")),
-            200,
-        ),
+        (&*admin, "POST", "/templates", named("t", &of(".log('/tmp/x.log')")), 200),
         (&admin, "POST", "/tasks", made, 200),
         ("", "DELETE", "/templates/t", json!({}), 204),
         ("", "POST", "/templates", named("t", &hidden), 200),
-        (
-            &admin,
-            "PATCH",
-            "/tasks/made",
-            json!({"status": "disabled"}),
-            200,
-        ),
-        (
-            &admin,
-            "PATCH",
-            "/tasks/made",
-            json!({"status": "enabled"}),
-            200,
-        ),
-        (
-            &admin,
-            "PATCH",
-            "/tasks/made",
-            json!({"template-id": "t"}),
-            403,
-        ),
+        (&admin, "PATCH", "/tasks/made", json!({"status": "disabled"}), 200),
+        (&admin, "PATCH", "/tasks/made", json!({"status": "enabled"}), 200),
+        (&admin, "PATCH", "/tasks/made", json!({"template-id": "t"}), 403),
         // A var waits for an admin's script.
-        (
-            &admin,
-            "POST",
-            "/tasks",
-            task("own", &of(".exec('/bin/true')")),
-            200,
-        ),
-        (
-            "",
-            "PATCH",
-            "/tasks/own",
-            json!({"script": of(""), "vars": var}),
-            200,
-        ),
-        (
-            &admin,
-            "PATCH",
-            "/tasks/own",
-            json!({"script": of(".exec(run)")}),
-            403,
-        ),
+        (&admin, "POST", "/tasks", task("own", &of(".exec('/bin/true')")), 200),
+        ("", "PATCH", "/tasks/own", json!({"script": of(""), "vars": var}), 200),
+        (&admin, "PATCH", "/tasks/own", json!({"script": of(".exec(run)")}), 403),
     ] {
-        assert_eq!(
-            ask(login, method, path, body.clone()).await,
-            status,
-            "{method} {path} {body}"
-        );
+        assert_eq!(ask(login, method, path, body.clone()).await, status, "{method} {path} {body}");
     }
-    assert!(
-        !daemon.get("/tasks/made").await["script"]
-            .to_string()
-            .contains("/bin/sh")
-    );
+    assert!(!daemon.get("/tasks/made").await["script"].to_string().contains("/bin/sh"));
 }

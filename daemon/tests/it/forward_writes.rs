@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::cluster::{all_see, cluster_with};
 use crate::daemon::{ALERT, Daemon, MIRROR, alerts_in, holds_nothing, metric, same, until};
-use crate::http::{Answer, request};
+use crate::http_client::{Answer, request};
 use crate::write::packed;
 
 const V1: &str = "/cluster/write?db=telegraf&rp=autogen&consistency=any";

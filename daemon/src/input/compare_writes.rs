@@ -58,8 +58,7 @@ impl Comparison {
                 Some(Ok((from, answer))) = calls.join_next() => self.end(from, answer),
             }
             self.log.compared();
-            self.influxdbs
-                .set_member_slow(self.log.read().contact.is_slow());
+            self.influxdbs.set_member_slow(self.log.read().contact.is_slow());
             let found = self.log.read().contact.slowness();
             if found != slowness {
                 slowness.clone_from(&found);
@@ -97,18 +96,13 @@ impl Comparison {
                 Some(page)
             }
             Some(Err(Refusal::Removed { .. })) => {
-                self.log
-                    .write()
-                    .contact
-                    .handle_removal(clock::instant(), from);
+                self.log.write().contact.handle_removal(clock::instant(), from);
                 return;
             }
             _ => None,
         };
         let subscribes = |dbrp: &Dbrp| self.subscriptions.includes(dbrp);
-        self.log
-            .write()
-            .handle_page(clock::instant(), from, page, subscribes);
+        self.log.write().handle_page(clock::instant(), from, page, subscribes);
     }
 }
 
@@ -119,11 +113,5 @@ async fn compare(
     deadline: Duration,
 ) -> (MemberId, Option<Answer>) {
     let request = Request::Compare(request);
-    (
-        other.member,
-        caller
-            .call(&other.address, &other.header, &request, deadline)
-            .await
-            .ok(),
-    )
+    (other.member, caller.call(&other.address, &other.header, &request, deadline).await.ok())
 }

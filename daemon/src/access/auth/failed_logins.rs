@@ -23,16 +23,11 @@ pub(crate) struct FailureSeries {
 impl LoginFailures {
     pub(super) fn add(&mut self, now: Instant, from: IpAddr) {
         let count = self.current(now).map_or(0, |series| series.count) + 1;
-        self.0 = Some(FailureSeries {
-            count,
-            last_from: from,
-            last_at: now,
-        });
+        self.0 = Some(FailureSeries { count, last_from: from, last_at: now });
     }
 
     pub(super) fn reported(&self, now: Instant) -> Option<FailureSeries> {
-        self.current(now)
-            .filter(|series| series.count >= MIN_REPORTED)
+        self.current(now).filter(|series| series.count >= MIN_REPORTED)
     }
 
     fn current(&self, now: Instant) -> Option<FailureSeries> {
@@ -48,22 +43,14 @@ mod tests {
     fn failures_are_reported_while_they_go_on() {
         let start = Instant::now();
         let mut failures = LoginFailures::default();
-        for (second, added, expect) in [
-            (0, 19, None),
-            (60, 1, Some(20)),
-            (179, 0, Some(20)),
-            (180, 0, None),
-            (181, 1, None),
-        ] {
+        for (second, added, expect) in
+            [(0, 19, None), (60, 1, Some(20)), (179, 0, Some(20)), (180, 0, None), (181, 1, None)]
+        {
             let now = start + Duration::from_secs(second);
             for _ in 0..added {
                 failures.add(now, [10, 0, 0, 1].into());
             }
-            assert_eq!(
-                failures.reported(now).map(|series| series.count),
-                expect,
-                "{second}"
-            );
+            assert_eq!(failures.reported(now).map(|series| series.count), expect, "{second}");
         }
     }
 }

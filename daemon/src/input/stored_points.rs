@@ -60,21 +60,14 @@ pub(crate) async fn newest_of_each(
     let found = within(QUICK_LIMIT, client.select::<Vec<Series>>(&statement)).await?;
     let newest =
         |series: Series| Some((series.name, Time(series.values.first()?.first()?.as_i64()?)));
-    Ok(found
-        .into_iter()
-        .flat_map(|(all, _)| all)
-        .filter_map(newest)
-        .collect())
+    Ok(found.into_iter().flat_map(|(all, _)| all).filter_map(newest).collect())
 }
 
 fn select(fields: &str, from: &[Measurements], times: &Range<Time>, clauses: &str) -> String {
     let name =
         |source: &Measurements| format!("{}.{}", ident(&source.dbrp.0), source.in_database());
     let from = from.iter().map(name).collect::<Vec<_>>().join(", ");
-    let Range {
-        start: Time(start),
-        end: Time(end),
-    } = times;
+    let Range { start: Time(start), end: Time(end) } = times;
     format!("SELECT {fields} FROM {from} WHERE time >= {start} AND time < {end} {clauses}")
 }
 
@@ -96,9 +89,7 @@ impl Measurements {
             (Version::Three, _) => (format!("{database}/{policy}"), self.in_policy()),
             (Version::One | Version::Two, _) => (database.to_string(), self.in_database()),
         };
-        client
-            .query(&database, &format!("SHOW FIELD KEYS FROM {from}"))
-            .await
+        client.query(&database, &format!("SHOW FIELD KEYS FROM {from}")).await
     }
 
     fn select(&self, fields: &str, times: &Range<Time>, clauses: &str) -> String {
@@ -113,8 +104,7 @@ impl Measurements {
                     .values
                     .iter()
                     .filter(|row| row.get(1).is_some_and(is_whole) == is_integer);
-                rows.filter_map(|row| Some(row.first()?.as_str()?.to_owned()))
-                    .collect()
+                rows.filter_map(|row| Some(row.first()?.as_str()?.to_owned())).collect()
             };
             // A field that has changed its type is listed twice, and is read as a float.
             (series.name.clone(), &named(true) - &named(false))
@@ -126,9 +116,7 @@ impl Measurements {
             found = query().await;
         }
         let found = found?;
-        Ok(IntegerFields(
-            found.into_iter().flatten().map(of_series).collect(),
-        ))
+        Ok(IntegerFields(found.into_iter().flatten().map(of_series).collect()))
     }
 
     /// The time of the newest point in a range.
@@ -137,23 +125,15 @@ impl Measurements {
         client: &Client,
         times: &Range<Time>,
     ) -> Result<Option<Time>, String> {
-        Ok(newest_of_each(std::slice::from_ref(self), client, times)
-            .await?
-            .into_values()
-            .max())
+        Ok(newest_of_each(std::slice::from_ref(self), client, times).await?.into_values().max())
     }
 
     /// The number of points in a range, as far as the most frequent field tells.
     pub(crate) async fn count(&self, client: &Client, times: &Range<Time>) -> Result<u64, String> {
         let statement = self.select("count(*)", times, "");
         let found = within(QUICK_LIMIT, client.select::<Vec<Series>>(&statement)).await?;
-        let rows = found
-            .into_iter()
-            .flat_map(|(all, _)| all)
-            .flat_map(|series| series.values);
-        Ok(rows
-            .filter_map(|row| row.iter().skip(1).filter_map(Json::as_u64).max())
-            .sum())
+        let rows = found.into_iter().flat_map(|(all, _)| all).flat_map(|series| series.values);
+        Ok(rows.filter_map(|row| row.iter().skip(1).filter_map(Json::as_u64).max()).sum())
     }
 
     /// Appends the points of a range, series by series. Stops early once there are more than
@@ -169,11 +149,7 @@ impl Measurements {
         let condition =
             |(name, value): &(Str, Str)| format!("AND {}::tag = {} ", ident(name), literal(value));
         let conditions: String = extent.tags.iter().map(condition).collect();
-        let order = if extent.only_latest {
-            " ORDER BY time DESC LIMIT 1"
-        } else {
-            ""
-        };
+        let order = if extent.only_latest { " ORDER BY time DESC LIMIT 1" } else { "" };
         let statement = self.select("*", extent.times, &format!("{conditions}GROUP BY *{order}"));
         let Some(mut parts) = within(CHUNK_LIMIT, client.select_in_parts(&statement)).await? else {
             return Ok(());
@@ -207,18 +183,12 @@ impl Measurements {
             })
         };
         let integers = integers.0.get(&series.name);
-        let column = |name: &String| {
-            (
-                intern(name),
-                integers.is_some_and(|fields| fields.contains(name)),
-            )
-        };
+        let column =
+            |name: &String| (intern(name), integers.is_some_and(|fields| fields.contains(name)));
         let columns: Vec<(Str, bool)> = series.columns.iter().skip(1).map(column).collect();
         // InfluxDB lists the tags of all series of the measurement.
         let tags = series.tags.iter().filter(|(_, value)| !value.is_empty());
-        let tags: Tags = tags
-            .map(|(key, value)| (intern(key), intern(value)))
-            .collect();
+        let tags: Tags = tags.map(|(key, value)| (intern(key), intern(value))).collect();
         let name = intern(&series.name);
         let mut fields = Vec::new();
         for row in series.values {

@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 
 use crate::cluster::{all_see, cluster_with, remove};
 use crate::daemon::{Daemon, holds_nothing, same, until};
-use crate::http::request;
+use crate::http_client::request;
 
 const SHARED: (&str, &str, &str) = ("[cluster]", "share-definitions", "true");
 const HIGH: &str = "|alert().crit(lambda: \"v\" > 9)";
@@ -23,9 +23,7 @@ impl Scene {
     async fn new(count: usize, is_shared: bool, alert: &str) -> Self {
         let members = cluster_with(count, if is_shared { &[SHARED] } else { &[] }).await;
         let files = ["inline.log", "topic.log"].map(|name| members[0].path(name));
-        members[0]
-            .define_log_handler("hosts", "file", &files[1])
-            .await;
+        members[0].define_log_handler("hosts", "file", &files[1]).await;
         let script = format!(
             "stream|from().groupBy('host'){alert}.id('{{{{ index .Tags \"host\" }}}}')\
              .message('{{{{ .ID }}}} is {{{{ .Level }}}}').stateChangesOnly().topic('hosts').log('{}')",
@@ -36,10 +34,7 @@ impl Scene {
         }
         for member in &members {
             until("the task runs", async || {
-                same(
-                    &member.ask("GET", "/tasks/t", "").await.json()["executing"],
-                    &json!(true),
-                )
+                same(&member.ask("GET", "/tasks/t", "").await.json()["executing"], &json!(true))
             })
             .await;
         }
@@ -64,65 +59,44 @@ impl Scene {
     async fn has_sent(&self, wanted: &[&str]) {
         let wanted: Vec<String> = wanted.iter().map(|text| (*text).to_owned()).collect();
         for file in &self.files {
-            until("the alerts are sent", async || {
-                same(&messages(file), &wanted)
-            })
-            .await;
+            until("the alerts are sent", async || same(&messages(file), &wanted)).await;
         }
         for member in &self.members {
             holds_nothing(member).await;
         }
-        assert_eq!(
-            self.files.each_ref().map(|file| messages(file)),
-            [wanted.clone(), wanted]
-        );
+        assert_eq!(self.files.each_ref().map(|file| messages(file)), [wanted.clone(), wanted]);
     }
 
     async fn page(&self, path: &str) -> String {
-        request(self.members[0].http(), "GET", path, &[], b"")
-            .await
-            .text()
+        request(self.members[0].http(), "GET", path, &[], b"").await.text()
     }
 }
 
 fn messages(file: &Path) -> Vec<String> {
     let text = std::fs::read_to_string(file).unwrap_or_default();
-    let events = text
-        .lines()
-        .filter_map(|line| serde_json::from_str::<Json>(line).ok());
+    let events = text.lines().filter_map(|line| serde_json::from_str::<Json>(line).ok());
     let events = events.filter(|event| event["id"] == "a");
-    events
-        .filter_map(|event| Some(event["message"].as_str()?.to_owned()))
-        .collect()
+    events.filter_map(|event| Some(event["message"].as_str()?.to_owned())).collect()
 }
 
 const DELETED: [&str; 2] = ["a is CRITICAL", "a has ended: the task t was deleted"];
-const ENDED: [&str; 2] = [
-    "a is CRITICAL",
-    "a has ended: anonymous (localhost) ended it",
-];
+const ENDED: [&str; 2] = ["a is CRITICAL", "a has ended: anonymous (localhost) ended it"];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deleting_or_renaming_a_task_sends_each_recovery_once() {
     let delete = ("DELETE", json!(null));
     let rename = ("PATCH", json!({"id": "u"}));
     let disable = ("PATCH", json!({"status": "disabled"}));
-    for (count, requests) in [
-        (1, vec![&delete]),
-        (1, vec![&rename]),
-        (3, vec![&delete]),
-        (3, vec![&disable, &delete]),
-    ] {
+    for (count, requests) in
+        [(1, vec![&delete]), (1, vec![&rename]), (3, vec![&delete]), (3, vec![&disable, &delete])]
+    {
         let scene = Scene::firing(count, count > 1).await;
         for (method, body) in requests {
             scene.members[0].send(method, "/tasks/t", body).await;
         }
         scene.has_sent(&DELETED).await;
         for member in &scene.members {
-            until("it is OK", async || {
-                same(&&*member.events("hosts").await["a"], &"OK")
-            })
-            .await;
+            until("it is OK", async || same(&&*member.events("hosts").await["a"], &"OK")).await;
         }
         let history = scene.members[0].get("/history?level=OK").await;
         let is_end = |record: &&Json| record["level"] == "OK";
@@ -134,9 +108,7 @@ async fn deleting_or_renaming_a_task_sends_each_recovery_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_last_member_that_has_a_task_ends_its_alerts() {
     let scene = Scene::firing(3, false).await;
-    scene.members[2]
-        .send("PATCH", "/tasks/t", &json!({"status": "disabled"}))
-        .await;
+    scene.members[2].send("PATCH", "/tasks/t", &json!({"status": "disabled"})).await;
     for member in &scene.members {
         scene.has_sent(&DELETED[..1]).await;
         member.ask("DELETE", "/tasks/t", "").await;
@@ -144,10 +116,7 @@ async fn the_last_member_that_has_a_task_ends_its_alerts() {
     scene.has_sent(&DELETED).await;
 
     let scene = Scene::firing(3, false).await;
-    let deletions = scene
-        .members
-        .iter()
-        .map(|member| member.ask("DELETE", "/tasks/t", ""));
+    let deletions = scene.members.iter().map(|member| member.ask("DELETE", "/tasks/t", ""));
     futures::future::join_all(deletions).await;
     scene.has_sent(&DELETED).await;
 }
@@ -155,19 +124,9 @@ async fn the_last_member_that_has_a_task_ends_its_alerts() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_is_removed_ends_nothing() {
     let scene = Scene::firing(3, true).await;
-    let [first, second, removed] = &scene.members[..] else {
-        unreachable!()
-    };
-    assert_eq!(
-        remove(first, &removed.handle().member().to_string())
-            .await
-            .status,
-        204
-    );
-    until("it has given up the task", async || {
-        same(&removed.tasks().await, &vec![])
-    })
-    .await;
+    let [first, second, removed] = &scene.members[..] else { unreachable!() };
+    assert_eq!(remove(first, &removed.handle().member().to_string()).await.status, 204);
+    until("it has given up the task", async || same(&removed.tasks().await, &vec![])).await;
     all_see(&[first, second], 2).await;
     scene.has_sent(&DELETED[..1]).await;
 }
@@ -180,11 +139,7 @@ async fn an_alert_that_is_ended_fires_again_if_its_condition_holds() {
         ("/alerts/topics/hosts/events/a", 204),
         ("/alerts/topics/hosts/events/a", 204),
     ] {
-        assert_eq!(
-            scene.members[1].ask("DELETE", path, "").await.status,
-            status,
-            "{path}"
-        );
+        assert_eq!(scene.members[1].ask("DELETE", path, "").await.status, status, "{path}");
     }
     scene.has_sent(&ENDED).await;
     scene.write("m,host=a v=10 2").await;
@@ -195,17 +150,11 @@ async fn an_alert_that_is_ended_fires_again_if_its_condition_holds() {
 async fn a_deadman_forgets_the_host_of_an_alert_that_is_ended() {
     let scene = Scene::new(3, true, SILENT).await;
     // Right after a tick, so that all members count the write in the same interval: see DEDUP.md.
-    let millis = SystemTime::UNIX_EPOCH
-        .elapsed()
-        .expect("after 1970")
-        .as_millis() as u64;
+    let millis = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_millis() as u64;
     tokio::time::sleep(Duration::from_millis(301 - millis % 300)).await;
     scene.write("m,host=a v=1\nm,host=b v=1").await;
     until("the host is silent", async || {
-        same(
-            &messages(&scene.files[1]).last().map(String::as_str),
-            &Some(ENDED[0]),
-        )
+        same(&messages(&scene.files[1]).last().map(String::as_str), &Some(ENDED[0]))
     })
     .await;
     for (query, ended) in [
@@ -213,9 +162,7 @@ async fn a_deadman_forgets_the_host_of_an_alert_that_is_ended() {
         ("alert=a&topic=other", json!([])),
         ("alert=a*&topic=ho*", json!(["a"])),
     ] {
-        let answer = scene.members[2]
-            .ask("DELETE", &format!("/alerts?{query}"), "")
-            .await;
+        let answer = scene.members[2].ask("DELETE", &format!("/alerts?{query}"), "").await;
         assert_eq!(answer.json()["ended"], ended, "{query}");
     }
     tokio::time::sleep(Duration::from_secs(1)).await;
@@ -230,20 +177,13 @@ async fn a_deadman_forgets_the_host_of_an_alert_that_is_ended() {
 async fn the_alerts_of_a_disabled_task_are_counted_and_marked_and_the_page_ends_them() {
     let scene = Scene::firing(1, false).await;
     let member = &scene.members[0];
-    let answer = member
-        .send("PATCH", "/tasks/t", &json!({"status": "disabled"}))
-        .await;
-    assert!(
-        format!("{answer:?}").contains("1 alert stays on"),
-        "{answer:?}"
-    );
+    let answer = member.send("PATCH", "/tasks/t", &json!({"status": "disabled"})).await;
+    assert!(format!("{answer:?}").contains("1 alert stays on"), "{answer:?}");
     assert!(scene.page("/ui/alerts").await.contains("task is disabled"));
     let page = scene.page("/ui/alert?topic=main:t:alert2&id=a").await;
     assert!(page.contains("Its task is disabled"), "{page}");
-    let token = page
-        .split("name=\"token\" value=\"")
-        .nth(1)
-        .and_then(|rest| rest.split('"').next());
+    let token =
+        page.split("name=\"token\" value=\"").nth(1).and_then(|rest| rest.split('"').next());
     for (token, status) in [("forged", 403), (token.expect("a form"), 303)] {
         let form = format!("token={token}&topic=main:t:alert2&id=a");
         let answer = request(member.http(), "POST", "/ui/end-alert", &[], form.as_bytes()).await;
@@ -255,9 +195,7 @@ async fn the_alerts_of_a_disabled_task_are_counted_and_marked_and_the_page_ends_
 #[tokio::test(flavor = "multi_thread")]
 async fn an_alert_that_is_kept_and_then_expires_is_one_incident_in_a_cluster() {
     let scene = Scene::new(3, true, &format!("{HIGH}.keepFor(1h).expire(1s)")).await;
-    scene
-        .write("m,host=a v=10 1\nm,host=a v=0 2\nm,host=a v=10 3\nm,host=a v=0 4")
-        .await;
+    scene.write("m,host=a v=10 1\nm,host=a v=0 2\nm,host=a v=10 3\nm,host=a v=0 4").await;
     until("all members have forgotten the group", async || {
         scene.write("m,host=b v=0").await;
         for member in &scene.members {
@@ -267,9 +205,7 @@ async fn an_alert_that_is_kept_and_then_expires_is_one_incident_in_a_cluster() {
         same(&messages(&scene.files[1]).len(), &2)
     })
     .await;
-    scene
-        .has_sent(&["a is CRITICAL", "a has ended: it has had no data for 1s"])
-        .await;
+    scene.has_sent(&["a is CRITICAL", "a has ended: it has had no data for 1s"]).await;
 }
 
 /// Applies some files, and returns the notes.
@@ -281,25 +217,17 @@ async fn apply(member: &Daemon, files: Json) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_alert_that_a_new_filter_excludes_ends_and_apply_names_it() {
     let scene = Scene::new(3, true, HIGH).await;
-    scene
-        .write("m,host=b,team=web v=10 1\nm,host=a,team=db v=10 1")
-        .await;
+    scene.write("m,host=b,team=web v=10 1\nm,host=a,team=db v=10 1").await;
     scene.has_sent(&["a is CRITICAL"]).await;
     let member = &scene.members[0];
-    until("both are on", async || {
-        same(&member.events("hosts").await.len(), &2)
-    })
-    .await;
+    until("both are on", async || same(&member.events("hosts").await.len(), &2)).await;
     let task = member.get("/tasks/t").await;
     let script = task["script"].as_str().expect("a script");
     let script = script.replace("|alert", "|where(lambda: \"team\" != 'db')|alert");
     let dbrp = &task["dbrps"][0];
     let file = format!("dbrp {}.{}\n{script}", dbrp["db"], dbrp["rp"]);
     let notes = apply(member, json!({"tasks/t.tick": file})).await;
-    assert!(
-        notes.contains("task t: this change ends the alert a, which"),
-        "{notes}"
-    );
+    assert!(notes.contains("task t: this change ends the alert a, which"), "{notes}");
     let ended = "a has ended: the task t was changed and no longer raises this alert";
     scene.has_sent(&["a is CRITICAL", ended]).await;
     assert_eq!(member.events("hosts").await["b"], "CRITICAL");
@@ -313,36 +241,19 @@ async fn an_inhibited_alert_is_listed_and_ends_with_its_cause() {
                    .id('db/{{ .Tags.host }}').category('host').topic('symptoms')";
     member.define("symptom", symptom).await;
     scene.write("m,host=a v=10\nm,host=b v=10").await;
-    until("both are on", async || {
-        same(&member.events("hosts").await.len(), &2)
-    })
-    .await;
+    until("both are on", async || same(&member.events("hosts").await.len(), &2)).await;
     scene.write("db,host=a v=10\ndb,host=b v=10").await;
-    let inhibited = async || {
-        member.get("/alerts?state=inhibited").await["alerts"]
-            .as_array()
-            .map(Vec::len)
-    };
-    until("both are listed", async || {
-        same(&inhibited().await, &Some(2))
-    })
-    .await;
-    assert!(
-        scene
-            .page("/ui/alerts?state=inhibited")
-            .await
-            .contains("INHIBITED")
-    );
+    let inhibited =
+        async || member.get("/alerts?state=inhibited").await["alerts"].as_array().map(Vec::len);
+    until("both are listed", async || same(&inhibited().await, &Some(2))).await;
+    assert!(scene.page("/ui/alerts?state=inhibited").await.contains("INHIBITED"));
 
     let response = member.ask("DELETE", "/alerts?alert=a", "").await;
     assert_eq!(response.json()["ended"], json!(["db/a", "a"]));
     scene.write("m,host=b v=0").await;
     let raised =
         async || member.get("/alerts?task=symptom&state=firing").await["alerts"][0]["id"].clone();
-    until("the other symptom is raised", async || {
-        same(&raised().await, &json!("db/b"))
-    })
-    .await;
+    until("the other symptom is raised", async || same(&raised().await, &json!("db/b"))).await;
     assert_eq!(member.events("symptoms").await.len(), 1);
 }
 
@@ -351,19 +262,11 @@ async fn an_alert_expires_although_its_task_has_lost_its_state() {
     let scene = Scene::new(1, false, &format!("{HIGH}.expire(1s)")).await;
     scene.write("m,host=a v=10").await;
     scene.has_sent(&["a is CRITICAL"]).await;
-    assert_eq!(
-        scene.members[0]
-            .ask("POST", "/tasks/t/reload", "{}")
-            .await
-            .json()["id"],
-        "t"
-    );
+    assert_eq!(scene.members[0].ask("POST", "/tasks/t/reload", "{}").await.json()["id"], "t");
     until("it ends", async || {
         scene.write("m,host=b v=0").await;
         same(&messages(&scene.files[1]).len(), &2)
     })
     .await;
-    scene
-        .has_sent(&["a is CRITICAL", "a has ended: it has had no data for 1s"])
-        .await;
+    scene.has_sent(&["a is CRITICAL", "a has ended: it has had no data for 1s"]).await;
 }

@@ -21,11 +21,7 @@ impl Watched {
     /// The initial content counts as a change, because the file may have changed since the
     /// configuration was loaded.
     pub(crate) fn new(path: Option<&PathBuf>) -> Self {
-        Self {
-            path: path.cloned(),
-            reported: None,
-            last: None,
-        }
+        Self { path: path.cloned(), reported: None, last: None }
     }
 
     /// Returns the path if the content has changed and is stable. A file that has become unreadable
@@ -61,11 +57,7 @@ mod tests {
         assert_eq!(watched.changed(), Some(path.clone()));
         assert_eq!(watched.changed(), None, "taken");
         std::fs::remove_file(&path).expect("removed");
-        assert_eq!(
-            (watched.changed(), watched.changed()),
-            (None, Some(path)),
-            "it is gone"
-        );
+        assert_eq!((watched.changed(), watched.changed()), (None, Some(path)), "it is gone");
         assert_eq!(watched.changed(), None, "already reported");
     }
 }

@@ -36,11 +36,7 @@ impl Traffic {
     pub(super) fn stopped(&mut self, now: Time, totals: BTreeMap<Str, u64>) -> Vec<(Str, Time)> {
         self.0.retain(|database, _| totals.contains_key(database));
         for (database, total) in totals {
-            let flow = self.0.entry(database).or_insert(Flow {
-                total: 0,
-                since: now,
-                last: now,
-            });
+            let flow = self.0.entry(database).or_insert(Flow { total: 0, since: now, last: now });
             // The total can fall when a task is removed.
             if total != flow.total {
                 if now.since(flow.last).to_std() > MAX_SPACING {
@@ -55,9 +51,7 @@ impl Traffic {
             flow.last.since(flow.since).to_std() >= STEADY
                 && (STOPPED..REMEMBERED).contains(&silence)
         });
-        stopped
-            .map(|(database, flow)| (database.clone(), flow.last))
-            .collect()
+        stopped.map(|(database, flow)| (database.clone(), flow.last)).collect()
     }
 }
 
@@ -73,16 +67,8 @@ mod tests {
             ((0..=60).collect::<Vec<i64>>(), vec![65, 66, 67, 68, 69]),
             ((0..=59).collect(), vec![]),
             ((0..=60).chain([66, 67]).collect(), vec![65]),
-            (
-                (0..=60).filter(|minute| minute % 2 == 0).collect(),
-                vec![65, 66, 67, 68, 69],
-            ),
-            (
-                (0..=60)
-                    .filter(|minute| *minute != 30 && *minute != 31)
-                    .collect(),
-                vec![],
-            ),
+            ((0..=60).filter(|minute| minute % 2 == 0).collect(), vec![65, 66, 67, 68, 69]),
+            ((0..=60).filter(|minute| *minute != 30 && *minute != 31).collect(), vec![]),
             (vec![0, 60], vec![]),
         ] {
             let mut traffic = Traffic::default();

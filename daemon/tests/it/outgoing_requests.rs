@@ -6,29 +6,20 @@ use axum::response::{IntoResponse as _, Redirect};
 use serde_json::{Value as Json, json};
 
 use crate::daemon::{Daemon, task, until};
-use crate::http::request;
+use crate::http_client::request;
 use crate::influxdb::Influx;
 
 /// The error of a service test; empty if it succeeds.
 async fn try_service(member: &Daemon, service: &str, options: &Json) -> String {
-    let answer = member
-        .send("POST", &format!("/service-tests/{service}"), options)
-        .await;
-    answer.json()["message"]
-        .as_str()
-        .expect("a message")
-        .to_owned()
+    let answer = member.send("POST", &format!("/service-tests/{service}"), options).await;
+    answer.json()["message"].as_str().expect("a message").to_owned()
 }
 
 /// Waits until the page at `path` contains `text`, and returns the page.
 async fn shown(member: &Daemon, path: &str, text: &str) -> String {
     until(text, async || {
         let page = request(member.http(), "GET", path, &[], b"").await.text();
-        if page.contains(text) {
-            Ok(page)
-        } else {
-            Err(page)
-        }
+        if page.contains(text) { Ok(page) } else { Err(page) }
     })
     .await
 }
@@ -60,41 +51,22 @@ async fn only_addresses_in_the_file_may_be_an_influxdb_or_link_local() {
         assert!(error.contains(expect), "{url}: {error}");
     }
 
-    member
-        .define("post", &format!("stream|from()|httpPost('{query}')"))
-        .await;
+    member.define("post", &format!("stream|from()|httpPost('{query}')")).await;
     let address = root.trim_start_matches("http://");
     member
-        .define(
-            "tcp",
-            &format!("stream|from()|alert().crit(lambda: TRUE).tcp('{address}')"),
-        )
+        .define("tcp", &format!("stream|from()|alert().crit(lambda: TRUE).tcp('{address}')"))
         .await;
     member.write("cpu value=1").await;
     shown(&member, "/ui/task?id=post", REFUSED).await;
     shown(&member, "/kapacitor/v1/history", REFUSED).await;
     let script = format!("stream|from()|sideload().source('{query}').order('a').field('a', 1)");
-    let answer = member
-        .ask("POST", "/tasks", &task("sideload", &script).to_string())
-        .await;
+    let answer = member.ask("POST", "/tasks", &task("sideload", &script).to_string()).await;
     assert!(answer.text().contains(REFUSED), "{}", answer.text());
 
-    member
-        .send(
-            "POST",
-            "/config/httppost/copy",
-            &json!({"set": {"url": query}}),
-        )
-        .await;
-    assert!(
-        try_service(&member, "httppost", &endpoint)
-            .await
-            .contains(REFUSED)
-    );
+    member.send("POST", "/config/httppost/copy", &json!({"set": {"url": query}})).await;
+    assert!(try_service(&member, "httppost", &endpoint).await.contains(REFUSED));
     let urls = json!({"set": {"urls": [format!("{query}?q=DROP+DATABASE+d&")]}});
-    let answer = member
-        .ask("POST", "/config/influxdb/main", &urls.to_string())
-        .await;
+    let answer = member.ask("POST", "/config/influxdb/main", &urls.to_string()).await;
     assert!(answer.text().contains("invalid URL"), "{}", answer.text());
     assert_eq!(*influx.statements.lock().expect("no panic"), [""; 0]);
 }
@@ -104,11 +76,7 @@ async fn the_login_of_an_endpoint_is_not_routed_to_another_host() {
     let member = Daemon::with(&[
         ("[[httppost]]", "endpoint", "\"tickets\""),
         ("[[httppost]]", "url", "\"http://127.0.0.1:1\""),
-        (
-            "[[httppost]]",
-            "basic-auth",
-            "{username = \"u\", password = \"p\"}",
-        ),
+        ("[[httppost]]", "basic-auth", "{username = \"u\", password = \"p\"}"),
     ])
     .await;
     let headers = json!({"Host": "other.example"});
@@ -116,14 +84,8 @@ async fn the_login_of_an_endpoint_is_not_routed_to_another_host() {
     let error = try_service(&member, "httppost", &options).await;
     assert!(error.starts_with("cannot set 'Host' header"), "{error}");
     let update = json!({"set": {"headers": headers}}).to_string();
-    let error = member
-        .ask("POST", "/config/httppost/tickets", &update)
-        .await
-        .error();
-    assert!(
-        error.ends_with("changing headers requires setting basic-auth again"),
-        "{error}"
-    );
+    let error = member.ask("POST", "/config/httppost/tickets", &update).await.error();
+    assert!(error.ends_with("changing headers requires setting basic-auth again"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -146,47 +108,25 @@ async fn a_response_that_quotes_the_url_is_not_shown() {
         Some(token) => Redirect::to(&format!("/login/from-{token}")).into_response(),
         None => (StatusCode::NOT_FOUND, format!("Cannot POST {uri}")).into_response(),
     };
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
-        .await
-        .expect("a free port");
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let root = format!("http://{}", listener.local_addr().expect("bound"));
     tokio::spawn(axum::serve(listener, Router::new().fallback(echo)).into_future());
     let member = Daemon::with(&[
         ("[[slack]]", "enabled", "true"),
-        (
-            "[[slack]]",
-            "url",
-            &format!("\"{root}/services/t0ps3cret\""),
-        ),
+        ("[[slack]]", "url", &format!("\"{root}/services/t0ps3cret\"")),
         ("[[httppost]]", "endpoint", "\"e\""),
-        (
-            "[[httppost]]",
-            "url",
-            &format!("\"{root}/in?key=t0ps3cret\""),
-        ),
+        ("[[httppost]]", "url", &format!("\"{root}/in?key=t0ps3cret\"")),
     ])
     .await;
     let moved = json!({"endpoint": "", "url": format!("{root}/moved/t0ps3cret")});
     for (service, options, expect) in [
-        (
-            "slack",
-            json!({}),
-            "code: 404 content: [REDACTED]".to_owned(),
-        ),
+        ("slack", json!({}), "code: 404 content: [REDACTED]".to_owned()),
         ("httppost", moved, format!("moved to {root}/…")),
     ] {
         let error = try_service(&member, service, &options).await;
-        assert!(
-            error.contains(&expect) && !error.contains("t0ps3cret"),
-            "{error}"
-        );
+        assert!(error.contains(&expect) && !error.contains("t0ps3cret"), "{error}");
     }
-    member
-        .define(
-            "post",
-            "stream|from()|httpPost().endpoint('e').captureResponse()",
-        )
-        .await;
+    member.define("post", "stream|from()|httpPost().endpoint('e').captureResponse()").await;
     member.write("cpu value=1").await;
     let page = shown(&member, "/ui/task?id=post", "response body: [REDACTED]").await;
     assert!(!page.contains("t0ps3cret"), "{page}");

@@ -13,17 +13,11 @@ const FIELDS: &str = "/tasks?fields=id&fields=status&fields=executing&fields=scr
 /// tasks.
 async fn all_have_the_same(members: &[&Daemon]) -> Json {
     let seen = async |member: &Daemon| {
-        (
-            member.get(FIELDS).await,
-            member.get("/templates?fields=id&fields=script").await,
-        )
+        (member.get(FIELDS).await, member.get("/templates?fields=id&fields=script").await)
     };
     let first = seen(members[0]).await;
     for member in &members[1..] {
-        until("the tasks are the same", async || {
-            same(&seen(member).await, &first)
-        })
-        .await;
+        until("the tasks are the same", async || same(&seen(member).await, &first)).await;
     }
     first.0["tasks"].clone()
 }
@@ -41,28 +35,10 @@ async fn definitions_reach_all_members() {
     let patched = script.replace("'out'", "'other'");
     // Make each change on a different member, and check its effect on all of them.
     for (n, method, path, body, expect) in [
-        (
-            0,
-            "POST",
-            "/templates",
-            json!({"id": "tpl", "script": script}),
-            json!([]),
-        ),
+        (0, "POST", "/templates", json!({"id": "tpl", "script": script}), json!([])),
         (1, "POST", "/tasks", follower, json!([["made", true]])),
-        (
-            2,
-            "POST",
-            "/tasks",
-            task("t", ALERT),
-            json!([["made", true], ["t", true]]),
-        ),
-        (
-            0,
-            "PATCH",
-            "/tasks/t",
-            status("disabled"),
-            json!([["made", true], ["t", false]]),
-        ),
+        (2, "POST", "/tasks", task("t", ALERT), json!([["made", true], ["t", true]])),
+        (0, "PATCH", "/tasks/t", status("disabled"), json!([["made", true], ["t", false]])),
         (
             1,
             "PATCH",
@@ -70,20 +46,8 @@ async fn definitions_reach_all_members() {
             json!({"script": patched}),
             json!([["made", true], ["t", false]]),
         ),
-        (
-            2,
-            "PATCH",
-            "/tasks/t",
-            json!({"id": "u"}),
-            json!([["made", true], ["u", false]]),
-        ),
-        (
-            0,
-            "PATCH",
-            "/tasks/u",
-            status("enabled"),
-            json!([["made", true], ["u", true]]),
-        ),
+        (2, "PATCH", "/tasks/t", json!({"id": "u"}), json!([["made", true], ["u", false]])),
+        (0, "PATCH", "/tasks/u", status("enabled"), json!([["made", true], ["u", true]])),
         (1, "DELETE", "/tasks/made", Json::Null, json!([["u", true]])),
     ] {
         let answer = members[n].ask(method, path, &body.to_string()).await;
@@ -110,15 +74,9 @@ async fn each_change_goes_on_from_the_last_one_whichever_member_made_it() {
         let id = format!("t{n}");
         one.define(&id, &script(n)).await;
         let path = format!("/tasks/{id}");
-        other
-            .send("PATCH", &path, &json!({"script": script(n + 1)}))
-            .await;
-        one.send("PATCH", &path, &json!({"status": "disabled"}))
-            .await;
-        let task = other
-            .send("PATCH", &path, &json!({"status": "enabled"}))
-            .await
-            .json();
+        other.send("PATCH", &path, &json!({"script": script(n + 1)})).await;
+        one.send("PATCH", &path, &json!({"status": "disabled"})).await;
+        let task = other.send("PATCH", &path, &json!({"status": "enabled"})).await.json();
         let script = task["script"].as_str().unwrap_or_default();
         assert!(script.contains(&format!("out{}'", n + 1)), "{task}");
     }
@@ -131,69 +89,42 @@ async fn new_and_restarted_members_have_the_tasks_of_the_cluster() {
     members[0].define("deleted", ALERT).await;
     all_have_the_same(&[&members[0], &members[1]]).await;
     members[1].stop().await;
-    members[0]
-        .send("PATCH", "/tasks/kept", &json!({"status": "disabled"}))
-        .await;
+    members[0].send("PATCH", "/tasks/kept", &json!({"status": "disabled"})).await;
     members[0].ask("DELETE", "/tasks/deleted", "").await;
     members[0].define("added", ALERT).await;
     members[1].run().await;
     members.push(Daemon::with(&[SHARED]).await);
-    assert_eq!(
-        add(&members[0], &members[2].rpc().to_string()).await.status,
-        204
-    );
+    assert_eq!(add(&members[0], &members[2].rpc().to_string()).await.status, 204);
     let all: Vec<&Daemon> = members.iter().collect();
     all_see(&all, 3).await;
     let tasks = all_have_the_same(&all).await;
-    assert_eq!(
-        (&tasks[0]["id"], &tasks[0]["executing"]),
-        (&json!("added"), &json!(true))
-    );
-    assert_eq!(
-        (&tasks[1]["id"], &tasks[1]["executing"]),
-        (&json!("kept"), &json!(false))
-    );
+    assert_eq!((&tasks[0]["id"], &tasks[0]["executing"]), (&json!("added"), &json!(true)));
+    assert_eq!((&tasks[1]["id"], &tasks[1]["executing"]), (&json!("kept"), &json!(false)));
     assert_eq!(tasks.as_array().map(Vec::len), Some(2), "{tasks}");
 
     let answer = remove(&members[0], &members[2].handle().member().to_string()).await;
     assert_eq!(answer.status, 204, "{}", answer.text());
-    until("the removed one has given them up", async || {
-        same(&members[2].tasks().await, &vec![])
-    })
-    .await;
+    until("the removed one has given them up", async || same(&members[2].tasks().await, &vec![]))
+        .await;
     assert_eq!(members[0].tasks().await, ["added", "kept"]);
     // One that was removed while it was down learns of it when it starts.
     members[1].stop().await;
     let id = members[0].get("/cluster").await["members"][1]["id"].clone();
-    assert_eq!(
-        remove(&members[0], id.as_str().expect("an id"))
-            .await
-            .status,
-        204
-    );
+    assert_eq!(remove(&members[0], id.as_str().expect("an id")).await.status, 204);
     members[1].run().await;
-    until("it has given them up, too", async || {
-        same(&members[1].tasks().await, &vec![])
-    })
-    .await;
+    until("it has given them up, too", async || same(&members[1].tasks().await, &vec![])).await;
     let saved = std::fs::read_to_string(members[2].path("data/removed-tasks/added.json"));
     let again = change(&members[2], "POST", "/tasks", &saved.expect("it is saved")).await;
     assert_eq!(again.success().json()["executing"], true);
     members[2].write("cpu,host=a value=99").await;
-    until("it raises alerts again", async || {
-        same(&members[2].events("cpu").await.len(), &1)
-    })
-    .await;
+    until("it raises alerts again", async || same(&members[2].events("cpu").await.len(), &1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn earlier_definitions_are_shared_and_files_are_not() {
     let mut members = cluster_with(2, &[]).await;
     members[0].define("before", ALERT).await;
-    members[0].put(
-        "load/tasks/file.tick",
-        &format!("dbrp \"telegraf\".\"autogen\"\n{ALERT}"),
-    );
+    members[0].put("load/tasks/file.tick", &format!("dbrp \"telegraf\".\"autogen\"\n{ALERT}"));
     let dir = crate::daemon::quoted(&members[0].path("load"));
     members[0].set("[load]", "enabled", "true");
     members[0].set("[load]", "dir", &dir);
@@ -210,23 +141,14 @@ async fn earlier_definitions_are_shared_and_files_are_not() {
     assert_eq!(members[0].tasks().await, ["before", "file"]);
     // A task that is too large is not defined on any member.
     let large = format!("{ALERT}//{}", "x".repeat(1 << 20));
-    let answer = members[0]
-        .ask("POST", "/tasks", &task("large", &large).to_string())
-        .await;
+    let answer = members[0].ask("POST", "/tasks", &task("large", &large).to_string()).await;
     assert!(answer.error().contains("the limit is"), "{}", answer.text());
     assert_eq!(members[0].tasks().await, ["before", "file"]);
     // The file's task is changed on its member alone.
-    members[0]
-        .send("PATCH", "/tasks/file", &json!({"status": "disabled"}))
-        .await;
-    members[0]
-        .send("PATCH", "/tasks/before", &json!({"status": "disabled"}))
-        .await;
+    members[0].send("PATCH", "/tasks/file", &json!({"status": "disabled"})).await;
+    members[0].send("PATCH", "/tasks/before", &json!({"status": "disabled"})).await;
     until("it is disabled on both", async || {
-        same(
-            &members[1].get("/tasks/before").await["status"],
-            &json!("disabled"),
-        )
+        same(&members[1].get("/tasks/before").await["status"], &json!("disabled"))
     })
     .await;
     assert_eq!(members[1].tasks().await, ["before"]);
@@ -242,59 +164,26 @@ async fn settings_of_a_receiver_are_changed_on_all_members() {
     let all_have = async |members: &[Daemon], channel: &str| {
         for member in members {
             until("it has the channel", async || {
-                same(
-                    &shown(member, "slack/ops", "channel").await,
-                    &json!(channel),
-                )
+                same(&shown(member, "slack/ops", "channel").await, &json!(channel))
             })
             .await;
         }
     };
     let set = json!({"set": {"enabled": true, "url": "http://127.0.0.1:1", "channel": "#one"}});
-    assert_eq!(
-        members[0]
-            .send("POST", "/config/slack/ops", &set)
-            .await
-            .status,
-        204
-    );
+    assert_eq!(members[0].send("POST", "/config/slack/ops", &set).await.status, 204);
     all_have(&members, "#one").await;
     let set = json!({"set": {"username": "me"}});
-    assert_eq!(
-        members[0]
-            .send("POST", "/config/influxdb/default", &set)
-            .await
-            .status,
-        204
-    );
+    assert_eq!(members[0].send("POST", "/config/influxdb/default", &set).await.status, 204);
     assert_eq!(shown(&members[1], "influxdb/default", "username").await, "");
     members[0].stop().await;
     let set = json!({"set": {"channel": "#two"}});
-    assert_eq!(
-        members[1]
-            .send("POST", "/config/slack/ops", &set)
-            .await
-            .status,
-        204
-    );
+    assert_eq!(members[1].send("POST", "/config/slack/ops", &set).await.status, 204);
     members[0].run().await;
     members.push(Daemon::with(&[slack]).await);
-    assert_eq!(
-        add(&members[1], &members[2].rpc().to_string()).await.status,
-        204
-    );
+    assert_eq!(add(&members[1], &members[2].rpc().to_string()).await.status, 204);
     all_have(&members, "#two").await;
-    assert_eq!(
-        shown(&members[0], "influxdb/default", "username").await,
-        "me"
-    );
+    assert_eq!(shown(&members[0], "influxdb/default", "username").await, "me");
     let delete = json!({"delete": ["enabled", "url", "channel"]});
-    assert_eq!(
-        members[2]
-            .send("POST", "/config/slack/ops", &delete)
-            .await
-            .status,
-        204
-    );
+    assert_eq!(members[2].send("POST", "/config/slack/ops", &delete).await.status, 204);
     all_have(&members, "").await;
 }

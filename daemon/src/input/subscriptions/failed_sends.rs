@@ -32,14 +32,7 @@ impl Transfers {
                 Some(before) if written != before.written => false,
                 Some(before) => before.fails || failed > before.failed,
             };
-            (
-                source,
-                Transfer {
-                    written,
-                    failed,
-                    fails,
-                },
-            )
+            (source, Transfer { written, failed, fails })
         };
         self.0 = own.map(read).collect();
         let failing = self.0.iter().filter(|(_, transfer)| transfer.fails);
@@ -56,10 +49,7 @@ mod tests {
     #[test]
     fn a_subscription_is_failing_while_all_its_writes_fail() {
         let writer = |name: &str, points_written, write_failures| WriterStats {
-            source: Source {
-                database: "lab".into(),
-                policy: "autogen".into(),
-            },
+            source: Source { database: "lab".into(), policy: "autogen".into() },
             name: name.into(),
             destination: "http://me:9092".parse().unwrap(),
             points_written,
@@ -77,16 +67,10 @@ mod tests {
             // InfluxDB was restarted.
             (0, 0, false),
         ] {
-            let seen = [
-                writer("kapacitor-other", 0, written + failed),
-                writer("own", written, failed),
-            ];
+            let seen =
+                [writer("kapacitor-other", 0, written + failed), writer("own", written, failed)];
             let failing = transfers.failing(&seen, "own");
-            assert_eq!(
-                failing == ["lab.autogen"],
-                fails,
-                "{written} written, {failed} failed"
-            );
+            assert_eq!(failing == ["lab.autogen"], fails, "{written} written, {failed} failed");
         }
     }
 }

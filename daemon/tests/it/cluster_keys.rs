@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 
 use crate::cluster::{add, add_invited, all_see, remove};
 use crate::daemon::{ALERT, Daemon, OWN_KEY, alerts_in, metric, quoted, same, until};
-use crate::front::Front;
+use crate::proxy::Front;
 
 const CHANGES: &str = "kapacitor_key_changes_total";
 const SERVED: &str = "kapacitor_rpc_calls_served_total";

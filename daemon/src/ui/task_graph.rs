@@ -38,22 +38,15 @@ struct Corner {
 pub(super) fn graph(all: &[NodeOutline]) -> Markup {
     let nodes = &all[..all.len().min(MAX_NODES)];
     let cells = arrange(nodes);
-    let width = cells
-        .iter()
-        .map(|cell| cell.column * COLUMN)
-        .max()
-        .unwrap_or(0)
-        + COLUMN;
+    let width = cells.iter().map(|cell| cell.column * COLUMN).max().unwrap_or(0) + COLUMN;
     let height = cells.iter().map(|cell| cell.row * ROW).max().unwrap_or(0) + HEIGHT + 2 * MARGIN;
     let corner = |id: usize| Corner {
         x: MARGIN + cells[id].column * COLUMN,
         y: MARGIN + cells[id].row * ROW,
     };
     // A wide graph scrolls, so the marked nodes are also named above it.
-    let marked = all
-        .iter()
-        .map(|node| (node, assess(node)))
-        .filter(|(_, (tone, _))| !tone.is_empty());
+    let marked =
+        all.iter().map(|node| (node, assess(node))).filter(|(_, (tone, _))| !tone.is_empty());
     html! {
         ul .legend .losses {
             @for (node, (tone, summary)) in marked.take(MAX_MARKED) {
@@ -92,11 +85,7 @@ pub(super) fn graph(all: &[NodeOutline]) -> Markup {
 
 /// The children and watchers among the first `limit` nodes.
 fn successors(node: &NodeOutline, limit: usize) -> impl Iterator<Item = usize> {
-    node.children
-        .iter()
-        .chain(&node.watchers)
-        .copied()
-        .filter(move |id| *id < limit)
+    node.children.iter().chain(&node.watchers).copied().filter(move |id| *id < limit)
 }
 
 /// Puts each node one row below its lowest parent. The first child of a node stays in its column.
@@ -111,12 +100,8 @@ fn arrange(nodes: &[NodeOutline]) -> Vec<Cell> {
             }
         }
     }
-    let below = |parent| {
-        (0..nodes.len())
-            .rev()
-            .filter(|id| above[*id] == parent)
-            .collect::<Vec<_>>()
-    };
+    let below =
+        |parent| (0..nodes.len()).rev().filter(|id| above[*id] == parent).collect::<Vec<_>>();
     let mut open = below(None);
     let mut column = 0;
     while let Some(id) = open.pop() {
@@ -134,18 +119,9 @@ fn arrow(from: Corner, to: Corner, is_dashed: bool) -> Markup {
     let x1 = from.x + WIDTH / 2;
     let y1 = from.y + HEIGHT;
     let y2 = to.y - 1;
-    let x2 = to.x
-        + if is_next_row && to.x >= from.x {
-            WIDTH / 2
-        } else {
-            WIDTH - 20
-        };
+    let x2 = to.x + if is_next_row && to.x >= from.x { WIDTH / 2 } else { WIDTH - 20 };
     // A longer arrow runs between two columns, so that it passes behind no node.
-    let lane = if is_next_row {
-        x1
-    } else {
-        from.x + WIDTH + SPACING / 2
-    };
+    let lane = if is_next_row { x1 } else { from.x + WIDTH + SPACING / 2 };
     let path = format!("M{x1} {y1}V{}H{lane}V{}H{x2}V{y2}", y1 + 10, y2 - 15);
     html! {
         path .edge .watches[is_dashed] d=(path) {}
@@ -156,22 +132,12 @@ fn arrow(from: Corner, to: Corner, is_dashed: bool) -> Markup {
 /// The number of messages that a node has sent to each child. The root of a batch task sends none.
 fn sent(node: &NodeOutline) -> Option<u64> {
     let sends = !node.children.is_empty() && node.kind != "batch";
-    node.activity
-        .as_ref()
-        .filter(|_| sends)
-        .map(|activity| activity.emitted)
+    node.activity.as_ref().filter(|_| sends).map(|activity| activity.emitted)
 }
 
 /// Returns the CSS class and the second line of a node. A class marks a node that loses points.
 fn assess(node: &NodeOutline) -> (&'static str, String) {
-    let Some(NodeActivity {
-        received,
-        emitted,
-        errors,
-        alerts,
-        ..
-    }) = &node.activity
-    else {
+    let Some(NodeActivity { received, emitted, errors, alerts, .. }) = &node.activity else {
         return ("", String::new());
     };
     let is_filter = ["from", "where", "sample"].contains(&&*node.kind);
@@ -192,10 +158,8 @@ fn assess(node: &NodeOutline) -> (&'static str, String) {
 
 /// A node and its edges, for screen readers.
 fn describe(node: &NodeOutline, summary: &str, all: &[NodeOutline]) -> String {
-    let next: Vec<_> = successors(node, all.len())
-        .take(MAX_NODES)
-        .map(|id| &*all[id].name)
-        .collect();
+    let next: Vec<_> =
+        successors(node, all.len()).take(MAX_NODES).map(|id| &*all[id].name).collect();
     let sends = match sent(node) {
         _ if next.is_empty() => String::new(),
         Some(sent) => format!("; sends {sent} to {}", next.join(", ")),
@@ -212,13 +176,7 @@ mod tests {
         let name = kind.into();
         let kind = kind.to_owned();
         let children = children.to_vec();
-        NodeOutline {
-            name,
-            kind,
-            children,
-            watchers: Vec::new(),
-            activity: None,
-        }
+        NodeOutline { name, kind, children, watchers: Vec::new(), activity: None }
     }
 
     #[test]
@@ -226,24 +184,12 @@ mod tests {
         // The children of each node, and its row and column.
         let cases: [&[(&[usize], usize, usize)]; 3] = [
             &[(&[1], 0, 0), (&[2, 3], 1, 0), (&[], 2, 0), (&[], 2, 1)],
-            &[
-                (&[1, 2], 0, 0),
-                (&[4], 1, 0),
-                (&[3], 1, 1),
-                (&[4], 2, 1),
-                (&[], 3, 1),
-            ],
+            &[(&[1, 2], 0, 0), (&[4], 1, 0), (&[3], 1, 1), (&[4], 2, 1), (&[], 3, 1)],
             &[(&[1, 2], 0, 0), (&[2], 1, 0), (&[99], 2, 0)],
         ];
         for case in cases {
-            let nodes: Vec<_> = case
-                .iter()
-                .map(|(children, ..)| node("eval", children))
-                .collect();
-            let expect = case.iter().map(|(_, row, column)| Cell {
-                row: *row,
-                column: *column,
-            });
+            let nodes: Vec<_> = case.iter().map(|(children, ..)| node("eval", children)).collect();
+            let expect = case.iter().map(|(_, row, column)| Cell { row: *row, column: *column });
             assert_eq!(arrange(&nodes), expect.collect::<Vec<_>>());
         }
     }
@@ -259,16 +205,9 @@ mod tests {
             ("window", 9, 2, 0, ("", "9 in")),
             ("eval", 9, 2, 7, ("critical", "7 errors")),
         ] {
-            let activity = NodeActivity {
-                received,
-                emitted,
-                errors,
-                ..NodeActivity::default()
-            };
-            let (tone, text) = assess(&NodeOutline {
-                activity: Some(activity),
-                ..node(kind, &[1])
-            });
+            let activity = NodeActivity { received, emitted, errors, ..NodeActivity::default() };
+            let (tone, text) =
+                assess(&NodeOutline { activity: Some(activity), ..node(kind, &[1]) });
             assert_eq!((tone, &*text), expect, "{kind}");
         }
     }

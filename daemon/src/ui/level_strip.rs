@@ -20,10 +20,7 @@ pub(super) fn strip(changes: &[(Time, Level)], now: Time) -> Markup {
     let percent = |duration: Duration| 100.0 * duration.0 as f64 / DAY.0 as f64;
     let total = |level| {
         let spans = spans.iter().filter(|(other, ..)| *other == level);
-        spans
-            .map(|(_, from, to)| to.since(*from).0)
-            .reduce(|a, b| a + b)
-            .map(Duration)
+        spans.map(|(_, from, to)| to.since(*from).0).reduce(|a, b| a + b).map(Duration)
     };
     let known_from = spans.iter().map(|(_, from, _)| *from).min().unwrap_or(now);
     html! {
@@ -54,9 +51,7 @@ fn spans(changes: &[(Time, Level)], now: Time) -> Vec<(Level, Time, Time)> {
     let start = now.minus(DAY);
     let ends = changes.iter().skip(1).map(|(time, _)| *time).chain([now]);
     let spans = changes.iter().zip(ends).filter(|(_, end)| *end > start);
-    spans
-        .map(|((from, level), to)| (*level, (*from).clamp(start, now), to.min(now)))
-        .collect()
+    spans.map(|((from, level), to)| (*level, (*from).clamp(start, now), to.min(now))).collect()
 }
 
 #[cfg(test)]
@@ -69,23 +64,13 @@ mod tests {
         let hour = |hour: i64| Time(hour * 3_600_000_000_000);
         for (changes, expect) in [
             (vec![], vec![]),
-            (
-                vec![(30, Critical), (31, Ok)],
-                vec![(Critical, 30, 31), (Ok, 31, 48)],
-            ),
+            (vec![(30, Critical), (31, Ok)], vec![(Critical, 30, 31), (Ok, 31, 48)]),
             (vec![(1, Critical), (2, Warning)], vec![(Warning, 24, 48)]),
-            (
-                vec![(40, Ok), (50, Critical)],
-                vec![(Ok, 40, 48), (Critical, 48, 48)],
-            ),
+            (vec![(40, Ok), (50, Critical)], vec![(Ok, 40, 48), (Critical, 48, 48)]),
         ] {
-            let changes: Vec<_> = changes
-                .into_iter()
-                .map(|(at, level)| (hour(at), level))
-                .collect();
-            let expect = expect
-                .into_iter()
-                .map(|(level, from, to)| (level, hour(from), hour(to)));
+            let changes: Vec<_> =
+                changes.into_iter().map(|(at, level)| (hour(at), level)).collect();
+            let expect = expect.into_iter().map(|(level, from, to)| (level, hour(from), hour(to)));
             assert_eq!(spans(&changes, hour(48)), expect.collect::<Vec<_>>());
         }
     }

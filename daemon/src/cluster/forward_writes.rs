@@ -44,13 +44,7 @@ struct Missed {
 impl Forwarder {
     pub(crate) fn new(member: MemberHandle, caller: Caller, may_be_up: MayBeUp) -> Self {
         let unawaited = Arc::new(Semaphore::new(UNAWAITED_BYTES));
-        Self {
-            member,
-            caller,
-            may_be_up,
-            unawaited,
-            missed: Arc::default(),
-        }
+        Self { member, caller, may_be_up, unawaited, missed: Arc::default() }
     }
 
     /// The members to forward writes to.
@@ -86,18 +80,9 @@ impl Forwarder {
     }
 
     async fn send(self, callee: Callee, write: Write, points: usize) {
-        let Callee {
-            member,
-            address,
-            header,
-            ..
-        } = callee;
+        let Callee { member, address, header, .. } = callee;
         let request = Request::Write(write);
-        match self
-            .caller
-            .call(&address, &header, &request, Call::Write.deadline())
-            .await
-        {
+        match self.caller.call(&address, &header, &request, Call::Write.deadline()).await {
             Ok(Ok(_)) => {}
             Ok(Err(refusal)) => self.miss(member, points, &refusal.to_string()),
             Err(error) => self.miss(member, points, &error.to_string()),
@@ -148,18 +133,8 @@ mod tests {
         let callee = |n, is_up| {
             let cluster = ClusterId::from_uuid(uuid::Uuid::from_u128(9));
             let boot = BootGeneration(1);
-            let header = Header {
-                from: member(1),
-                boot,
-                cluster,
-                to: Some(member(n)),
-            };
-            Callee {
-                member: member(n),
-                address: address.as_str().into(),
-                header,
-                is_up,
-            }
+            let header = Header { from: member(1), boot, cluster, to: Some(member(n)) };
+            Callee { member: member(n), address: address.as_str().into(), header, is_up }
         };
         let write = Write {
             database: "d".into(),
@@ -171,12 +146,7 @@ mod tests {
         };
         let forwarded = forwarder.forward(vec![callee(2, true), callee(3, false)], write, 2);
         let limit = 2 * Call::Write.deadline();
-        tokio::time::timeout(limit, forwarded)
-            .await
-            .expect("it gives up");
-        assert_eq!(
-            forwarder.missed(),
-            BTreeMap::from([(member(2), 2), (member(3), 2)])
-        );
+        tokio::time::timeout(limit, forwarded).await.expect("it gives up");
+        assert_eq!(forwarder.missed(), BTreeMap::from([(member(2), 2), (member(3), 2)]));
     }
 }

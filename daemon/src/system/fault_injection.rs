@@ -80,31 +80,17 @@ mod armed {
     /// The file named by `KAPACITOR_FAULT_POINT`, if set.
     fn orders() -> Option<&'static PathBuf> {
         static FILE: OnceLock<Option<PathBuf>> = OnceLock::new();
-        FILE.get_or_init(|| std::env::var_os("KAPACITOR_FAULT_POINT").map(PathBuf::from))
-            .as_ref()
+        FILE.get_or_init(|| std::env::var_os("KAPACITOR_FAULT_POINT").map(PathBuf::from)).as_ref()
     }
 
     /// Carries out the fault if this step is armed and has been reached often enough.
     fn reached(kind: &str, name: &str) {
-        static ARMED: Mutex<Armed> = Mutex::new(Armed {
-            order: String::new(),
-            left: 0,
-        });
+        static ARMED: Mutex<Armed> = Mutex::new(Armed { order: String::new(), left: 0 });
         let read = || orders().and_then(|file| std::fs::read_to_string(file).ok());
         let Some(order) = read() else { return };
-        let here = if name.is_empty() {
-            kind.to_owned()
-        } else {
-            format!("{kind}:{name}")
-        };
-        assert!(
-            order.strip_prefix("panic ") != Some(&here),
-            "injected at {here}"
-        );
-        if order
-            .strip_prefix("hang ")
-            .is_some_and(|steps| here.starts_with(steps))
-        {
+        let here = if name.is_empty() { kind.to_owned() } else { format!("{kind}:{name}") };
+        assert!(order.strip_prefix("panic ") != Some(&here), "injected at {here}");
+        if order.strip_prefix("hang ").is_some_and(|steps| here.starts_with(steps)) {
             while read().as_ref() == Some(&order) {
                 std::thread::sleep(POLL_INTERVAL);
             }
@@ -116,10 +102,7 @@ mod armed {
         let mut armed = ARMED.lock().unwrap_or_else(PoisonError::into_inner);
         if armed.order != order {
             let left = times.parse().expect("STEP@N has a number");
-            *armed = Armed {
-                order: order.clone(),
-                left,
-            };
+            *armed = Armed { order: order.clone(), left };
         }
         armed.left = armed.left.saturating_sub(1);
         if armed.left == 0 {
@@ -155,10 +138,7 @@ mod armed {
         }
         reached(kind, request.call().name());
         if let Request::Frame(frame) = request {
-            frame
-                .messages
-                .iter()
-                .for_each(|message| reached(kind, message.name()));
+            frame.messages.iter().for_each(|message| reached(kind, message.name()));
         }
     }
 
@@ -195,14 +175,9 @@ mod armed {
         let Some(file) = file else { return 0 };
         let passed = ORIGIN.get_or_init(Instant::now).elapsed();
         if passed.as_millis() as u64 >= NEXT_LOOK.load(Ordering::Relaxed) {
-            NEXT_LOOK.store(
-                (passed + POLL_INTERVAL).as_millis() as u64,
-                Ordering::Relaxed,
-            );
+            NEXT_LOOK.store((passed + POLL_INTERVAL).as_millis() as u64, Ordering::Relaxed);
             let seconds = std::fs::read_to_string(file).ok();
-            let seconds = seconds
-                .and_then(|text| text.trim().parse::<i64>().ok())
-                .unwrap_or(0);
+            let seconds = seconds.and_then(|text| text.trim().parse::<i64>().ok()).unwrap_or(0);
             SKEW.store(seconds.saturating_mul(1_000_000_000), Ordering::Relaxed);
         }
         SKEW.load(Ordering::Relaxed)

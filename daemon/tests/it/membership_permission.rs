@@ -20,10 +20,7 @@ pub(crate) fn jwt(key: &SigningKey, claims: &Json) -> String {
 /// Sends a request that fails with 404 if it is authorized.
 async fn remove_stranger(daemon: &Daemon, authorization: Option<&str>) -> (u16, String) {
     let path = "/cluster/members/00000000-0000-4000-8000-000000000001";
-    let headers: Vec<_> = authorization
-        .iter()
-        .map(|a| ("Authorization", *a))
-        .collect();
+    let headers: Vec<_> = authorization.iter().map(|a| ("Authorization", *a)).collect();
     let answer = daemon.ask_with("DELETE", path, &headers, b"").await;
     (answer.status, answer.error())
 }
@@ -36,11 +33,7 @@ async fn changes_need_the_token_of_the_data_directory() {
     let file = daemon.path("data/admin.token").display().to_string();
     assert!(text.contains(&file), "it says where the token is: {text}");
     for wrong in ["Bearer x", "Bearer ", "Basic eDp4", "Bearer a.b.c"] {
-        assert_eq!(
-            remove_stranger(&daemon, Some(wrong)).await.0,
-            401,
-            "{wrong}"
-        );
+        assert_eq!(remove_stranger(&daemon, Some(wrong)).await.0, 401, "{wrong}");
     }
     let token = format!("Bearer {}", daemon.token());
     assert_eq!(remove_stranger(&daemon, Some(&token)).await.0, 404);
@@ -51,11 +44,7 @@ async fn changes_need_the_token_of_the_data_directory() {
         &std::fs::metadata(file).expect("there").permissions(),
     );
     assert_eq!(mode & 0o777, 0o600);
-    assert_eq!(
-        daemon.get("/cluster").await["state"],
-        "uninitialized",
-        "looking is free"
-    );
+    assert_eq!(daemon.get("/cluster").await["state"], "uninitialized", "looking is free");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -70,16 +59,8 @@ async fn admin_keys_sign_for_one_cluster_and_a_while() {
         (jwt(&key, &good), 404, ""),
         (jwt(&key, &json!({"aud": [cluster], "exp": LATER})), 404, ""),
         (jwt(&stranger, &good), 401, "not signed by an admin key"),
-        (
-            jwt(&key, &json!({"aud": "another", "exp": LATER})),
-            401,
-            "for another cluster",
-        ),
-        (
-            jwt(&key, &json!({"aud": cluster, "exp": 1})),
-            401,
-            "has expired",
-        ),
+        (jwt(&key, &json!({"aud": "another", "exp": LATER})), 401, "for another cluster"),
+        (jwt(&key, &json!({"aud": cluster, "exp": 1})), 401, "has expired"),
         (jwt(&key, &json!({"aud": cluster})), 401, "invalid claims"),
     ] {
         let (got, text) = remove_stranger(&daemon, Some(&format!("Bearer {token}"))).await;
@@ -97,22 +78,12 @@ async fn a_reload_reads_the_file_of_admin_keys_again() {
     daemon.set("[cluster]", "admin-keys-file", &file);
     daemon.run().await;
     let cluster = daemon.get("/cluster").await["cluster-id"].clone();
-    let token = format!(
-        "Bearer {}",
-        jwt(&key, &json!({"aud": cluster, "exp": LATER}))
-    );
+    let token = format!("Bearer {}", jwt(&key, &json!({"aud": cluster, "exp": LATER})));
     assert_eq!(remove_stranger(&daemon, Some(&token)).await.0, 401);
-    daemon.put(
-        "admin-keys",
-        &STANDARD.encode(key.verifying_key().to_bytes()),
-    );
+    daemon.put("admin-keys", &STANDARD.encode(key.verifying_key().to_bytes()));
     daemon.handle().reload().await;
     assert_eq!(remove_stranger(&daemon, Some(&token)).await.0, 404);
     daemon.put("admin-keys", "no key");
     daemon.handle().reload().await;
-    assert_eq!(
-        remove_stranger(&daemon, Some(&token)).await.0,
-        404,
-        "a bad file changes nothing"
-    );
+    assert_eq!(remove_stranger(&daemon, Some(&token)).await.0, 404, "a bad file changes nothing");
 }

@@ -69,35 +69,23 @@ impl TaskCopy {
             // In a replay, `query` nodes make no requests.
             replay: inquiry.at.map(|_| "explain".into()),
             inhibitors: Inhibitors::default(),
-            sideloads: Arc::new(WithoutReload(
-                inquiry.app.tasks.runner.context.sideloads.clone(),
-            )),
+            sideloads: Arc::new(WithoutReload(inquiry.app.tasks.runner.context.sideloads.clone())),
             budget: Budget::new(BUDGET_BYTES),
             ..inquiry.settings.clone()
         };
         let unused = Task::start(&inquiry.plan, &settings)?.into();
         let deadline = Instant::now() + inquiry.patience();
-        Ok(Self {
-            plan: inquiry.plan.clone(),
-            settings,
-            unused,
-            deadline,
-        })
+        Ok(Self { plan: inquiry.plan.clone(), settings, unused, deadline })
     }
 
     pub(super) fn lookback(&self) -> Duration {
-        self.unused
-            .lock()
-            .limited_lookback(MIN_LOOKBACK)
-            .max(MIN_LOOKBACK)
+        self.unused.lock().limited_lookback(MIN_LOOKBACK).max(MIN_LOOKBACK)
     }
 
     /// The handlers that the script defines for this anonymous topic.
     pub(super) fn inline_handlers(&self, topic: &str) -> Vec<HandlerSpec> {
         let all = self.unused.lock().handlers().into_iter();
-        all.filter(|(own, _)| **own == *topic)
-            .flat_map(|(_, specs)| specs)
-            .collect()
+        all.filter(|(own, _)| **own == *topic).flat_map(|(_, specs)| specs).collect()
     }
 
     pub(super) fn trace_latest(&self, sample: &Sample, samples: &Samples) -> Trace {
@@ -121,20 +109,14 @@ impl TaskCopy {
                 }
             }
         }
-        Trace {
-            nodes: finish(task, now),
-            has_past: false,
-        }
+        Trace { nodes: finish(task, now), has_past: false }
     }
 
     /// Plays each point at its own time. Returns `None` if that takes too long.
     pub(super) fn trace_past(&self, sample: &Sample, points: &[Arc<Point>]) -> Option<Trace> {
         let end = points.last()?.time;
         let task = self.play(sample, points, &[], end)?;
-        Some(Trace {
-            nodes: finish(task, end),
-            has_past: true,
-        })
+        Some(Trace { nodes: finish(task, end), has_past: true })
     }
 
     /// Like [`Self::trace_past`], but lets the time pass until `end`, and returns the state, too.
@@ -149,21 +131,12 @@ impl TaskCopy {
         if task.is_waiting() || !self.plan.agents().is_empty() {
             return Err("the task calls another program, and an explanation sends nothing");
         }
-        let request = SeriesRequest {
-            series: vec![sample.tags.clone()],
-            ..<_>::default()
-        };
+        let request = SeriesRequest { series: vec![sample.tags.clone()], ..<_>::default() };
         let mut state = read_state(&task, &request, end);
         for rows in rows {
             state.note_query(rows.node, rows.at);
         }
-        Ok((
-            Trace {
-                nodes: task.into_trace(),
-                has_past: true,
-            },
-            state,
-        ))
+        Ok((Trace { nodes: task.into_trace(), has_past: true }, state))
     }
 
     fn play(
@@ -174,19 +147,14 @@ impl TaskCopy {
         end: Time,
     ) -> Option<Task> {
         let mut task = self.start(sample)?;
-        let mut now = points
-            .first()
-            .map(|point| point.time)
-            .or(rows.first().map(|rows| rows.at))?;
+        let mut now =
+            points.first().map(|point| point.time).or(rows.first().map(|rows| rows.at))?;
         for point in points {
             now = self.advance(&mut task, now, point.time)?;
             task.handle_points(now, slice::from_ref(point), &EmptyWorld);
         }
         let shared = shared_tags(&self.plan, &sample.tags);
-        for rows in rows
-            .iter()
-            .filter(|rows| tags_agree(rows.batch.group.tags(), &shared))
-        {
+        for rows in rows.iter().filter(|rows| tags_agree(rows.batch.group.tags(), &shared)) {
             now = self.advance(&mut task, now, rows.at)?;
             task.handle_batch(now, rows.query, &rows.batch, &EmptyWorld);
         }

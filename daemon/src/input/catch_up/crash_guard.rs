@@ -23,16 +23,12 @@ impl Attempts {
         let folder = data_dir.join("reads");
         let has_crashed = fs::read_dir(&folder).is_ok_and(|mut files| files.next().is_some());
         let _ = fs::remove_dir_all(&folder);
-        Self {
-            folder,
-            after_crash: has_crashed.then_some(now),
-        }
+        Self { folder, after_crash: has_crashed.then_some(now) }
     }
 
     /// True if a read that begins at `from` may be the one that has crashed the member.
     pub(super) fn is_suspect(&self, from: Time, now: Time) -> bool {
-        self.after_crash
-            .is_some_and(|start| from < start && now < start.plus(BOOT_TIME))
+        self.after_crash.is_some_and(|start| from < start && now < start.plus(BOOT_TIME))
     }
 
     /// Records that a read is under way. If the disk is full, the read goes on without a record.

@@ -11,10 +11,10 @@ use tokio::sync::Semaphore;
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
-use super::copy::{TaskCopy, Trace};
 use super::handlers::{self, CLOCK_MARGIN};
 use super::rule::{self, Story};
 use super::sample::Samples;
+use super::task_copy::{TaskCopy, Trace};
 use super::words::{self, TOO_SLOW, sentence, time};
 use super::{Inquiry, only, points, queries, ranking};
 use crate::api::history;
@@ -46,11 +46,7 @@ pub(super) async fn explain(
     at: Time,
 ) -> ApiResult<Explanation> {
     let replayed = timeout(inquiry.patience(), replay(inquiry, paths, at)).await;
-    let Replay {
-        samples,
-        results,
-        start,
-    } = replayed
+    let Replay { samples, results, start } = replayed
         .unwrap_or_else(|_| Err(TOO_SLOW.to_owned()))
         .map_err(|why| ApiError::bad(format!("cannot replay that time: {why}")))?;
     let mut stories = Vec::new();
@@ -59,50 +55,29 @@ pub(super) async fn explain(
         stories.extend(reached.map(|path| rule::tell(sample, path, trace, state, at)));
     }
     let (stories, mut notes) = ranking::choose(stories);
-    let mut series = try_join_all(
-        stories
-            .into_iter()
-            .map(|story| with_history(inquiry, story, at)),
-    )
-    .await?;
+    let mut series =
+        try_join_all(stories.into_iter().map(|story| with_history(inquiry, story, at))).await?;
     series.sort_by_key(|series| series.verdict.cause);
 
     notes.extend(samples.notes);
     notes.push(if series.is_empty() {
         format!("This is the answer for {}.", time(at))
     } else {
-        format!(
-            "This is the answer for {}, replayed from {}.",
-            time(at),
-            time(start)
-        )
+        format!("This is the answer for {}, replayed from {}.", time(at), time(start))
     });
     if inquiry.task.modified > at {
         let modified = time(inquiry.task.modified);
-        notes.push(format!(
-            "The replay uses the task as it was saved later, at {modified}."
-        ));
+        notes.push(format!("The replay uses the task as it was saved later, at {modified}."));
     }
-    let verdict = series
-        .last()
-        .map(|last| last.verdict.clone())
-        .or(samples.absence);
+    let verdict = series.last().map(|last| last.verdict.clone()).or(samples.absence);
     let verdict = verdict.unwrap_or_else(words::no_alert_node);
-    Ok(Explanation {
-        series,
-        notes,
-        ..only(&inquiry.task.id, verdict)
-    })
+    Ok(Explanation { series, notes, ..only(&inquiry.task.id, verdict) })
 }
 
 async fn replay(inquiry: &Inquiry<'_>, paths: &[AlertPath], at: Time) -> Result<Replay, String> {
     let _turn = REPLAYS.acquire().await;
     let copy = block_in_place(|| TaskCopy::new(inquiry))?;
-    let keep = paths
-        .iter()
-        .filter_map(|path| path.options.keep)
-        .max()
-        .unwrap_or_default();
+    let keep = paths.iter().filter_map(|path| path.options.keep).max().unwrap_or_default();
     let lookback = Duration(copy.lookback().0.saturating_add(keep.min(HISTORY).0));
     let samples = match inquiry.task.kind {
         TaskKind::Stream => points::earlier(inquiry).await?,
@@ -116,15 +91,9 @@ async fn replay(inquiry: &Inquiry<'_>, paths: &[AlertPath], at: Time) -> Result<
             None => Vec::new(),
         };
         start = points.first().map_or(start, |first| start.min(first.time));
-        results.push(block_in_place(|| {
-            copy.replay(sample, &points, &samples.rows, at)
-        })?);
+        results.push(block_in_place(|| copy.replay(sample, &points, &samples.rows, at))?);
     }
-    Ok(Replay {
-        samples,
-        results,
-        start,
-    })
+    Ok(Replay { samples, results, start })
 }
 
 /// Adds what really happened. If that differs from the replay, the answer has both.
@@ -134,34 +103,16 @@ async fn with_history(
     at: Time,
 ) -> ApiResult<SeriesExplanation> {
     let change = last_change(inquiry, &story, at).await?;
-    let Story {
-        sample,
-        active,
-        mut steps,
-        mut verdict,
-        ..
-    } = story;
-    if let Some(AlertRecord {
-        id, level, raised, ..
-    }) = &change
-    {
-        steps.push(Step::new(
-            "history",
-            &**id,
-            format!("{level} since {}", time(*raised)),
-        ));
+    let Story { sample, active, mut steps, mut verdict, .. } = story;
+    if let Some(AlertRecord { id, level, raised, .. }) = &change {
+        steps.push(Step::new("history", &**id, format!("{level} since {}", time(*raised))));
     }
     let level = active.map_or(Level::Ok, |active| active.alert.level);
     let is_firing = verdict.cause == Cause::Waiting;
     match change.filter(|change| change.level > Level::Ok) {
         Some(change) => {
             let sent = deliveries(inquiry, &change, at, &mut steps).await?;
-            let real = format!(
-                "{} since {}. {}",
-                change.level,
-                time(change.raised),
-                sent.answer
-            );
+            let real = format!("{} since {}. {}", change.level, time(change.raised), sent.answer);
             verdict = if is_firing && change.level == level {
                 sent.cause.because(format!("Firing: {real}"))
             } else {
@@ -178,11 +129,7 @@ async fn with_history(
         }
         None => {}
     }
-    Ok(SeriesExplanation {
-        tags: words::tags(&sample.tags),
-        steps,
-        verdict,
-    })
+    Ok(SeriesExplanation { tags: words::tags(&sample.tags), steps, verdict })
 }
 
 /// The last change of level that data from before `at` has caused.
@@ -191,46 +138,28 @@ async fn last_change(
     story: &Story<'_>,
     at: Time,
 ) -> ApiResult<Option<AlertRecord>> {
-    let mut selector = Selector {
-        task: inquiry.task.id.clone(),
-        ..Selector::default()
-    };
+    let mut selector = Selector { task: inquiry.task.id.clone(), ..Selector::default() };
     if let Some(active) = story.active {
         selector.alert = active.alert.id.to_string();
     } else {
         let tags = story.group.iter().filter(|(_, value)| !value.is_empty());
-        selector.tags = tags
-            .map(|(name, value)| (name.to_string(), value.to_string()))
-            .collect();
+        selector.tags = tags.map(|(name, value)| (name.to_string(), value.to_string())).collect();
     }
     let since = at.minus(HISTORY);
     let until = at.plus(CLOCK_MARGIN);
-    let query = HistoryQuery {
-        since,
-        until,
-        selector,
-        changes_only: true,
-        limit: MAX_CHANGES,
-    };
+    let query = HistoryQuery { since, until, selector, changes_only: true, limit: MAX_CHANGES };
     let is_of_series = |record: &AlertRecord| {
         story.active.is_some()
-            || tags_agree(
-                &record.tags.clone().into_iter().collect(),
-                &story.sample.tags,
-            )
+            || tags_agree(&record.tags.clone().into_iter().collect(), &story.sample.tags)
     };
     let changes = history::read(inquiry.app, query).await?.history;
-    Ok(changes
-        .into_iter()
-        .rfind(|record| record.time <= at && is_of_series(record)))
+    Ok(changes.into_iter().rfind(|record| record.time <= at && is_of_series(record)))
 }
 
 /// Adds a step for each handler, and returns a sentence about each one that matched.
 async fn deliveries(
     inquiry: &Inquiry<'_>,
-    AlertRecord {
-        id, level, raised, ..
-    }: &AlertRecord,
+    AlertRecord { id, level, raised, .. }: &AlertRecord,
     at: Time,
     steps: &mut Vec<Step>,
 ) -> ApiResult<Verdict> {

@@ -35,11 +35,7 @@ pub(crate) struct Grant {
 impl Grant {
     fn new(influxdb: &str, source: &Source) -> Self {
         let Source { database, policy } = source.clone();
-        Self {
-            influxdb: influxdb.to_owned(),
-            database,
-            policy,
-        }
+        Self { influxdb: influxdb.to_owned(), database, policy }
     }
 }
 
@@ -50,10 +46,7 @@ pub(crate) struct Subscribers {
 
 impl Subscribers {
     pub(crate) fn open(store: Arc<Store>) -> Result<Self, StoreError> {
-        Ok(Self {
-            grants: RwLock::new(store.list(GRANTS)?.into_iter().collect()),
-            store,
-        })
+        Ok(Self { grants: RwLock::new(store.list(GRANTS)?.into_iter().collect()), store })
     }
 
     pub(crate) fn find(&self, token: &str) -> Option<Arc<Grant>> {
@@ -86,14 +79,9 @@ impl Subscribers {
         let mut revoked = self.grants.read().clone();
         revoked.retain(|digest, grant| which(digest, grant));
         if !revoked.is_empty() {
-            let changes: Vec<_> = revoked
-                .keys()
-                .map(|key| Change::delete(GRANTS, key))
-                .collect();
+            let changes: Vec<_> = revoked.keys().map(|key| Change::delete(GRANTS, key)).collect();
             warn_if_unsaved(self.store.write(&changes));
-            self.grants
-                .write()
-                .retain(|digest, _| !revoked.contains_key(digest));
+            self.grants.write().retain(|digest, _| !revoked.contains_key(digest));
         }
     }
 }
@@ -120,17 +108,10 @@ mod tests {
     #[test]
     fn tokens_outlive_a_restart_until_they_are_unused() {
         let dir = tempfile::tempdir().expect("a directory");
-        let source = |database: &str| Source {
-            database: database.into(),
-            policy: "r".into(),
-        };
+        let source = |database: &str| Source { database: database.into(), policy: "r".into() };
         let tokens = open(dir.path());
-        let issue = |influxdb, database| {
-            tokens
-                .issue(influxdb, &source(database))
-                .expose()
-                .to_owned()
-        };
+        let issue =
+            |influxdb, database| tokens.issue(influxdb, &source(database)).expose().to_owned();
         let used = issue("main", "a");
         let unused = issue("main", "b");
         let other = issue("other", "a");
@@ -138,10 +119,7 @@ mod tests {
         assert!(decoded.starts_with(b"main;") && decoded.len() == 5 + TOKEN_BYTES);
         drop(tokens);
         let tokens = open(dir.path());
-        assert_eq!(
-            tokens.find(&unused).as_deref(),
-            Some(&Grant::new("main", &source("b")))
-        );
+        assert_eq!(tokens.find(&unused).as_deref(), Some(&Grant::new("main", &source("b"))));
         tokens.retain("main", &BTreeSet::from([used.as_str()]));
         let known = |tokens: &Subscribers| {
             [&used, &unused, &other].map(|token| tokens.find(token).is_some())

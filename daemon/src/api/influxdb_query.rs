@@ -18,30 +18,19 @@ use crate::influxdb::query::relay;
 static RELAYS: Semaphore = Semaphore::const_new(8);
 
 pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
-    let query = Query {
-        influxdb: params.get("cluster").into(),
-        statement: params.get("q").into(),
-    };
+    let query = Query { influxdb: params.get("cluster").into(), statement: params.get("q").into() };
     let influxdbs = &app.tasks.runner.context.influxdbs;
     if influxdbs.names().is_empty() {
-        return Err(ApiError::bad(
-            "this member has no [[influxdb]] to read past data from",
-        ));
+        return Err(ApiError::bad("this member has no [[influxdb]] to read past data from"));
     }
     let busy = |_| ApiError::unavailable("too many backtests are reading: try again later");
     let permit = RELAYS.try_acquire().map_err(busy)?;
     let chunked = params.get("chunked") == "true";
-    let response = relay(influxdbs, query, chunked)
-        .await
-        .map_err(ApiError::bad)?;
+    let response = relay(influxdbs, query, chunked).await.map_err(ApiError::bad)?;
     // The body is passed on as it arrives, and is never held as a whole.
     let chunks = Body::new(reqwest::Body::from(response)).into_data_stream();
     let chunks = chunks.inspect(move |_| {
         let _held_until_the_end = &permit;
     });
-    Ok((
-        Extension(Streamed),
-        text("application/json", Body::from_stream(chunks)),
-    )
-        .into_response())
+    Ok((Extension(Streamed), text("application/json", Body::from_stream(chunks))).into_response())
 }

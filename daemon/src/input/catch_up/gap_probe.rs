@@ -15,7 +15,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 
 use super::Reader;
 use crate::input::ingest::Ingest;
-use crate::input::query_results::{Measurements, newest_of_each};
+use crate::input::stored_points::{Measurements, newest_of_each};
 use crate::system::clock;
 
 /// A point that InfluxDB has stored reaches a healthy subscription within this time.
@@ -60,10 +60,7 @@ impl Prober {
             let way = |dbrp: &Dbrp| Some((dbrp.clone(), self.reader.sources.way(dbrp)?));
             let ways: Vec<_> = dbrps.iter().filter_map(way).collect();
             let since = |dbrp: &Dbrp| watched_since.get(dbrp).copied().unwrap_or(last_looked);
-            watched_since = dbrps
-                .iter()
-                .map(|dbrp| (dbrp.clone(), since(dbrp)))
-                .collect();
+            watched_since = dbrps.iter().map(|dbrp| (dbrp.clone(), since(dbrp))).collect();
             let due = self.ingest.write_log.write().watch(clock::instant(), &ways);
             for (dbrp, way) in ways {
                 if probing.contains(&dbrp) {
@@ -82,10 +79,7 @@ impl Prober {
 
     async fn probe(self, dbrp: Dbrp, way: WriteKind, since: Time) -> Dbrp {
         let began = Instant::now();
-        let found = timeout(TIME_LIMIT, self.find_newer(&dbrp, since))
-            .await
-            .ok()
-            .flatten();
+        let found = timeout(TIME_LIMIT, self.find_newer(&dbrp, since)).await.ok().flatten();
         let delay = (began.elapsed() * DELAY_FACTOR).min(TIME_LIMIT);
         let probe = match found {
             Some(found) if found.is_empty() => Probe::Nothing,
@@ -93,17 +87,9 @@ impl Prober {
             None if self.reader.sources.influxdbs.away().is_empty() => Probe::Nothing,
             None => Probe::Unreachable,
         };
-        self.ingest
-            .write_log
-            .write()
-            .handle_probe(clock::instant(), &dbrp, probe);
+        self.ingest.write_log.write().handle_probe(clock::instant(), &dbrp, probe);
         let has_backlog = self.ingest.newest.expects_backlog(&dbrp);
-        sleep(if has_backlog {
-            delay.max(MIN_DELAY_IN_BACKLOG)
-        } else {
-            delay
-        })
-        .await;
+        sleep(if has_backlog { delay.max(MIN_DELAY_IN_BACKLOG) } else { delay }).await;
         dbrp
     }
 
@@ -112,17 +98,8 @@ impl Prober {
     async fn find_newer(&self, dbrp: &Dbrp, since: Time) -> Option<Vec<(Option<Str>, Time)>> {
         let mut found = Vec::new();
         let names = self.ingest.wanted_measurements(dbrp).into_iter();
-        let all: Vec<_> = names
-            .map(|name| Measurements {
-                dbrp: dbrp.clone(),
-                name,
-            })
-            .collect();
-        let Some(oldest) = all
-            .iter()
-            .map(|wanted| self.known_until(wanted, since))
-            .min()
-        else {
+        let all: Vec<_> = names.map(|name| Measurements { dbrp: dbrp.clone(), name }).collect();
+        let Some(oldest) = all.iter().map(|wanted| self.known_until(wanted, since)).min() else {
             return Some(found);
         };
         let times = oldest.max(clock::now().minus(READ_OVERLAP))..clock::now();
@@ -145,10 +122,7 @@ impl Prober {
 
     /// The points up to this time came here, or are older than the tasks.
     fn known_until(&self, measurements: &Measurements, since: Time) -> Time {
-        let newest = self
-            .ingest
-            .newest
-            .get(&measurements.dbrp, measurements.name.as_ref());
+        let newest = self.ingest.newest.get(&measurements.dbrp, measurements.name.as_ref());
         newest.map_or(since, |time| time.max(since))
     }
 
@@ -189,10 +163,7 @@ impl Prober {
             || newest.expects_backlog(dbrp) || self.ingest.write_log.read().is_broken(dbrp);
         loop {
             sleep(IN_TRANSIT).await;
-            if found
-                .iter()
-                .all(|(name, time)| newest.get(dbrp, name.as_ref()) >= Some(*time))
-            {
+            if found.iter().all(|(name, time)| newest.get(dbrp, name.as_ref()) >= Some(*time)) {
                 return Probe::Nothing;
             }
             if is_known() || deadline <= Instant::now() {

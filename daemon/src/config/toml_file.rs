@@ -23,42 +23,22 @@ type Entry<'a, 'b> = (&'b Spanned<DeString<'a>>, &'b Value<'a>);
 pub(super) fn read(path: &Path, text: &str) -> Draft {
     let (tree, syntax_errors) = DeTable::parse_recoverable(text);
     let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
-    let draft = Draft {
-        source: Some(path.to_owned()),
-        ..Draft::default()
-    };
-    let mut reader = Reader {
-        path,
-        line_ends,
-        draft,
-        without_effect: BTreeSet::new(),
-    };
+    let draft = Draft { source: Some(path.to_owned()), ..Draft::default() };
+    let mut reader = Reader { path, line_ends, draft, without_effect: BTreeSet::new() };
     reader.document(tree.get_ref());
     let syntax_errors = syntax_errors.iter().map(|error| {
-        let origin = error
-            .span()
-            .map_or(Origin::File(path.to_owned()), |s| reader.origin(s.start));
+        let origin = error.span().map_or(Origin::File(path.to_owned()), |s| reader.origin(s.start));
         ConfigError::new(origin, "invalid TOML", error.message())
     });
     let syntax_errors: Vec<ConfigError> = syntax_errors.collect();
-    let Reader {
-        mut draft,
-        without_effect,
-        ..
-    } = reader;
+    let Reader { mut draft, without_effect, .. } = reader;
     // Other errors on the line of a syntax error are only its consequences.
     let errors = draft.errors.get_mut();
-    errors.retain(|error| {
-        syntax_errors
-            .iter()
-            .all(|syntax| syntax.origin != error.origin)
-    });
+    errors.retain(|error| syntax_errors.iter().all(|syntax| syntax.origin != error.origin));
     errors.extend(syntax_errors);
     if !without_effect.is_empty() {
         let names = Vec::from_iter(without_effect).join(", ");
-        draft
-            .warnings
-            .push(format!("these options have no effect: {names}"));
+        draft.warnings.push(format!("these options have no effect: {names}"));
     }
     draft
 }
@@ -83,20 +63,13 @@ struct Scope {
 impl Scope {
     fn nested(&self, name: &str, keys: &'static [ConfigKey]) -> Self {
         let header = format!("[{}.{name}]", self.header.trim_matches(['[', ']']));
-        Self {
-            header,
-            path: format!("{}.{name}", self.path),
-            keys,
-        }
+        Self { header, path: format!("{}.{name}", self.path), keys }
     }
 }
 
 impl Reader<'_> {
     fn origin(&self, offset: usize) -> Origin {
-        Origin::Line(
-            self.path.to_owned(),
-            1 + self.line_ends.partition_point(|end| *end < offset),
-        )
+        Origin::Line(self.path.to_owned(), 1 + self.line_ends.partition_point(|end| *end < offset))
     }
 
     fn report<T>(&self, at: &Spanned<T>, subject: &str, text: String) {
@@ -105,17 +78,11 @@ impl Reader<'_> {
     }
 
     fn document(&mut self, tree: &DeTable<'_>) {
-        let scope = Scope {
-            header: String::new(),
-            path: ".0".to_owned(),
-            keys: TOP.keys,
-        };
+        let scope = Scope { header: String::new(), path: ".0".to_owned(), keys: TOP.keys };
         let mut top = defaults(TOP.keys);
         for (key, value) in tree {
             let name: &str = key.get_ref();
-            let mut tables = items(value)
-                .iter()
-                .filter_map(|item| item.get_ref().as_table());
+            let mut tables = items(value).iter().filter_map(|item| item.get_ref().as_table());
             if let Some(section) = section(name).filter(|_| !name.is_empty()) {
                 self.section(section, value);
             } else if unsupported::SECTIONS.contains(&name) {
@@ -128,9 +95,7 @@ impl Reader<'_> {
                 self.entry(&scope, (key, value), &mut top);
             } else if !unsupported::IGNORED.contains(&name) {
                 let near = model::nearest(name, sections().skip(1).map(|section| section.name));
-                let hint = near
-                    .map(|near| format!("; did you mean [{near}]?"))
-                    .unwrap_or_default();
+                let hint = near.map(|near| format!("; did you mean [{near}]?")).unwrap_or_default();
                 self.report(key, &format!("[{name}]"), format!("unknown section{hint}"));
             }
         }
@@ -147,19 +112,11 @@ impl Reader<'_> {
         let mut elements = Vec::new();
         for item in items(value) {
             let path = format!("{}.{}", section.name, elements.len());
-            let scope = Scope {
-                header: section.to_string(),
-                path,
-                keys: section.keys,
-            };
+            let scope = Scope { header: section.to_string(), path, keys: section.keys };
             let Some(table) = self.table(&scope, item) else {
                 continue;
             };
-            let mut element = if is_list {
-                new_element(section).0
-            } else {
-                defaults(section.keys)
-            };
+            let mut element = if is_list { new_element(section).0 } else { defaults(section.keys) };
             let mut without_effect = BTreeSet::new();
             for (key, value) in table {
                 if !unsupported::is_option(section.name, key.get_ref()) {
@@ -181,15 +138,9 @@ impl Reader<'_> {
 
     /// Records where a table is, or reports that the value is not a table.
     fn table<'a, 'b>(&mut self, scope: &Scope, value: &'b Value<'a>) -> Option<&'b DeTable<'a>> {
-        self.draft
-            .origins
-            .insert(scope.path.clone(), self.origin(value.span().start));
+        self.draft.origins.insert(scope.path.clone(), self.origin(value.span().start));
         if !value.get_ref().is_table() {
-            self.report(
-                value,
-                &scope.header,
-                format!("expected a table, got {}", describe(value)),
-            );
+            self.report(value, &scope.header, format!("expected a table, got {}", describe(value)));
         }
         value.get_ref().as_table()
     }
@@ -205,18 +156,12 @@ impl Reader<'_> {
     /// Reads one `key = value` into `element`. As in the original, keys are case-insensitive.
     fn entry(&mut self, at: &Scope, (name, value): Entry<'_, '_>, element: &mut Map<String, Json>) {
         let subject = format!("{} {name}", at.header);
-        let Some(key) = at
-            .keys
-            .iter()
-            .find(|k| k.name.eq_ignore_ascii_case(name.get_ref()))
-        else {
+        let Some(key) = at.keys.iter().find(|k| k.name.eq_ignore_ascii_case(name.get_ref())) else {
             self.report(name, &subject, unknown_key(name.get_ref(), at.keys));
             return;
         };
         let origin = self.origin(name.span().start);
-        self.draft
-            .origins
-            .insert(format!("{}.{}", at.path, key.name), origin);
+        self.draft.origins.insert(format!("{}.{}", at.path, key.name), origin);
         let stored = &mut element[key.name];
         match key.kind {
             KeyType::Table(keys) => *stored = self.nested(&at.nested(key.name, keys), value),
@@ -250,25 +195,16 @@ fn validate(key: &ConfigKey, value: &Value<'_>) -> Result<Json, String> {
         _ => "a string",
     };
     let got = describe(value);
-    let got = if expected.starts_with(got) {
-        "an entry of another type"
-    } else {
-        got
-    };
+    let got = if expected.starts_with(got) { "an entry of another type" } else { got };
     let wrong_type = format!("expected {expected}, got {got}");
-    in_range(
-        key,
-        convert(key.kind, &to_json(value).ok_or(&wrong_type)?, &wrong_type)?,
-    )
+    in_range(key, convert(key.kind, &to_json(value).ok_or(&wrong_type)?, &wrong_type)?)
 }
 
 fn unknown_key(name: &str, keys: &[ConfigKey]) -> String {
     if let Some(near) = model::nearest(name, keys.iter().map(|key| key.name)) {
         return format!("unknown key; did you mean {near:?}?");
     }
-    let owners = sections()
-        .filter(|section| section.key(name).is_some())
-        .take(3);
+    let owners = sections().filter(|section| section.key(name).is_some()).take(3);
     match &*owners.map(ToString::to_string).collect::<Vec<_>>() {
         [] => "unknown key".to_owned(),
         [top, ..] if top.is_empty() => "unknown key; it belongs at the top of the file".to_owned(),
@@ -278,10 +214,7 @@ fn unknown_key(name: &str, keys: &[ConfigKey]) -> String {
 
 /// The items of an array, or else the value itself.
 fn items<'a, 'b>(value: &'b Value<'a>) -> &'b [Value<'a>] {
-    value
-        .get_ref()
-        .as_array()
-        .map_or(std::slice::from_ref(value), |items| items)
+    value.get_ref().as_array().map_or(std::slice::from_ref(value), |items| items)
 }
 
 /// Returns `None` for values that JSON cannot represent.
@@ -289,15 +222,12 @@ fn to_json(value: &Value<'_>) -> Option<Json> {
     match value.get_ref() {
         DeValue::String(text) => Some(Json::from(&**text)),
         DeValue::Boolean(flag) => Some(Json::from(*flag)),
-        DeValue::Integer(n) => i64::from_str_radix(n.as_str(), n.radix())
-            .ok()
-            .map(Json::from),
+        DeValue::Integer(n) => i64::from_str_radix(n.as_str(), n.radix()).ok().map(Json::from),
         DeValue::Float(x) => serde_json::Number::from_f64(x.as_str().parse().ok()?).map(Json::from),
         DeValue::Array(items) => items.iter().map(to_json).collect(),
-        DeValue::Table(table) => table
-            .iter()
-            .map(|(name, value)| Some((name.to_string(), to_json(value)?)))
-            .collect(),
+        DeValue::Table(table) => {
+            table.iter().map(|(name, value)| Some((name.to_string(), to_json(value)?))).collect()
+        }
         DeValue::Datetime(_) => None,
     }
 }

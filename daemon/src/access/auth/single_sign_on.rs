@@ -15,16 +15,11 @@ pub(crate) struct Proxies {
 
 impl Proxies {
     pub(crate) fn new(config: &Auth) -> Self {
-        Self {
-            trusted: config.trusted_proxies.clone(),
-            user_header: config.user_header.clone(),
-        }
+        Self { trusted: config.trusted_proxies.clone(), user_header: config.user_header.clone() }
     }
 
     fn trusts(&self, address: IpAddr) -> bool {
-        self.trusted
-            .iter()
-            .any(|network| network.contains(&address))
+        self.trusted.iter().any(|network| network.contains(&address))
     }
 
     /// The user that a trusted proxy has named. If there are two names, the client has sent one, so
@@ -59,10 +54,7 @@ mod tests {
     #[test]
     fn only_trusted_proxies_name_the_user_and_the_client() {
         let trusted = vec!["10.0.0.0/24".parse().expect("a network")];
-        let proxies = Proxies {
-            trusted,
-            user_header: Some("X-User".into()),
-        };
+        let proxies = Proxies { trusted, user_header: Some("X-User".into()) };
         type Case = (
             &'static str,
             &'static [&'static str],
@@ -73,13 +65,7 @@ mod tests {
         let cases: [Case; 7] = [
             ("10.0.0.1", &["ann"], "192.0.2.1", Some("ann"), "192.0.2.1"),
             ("10.0.1.1", &["ann"], "192.0.2.1", None, "10.0.1.1"),
-            (
-                "10.0.0.1",
-                &["boss", "ann"],
-                "192.0.2.9, 192.0.2.1",
-                None,
-                "192.0.2.1",
-            ),
+            ("10.0.0.1", &["boss", "ann"], "192.0.2.9, 192.0.2.1", None, "192.0.2.1"),
             ("10.0.0.1", &[""], "192.0.2.1, 10.0.0.2", None, "192.0.2.1"),
             ("10.0.0.1", &[], "192.0.2.1, unknown", None, "10.0.0.1"),
             ("10.0.0.1", &[], "10.0.0.2", None, "10.0.0.2"),
@@ -92,10 +78,7 @@ mod tests {
                 headers.append("x-user", name.parse().expect("a header"));
             }
             let peer = peer.parse().expect("an address");
-            let found = (
-                proxies.user(peer, &headers),
-                proxies.client(peer, &headers).to_string(),
-            );
+            let found = (proxies.user(peer, &headers), proxies.client(peer, &headers).to_string());
             assert_eq!(found, (user, client.to_owned()), "{peer} {headers:?}");
         }
     }
