@@ -40,7 +40,7 @@ const NOT_SELECTED: &str = "no KapacitorCluster selects this resource: create on
 /// The verdicts of one cluster, by [`Definition::revision`].
 pub(super) type Report = BTreeMap<String, Verdict>;
 
-/// The reason of the conditions, from best to worst. docs/kubernetes-rules.md explains each.
+/// The reason of the conditions, from best to worst. docs/kubernetes-operator.md explains each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum DefinitionReason {
     InSync,
