@@ -3,16 +3,16 @@
 //! `kapacitor test -since`, `kapacitor apply -dry-run -since` and the preview on a task's page all
 //! call [`run`]. They differ only in their way to [`InfluxDb`]. Nothing here sends or writes.
 
-mod past;
 mod reads;
+mod stored_points;
 
 use engine::{Answer, Plan, Query, SeriesList};
 use influx::Parts;
 use model::{Str, Time};
 use replay::{Backtest, Tally};
 
-use self::past::Past;
 pub use self::reads::Reads;
+use self::stored_points::Past;
 
 /// Sends the queries for past data.
 pub trait InfluxDb {

@@ -4,7 +4,7 @@
 //! aggregate needs 16 of these bytes. So if all children of a window are aggregates, the window
 //! holds a [`Column`] for each of them, which they read in place.
 
-mod kept;
+mod kept_points;
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -12,7 +12,7 @@ use std::ops::Range;
 use model::{BatchPoint, Duration, Fields, Group, Str, Tags, Time, Value, ValueKind};
 use smallvec::SmallVec;
 
-use self::kept::KeptPoints;
+use self::kept_points::KeptPoints;
 use crate::message::PointView;
 use crate::selector::Selector;
 use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder, codec};
@@ -93,8 +93,8 @@ impl Column {
         self.cells.0.iter().map(|(time, _)| *time)
     }
 
-    /// Appends a point. `pattern` is explained in [`kept`]. All columns of a window share one,
-    /// which therefore stays in the CPU's cache.
+    /// Appends a point. `pattern` is explained in [`kept_points`]. All columns of a window share
+    /// one, which therefore stays in the CPU's cache.
     pub(crate) fn push(&mut self, point: PointView<'_>, reading: &Reading, pattern: &mut Fields) {
         let value = point.fields.get(&reading.field).filter(|value| fits_cell(value));
         let kind = value.map_or(ValueKind::Nil, Value::kind);

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use alert::json::Document as _;
 use model::{Batch, Duration, Group, Point, Str, Time};
 
-use crate::series::Series;
+use crate::query_result::Series;
 use crate::task::{FailedMessages, Failure};
 use crate::udf::ToAgent;
 

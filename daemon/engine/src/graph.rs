@@ -4,35 +4,29 @@
 //! continues. Children always have higher ids than their parents, so the slots after a node can be
 //! borrowed while it runs. A node that waits for a response queues later messages in its inbox.
 
-mod admission;
-mod past;
-mod stages;
+mod group_admission;
+mod node_output;
+mod order_stages;
 mod tracing;
 
 use std::collections::VecDeque;
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration as Elapsed;
 
-use model::{Batch, BatchPoint, Duration, Group, Hashes, Point, Str, Time};
+use model::{Duration, Group, Str, Time};
 use serde::{Deserialize, Serialize};
 
-use self::admission::Activity;
-pub(crate) use self::stages::Marks;
-use crate::column::ColumnBatch;
-use crate::effect::{Answer, Effect, LogEntry, LogLevel, NodeRequest, Token};
+use self::group_admission::Activity;
+pub(crate) use self::order_stages::Marks;
+use crate::effect::{Answer, Effect, Token};
 use crate::inbox::Inbox;
-use crate::message::{GroupedPoint, Message, MessageRef, PointView, views};
+use crate::message::{GroupedPoint, MessageRef};
 use crate::node::RunningNode;
 use crate::order::{Stage, Stamp};
 use crate::plan::{Link, PlannedNode};
-use crate::size::{self, Allowance};
-use crate::split::SplitPoints;
-use crate::task::{Dropped, FailedMessages, Outage, TaskInput, World};
+use crate::split_points::SplitPoints;
+use crate::task::{Dropped, FailedMessages, World};
 use crate::trace::Trace;
-
-/// Errors that one node may log per call of the task. Further errors are only counted.
-const LOGGED_ERRORS_PER_CALL: u32 = 10;
 
 /// Weight of one measurement in the moving average of a node's execution time.
 const SMOOTHING: f64 = 0.1;
@@ -280,7 +274,7 @@ fn first<'a>(
 fn deliver(slots: &mut [Slot], message: MessageRef<'_>, context: &mut Context, world: &dyn World) {
     if slots[0].stages.get(context.input).is_none_or(Option::is_none) {
         enter(slots, message, context, world);
-    } else if stages::offer(slots, &message, context, world) {
+    } else if order_stages::offer(slots, &message, context, world) {
         let timing = std::mem::take(&mut context.marks.timing);
         enter(slots, message, context, world);
         context.marks.timing = timing;
@@ -336,275 +330,4 @@ pub(crate) struct Out<'a> {
     tail: &'a mut [Slot],
     context: &'a mut Context,
     world: &'a dyn World,
-}
-
-impl Out<'_> {
-    pub(crate) fn point(&mut self, point: &GroupedPoint) {
-        self.emit(MessageRef::Point(point));
-    }
-
-    pub(crate) fn batch(&mut self, batch: &Batch) {
-        self.emit(MessageRef::Batch(batch));
-    }
-
-    pub(crate) fn barrier(&mut self, group: &Group, time: Time) {
-        self.emit(MessageRef::Barrier(group, time));
-    }
-
-    pub(crate) fn delete_group(&mut self, group: &Group) {
-        self.emit(MessageRef::DeleteGroup(group));
-    }
-
-    /// Emits a batch of a window.
-    pub(crate) fn window(&mut self, batch: &Batch, filling: Filling) {
-        self.in_window(filling, |out| out.batch(batch));
-    }
-
-    /// Emits a batch of a window as columns. Such a window has no watchers, and all its children
-    /// are aggregates, which never wait for a response.
-    pub(crate) fn columns(&mut self, batch: &ColumnBatch<'_>, filling: Filling) {
-        self.in_window(filling, |Self { info, tail, context, world }| {
-            info.emitted += 1;
-            for Link { node, .. } in &*info.children {
-                visit(&mut tail[node - info.id - 1..], context, *world, |node, mut out| {
-                    node.columns(batch, &mut out);
-                });
-            }
-        });
-    }
-
-    fn in_window(&mut self, filling: Filling, emit: impl FnOnce(&mut Self)) {
-        let Filling { is_partial, has_run } = filling;
-        let is_doubtful = is_partial && (has_run || self.sending() == Sending::Nothing);
-        let was_partial = self.context.marks.is_partial;
-        self.context.marks.is_partial |= is_partial;
-        self.with_doubt(if is_doubtful { Doubt::Incomplete } else { Doubt::None }, emit);
-        self.context.marks.is_partial = was_partial;
-    }
-
-    /// True if nothing depends on the batches of a window that is filling. Computing them would be
-    /// most of the work of reading a history.
-    pub(crate) fn skips_partial_windows(&self) -> bool {
-        let is_watched = |info: &NodeInfo| !info.watchers.is_empty();
-        self.sending() == Sending::Nothing
-            && !is_watched(self.info)
-            && !self.tail.iter().any(|slot| is_watched(&slot.info))
-    }
-
-    /// Adds a doubt to whatever `emit` emits.
-    pub(crate) fn with_doubt(&mut self, doubt: Doubt, emit: impl FnOnce(&mut Self)) {
-        let before = self.context.marks.doubt;
-        self.context.marks.doubt = before.max(doubt);
-        emit(self);
-        self.context.marks.doubt = before;
-    }
-
-    pub(crate) fn doubt(&self) -> Doubt {
-        self.context.marks.doubt
-    }
-
-    /// Emits a batch that a query filled in. `stats` and `deadman` do not count it.
-    pub(crate) fn filled(&mut self, batch: &Batch) {
-        self.emit_as(MessageRef::Batch(batch), true);
-    }
-
-    /// Emits a message that derives from earlier messages.
-    pub(crate) fn held(&mut self, message: &Message) {
-        self.emit_as(message.borrowed(), false);
-    }
-
-    fn emit_as(&mut self, message: MessageRef<'_>, filled: bool) {
-        let before = std::mem::replace(&mut self.context.filled, filled);
-        self.emit(message);
-        self.context.filled = before;
-    }
-
-    #[inline]
-    fn emit(&mut self, message: MessageRef<'_>) {
-        if self.context.activity.is_some() && !self.admit_message(&message) {
-            return;
-        }
-        self.info.emitted += 1;
-        self.trace(|trace, visit| trace.note_output(visit, message));
-        if !self.info.observers.is_empty() {
-            self.show_to_observers(message);
-        }
-        let base = self.info.id + 1;
-        for Link { node, input } in &*self.info.children {
-            self.context.input = *input;
-            deliver(&mut self.tail[node - base..], message, self.context, self.world);
-        }
-        if !self.context.filled {
-            for node in &*self.info.watchers {
-                let (watcher, out) = first(&mut self.tail[node - base..], self.context, self.world);
-                dispatch(watcher, out, message);
-            }
-        }
-    }
-
-    fn show_to_observers(&mut self, message: MessageRef<'_>) {
-        let point = match message {
-            MessageRef::Point(point) => Some(point.view()),
-            // All rows of a query's batch have the same tags.
-            MessageRef::Batch(batch) => {
-                views(batch).next().map(|row| PointView { time: batch.tmax, ..row })
-            }
-            MessageRef::Barrier(..) | MessageRef::DeleteGroup(_) => None,
-        };
-        let Some(point) = point.filter(|_| !self.context.filled) else { return };
-        for id in &*self.info.observers {
-            let slots = &mut self.tail[id - self.info.id - 1..];
-            let (node, mut out) = first(slots, self.context, self.world);
-            node.observe(point, &mut out);
-        }
-    }
-
-    /// Creates a stream point that was not written to any database.
-    pub(crate) fn new_point(&self, name: &Str, group: &Group, data: BatchPoint) -> GroupedPoint {
-        let BatchPoint { fields, tags, time } = data;
-        let database = self.context.empty.clone();
-        let retention_policy = self.context.empty.clone();
-        let point = Point {
-            database,
-            retention_policy,
-            name: name.clone(),
-            tags,
-            fields,
-            time,
-            hashes: Hashes::default(),
-        };
-        GroupedPoint { point: point.into(), group: group.clone() }
-    }
-
-    /// The input on which the current message arrived. Valid only until the node emits something,
-    /// and only in nodes that make no requests.
-    pub(crate) fn input(&self) -> usize {
-        self.context.input
-    }
-
-    /// Counts an error and logs it, unless the node is quiet or has reached its limit for this
-    /// call.
-    pub(crate) fn error(&mut self, text: impl fmt::Display) {
-        self.error_in_line(0, text);
-    }
-
-    /// Like [`Out::error`], for a lambda in this line of the script. A lambda above the node is a
-    /// var, whose value may come from outside the script, so the node's line is reported instead.
-    pub(crate) fn error_in_line(&mut self, line: u32, text: impl fmt::Display) {
-        self.info.errors += 1;
-        self.trace(|trace, visit| trace.note_error(visit, &text));
-        if self.info.quiet {
-            return;
-        }
-        let number = self.info.last_message();
-        let failed = self.info.failed.get_or_insert_default();
-        failed.add(number, self.context.now);
-        if self.info.logged < LOGGED_ERRORS_PER_CALL {
-            self.info.logged += 1;
-            failed.error = match self.info.line {
-                0 => text.to_string(),
-                of_node => format!("line {}: {text}", line.max(of_node)),
-            };
-            let text = failed.error.clone();
-            self.log(LogLevel::Error, Str::default(), LogEntry::Text(text));
-        }
-    }
-
-    /// The error that the node has reported for the current message, if any.
-    pub(crate) fn current_error(&self) -> Option<&str> {
-        self.info.failed.as_ref()?.error_of(self.info.last_message())
-    }
-
-    /// True if it is no error that the point lacks some of these names: see [`crate::split`].
-    pub(crate) fn is_other_part(&self, point: PointView<'_>, names: &[Str]) -> bool {
-        self.context.split.is_other_part(point, names, self.info.id, self.now())
-    }
-
-    /// Returns the value, or reports the error as [`Out::error`] does.
-    pub(crate) fn ok<T>(&mut self, result: Result<T, impl fmt::Display>) -> Option<T> {
-        result.map_err(|error| self.error(error)).ok()
-    }
-
-    /// The memory that the node may allocate for its result of the current message.
-    pub(crate) fn allowance(&self) -> Allowance {
-        Allowance::new(self.context.max_result_bytes)
-    }
-
-    /// True if a batch is small enough to be rendered as text. Otherwise reports an error.
-    pub(crate) fn can_render(&mut self, batch: &Batch) -> bool {
-        self.ok(self.allowance().spend(size::batch_text_bytes(batch))).is_some()
-    }
-
-    pub(crate) fn is_quiet(&self) -> bool {
-        self.info.quiet
-    }
-
-    /// The node's name, such as `eval2`.
-    pub(crate) fn name(&self) -> Str {
-        self.info.name.clone()
-    }
-
-    pub(crate) fn log(&mut self, level: LogLevel, prefix: Str, entry: LogEntry) {
-        self.effect(Effect::Log { node: self.name(), level, prefix, entry });
-    }
-
-    /// Sends a request to the host. The node receives no messages until the response has arrived.
-    pub(crate) fn request(&mut self, request: NodeRequest) {
-        self.context.last_token += 1;
-        let token = Token(self.context.last_token);
-        self.info.waiting = Some(token);
-        self.effect(Effect::Request { token, request });
-    }
-
-    pub(crate) fn effect(&mut self, effect: Effect) {
-        let is_output = matches!(
-            effect,
-            Effect::Inhibited { .. } | Effect::Loopback { .. } | Effect::Log { .. }
-        );
-        if !is_output || self.sending() != Sending::Nothing {
-            self.context.effects.push_back(effect);
-        }
-    }
-
-    /// Adds time spent outside of message handling to the node's average execution time.
-    pub(crate) fn record_time(&mut self, time: Elapsed) {
-        self.info.record_time(time);
-    }
-
-    /// Wall-clock time of this call.
-    pub(crate) fn now(&self) -> Time {
-        self.context.now
-    }
-
-    /// True if a time is too far ahead of the clock to advance a node's own time.
-    pub(crate) fn is_ahead(&self, time: Time) -> bool {
-        time > self.context.now.plus(self.info.lead)
-    }
-
-    /// Returns `time`, or the clock's time if it is too far ahead. For measuring durations.
-    pub(crate) fn plausible(&self, time: Time) -> Time {
-        if self.is_ahead(time) { self.context.now } else { time }
-    }
-
-    /// State of an event in a topic, including effects of this task that were not polled yet.
-    pub(crate) fn topic_state(&self, topic: &str, id: &str) -> Option<alert::EventState> {
-        let pending =
-            self.context.effects.iter().rev().find_map(|effect| effect.event_state(topic, id));
-        pending.or_else(|| self.world.topic_state(topic, id))
-    }
-
-    /// True if the topic has had an event with this id at or after this time.
-    pub(crate) fn has_passed(&self, topic: &str, id: &str, time: Time) -> bool {
-        self.world.last_event(topic, id).is_some_and(|last| time <= last)
-    }
-
-    pub(crate) fn outage(&self, input: &TaskInput, since: Time) -> Option<Outage> {
-        self.world.outage(input, since)
-    }
-
-    /// True while a window before this node is emitting a batch that does not cover its whole
-    /// period.
-    pub(crate) fn is_partial(&self) -> bool {
-        self.context.marks.is_partial
-    }
 }

@@ -8,7 +8,7 @@ use tick::lambda::{Compiled, Env, Found, PointScope, Scope};
 pub(crate) use tick::lambda::{EvalError, Expected, FunctionState, LValue};
 use tick::limit::Work;
 
-use crate::advice;
+use crate::error_hints;
 use crate::graph::Out;
 use crate::message::PointView;
 use crate::order::Timing;
@@ -81,7 +81,7 @@ impl Expression {
         out: &mut Out<'_>,
     ) {
         if *error != EvalError::FirstReading {
-            let error = advice::for_lambda(error, self.references(), point);
+            let error = error_hints::for_lambda(error, self.references(), point);
             out.error_in_line(self.code.line(), format_args!("{context}: {error}"));
         }
     }

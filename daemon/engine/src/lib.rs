@@ -12,25 +12,25 @@
 //! Start with [`Plan::build`] and [`Task`]. The kinds of nodes are listed in `node.rs`.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
-mod advice;
-mod budget;
 mod column;
 mod effect;
+mod error_hints;
 mod graph;
 mod group;
 mod inbox;
 mod inhibit;
 mod lambda;
+mod last_seen;
+mod memory_budget;
 mod message;
 mod node;
 mod order;
 mod plan;
-mod seen;
+mod query_result;
 mod selector;
-mod series;
 mod size;
 mod snapshot;
-mod split;
+mod split_points;
 mod tag_filter;
 mod task;
 mod task_index;
@@ -40,13 +40,14 @@ mod udf;
 #[cfg(test)]
 mod tests;
 
-pub use budget::Budget;
 pub use effect::{
     Answer, Destination, Effect, HttpPost, LogEntry, LogLevel, NodeRequest, Query, Resource, Scale,
     Token, Write, WriteCounters,
 };
 pub use graph::Sending;
 pub use inhibit::{Inhibitor, Inhibitors};
+pub use last_seen::{READ_OVERLAP, Seen, SeriesKey};
+pub use memory_budget::Budget;
 pub use node::Edge;
 pub use node::alert::{AlertOutline, HeldAlert, Hold, JudgedField, JudgedValues};
 pub use node::deadman::DeadmanTexts;
@@ -55,8 +56,7 @@ pub use order::DEFAULT_LATENESS;
 pub use plan::{
     AlertOptions, AlertPath, Condition, Definition, PathNode, Plan, PlanError, is_never_true,
 };
-pub use seen::{READ_OVERLAP, Seen, SeriesKey};
-pub use series::{Series, SeriesList};
+pub use query_result::{Series, SeriesList};
 pub use size::Measurement;
 pub use snapshot::{Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
 pub use tag_filter::TagFilter;

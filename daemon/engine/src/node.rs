@@ -37,7 +37,7 @@ pub(crate) mod query;
 mod sample;
 mod shift;
 pub(crate) mod sideload;
-mod state;
+mod state_tracking;
 pub(crate) mod stats;
 pub(crate) mod stream;
 mod transform;
@@ -93,8 +93,8 @@ static KINDS: &[&NodeKind] = &[
     &default::KIND,
     &delete::KIND,
     &sideload::KIND,
-    &state::DURATION,
-    &state::COUNT,
+    &state_tracking::DURATION,
+    &state_tracking::COUNT,
     &alert::KIND,
     &log::KIND,
     &http_out::KIND,

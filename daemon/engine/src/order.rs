@@ -1,13 +1,13 @@
 //! Event time: gives a node its points once, and in the order of their times.
 //!
-//! The planner puts a [`Stage`] on the edges that need one (`plan/stages.rs`). A stage first
+//! The planner puts a [`Stage`] on the edges that need one (`plan/order_stages.rs`). A stage first
 //! *holds* a point for as long as older ones may be under way, and then *admits* it, unless it is a
 //! repeat or stale. [`timeline`] makes both decisions. `docs/time.md` describes the rules.
 
 mod cadence;
 mod holding;
 mod output;
-mod recent;
+mod repeats;
 mod series;
 mod stamp;
 mod timeline;

@@ -1,14 +1,14 @@
 //! A plan: the validated graph of nodes that a script defines. It can be started any number of
 //! times.
 
+mod alert_paths;
 mod builder;
-pub(crate) mod fields;
 pub(crate) mod fingerprint;
 mod lookback;
+mod missing_barrier;
 mod mistakes;
-mod paths;
-mod rare_points;
-mod stages;
+pub(crate) mod needed_names;
+mod order_stages;
 mod tags;
 
 use std::any::Any;
@@ -20,11 +20,11 @@ use model::{Duration, Str, Time};
 use tick::ast::{Pos, Program};
 use tick::{Diagnostic, Inputs, TaskType, Var};
 
+pub use self::alert_paths::{AlertOptions, AlertPath, Condition, PathNode};
 use self::builder::PlanBuilder;
 use self::fingerprint::Calls;
 pub(crate) use self::lookback::Lookback;
-pub use self::paths::{AlertOptions, AlertPath, Condition, PathNode};
-pub(crate) use self::stages::Ordering;
+pub(crate) use self::order_stages::Ordering;
 pub use self::tags::is_never_true;
 pub(crate) use self::tags::lineage;
 use crate::column::Reading;

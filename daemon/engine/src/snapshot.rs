@@ -17,9 +17,9 @@ use model::{Duration, Group, Str, Time};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
 use self::codec::{Codec, Decoder, Encoder};
-use crate::budget::Sharing;
-use crate::seen::Seen;
-use crate::split::Parts;
+use crate::last_seen::Seen;
+use crate::memory_budget::Sharing;
+use crate::split_points::Parts;
 
 /// The first byte of a snapshot. Increase it whenever a node saves other fields.
 const FORMAT: u8 = 11;
@@ -44,7 +44,7 @@ pub enum SnapshotOrigin {
     Stop,
     /// The task went on after the snapshot was taken, and then crashed.
     Crash,
-    /// The process has had a pause. The points of that time are still to come.
+    /// The process has had a pause, or too little CPU. The points of that time are still to come.
     Stall,
 }
 

@@ -6,18 +6,18 @@
 //! check [`Task::poll_timeout`]. All other methods are read-only.
 
 mod clock_step;
+mod compare_levels;
 mod dot;
 mod dropped;
 mod explain;
 mod failure;
 mod forget;
-mod history;
-mod levels;
+mod inherit_state;
+mod lookback;
 mod outline;
 mod shedding;
 mod snapshot;
 mod stats;
-mod succession;
 mod time_slice;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,26 +29,26 @@ use jiff::tz::TimeZone;
 use model::{Batch, Duration, Fields, Group, Point, Str, Time, Value};
 
 pub use self::clock_step::ClockStep;
+pub use self::compare_levels::Agreement;
 pub use self::dropped::{DropReason, Dropped, DroppedSeries};
 pub(crate) use self::explain::StateVisitor;
 pub use self::explain::{ActiveAlert, GroupState};
 pub(crate) use self::failure::FailedMessages;
 pub use self::failure::Failure;
-pub use self::levels::Agreement;
 pub use self::outline::{NodeActivity, NodeOutline};
 pub use self::shedding::Shed;
 use self::stats::Throughput;
 pub use self::stats::{EdgeStats, NodeStats, TaskStats};
 pub(crate) use self::time_slice::TimeSlice;
-use crate::budget::{Account, Budget};
 use crate::effect::{Answer, Effect, Token};
 use crate::graph::{Graph, Slot};
+use crate::last_seen::Seen;
+use crate::memory_budget::{Account, Budget};
 use crate::message::GroupedPoint;
 use crate::node::deadman::DeadmanTexts;
 use crate::node::ensure;
 use crate::order::{DEFAULT_LATENESS, Policy, Stage};
 use crate::plan::Plan;
-use crate::seen::Seen;
 use crate::udf::FromAgent;
 
 /// One in this many points is timed through all nodes, for `avg_exec_time_ns`.

@@ -13,7 +13,7 @@ mod budget;
 mod later_release;
 mod protocol;
 mod reader;
-mod recording;
+mod recorded_samples;
 mod writer;
 
 #[cfg(test)]
@@ -26,7 +26,7 @@ use self::budget::Budget;
 pub use self::later_release::imitate_later_release;
 pub use self::protocol::{PROTOCOL, PROTOCOLS, Protocols};
 use self::reader::Reader;
-pub use self::recording::Recording;
+pub use self::recorded_samples::Recording;
 use self::writer::Writer;
 
 /// Bytes of memory that decoding may use per byte of a message.

@@ -4,7 +4,7 @@
 //! `aggregate`, `notify` and silences are evaluated by the same code as in a member. The events
 //! that a member would send are returned instead.
 
-mod held;
+mod silenced;
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use notify::{
 };
 use receiver::{HandlerKind, KINDS, Work};
 
-use self::held::HeldEvents;
+use self::silenced::HeldEvents;
 
 /// Topics with their states and handlers.
 pub struct Receivers {

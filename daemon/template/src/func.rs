@@ -4,7 +4,7 @@ mod compare;
 mod element;
 pub(crate) mod escape;
 mod humanize;
-mod verb;
+mod printf;
 
 use crate::datum::Datum;
 use crate::print::{spaced, sprint};
@@ -51,7 +51,7 @@ const FUNCTIONS: &[Function] = &[
     function("print", AtLeast(0), |args| Ok(Datum::text(sprint(args)))),
     function("println", AtLeast(0), |args| Ok(Datum::text(spaced(args.iter()) + "\n"))),
     function("printf", AtLeast(1), |args| {
-        verb::sprintf(args[0].as_str()?, &args[1..]).map(Datum::text)
+        printf::sprintf(args[0].as_str()?, &args[1..]).map(Datum::text)
     }),
     function("humanize", Exactly(1), |args| humanize::number(&args[0]).map(Datum::text)),
     function("humanizeBytes", Exactly(1), |args| humanize::bytes(&args[0]).map(Datum::text)),

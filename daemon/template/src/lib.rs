@@ -5,20 +5,20 @@
 //! of `.Local` is passed in with [`Template::in_zone`].
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
-mod clock;
 mod datum;
 mod exec;
+mod float_format;
 mod func;
 mod html;
 mod json;
 mod lex;
-mod number;
 mod parse;
 mod print;
 mod quote;
 mod template;
 #[cfg(test)]
 mod tests;
+mod time_format;
 mod tree;
 
 use std::collections::BTreeMap;

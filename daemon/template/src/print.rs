@@ -3,7 +3,7 @@
 use std::fmt::{self, Display};
 
 use crate::datum::{Datum, fields};
-use crate::{Value, clock, number};
+use crate::{Value, float_format, time_format};
 
 impl Display for Datum<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -14,7 +14,7 @@ impl Display for Datum<'_> {
             }
             Self::Value(value) => value.fmt(f),
             Self::Int(value) => value.fmt(f),
-            Self::Local(at, zone) => f.write_str(&clock::text(*at, Some(zone))),
+            Self::Local(at, zone) => f.write_str(&time_format::text(*at, Some(zone))),
         }
     }
 }
@@ -25,10 +25,10 @@ impl Display for Value {
             Self::Nil => f.write_str("<nil>"),
             Self::Bool(value) => value.fmt(f),
             Self::Int(value) => value.fmt(f),
-            Self::Float(value) => f.write_str(&number::general(*value, None)),
+            Self::Float(value) => f.write_str(&float_format::general(*value, None)),
             Self::Str(text) => f.write_str(text),
             Self::Named { name, .. } => f.write_str(name),
-            Self::Time(at) => f.write_str(&clock::text(*at, None)),
+            Self::Time(at) => f.write_str(&time_format::text(*at, None)),
             Self::Duration(nanos) => f.write_str(&model::Duration(*nanos).to_go_string()),
             Self::List(items) => write!(f, "[{}]", spaced(items.iter())),
             Self::Map(map) | Self::Tags(map) => {

@@ -4,7 +4,7 @@
 //! [`Builder`] only gets arguments that match its [`Signature`]s.
 
 use crate::ast::Pos;
-use crate::program::TaskType;
+use crate::script_facts::TaskType;
 use crate::value::{NodeRef, Value};
 
 /// The type of an argument, or of the field that a property sets.

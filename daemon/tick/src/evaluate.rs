@@ -22,7 +22,7 @@ use crate::ast::{
 };
 use crate::builder::{Builder, CallError};
 use crate::limit::Budget;
-use crate::program::TaskType;
+use crate::script_facts::TaskType;
 use crate::value::{NodeRef, Value, Var, VarType};
 
 /// The inputs of [`evaluate`].

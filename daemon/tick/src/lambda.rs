@@ -5,16 +5,14 @@
 //! change its type between points. A mismatch is an [`EvalError`] for that point only, worded like
 //! Kapacitor's.
 //!
-//! Each family of functions has a file: `convert`, `math`, `text`, `clock`, `stateful`, `rate`,
+//! Each family of functions has a file: `convert`, `math`, `text`, `time`, `stateful`, `rate`,
 //! `choose`.
 
-mod check;
 mod choose;
-mod clock;
 mod compile;
-mod condition;
 mod convert;
 mod evaluate;
+mod fast_path;
 mod function;
 mod math;
 mod operator;
@@ -24,6 +22,8 @@ mod stateful;
 #[cfg(test)]
 mod tests;
 mod text;
+mod time;
+mod type_check;
 mod value;
 
 use std::collections::BTreeSet;
@@ -191,7 +191,7 @@ impl Compiled {
         env: &Env<'_>,
     ) -> Result<LValue, EvalError> {
         if self.is_stateful {
-            check::all(&self.root, scope)?;
+            type_check::all(&self.root, scope)?;
         }
         let rates = &self.rates(state, scope)?;
         let value = Evaluation { state, scope, env, rates }.eval(&self.root)?;
@@ -213,7 +213,7 @@ impl Compiled {
         env: &Env<'_>,
     ) -> Result<bool, EvalError> {
         if self.is_stateful {
-            check::all(&self.root, scope)?;
+            type_check::all(&self.root, scope)?;
         }
         let rates = &self.rates(state, scope)?;
         let mut evaluation = Evaluation { state, scope, env, rates };

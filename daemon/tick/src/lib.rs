@@ -12,7 +12,6 @@
 //! - [`lambda`] compiles the lambdas of the nodes, and evaluates them for each point.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
-mod advice;
 pub mod ast;
 mod builder;
 mod diagnostic;
@@ -23,7 +22,8 @@ mod lexer;
 pub mod limit;
 mod parser;
 mod pattern;
-mod program;
+mod promql_advice;
+mod script_facts;
 mod value;
 
 #[cfg(test)]
@@ -36,5 +36,5 @@ pub use evaluate::{Inputs, evaluate};
 pub use format::{format, format_file};
 pub use parser::{parse, parse_lambda, parse_lambda_within};
 pub use pattern::Pattern;
-pub use program::{TaskType, unknown_var};
+pub use script_facts::{TaskType, unknown_var};
 pub use value::{NodeRef, Value, Var, VarType};

@@ -7,21 +7,21 @@
 //! gone, and `influxdb_outage` covers `deadman` during an InfluxDB outage. `states`, `inhibition`,
 //! `judged_values` and `last_data` hold the state of each alert id, and `run` ties them together.
 
+mod conditions;
 mod expiry;
-mod forward;
 mod handlers;
+mod influxdb_outage;
 mod inhibition;
-mod judged;
-mod keeping;
+mod judged_values;
+mod keep_for;
 mod last_data;
 mod level_history;
-mod levels;
-mod outage;
+mod output_fields;
 mod pending;
 mod run;
 mod shared_tags;
 mod states;
-mod text;
+mod templates;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,13 +31,13 @@ use model::{Duration, Str};
 use tick::ast::ExprKind;
 use tick::{ArgType, Lambda, Shape, Signature};
 
-use self::forward::Additions;
 use self::handlers::InlineHandler;
-pub use self::judged::{JudgedField, JudgedValues};
-pub(crate) use self::judged::{describe as describe_condition, thresholds};
-pub use self::run::held::{HeldAlert, Hold};
+pub use self::judged_values::{JudgedField, JudgedValues};
+pub(crate) use self::judged_values::{describe as describe_condition, thresholds};
+use self::output_fields::Additions;
+pub use self::run::pending_and_inhibited::{HeldAlert, Hold};
 use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
-use crate::plan::fields::needed_by;
+use crate::plan::needed_names::needed_by;
 use crate::plan::{AlertOptions, Condition, Lookback, Ordering, fingerprint};
 
 pub(super) static KIND: NodeKind = NodeKind {
@@ -190,12 +190,12 @@ impl Alert {
     }
 
     pub(crate) fn check_templates(&self) -> Result<(), String> {
-        text::Templates::parse(self, &jiff::tz::TimeZone::UTC).map(drop)
+        templates::Templates::parse(self, &jiff::tz::TimeZone::UTC).map(drop)
     }
 
     /// The error of a template that names a field which alerts do not have.
     pub(crate) fn unknown_template_field(&self) -> Option<String> {
-        text::Templates::parse(self, &jiff::tz::TimeZone::UTC).ok()?.check_fields().err()
+        templates::Templates::parse(self, &jiff::tz::TimeZone::UTC).ok()?.check_fields().err()
     }
 
     pub(crate) fn outline(&self, node: Str) -> AlertOutline {

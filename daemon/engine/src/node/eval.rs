@@ -15,7 +15,7 @@ use super::{
 use crate::graph::Out;
 use crate::lambda::{EvalError, Expected, Expression, FunctionState, LValue};
 use crate::message::PointView;
-use crate::plan::fields::needed_by;
+use crate::plan::needed_names::needed_by;
 
 pub(super) static KIND: NodeKind = NodeKind {
     properties: &PROPERTIES,

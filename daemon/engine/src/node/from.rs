@@ -18,7 +18,7 @@ use crate::group::{Grouper, Grouping};
 use crate::lambda::{Expected, Expression, FunctionState, conjunction};
 use crate::message::GroupedPoint;
 use crate::plan::Ordering;
-use crate::plan::fields::needed_by;
+use crate::plan::needed_names::needed_by;
 use crate::snapshot::{Resumption, saves};
 use crate::task_index::Filter;
 

@@ -23,8 +23,8 @@ use super::{
     Args, Constructor, Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode,
     StartContext, Transform, ensure,
 };
-use crate::advice;
 use crate::column::Reading;
+use crate::error_hints;
 use crate::graph::Out;
 use crate::message::PointView;
 use crate::plan::{Lookback, Ordering};
@@ -226,7 +226,7 @@ impl Call {
         let field = &self.field;
         let Some(value) = point.fields.get(field) else {
             if !out.is_other_part(point, std::slice::from_ref(field)) {
-                let advice = advice::for_missing(field, point);
+                let advice = error_hints::for_missing(field, point);
                 out.error(format_args!(
                     "field {field} missing from point cannot aggregate{advice}"
                 ));

@@ -13,8 +13,8 @@ use tick::{Lambda, Signature};
 use super::{
     Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure,
 };
-use crate::advice;
 use crate::effect::{Answer, NodeRequest, Resource, Scale};
+use crate::error_hints;
 use crate::graph::{Out, Sending};
 use crate::group::Groups;
 use crate::lambda::{EvalError, Expected, Expression, FunctionState, LValue};
@@ -235,7 +235,7 @@ impl K8sAutoscaleNode {
             Err(EvalError::FirstReading) => return,
             Err(_) if out.is_other_part(view, &inputs()) => return,
             Err(error) => {
-                Err(advice::for_lambda(&error, self.replicas.references(), view).to_string())
+                Err(error_hints::for_lambda(&error, self.replicas.references(), view).to_string())
             }
         };
         let wanted = wanted.map_err(|e| format!("failed to evaluate the replicas expression: {e}"));

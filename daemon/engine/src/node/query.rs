@@ -1,11 +1,11 @@
 //! `query`: queries InfluxDB for a time range on a schedule, and emits a batch for each series.
 //!
 //! A failed query counts as an error, and the next one runs on schedule, unless InfluxDB has an
-//! [`outage`]. Only this node waits while a query is running. In a replay, the node makes no
-//! queries and receives recorded batches instead.
+//! outage: see [`missed_queries`]. Only this node waits while a query is running. In a replay, the
+//! node makes no queries and receives recorded batches instead.
 
-mod outage;
-mod past;
+mod missed_queries;
+mod past_queries;
 mod read_only;
 mod schedule;
 mod select;
@@ -14,8 +14,8 @@ mod statement;
 use model::{Batch, Duration, Str, Tags, Time};
 use tick::{ArgType, Signature, Value};
 
-use self::outage::Recovery;
-pub use self::past::{PastQueries, UserQuery};
+use self::missed_queries::Recovery;
+pub use self::past_queries::{PastQueries, UserQuery};
 use self::schedule::Schedule;
 use self::statement::Statement;
 use super::{NodeDefinition, NodeKind, Placement, Property, RunningNode, StartContext};

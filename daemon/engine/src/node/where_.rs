@@ -11,7 +11,7 @@ use super::{NodeDefinition, NodeKind, RunningNode, StartContext, Step, Transform
 use crate::graph::Out;
 use crate::lambda::{EVALUATING, Expected, Expression, FunctionState};
 use crate::message::PointView;
-use crate::plan::fields::needed_by;
+use crate::plan::needed_names::needed_by;
 
 pub(super) static KIND: NodeKind = NodeKind {
     define: |args| Ok(Box::new(Where(args.lambda()?))),

@@ -9,14 +9,14 @@
 //!
 //! A window is *filling* until it has emitted a batch whose whole period it has seen.
 
-mod held;
+mod buffer;
 
 use std::ops::Range;
 
 use model::{BatchPoint, Duration, Fields, Group, Str, Time};
 use tick::Signature;
 
-use self::held::{Columns, Emission, Held, WholePoints};
+use self::buffer::{Columns, Emission, Held, WholePoints};
 use super::{
     COUNTS, Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure,
 };

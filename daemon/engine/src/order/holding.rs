@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use super::Stamp;
 use crate::graph::Marks;
 use crate::group::Groups;
+use crate::last_seen::SeriesKey;
 use crate::message::Message;
-use crate::seen::SeriesKey;
 use crate::snapshot::codec::{codec, plain_codec};
 
 /// The approximate memory of a held message, and of each of its fields.

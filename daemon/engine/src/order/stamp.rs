@@ -3,7 +3,7 @@
 use model::{Batch, Duration, Point, Time};
 use rustc_hash::FxHashMap;
 
-use crate::seen::SeriesKey;
+use crate::last_seen::SeriesKey;
 use crate::snapshot::codec::codec;
 
 /// The number of points for which [`Occurrences`] keeps room between two writes.

@@ -10,8 +10,8 @@ use super::cadence::{Cadence, NEVER};
 use super::holding::Lane;
 use super::series::{Lag, Series};
 use super::{Arrival, Held, Policy, Stamp, Timing};
+use crate::last_seen::SeriesKey;
 use crate::message::MessageRef;
-use crate::seen::SeriesKey;
 use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder, codec};
 
 /// How long a point waits for the hole before it to be filled.

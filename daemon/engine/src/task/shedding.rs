@@ -7,8 +7,8 @@
 use model::{Duration, Time};
 
 use super::{Task, World};
-use crate::budget::Pressure;
 use crate::graph::Slot;
+use crate::memory_budget::Pressure;
 use crate::order::Stage;
 use crate::size::Measurement;
 use crate::snapshot::codec::Codec as _;

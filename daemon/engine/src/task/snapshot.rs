@@ -4,7 +4,7 @@ use model::{Str, Time};
 
 use super::{ClockStep, Task};
 use crate::snapshot::{self, Resumption, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
-use crate::split::SplitPoints;
+use crate::split_points::SplitPoints;
 
 impl Task {
     /// Copies the state of all nodes. Statistics, and messages that are queued behind an open

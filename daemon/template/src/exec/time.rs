@@ -3,7 +3,7 @@
 use jiff::tz::TimeZone;
 
 use crate::datum::Datum;
-use crate::{Value, clock};
+use crate::{Value, time_format};
 
 const MONTHS: &str =
     "January February March April May June July August September October November December";
@@ -72,7 +72,7 @@ fn time_method<'a>(
     name: &str,
     args: &[Datum<'a>],
 ) -> Called<'a> {
-    let moment = clock::zoned(at, zone);
+    let moment = time_format::zoned(at, zone);
     let int64 = |value: i64| Datum::Value(Value::Int(value));
     let named = |names: &'static str, number: i8, first: i8, type_name| {
         let name = names.split(' ').nth((number - first) as usize).unwrap_or_default();
@@ -83,7 +83,7 @@ fn time_method<'a>(
         "UnixMilli" => int64(at.div_euclid(1_000_000)),
         "UnixMicro" => int64(at.div_euclid(1_000)),
         "UnixNano" => int64(at),
-        "Format" => Datum::text(clock::format(&moment, args[0].as_str()?)),
+        "Format" => Datum::text(time_format::format(&moment, args[0].as_str()?)),
         "UTC" => Datum::Value(Value::Time(at)),
         "Year" => Datum::Int(moment.year().into()),
         "Month" => named(MONTHS, moment.month(), 1, "time.Month"),

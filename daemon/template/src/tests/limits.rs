@@ -26,18 +26,27 @@ fn a_long_loop_is_an_error() {
     assert!(found.ends_with("the template takes too long to render"), "{found}");
     let found = render(Mode::Text, r#"{{ range 1000000 }}{{ printf "%1000d" 1 }}{{ end }}"#);
     assert!(found.contains("8 MiB") || found.contains("too long"), "{found}");
-    // The bytes that a function reads count too, however small its result is.
-    let long = format!("{{{{ $x := {:?} }}}}", "x".repeat(100_000));
-    for action in ["if eq $x $x", "with printf `%.0s` $x", "with $.Time.Format $x"] {
-        let found = render(
-            Mode::Text,
-            &format!("{long}{{{{ range 1000 }}}}{{{{ {action} }}}}{{{{ end }}}}{{{{ end }}}}"),
-        );
-        assert!(found.ends_with("the template takes too long to render"), "{action}: {found}");
-    }
+    check_long_text_counts("if eq $x $x");
+    check_long_text_counts("with printf `%.0s` $x");
     let doubling = format!("{{{{ $x := \"ab\" }}}}{}", "{{ $x = print $x $x }}".repeat(60));
     let found = render(Mode::Text, &doubling);
     assert!(found.contains("too long"), "{found}");
+}
+
+#[test]
+#[ignore = "takes half a minute: e2e/test.sh slow"]
+fn long_texts_count_as_layouts_of_times_too() {
+    check_long_text_counts("with $.Time.Format $x");
+}
+
+/// The bytes that a function reads from `$x` count as steps, however small its result is.
+fn check_long_text_counts(action: &str) {
+    let long = format!("{{{{ $x := {:?} }}}}", "x".repeat(100_000));
+    let found = render(
+        Mode::Text,
+        &format!("{long}{{{{ range 1000 }}}}{{{{ {action} }}}}{{{{ end }}}}{{{{ end }}}}"),
+    );
+    assert!(found.ends_with("the template takes too long to render"), "{action}: {found}");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use crate::ast::{ChainOp, Pos};
 use crate::builder::{ArgType, Description, Shape, Signature};
 use crate::value::Value;
-use crate::{Diagnostic, advice};
+use crate::{Diagnostic, promql_advice};
 
 /// `time(length [, offset])`
 pub(super) const TIME: Signature =
@@ -74,7 +74,7 @@ pub(super) fn unknown(
     let object = kind.go_type;
     let Some((other, _)) = exists.into_iter().find(|(other, found)| *found && *other != op) else {
         let error = Diagnostic::at(pos, format!("no method or property {name:?} on {object}"));
-        if let Some(advice) = advice::for_promql(name) {
+        if let Some(advice) = promql_advice::for_promql(name) {
             return error.with_hint(advice);
         }
         let tables = match op {

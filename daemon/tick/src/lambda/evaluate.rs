@@ -5,10 +5,10 @@ use std::sync::PoisonError;
 use model::{Duration, Value};
 use smallvec::SmallVec;
 
-use super::check::{self, reference};
 use super::compile::Node;
 use super::function::{Body, Function};
 use super::rate::Counter;
+use super::type_check::{self, reference};
 use super::{
     Env, EvalError, Found, FunctionState, LKind, LValue, MAX_ARGS, Scope, choose, operator,
 };
@@ -32,25 +32,27 @@ impl<S: Scope> Evaluation<'_, S> {
             Node::Time => Ok(self.scope.time().map_or(LValue::Missing, LValue::Time)),
             Node::Binary { op, stateful, left, right } => {
                 if *stateful && op.is_comparison() {
-                    check::binary(*op, [left, right], self.scope)?;
+                    type_check::binary(*op, [left, right], self.scope)?;
                 }
                 self.binary(*op, left, right)
             }
             Node::Logic { op, checked, stateful, left, right } => {
                 if *stateful {
-                    check::binary(*op, [left, right], self.scope)?;
+                    type_check::binary(*op, [left, right], self.scope)?;
                 }
                 self.logic(*op, left, right, *checked).map(LValue::Bool)
             }
             Node::Not(operand) => match self.eval(operand)? {
                 LValue::Bool(value) => Ok(LValue::Bool(!value)),
-                other => Err(check::invalid_operand("logical operator !", operand, other.kind())),
+                other => {
+                    Err(type_check::invalid_operand("logical operator !", operand, other.kind()))
+                }
             },
             Node::Minus(operand) => match self.eval(operand)? {
                 LValue::Int(value) => Ok(LValue::Int(value.wrapping_neg())),
                 LValue::Float(value) => Ok(LValue::Float(-value)),
                 LValue::Duration(value) => Ok(LValue::Duration(Duration(value.0.wrapping_neg()))),
-                other => Err(check::invalid_operand("math operator -", operand, other.kind())),
+                other => Err(type_check::invalid_operand("math operator -", operand, other.kind())),
             },
             Node::Call { function, args, source } => self.call(function, args, source),
             Node::Extra { name, .. } => self
@@ -75,16 +77,16 @@ impl<S: Scope> Evaluation<'_, S> {
     ) -> Result<bool, EvalError> {
         let kinds = match self.eval(left)? {
             LValue::Bool(first) if first == (op == BinaryOp::Or) => {
-                check::skipped(op, [left, right], checked, self.scope)?;
+                type_check::skipped(op, [left, right], checked, self.scope)?;
                 return Ok(first);
             }
             LValue::Bool(_) => match self.eval(right)? {
                 LValue::Bool(second) => return Ok(second),
                 other => [LKind::Bool, other.kind()],
             },
-            other => [other.kind(), check::kind_of(right, self.scope)?],
+            other => [other.kind(), type_check::kind_of(right, self.scope)?],
         };
-        Err(check::invalid_operands(op, [left, right], kinds))
+        Err(type_check::invalid_operands(op, [left, right], kinds))
     }
 
     fn binary(&mut self, op: BinaryOp, left: &Node, right: &Node) -> Result<LValue, EvalError> {
@@ -96,11 +98,15 @@ impl<S: Scope> Evaluation<'_, S> {
         }
         let a = self.eval(left)?;
         if matches!(a, LValue::Missing) {
-            return Err(check::invalid_operands(op, [left, right], [LKind::Missing; 2]));
+            return Err(type_check::invalid_operands(op, [left, right], [LKind::Missing; 2]));
         }
         let b = self.eval(right)?;
         if matches!(b, LValue::Missing) {
-            return Err(check::invalid_operands(op, [left, right], [a.kind(), LKind::Missing]));
+            return Err(type_check::invalid_operands(
+                op,
+                [left, right],
+                [a.kind(), LKind::Missing],
+            ));
         }
         Ok(operator::apply(op, &a, &b, self.env.work)?)
     }
@@ -130,7 +136,7 @@ impl<S: Scope> Evaluation<'_, S> {
             let value = match self.eval(node) {
                 Ok(value) => value,
                 Err(_) if is_choice && choose::unselected(&args) == Some(i) => LValue::Missing,
-                Err(error) => return Err(check::in_argument(i, &error)),
+                Err(error) => return Err(type_check::in_argument(i, &error)),
             };
             if let LValue::Str(text) = &value {
                 self.env.work.spend(text.len())?;
@@ -142,7 +148,7 @@ impl<S: Scope> Evaluation<'_, S> {
         }
         if !function.accepts(&args) {
             let kinds: Vec<LKind> = args.iter().map(LValue::kind).collect();
-            return Err(check::invalid_call(function, &kinds, source, self.scope));
+            return Err(type_check::invalid_call(function, &kinds, source, self.scope));
         }
         if matches!(function.body, Body::Rate) {
             let period = match args[..] {

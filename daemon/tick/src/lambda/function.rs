@@ -3,9 +3,9 @@
 use jiff::civil::DateTime;
 
 use super::stateful::{FunctionState, Memory};
-use super::{Env, LKind, LValue, choose, clock, convert, math, rate, stateful, text};
-use crate::advice;
+use super::{Env, LKind, LValue, choose, convert, math, rate, stateful, text, time};
 use crate::ast::Call;
+use crate::promql_advice;
 
 #[derive(Debug)]
 pub(super) struct Function {
@@ -54,7 +54,7 @@ pub(super) const fn function(
 
 pub(super) fn all() -> impl Iterator<Item = &'static Function> {
     let families =
-        [convert::ALL, math::ALL, text::ALL, clock::ALL, stateful::ALL, rate::ALL, choose::ALL];
+        [convert::ALL, math::ALL, text::ALL, time::ALL, stateful::ALL, rate::ALL, choose::ALL];
     families.into_iter().flatten()
 }
 
@@ -68,7 +68,7 @@ pub(super) fn resolve(call: &Call, extra: &[(&str, LKind)]) -> Result<&'static F
         return Err(format!("function {name:?} takes no arguments"));
     }
     let Some(function) = all().find(|function| function.name == name) else {
-        if let Some(advice) = advice::for_promql(name) {
+        if let Some(advice) = promql_advice::for_promql(name) {
             return Err(format!("undefined function: {name:?} ({advice})"));
         }
         let near = model::nearest(name, extra.into_iter().chain(all().map(|known| known.name)));

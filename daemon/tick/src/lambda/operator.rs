@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use model::Duration;
 
-use super::{LKind as K, LValue as V, condition};
+use super::{LKind as K, LValue as V, fast_path};
 use crate::ast::BinaryOp as B;
 use crate::limit::{Work, check_length};
 
@@ -80,7 +80,7 @@ pub(super) fn apply(op: B, left: &V, right: &V, work: &Work) -> Result<V, String
 
 #[inline]
 fn compare(op: B, order: Option<Ordering>) -> Option<V> {
-    condition::holds(op, order).map(V::Bool)
+    fast_path::holds(op, order).map(V::Bool)
 }
 
 #[inline]

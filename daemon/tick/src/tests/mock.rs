@@ -1,7 +1,7 @@
 //! A builder for tests: a few of the engine's nodes, and no behaviour but a record of the calls.
 
 use crate::builder::{ArgType, Builder, CallError, Description, Signature};
-use crate::program::TaskType;
+use crate::script_facts::TaskType;
 use crate::value::{NodeRef, Value};
 
 use ArgType::{Any, Duration, Float, Int, Lambda, Node, String as Text};

@@ -3,7 +3,7 @@
 use alert::Level;
 use model::{Duration, Str, Time};
 
-use super::levels::Judgement;
+use super::conditions::Judgement;
 use crate::graph::Out;
 use crate::message::GroupedPoint;
 use crate::snapshot::codec::codec;

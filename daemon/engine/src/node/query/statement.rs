@@ -11,7 +11,7 @@ use super::select::Select;
 use crate::effect::Query;
 use crate::group::Groups;
 use crate::node::ensure;
-use crate::series::Series;
+use crate::query_result::Series;
 use crate::size::{Allowance, TooLarge};
 use crate::snapshot::codec::codec;
 

@@ -6,7 +6,7 @@ use model::{BatchPoint, Time};
 use super::{Evaluator, Subject};
 use crate::graph::Out;
 use crate::message::GroupedPoint;
-use crate::node::alert::levels::Judgement;
+use crate::node::alert::conditions::Judgement;
 use crate::node::alert::states::StateSlot;
 
 /// Keeps the point for which an alert is pending, or waits to leave its level.

@@ -9,9 +9,9 @@ use super::{Evaluator, Subject};
 use crate::effect::Effect;
 use crate::graph::{Out, Sending};
 use crate::message::{GroupedPoint, MessageRef, PointView};
-use crate::node::alert::forward::Additions;
+use crate::node::alert::output_fields::Additions;
 use crate::node::alert::states::AlertState;
-use crate::node::alert::text::EventData;
+use crate::node::alert::templates::EventData;
 
 impl Evaluator {
     /// The tags that an alert gains if it begins with this point. They include those of the point,

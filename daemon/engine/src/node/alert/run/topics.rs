@@ -9,9 +9,9 @@ use super::{Evaluator, Subject};
 use crate::effect::Effect;
 use crate::graph::Out;
 use crate::message::PointView;
-use crate::node::alert::levels::Judgement;
+use crate::node::alert::conditions::Judgement;
 use crate::node::alert::states::StateSlot;
-use crate::node::alert::text::GroupTexts;
+use crate::node::alert::templates::GroupTexts;
 
 impl Evaluator {
     /// Reads the level of an alert id that is new or comes from the disk. The anonymous topic takes

@@ -9,7 +9,7 @@ use super::statement::Statement;
 use super::{NO_INFLUXDB, QueryDefinition, read_only};
 use crate::effect::Query;
 use crate::node::ensure;
-use crate::series::Series;
+use crate::query_result::Series;
 use crate::task::Settings;
 
 /// The queries that a `query` node would have made in a time range, in order.

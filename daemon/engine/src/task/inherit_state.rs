@@ -9,7 +9,7 @@ use crate::graph::{Sending, Slot};
 use crate::node::alert::Alert;
 use crate::plan::Lookback;
 use crate::snapshot::{Resumption, Snapshot, SnapshotOrigin, SnapshotTimes};
-use crate::split::SplitPoints;
+use crate::split_points::SplitPoints;
 use crate::{World, snapshot};
 
 impl Task {

@@ -2,7 +2,7 @@
 
 use crate::datum::{Basic, Datum};
 use crate::print::spaced;
-use crate::{Value, number};
+use crate::{Value, float_format};
 
 /// Larger widths and precisions are ignored. Go has the same limit.
 const MAX_WIDTH: usize = 1_000_000;
@@ -94,9 +94,9 @@ fn integer(verb: char, value: i64, flags: &Flags) -> Option<String> {
 fn float(verb: char, value: f64, flags: &Flags) -> Option<String> {
     let size = value.abs();
     let digits = match verb {
-        'v' | 'g' => number::general(size, flags.precision),
-        'e' => number::exponential(size, flags.precision.unwrap_or(6)),
-        'f' => number::fixed(size, flags.precision.unwrap_or(6)),
+        'v' | 'g' => float_format::general(size, flags.precision),
+        'e' => float_format::exponential(size, flags.precision.unwrap_or(6)),
+        'f' => float_format::fixed(size, flags.precision.unwrap_or(6)),
         _ => return None,
     };
     Some(flags.pad_number(value.is_sign_negative(), &digits))

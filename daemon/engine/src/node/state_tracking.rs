@@ -11,7 +11,7 @@ use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext,
 use crate::graph::{Out, Sending};
 use crate::lambda::{EVALUATING, Expected, Expression, FunctionState};
 use crate::message::PointView;
-use crate::plan::fields::needed_by;
+use crate::plan::needed_names::needed_by;
 use crate::plan::{Lookback, Ordering};
 use crate::snapshot::codec::codec;
 

@@ -8,7 +8,7 @@ use model::Value;
 
 use super::compile::Node;
 use super::evaluate::Evaluation;
-use super::{EvalError, Found, LKind, LValue, Scope, check};
+use super::{EvalError, Found, LKind, LValue, Scope, type_check};
 use crate::ast::BinaryOp;
 
 /// Strings of at least this many bytes take the slow path, which counts the work.
@@ -40,7 +40,7 @@ impl<S: Scope> Evaluation<'_, S> {
                 if first == (*op == BinaryOp::And) {
                     return self.truth(right);
                 }
-                check::skipped(*op, [left, right], true, self.scope)?;
+                type_check::skipped(*op, [left, right], true, self.scope)?;
                 Ok(first)
             }
             Node::Not(operand) if operand.kind() == Some(LKind::Bool) => Ok(!self.truth(operand)?),

@@ -1,0 +1,188 @@
+//! Decides whether an alert fires: judges its data, applies `.for()` and `.keepFor()`, and records
+//! the new level.
+
+use std::sync::Arc;
+
+use alert::{Body, Level, Position};
+use model::{Str, Tags, Time};
+
+use super::{Evaluator, Subject};
+use crate::effect::Effect;
+use crate::graph::{Doubt, Out, Sending};
+use crate::message::PointView;
+use crate::node::alert::conditions::{ConditionState, Judgement};
+use crate::node::alert::judged_values::ValueLog;
+use crate::node::alert::last_data::LastData;
+use crate::node::alert::level_history::LevelHistory;
+use crate::node::alert::states::{AlertState, StateSlot};
+use crate::node::alert::templates::{GroupTexts, TemplateData};
+use crate::order::Timing;
+
+impl Evaluator {
+    /// The alert id of this data. Template errors are reported later, with the event.
+    pub(in crate::node::alert) fn id(&self, point: PointView<'_>) -> Str {
+        let mut texts = GroupTexts::new(point.group);
+        let group = texts.group.clone();
+        self.templates.id(&self.template_data(point, &group), &mut texts, &mut Vec::new())
+    }
+
+    pub(super) fn template_data<'a>(
+        &'a self,
+        point: PointView<'a>,
+        group: &'a str,
+    ) -> TemplateData<'a> {
+        let Self { task, server, .. } = self;
+        TemplateData { point, task, group, server, event: None, message: None }
+    }
+
+    pub(super) fn new_state(&self, point: PointView<'_>, now: Time) -> Box<AlertState> {
+        Box::new(AlertState {
+            conditions: ConditionState::default(),
+            pending: None,
+            kept: None,
+            last: LastData::new(point, now),
+            gained: Tags::empty(),
+            history: LevelHistory::new(&self.rules, None),
+            texts: GroupTexts::new(point.group),
+            inhibition: None,
+            values: ValueLog::default(),
+        })
+    }
+
+    /// Returns the level after a point, or `None` if it cannot be determined. Creates the state for
+    /// `owner`, the point itself or its batch, once it is needed.
+    pub(super) fn judge(
+        &mut self,
+        point: PointView<'_>,
+        slot: &mut StateSlot,
+        owner: PointView<'_>,
+        out: &mut Out<'_>,
+    ) -> Option<Judgement> {
+        if let Some(state) = slot {
+            return self.conditions.judge(point, state.history.level(), &mut state.conditions, out);
+        }
+        let judgement = self.conditions.judge(point, Level::Ok, &mut self.blank, out);
+        if judgement.is_some_and(|judgement| judgement.level != Level::Ok) || !self.blank.is_empty()
+        {
+            let state = slot.insert(self.new_state(owner, out.now()));
+            state.conditions = std::mem::take(&mut *self.blank);
+        }
+        judgement
+    }
+
+    /// Records the new level and raises the resulting event. Returns it if the data is to be
+    /// forwarded.
+    pub(super) fn advance(
+        &mut self,
+        slot: &mut StateSlot,
+        judgement: Judgement,
+        subject: Subject<'_>,
+        out: &mut Out<'_>,
+    ) -> Option<Arc<Body>> {
+        let state = slot.as_mut()?;
+        let mut time = out.plausible(subject.point.time);
+        let current = state.history.level();
+        let mut level = judgement.level;
+        state.last.update(subject.point, out.now());
+        if level != Level::Ok && current.max(state.history.published()) == Level::Ok {
+            state.gained = self.gained_tags(subject.point);
+        }
+        match out.doubt() {
+            Doubt::Incomplete if level != current => return None,
+            Doubt::LowerBound if level < current => return None,
+            _ => {}
+        }
+        let point = subject.point;
+        if subject.is_late {
+            if level < current && out.timing() == Timing::LateInSeries {
+                out.report_late(point);
+            }
+            if level < current || self.delay.as_ref().is_some_and(|delay| delay.duration.0 > 0) {
+                return None;
+            }
+            time = time.max(state.history.last());
+        } else {
+            let end = subject.batch.map_or(time, |batch| out.plausible(batch.tmax));
+            if let Some(delay) = &self.delay {
+                let id = || self.id(point);
+                level = delay.apply(&mut state.pending, current, judgement, end, id, out);
+            }
+            if let Some(keeping) = &self.keeping {
+                level = keeping.apply(&mut state.kept, current, level, end, out);
+            }
+        }
+        let names = self.conditions.references();
+        if state.inhibition.is_none() && !self.alert.inhibits.is_empty() {
+            // An edit may have added `inhibit` to an alert that is on.
+            self.inhibit(state, current != Level::Ok);
+        }
+        state.values.record(level, point, names, || self.id(point));
+        state.history.note_time(time, out.now());
+        let change = state.history.step(&self.rules, time, level);
+        let fires = if subject.batch.is_some() {
+            change.fires_on_batch()
+        } else {
+            change.fires_on_stream()
+        };
+        if fires || (state.history.holds_back(change) && !self.is_inhibited(state)) {
+            let duration = state.history.fire(change, time);
+            self.inhibit(state, level != Level::Ok);
+            if !self.alert.no_recoveries || level != Level::Ok {
+                let body = self.body(state, duration, subject, out);
+                let quiet = self.is_inhibited(state);
+                return Some(self.fire(state, Body { quiet, ..body }, out));
+            }
+        }
+        if state.history.recovery_is_unpublished() {
+            let body = self.body(state, state.history.duration(time), subject, out);
+            self.raise(Body { quiet: true, ..body }, out);
+            state.history.mark_published(self.alert.no_recoveries);
+        }
+        let is_idle = state.conditions.is_empty() && state.pending.is_none();
+        if change.previous == Level::Ok && state.history.is_settled() && is_idle {
+            *slot = None;
+        }
+        None
+    }
+
+    /// Raises an event. An inhibited (`quiet`) event reaches its topics only if it is a recovery.
+    fn fire(&mut self, state: &mut AlertState, body: Body, out: &mut Out<'_>) -> Arc<Body> {
+        if body.quiet {
+            self.inhibited += 1;
+            if let Some(topic) = self.named().or(self.anonymous()).cloned() {
+                out.effect(Effect::Inhibited { topic, body: Arc::new(body.clone()) });
+            }
+            if !state.history.recovery_is_unpublished() {
+                return Arc::new(body);
+            }
+        } else if self.withheld.is_none() {
+            self.triggered[body.level as usize] += 1;
+        }
+        let is_repeat = body.level == state.history.published();
+        state.history.mark_published(!body.quiet);
+        if is_repeat
+            && matches!(out.sending(), Sending::Late | Sending::Changes)
+            && body.level != Level::Ok
+        {
+            return Arc::new(body);
+        }
+        self.raise(body, out)
+    }
+
+    /// The anonymous topic, if there are inline handlers.
+    pub(super) fn anonymous(&self) -> Option<&Str> {
+        (!self.handlers.is_empty()).then(|| self.source.name())
+    }
+
+    pub(super) fn last_position(&self, id: &str) -> Option<Position> {
+        self.positions.as_ref()?.last(id)
+    }
+
+    pub(super) fn named(&self) -> Option<&Str> {
+        Some(&self.alert.topic).filter(|topic| !topic.is_empty())
+    }
+
+    pub(super) fn topics(&self) -> impl Iterator<Item = &Str> {
+        self.anonymous().into_iter().chain(self.named())
+    }
+}
