@@ -21,7 +21,7 @@ pub(crate) use self::error::{TaskError, TaskResult};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct TaskDefinition {
     pub(crate) id: String,
-    /// Empty without a template.
+    /// The template that the script comes from, or empty.
     pub(crate) template_id: String,
     pub(crate) kind: TaskKind,
     pub(crate) dbrps: Box<[Dbrp]>,
@@ -32,14 +32,13 @@ pub(crate) struct TaskDefinition {
     pub(crate) created: Time,
     pub(crate) modified: Time,
     /// The user or address that changed it last; empty for a task from a file.
-    #[serde(default)]
     pub(crate) modified_by: String,
+    /// When the task was last enabled. A new value restarts it on all members.
     pub(crate) last_enabled: Option<Time>,
-    /// It was enabled before, here or in another Kapacitor. See [`engine::Settings::has_run`].
-    #[serde(default)]
+    /// True if the task was enabled before, here or in another Kapacitor. See
+    /// [`engine::Settings::has_run`].
     pub(crate) has_run: bool,
-    /// The number of times that it was told to drop its state.
-    #[serde(default)]
+    /// The number of times that the task was told to drop its state.
     pub(crate) reloads: u32,
     /// True if all authors of its script and vars had the permission `exec`.
     pub(crate) privileged: bool,
@@ -57,7 +56,7 @@ pub(crate) struct TaskDefinition {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Management {
     pub(crate) revision: String,
-    /// Put before the topics and categories in the script.
+    /// The text that is put before the topics and categories in the script.
     pub(crate) prefix: String,
     /// The only `[[influxdb]]` that a task with a prefix may use. `None` if it may use none, or
     /// needs none.
@@ -93,15 +92,12 @@ impl TaskDefinition {
 
     /// True if both definitions make a task do the same.
     pub(crate) fn runs_like(&self, other: &Self) -> bool {
-        (&self.script, &self.vars, &self.dbrps, self.prefix(), self.influxdb(), self.privileged)
-            == (
-                &other.script,
-                &other.vars,
-                &other.dbrps,
-                other.prefix(),
-                other.influxdb(),
-                other.privileged,
-            )
+        self.script == other.script
+            && self.vars == other.vars
+            && self.dbrps == other.dbrps
+            && self.prefix() == other.prefix()
+            && self.influxdb() == other.influxdb()
+            && self.privileged == other.privileged
     }
 
     /// Returns a hash of the script and the vars.
@@ -153,7 +149,8 @@ mod tests {
     /// A task as release 0.1.0 stores and shares it.
     const STORED: &str = r#"{"id":"cpu","template_id":"","kind":"stream","dbrps":[{"db":"d","rp":"r"}],
         "script":"stream|from()","vars":{"n":{"type":"int","value":1}},"status":"enabled",
-        "created":1,"modified":2,"last_enabled":3,"privileged":false}"#;
+        "created":1,"modified":2,"modified_by":"","last_enabled":3,"has_run":false,"reloads":0,
+        "privileged":false}"#;
 
     #[test]
     fn the_task_of_an_earlier_release_is_read_and_has_the_same_version() {

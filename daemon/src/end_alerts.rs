@@ -69,7 +69,7 @@ pub(crate) async fn end_matching(
     }
     let found = by_alert.into_values().filter(|states| states.iter().any(|alert| ends(alert)));
     let mut found: Vec<_> = found.collect();
-    // No symptom may outlast its cause, even for a moment.
+    // Inhibiting alerts end last, so that the alerts that they inhibit are never sent.
     found.sort_by_key(|states| !states[0].origin.inhibits.is_empty());
     for chunk in found.chunks(CHUNK) {
         let alerts = chunk.iter().map(|states| EndedAlert::of(states)).collect();
@@ -99,28 +99,29 @@ pub(crate) async fn end_for_peer(tasks: &Tasks, mut request: EndRequest) {
 
 async fn end_here(tasks: &Tasks, EndRequest { author, alerts }: &EndRequest) {
     let task_ids: BTreeSet<&str> = alerts.iter().map(|alert| &*alert.task).collect();
-    // First, so that a `deadman` raises nothing after the recovery.
+    // The groups are forgotten first, so that a `deadman` raises nothing after the recovery.
     forget_groups(tasks, alerts);
     join_all(task_ids.iter().map(|id| tasks.runner.look(id, |_| ()))).await;
     tasks.runner.wait_for_events().await;
     let definitions = task_ids.iter().filter_map(|id| tasks.last_run(id));
-    let in_topics = |it: &EndedAlert| {
-        it.topics.iter().map(|topic| (topic.clone(), it.id.clone())).collect::<Vec<_>>()
+    let in_topics = |alert: &EndedAlert| {
+        alert.topics.iter().map(|topic| (topic.clone(), alert.id.clone())).collect::<Vec<_>>()
     };
     tasks.runner.member.tell(Input::EndAlerts(Ending {
         alerts: alerts.iter().flat_map(in_topics).collect(),
         inline: definitions.flat_map(|task| tasks.inline_handlers(&task)).collect(),
         reason: format!("{author} ended it"),
     }));
-    // Again, because a point may have made the node read the old level meanwhile.
+    // The groups are forgotten again, because a point may have made the node read the old level
+    // meanwhile.
     forget_groups(tasks, alerts);
 }
 
 fn forget_groups(tasks: &Tasks, alerts: &[EndedAlert]) {
     for EndedAlert { task, node, group, .. } in alerts {
-        if let Some(at) = tasks.runner.handle(task) {
-            at.worker.give(Job::ForgetGroup {
-                key: at.key,
+        if let Some(handle) = tasks.runner.handle(task) {
+            handle.worker.give(Job::ForgetGroup {
+                key: handle.key,
                 node: node.clone(),
                 group: group.clone(),
             });
@@ -134,7 +135,7 @@ impl EndedAlert {
         let CurrentAlert { id, origin, .. } = states[0];
         Self {
             id: id.clone(),
-            topics: states.iter().map(|it| it.topic.clone()).collect(),
+            topics: states.iter().map(|state| state.topic.clone()).collect(),
             task: origin.task.clone(),
             node: origin.source.node().into(),
             group: origin.group.clone(),

@@ -35,7 +35,7 @@ const STOPPING: &str = "this member is shutting down";
 /// How often a preview that waits for InfluxDB looks for a reason to end.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Long enough for a preview that was just cancelled to end.
+/// How long a preview waits for its turn: long enough for a preview that was just cancelled to end.
 const TURN_WAIT: Duration = Duration::from_secs(3);
 
 /// Starts previews, one at a time.
@@ -82,7 +82,7 @@ impl Previews {
         self.turn.close();
     }
 
-    /// Starts a preview of the time of this `length` that ends now.
+    /// Starts a preview over the last `length` of time.
     pub(crate) async fn start(
         &self,
         current: TaskDefinition,
@@ -166,7 +166,8 @@ impl Job {
         if !plan.agents().is_empty() {
             return Err("a preview runs no programs, and so no user-defined functions".into());
         }
-        let player = Player::start(plan, settings, self.range.0)?;
+        let (from, _) = self.range;
+        let player = Player::start(plan, settings, from)?;
         // An invalid handler sends nothing, and its error could quote a secret.
         let valid = self.handlers.iter().filter(|spec| Handler::compile(Arc::clone(spec)).is_ok());
         let inline = player.task().handlers().into_iter().flat_map(|(_, specs)| specs);

@@ -172,7 +172,7 @@ impl Recordings {
         }
         self.runs.begin(id, kind, move |_, control| {
             let result = work(&this, &path, control);
-            // It may have been deleted before the file was created.
+            // The recording may have been deleted before the file was created.
             if this.runs.get(&own_id).is_none() {
                 remove(&path);
             }

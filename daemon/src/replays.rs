@@ -36,7 +36,7 @@ const REPLAYS: Table<Replay> = Table::new("replays");
 pub(crate) enum ReplayClock {
     /// As fast as the task can process the data.
     Fast,
-    /// With the pauses of the recording.
+    /// At the pace of the recording.
     Real,
 }
 
@@ -121,7 +121,8 @@ impl Replays {
             let stats =
                 this.run(&Job { id: &replay, task, info, control, sender, commands }, source);
             this.commands.lock().remove(&replay);
-            stats.map(|stats| info.stats = stats)
+            info.stats = stats?;
+            Ok(())
         })
     }
 

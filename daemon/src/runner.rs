@@ -32,7 +32,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use self::booting::Booting;
 use self::copy_state::Takeovers;
 use self::dbrp_lists::DbrpLists;
-use self::disabled::PausedTask;
+use self::disabled::InterruptedTask;
 use self::sideload::Sideloads;
 use self::snapshot_files::SnapshotFiles;
 use self::workers::{Job, RunningTask, Worker};
@@ -49,10 +49,11 @@ use crate::output::deliver::services::Services;
 use crate::output::kubernetes;
 use crate::system::{clock, panics};
 
-/// A task that starts this long after it was enabled has run on other members, or before a restart.
+/// A task that starts more than this long after it was enabled has run on other members, or before
+/// a restart.
 const NEW_FOR: model::Duration = model::Duration::from_secs(60);
 
-/// Tasks that are inspected in one go. Workers process points between two chunks.
+/// The number of tasks that are inspected in one go. Workers process points between two chunks.
 pub(crate) const INSPECT_CHUNK: usize = 200;
 
 /// The facts about the cluster that a task gets when it starts.
@@ -63,7 +64,7 @@ pub(crate) struct ClusterInfo {
     pub(crate) align_windows: bool,
 }
 
-/// The way to a running task.
+/// The worker, the queue and the plan of a running task.
 pub(crate) struct TaskHandle {
     pub(crate) key: TaskKey,
     /// See [`RunningTask::start`].
@@ -81,9 +82,10 @@ pub(crate) struct TaskHandle {
 pub(crate) enum Occasion {
     /// The member starts.
     Boot(Booting),
-    /// It has panicked or taken too much memory, and its history may have the cause.
+    /// The task has panicked or taken too much memory. It reads no history from InfluxDB, because
+    /// those points may have been the cause.
     AfterCrash,
-    /// It was enabled, edited or moved.
+    /// The task was enabled, edited or moved.
     Change,
 }
 
@@ -138,14 +140,16 @@ pub(crate) struct Runner {
     dbrps: DbrpLists,
     /// The running tasks.
     handles: Mutex<BTreeMap<String, Arc<TaskHandle>>>,
-    paused: Mutex<BTreeMap<String, PausedTask>>,
+    /// The tasks that were disabled in the last few seconds.
+    just_disabled: Mutex<BTreeMap<String, InterruptedTask>>,
     /// Where the tasks that started with this member write their points, by task id.
     pub(crate) outputs: Mutex<Vec<(String, Filter)>>,
     /// Keys are consecutive, which spreads the tasks evenly over the workers.
     next_key: AtomicU64,
     next_start: AtomicU64,
     pub(crate) snapshots: SnapshotFiles,
-    /// Held from taking a snapshot until it is written, so that it cannot outlive its task.
+    /// Held from taking a snapshot until it is written, so that no file is written for a task that
+    /// has been removed meanwhile.
     saving: tokio::sync::Mutex<()>,
     pub(crate) takeovers: Takeovers,
 }
@@ -154,7 +158,8 @@ impl Runner {
     pub(crate) fn new(
         workers: Vec<Worker>,
         ingest: Arc<Ingest>,
-        (member, caller): (MemberHandle, Caller),
+        member: MemberHandle,
+        caller: Caller,
         cluster: ClusterInfo,
         context: TaskContext,
         snapshots: SnapshotFiles,
@@ -170,12 +175,12 @@ impl Runner {
             inhibitors: Inhibitors::default(),
             dbrps: DbrpLists::default(),
             handles: Mutex::default(),
-            paused: Mutex::default(),
+            just_disabled: Mutex::default(),
             outputs: Mutex::default(),
             next_key: AtomicU64::new(1),
             next_start: AtomicU64::new(1),
             snapshots,
-            saving: ().into(),
+            saving: tokio::sync::Mutex::default(),
             takeovers: Takeovers::default(),
         }
     }
@@ -233,7 +238,7 @@ impl Runner {
         Ok(plan)
     }
 
-    /// Plans a task for running, including the switch of `[deadman] global`.
+    /// Plans a task for running, with the node that `[deadman] global` adds.
     pub(crate) fn plan(&self, task: &TaskDefinition) -> TaskResult<Plan> {
         let functions = self.context.functions.known();
         let deadman = self.context.global_deadman;
@@ -310,19 +315,20 @@ impl Runner {
 
     /// True if the task reads `[stats]`, which differ between members.
     pub(crate) fn reads_statistics(&self, task: &TaskDefinition) -> bool {
-        let is_read =
-            |(db, rp): &(Str, Str)| task.dbrps.iter().any(|it| it.db == **db && it.rp == **rp);
+        let is_read = |(db, rp): &(Str, Str)| {
+            task.dbrps.iter().any(|dbrp| dbrp.db == **db && dbrp.rp == **rp)
+        };
         self.context.statistics.as_ref().is_some_and(is_read)
     }
 
-    /// Returns the error of a failing user-defined function, which stalls its task.
+    /// Returns the error of a failing user-defined function, which blocks its task.
     pub(crate) fn trouble(&self, id: &str) -> Option<String> {
         self.handle(id)?.agents.lock().iter().find_map(|agent| agent.trouble())
     }
 
     /// Returns the conditions on tags by which the index finds a running task.
     pub(crate) fn conditions(&self, id: &str) -> BTreeSet<String> {
-        self.handle(id).map_or_else(BTreeSet::new, |at| self.ingest.conditions(at.key))
+        self.handle(id).map_or_else(BTreeSet::new, |handle| self.ingest.conditions(handle.key))
     }
 
     /// Inspects a running task after [`Worker::wait_for_points`].
@@ -331,9 +337,9 @@ impl Runner {
         id: &str,
         look: impl FnOnce(&RunningTask) -> T + Send + 'static,
     ) -> Option<T> {
-        let at = self.handle(id)?;
-        at.worker.wait_for_points(at.key).await;
-        at.worker.look(at.key, look).await
+        let handle = self.handle(id)?;
+        handle.worker.wait_for_points(handle.key).await;
+        handle.worker.look(handle.key, look).await
     }
 
     /// Inspects those of the tasks that are running, without waiting for their queues.
@@ -345,8 +351,8 @@ impl Runner {
         let mut all = BTreeMap::new();
         for ids in ids.chunks(INSPECT_CHUNK) {
             let mut keys = vec![Vec::new(); self.workers.len()];
-            for at in ids.iter().filter_map(|id| self.handle(id.as_ref())) {
-                keys[self.worker_index(at.key)].push(at.key);
+            for handle in ids.iter().filter_map(|id| self.handle(id.as_ref())) {
+                keys[self.worker_index(handle.key)].push(handle.key);
             }
             let workers = self.workers.iter().zip(keys).filter(|(_, keys)| !keys.is_empty());
             let looks = workers.map(|(worker, keys)| worker.look_at(keys, look.clone()));

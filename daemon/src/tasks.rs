@@ -34,30 +34,31 @@ use crate::runner::booting::BootingTasks;
 use crate::store::{Store, StoreError, Table};
 
 pub(crate) const TASKS: Table<TaskDefinition> = Table::new("tasks");
-/// The definitions that tasks last ran with, for those that were changed and have not started
-/// since.
+/// The previous definition of each task that has been changed, and has not started since.
 const REPLACED: Table<TaskDefinition> = Table::new("replaced_tasks");
 pub(crate) const TEMPLATES: Table<TaskTemplate> = Table::new("templates");
 
+/// Whether a task runs, and why not. This is neither stored nor shared.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RunState {
-    /// It runs on this member.
+    /// The task runs on this member.
     pub(crate) executing: bool,
-    /// It is enabled, and other members run it instead.
+    /// The task is enabled, and other members run it instead.
     pub(crate) is_elsewhere: bool,
-    /// It runs on only some members.
+    /// The task runs on only some members.
     is_spread: bool,
-    /// Set for an enabled task if tasks are spread.
+    /// What may keep the task from being spread. Only enabled tasks have this, and only with
+    /// `[cluster] task-members`.
     ties: Option<Arc<LocalTies>>,
     /// The reason why an enabled task is not running.
     pub(crate) error: String,
     crashes: Option<Box<TaskCrashes>>,
-    /// The size of its state when it was last measured.
+    /// The size of the task's state when it was last measured.
     bytes: usize,
-    /// How often it was stopped for its memory.
+    /// How often the task was stopped for taking too much memory.
     memory_stops: crate::store::crashes::Crashes,
-    /// When it last refused a group, or had to forget groups that were not idle.
-    shed_at: Option<model::Time>,
+    /// When the task last refused a group, or had to forget groups that were not idle.
+    shed_at: Option<Time>,
 }
 
 impl RunState {
@@ -78,7 +79,7 @@ pub(crate) struct Tasks {
     pub(crate) runner: Arc<Runner>,
     definitions: Mutex<Definitions>,
     changing: ChangeLock,
-    /// `None` without `[cluster] share-definitions`.
+    /// The changes that other members have made. `None` without `[cluster] share-definitions`.
     shared: Option<Arc<SharedChanges>>,
     /// True with `[cluster] task-members`.
     spreads: bool,
@@ -182,7 +183,7 @@ impl Tasks {
         self.definitions.lock().templates.values().cloned().collect()
     }
 
-    /// Returns a value that changes with every change of a task.
+    /// Returns the number of tasks and the time of the latest edit, to detect changes.
     pub(crate) fn last_change(&self) -> (usize, Option<Time>) {
         let tasks = &self.definitions.lock().tasks;
         (tasks.len(), tasks.values().map(|(task, _)| task.modified).max())

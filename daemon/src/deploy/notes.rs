@@ -14,14 +14,14 @@ use crate::inspect;
 use crate::inspect::findings::Finding;
 use crate::tasks::Tasks;
 
-/// Returns hints for the user who changed a task. With `ask`, it checks the data in InfluxDB,
-/// too.
-pub(crate) async fn for_task(tasks: &Tasks, id: &str, ask: bool) -> Vec<String> {
+/// Returns hints for the user who changed a task. With `asks_influxdb`, it checks the data in
+/// InfluxDB, too.
+pub(crate) async fn for_task(tasks: &Tasks, id: &str, asks_influxdb: bool) -> Vec<String> {
     let Some((task, _)) = tasks.task(id) else { return Vec::new() };
-    if task.status == TaskStatus::Disabled && !ask {
+    if task.status == TaskStatus::Disabled && !asks_influxdb {
         return alerts_on::note_for_disabled(tasks, id).await.into_iter().collect();
     }
-    let findings = if ask {
+    let findings = if asks_influxdb {
         findings_with_influxdb(tasks, &task).await
     } else {
         inspect::findings::examine(tasks, &task, None)
@@ -48,7 +48,7 @@ pub(crate) async fn for_folder(tasks: &Tasks, definitions: &[TaskDefinition]) ->
     let inventory = inspect::findings::inventory_for(tasks, definitions).await;
     let notes = definitions.iter().flat_map(|task| {
         let findings = inspect::findings::examine(tasks, task, inventory.as_ref()).into_iter();
-        let notes = findings.map(|it| it.to_string()).chain(likely_mistakes(tasks, task));
+        let notes = findings.map(|finding| finding.to_string()).chain(likely_mistakes(tasks, task));
         notes.map(|note| format!("task {}: {note}", task.id))
     });
     tokio::task::block_in_place(|| notes.collect())
@@ -77,7 +77,7 @@ fn has_keys_for(tasks: &Tasks, task: &TaskDefinition, all: &Inventory) -> bool {
     let Ok(checked) = tasks.check_script(task) else { return false };
     checked.plan.measurements().iter().all(|read| {
         let has_keys = |dbrp: &Dbrp| {
-            all.get(&dbrp.db).is_some_and(|it| it.keys.contains_key(&*read.measurement))
+            all.get(&dbrp.db).is_some_and(|database| database.keys.contains_key(&*read.measurement))
         };
         task.dbrps.iter().all(has_keys)
     })
@@ -93,7 +93,8 @@ fn likely_mistakes(tasks: &Tasks, task: &TaskDefinition) -> Vec<String> {
 
 /// Warns if a running task gives its alerts the same ids, and sends them to the same place.
 fn note_shared_id(tasks: &Tasks, task: &TaskDefinition) -> Option<String> {
-    let own = tasks.check_script(task).ok().map(|it| it.plan).filter(Plan::has_default_id)?;
+    let own =
+        tasks.check_script(task).ok().map(|checked| checked.plan).filter(Plan::has_default_id)?;
     let places = |plan: &Plan| {
         let pagers =
             plan.handlers().map(|(kind, _)| kind).filter(|kind| receiver::keeps_incidents(kind));

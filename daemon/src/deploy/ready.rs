@@ -11,7 +11,7 @@ use crate::definition::{TaskDefinition, TaskStatus};
 use crate::runner::workers::RunningTask;
 use crate::tasks::Tasks;
 
-/// A member that hangs, or on which the task cannot start, is not waited for any longer.
+/// The longest wait for one task. A member may hang, or be unable to start the task.
 const MAX_WAIT: Duration = Duration::from_secs(3);
 /// The longest time that a request waits for all its tasks to be ready for points.
 const MAX_WAIT_FOR_ALL: Duration = Duration::from_secs(10);
@@ -20,11 +20,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Returns once the task has its state here and, if it is shared, on the other members that
 /// should run it.
 pub(crate) async fn wait_for_task(tasks: &Tasks, id: &str) {
-    let task =
-        tasks.task(id).filter(|(it, state)| it.status == TaskStatus::Enabled && state.is_started());
+    let task = tasks
+        .task(id)
+        .filter(|(task, state)| task.status == TaskStatus::Enabled && state.is_started());
     let Some((task, _)) = task else { return };
-    // Tasks that start together share their history, so none must wait for it here. Its points
-    // are queued meanwhile.
+    // A task that reads its history is not waited for, so that tasks that are defined in a row can
+    // share one read. Its points are queued meanwhile.
     let reads_history = tasks.runner.reads_history(&task);
     let wait = async {
         let has_state = |running: &RunningTask| running.replica.has_state();
@@ -45,7 +46,7 @@ async fn others_to_run(tasks: &Tasks, id: &str) -> Vec<Callee> {
         let placement = member.placement();
         let mut others = member.others();
         let is_shared = member.specs().value(&SpecKey::task(&id)).is_some();
-        others.retain(|it| is_shared && it.is_up && placement.is_assigned(&id, it.member));
+        others.retain(|other| is_shared && other.is_up && placement.is_assigned(&id, other.member));
         others
     };
     tasks.runner.member.look(look).await.unwrap_or_default()
@@ -58,8 +59,8 @@ async fn wait_for_member(
     reads_history: bool,
 ) {
     let key = tasks.runner.state_key(task);
-    let (needs, read, since) = Default::default();
-    let request = StateRequest { task: task.id.as_str().into(), key, needs, read, since };
+    let request =
+        StateRequest { task: task.id.as_str().into(), key, needs: None, read: None, since: None };
     let is_starting = |reply| match reply {
         StateReply::Absent => true,
         StateReply::Quiet(standing) => standing.is_starting && !reads_history,
@@ -81,5 +82,5 @@ pub(crate) async fn wait_for_all(tasks: &Tasks, definitions: &[TaskDefinition]) 
             wait_for_task(tasks, &task.id).await;
         }
     };
-    let _ = tokio::time::timeout(MAX_WAIT_FOR_ALL, wait).await;
+    let _ = timeout(MAX_WAIT_FOR_ALL, wait).await;
 }

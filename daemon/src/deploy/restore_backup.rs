@@ -18,7 +18,8 @@ use crate::tasks::{TASKS, TEMPLATES, Tasks};
 
 /// Tasks come last, so that their first alerts find the handlers and silences.
 pub(crate) async fn restore(tasks: &Tasks, backup: &Backup) -> TaskResult<Restored> {
-    let (specs, edits) = block_in_place(|| TaskResult::Ok((specs(backup)?, edits(backup)?)))?;
+    let specs = block_in_place(|| specs(backup))?;
+    let edits = block_in_place(|| edits(backup))?;
     let _changing = tasks.begin_change().await;
     let member = &tasks.runner.member;
     let split = move |member: &Member| -> (Vec<_>, Vec<_>) {
@@ -73,9 +74,10 @@ fn is_restored(key: &SpecKey, state: &SpecState) -> bool {
 fn edits(backup: &Backup) -> TaskResult<Vec<Edit>> {
     let loaded = backup.list(LOADED)?.pop().unwrap_or_default();
     let mut templates = backup.list(TEMPLATES)?;
-    templates.retain(|it| it.managed.is_none() && !loaded.templates.contains(&it.id));
+    templates
+        .retain(|template| template.managed.is_none() && !loaded.templates.contains(&template.id));
     let mut tasks = backup.list(TASKS)?;
-    tasks.retain(|it| it.managed.is_none() && !loaded.tasks.contains(&it.id));
+    tasks.retain(|task| task.managed.is_none() && !loaded.tasks.contains(&task.id));
     let templates = templates.into_iter().map(Edit::PutTemplate);
     Ok(templates.chain(tasks.into_iter().map(Edit::PutTask)).collect())
 }

@@ -16,11 +16,11 @@ const MAX_LISTED: usize = 10_000;
 
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct LiveAlerts {
-    /// Those that are due first come first, and inhibited ones last.
+    /// The pending alerts in the order in which they are due, then the inhibited ones.
     pub(crate) held: Vec<HeldAlert>,
     /// The task and the id of each alert that is on although its data has stopped, and since when.
     pub(crate) without_data: Vec<((Str, Str), Time)>,
-    /// True if there are too many, or a member did not respond.
+    /// True if there are too many alerts, or a member did not respond.
     pub(crate) is_incomplete: bool,
 }
 
@@ -66,7 +66,8 @@ pub(crate) async fn pending(tasks: &Tasks, id: &str) -> Vec<PendingAlert> {
 
 pub(super) async fn read_here(tasks: &Tasks, ids: &[String], selector: Selector) -> LiveAlerts {
     let look = |running: &RunningTask| {
-        let (task, now) = (running.task(), clock::now());
+        let task = running.task();
+        let now = clock::now();
         (task.held_alerts(now).collect::<Vec<_>>(), task.alerts_without_data(now))
     };
     let by_task = tasks.runner.look_at(ids, look).await;

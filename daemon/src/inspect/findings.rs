@@ -15,8 +15,8 @@ use crate::tasks::Tasks;
 /// Maximum number of existing names that a remedy lists.
 const SHOWN: usize = 5;
 
-/// The measurements that the rules in `library/` read. They are no typos, although `net` resembles
-/// `mem`.
+/// The measurements that the rules in `library/` read. They are never taken for typos, although
+/// `net` resembles `mem`.
 const LIBRARY_MEASUREMENTS: [&str; 16] = [
     "cpu",
     "disk",
@@ -61,20 +61,29 @@ pub(crate) enum FindingKind {
     MissingSection,
 }
 
+/// Names points that a task reads.
+#[derive(Clone, Copy)]
+struct DataName<'a> {
+    database: &'a str,
+    policy: &'a str,
+    /// Empty for all measurements.
+    measurement: &'a str,
+}
+
 /// Asks InfluxDB about the data that these tasks read, down to its fields and tags.
 pub(crate) async fn inventory_for(
     tasks: &Tasks,
     definitions: &[TaskDefinition],
 ) -> Option<Inventory> {
     let influxdbs = &tasks.runner.context.influxdbs;
-    let databases = definitions.iter().flat_map(|task| &task.dbrps).map(|it| &*it.db).collect();
+    let databases = definitions.iter().flat_map(|task| &task.dbrps).map(|dbrp| &*dbrp.db).collect();
     let mut inventory = influxdbs.inventory(&databases).await?;
     let mut measurements = BTreeSet::new();
     block_in_place(|| {
         for task in definitions {
             let Ok(checked) = tasks.check_script(task) else { continue };
             for read in checked.plan.measurements() {
-                let databases = task.dbrps.iter().map(|it| &*it.db);
+                let databases = task.dbrps.iter().map(|dbrp| &*dbrp.db);
                 measurements.extend(databases.map(|db| (db, read.measurement.clone())));
             }
         }
@@ -110,42 +119,45 @@ pub(crate) fn examine(
 
 /// True if such points arrive without InfluxDB: clients write them here, or this member creates
 /// them.
-fn has_own_source(tasks: &Tasks, [database, policy, measurement]: [&str; 3]) -> bool {
-    let came = tasks.runner.ingest.received().into_keys().any(|(db, rp, name)| {
+fn has_own_source(tasks: &Tasks, data: DataName<'_>) -> bool {
+    let DataName { database, policy, measurement } = data;
+    let has_arrived = tasks.runner.ingest.received().into_keys().any(|(db, rp, name)| {
         // Beyond a limit, measurements are counted under an empty name.
-        let is_it = measurement.is_empty() || name.is_empty() || *name == *measurement;
-        *db == *database && *rp == *policy && is_it
+        let is_same_measurement =
+            measurement.is_empty() || name.is_empty() || *name == *measurement;
+        *db == *database && *rp == *policy && is_same_measurement
     });
     let writes_back = |task: &TaskDefinition| {
         let names = || task.vars.values().any(|var| var["value"] == database);
         task.script.contains("kapacitorLoopback") && (task.script.contains(database) || names())
     };
-    came || tasks.runner.context.services.overrides.in_effect().stats.database == database
+    has_arrived
+        || tasks.runner.context.services.overrides.in_effect().stats.database == database
         || !tasks.select(|task, _| writes_back(task)).is_empty()
 }
 
-/// Finds data that a task reads but no InfluxDB has, with its database, retention policy and
-/// measurement.
+/// Finds data that a task reads but no InfluxDB has.
 fn missing<'a>(
     dbrps: &'a [Dbrp],
     reads: &'a [Filter],
     all: &Inventory,
-) -> Vec<([&'a str; 3], Finding)> {
+) -> Vec<(DataName<'a>, Finding)> {
     let mut found = Vec::new();
     for Dbrp { db, rp } in dbrps {
+        let whole_policy = DataName { database: db, policy: rp, measurement: "" };
         let Some(database) = all.get(db) else {
             let finding = missing_data(&format!("database {db:?}"), db, all.keys());
-            found.push(([&**db, rp, ""], finding));
+            found.push((whole_policy, finding));
             continue;
         };
         // Points that clients write directly may have no retention policy.
         if !rp.is_empty() && !database.policies.contains(rp) {
             let what = format!("retention policy {rp:?} in database {db:?}");
-            found.push(([db, rp, ""], missing_data(&what, rp, &database.policies)));
+            found.push((whole_policy, missing_data(&what, rp, &database.policies)));
             continue;
         }
         let names =
-            reads.iter().filter(|read| read.matches_pair(db, rp)).map(|it| &*it.measurement);
+            reads.iter().filter(|read| read.matches_pair(db, rp)).map(|read| &*read.measurement);
         for name in names.filter(|name| !name.is_empty() && database.lacks(name)) {
             let what = format!("measurement {name:?} in database {db:?}");
             let mut finding = missing_data(&what, name, &database.measurements);
@@ -156,7 +168,7 @@ fn missing<'a>(
             } else if similar.is_none() {
                 finding.kind = FindingKind::NoDataYet;
             }
-            found.push(([db, rp, name], finding));
+            found.push((DataName { measurement: name, ..whole_policy }, finding));
         }
     }
     found
@@ -168,12 +180,13 @@ fn missing_keys(plan: &Plan, dbrps: &[Dbrp], all: &Inventory) -> Vec<Finding> {
     let mut found = Vec::new();
     for (read, names) in plan.needed_names() {
         let measurement = &*read.measurement;
-        let dbrps = dbrps.iter().filter(|it| read.matches_pair(&it.db, &it.rp));
-        let keys: Vec<_> = dbrps.filter_map(|it| all.get(&it.db)?.keys.get(measurement)).collect();
-        let fields = keys.iter().flat_map(|it| &it.fields);
-        let known: Vec<_> = fields.chain(keys.iter().flat_map(|it| &it.tags)).collect();
+        let dbrps = dbrps.iter().filter(|dbrp| read.matches_pair(&dbrp.db, &dbrp.rp));
+        let keys: Vec<_> =
+            dbrps.filter_map(|dbrp| all.get(&dbrp.db)?.keys.get(measurement)).collect();
+        let fields = keys.iter().flat_map(|keys| &keys.fields);
+        let known: Vec<_> = fields.chain(keys.iter().flat_map(|keys| &keys.tags)).collect();
         for (name, line) in names {
-            if !known.is_empty() && known.iter().all(|it| ***it != *name) {
+            if !known.is_empty() && known.iter().all(|key| ***key != *name) {
                 let what =
                     format!("field or tag {name:?} (line {line}) in measurement {measurement:?}");
                 found.push(missing_data(&what, &name, known.iter().copied()));

@@ -24,7 +24,7 @@ use crate::tasks::Tasks;
 /// The value of [`Question::about`] for a [`LiveQuestion`].
 pub(crate) const LIVE: &str = "task";
 
-/// Tasks in one question, which keeps the response within its limit.
+/// The number of tasks in one question, which keeps the response within its limit.
 pub(super) const TASKS_PER_QUESTION: usize = 200;
 
 #[derive(Serialize, Deserialize)]
@@ -86,7 +86,8 @@ pub(super) async fn members_to_ask(tasks: &Tasks, ids: &[String]) -> Vec<(Callee
         let mut by_member: BTreeMap<_, (Callee, Vec<String>)> = BTreeMap::new();
         for id in elsewhere {
             if let Some(other) = member.others_running(&id).into_iter().next() {
-                by_member.entry(other.member).or_insert((other, Vec::new())).1.push(id);
+                let (_, ids) = by_member.entry(other.member).or_insert((other, Vec::new()));
+                ids.push(id);
             }
         }
         by_member
@@ -117,7 +118,7 @@ async fn local_fields(
             .runner
             .look(id, look)
             .await
-            .map(|it| (id.as_str().into(), it))
+            .map(|seen| (id.as_str().into(), seen))
             .into_iter()
             .collect(),
         ids => tasks.runner.look_at(ids, look).await,

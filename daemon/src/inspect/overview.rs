@@ -20,7 +20,7 @@ pub(crate) struct InspectionRequest {
     pub(crate) task: String,
     /// The node and the id of an alert whose values are wanted.
     pub(crate) alert: Option<(Str, Str)>,
-    /// Measure the size of its state anew.
+    /// True if the size of the task's state is to be measured again.
     pub(crate) memory: bool,
 }
 

@@ -13,7 +13,7 @@ use crate::runner::workers::RunningTask;
 use crate::system::clock;
 use crate::tasks::Tasks;
 
-/// Maximum number of groups of one node. Those with an alert that is on or pending count apart.
+/// Maximum number of groups of one node. As many again may have an alert that is on or pending.
 const MAX_GROUPS: usize = 1_000;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -30,7 +30,7 @@ pub(crate) struct SeriesRequest {
 
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct SeriesState {
-    /// By the id of the node, with the tags of each group.
+    /// The tags and the state of each group, by the id of its node.
     groups: BTreeMap<usize, Vec<(Tags, GroupState)>>,
     /// The time of the last point that a subscription has brought, if that is recent.
     pub(crate) received: Vec<(SeriesKey, Time)>,
@@ -40,9 +40,9 @@ pub(crate) struct SeriesState {
     /// How long results wait for the points of other series.
     pub(crate) delay: Duration,
     pub(crate) is_fed_directly: bool,
-    /// It is starting, or reading points that it has missed.
+    /// The task is starting, or reading points that it has missed.
     pub(crate) is_catching_up: bool,
-    /// From the list of problems.
+    /// What the list of problems says about the task.
     pub(crate) problem: Option<String>,
 }
 
@@ -58,7 +58,7 @@ impl SeriesState {
             .flat_map(|(node, groups)| groups.iter().map(|(tags, state)| (*node, tags, state)))
     }
 
-    /// A replayed `query` node does not know when it ran.
+    /// Records when a `query` node ran, which a replayed one does not know.
     pub(crate) fn note_query(&mut self, node: usize, at: Time) {
         let state = GroupState::Query { last: Some(at), next: None };
         self.groups.insert(node, vec![(Tags::empty(), state)]);

@@ -18,10 +18,11 @@ const MAX_BYTES: usize = 512 << 20;
 /// An estimate of the buffers and the waiting points for one measurement.
 const READER_BYTES: usize = 1 << 20;
 
-/// The percentage of the member's memory at which it gives up, before live tasks refuse groups.
+/// The percentage of the member's memory at which a preview gives up, before live tasks refuse
+/// groups.
 const PROCESS_PERCENT: usize = 80;
 
-/// The time for which it works between two pauses and measurements.
+/// The time for which a preview works before it measures its memory and sleeps.
 const SLICE: Duration = Duration::from_millis(100);
 
 const ADVICE: &str =
@@ -31,8 +32,8 @@ pub(super) struct Allowance {
     /// One half is for what the preview keeps, and the other for a response of InfluxDB.
     budget: Arc<Budget>,
     readers: Cell<usize>,
-    /// The length of a pause, relative to the slice before it.
-    pause_factor: f64,
+    /// The length of a sleep, relative to the slice before it.
+    sleep_factor: f64,
     began: Instant,
     slice_began: Cell<Instant>,
 }
@@ -44,7 +45,7 @@ impl Allowance {
         Self {
             budget: Budget::new((free / 2).min(MAX_BYTES)),
             readers: Cell::new(0),
-            pause_factor: (2.0 / cpu::allowed_cores() - 1.0).max(0.0),
+            sleep_factor: (2.0 / cpu::allowed_cores() - 1.0).max(0.0),
             began: Instant::now(),
             slice_began: Cell::new(Instant::now()),
         }
@@ -64,7 +65,8 @@ impl Allowance {
         self.check_memory(&[])
     }
 
-    /// Call it after each step. It may put the thread to sleep.
+    /// Fails if the preview has exceeded a limit. Call it after each step. It may put the thread to
+    /// sleep.
     pub(super) fn enforce(&self, backtests: &[Backtest]) -> Result<(), String> {
         if self.slice_began.get().elapsed() >= SLICE {
             self.check_time()?;
@@ -73,7 +75,7 @@ impl Allowance {
                 return Err(format!("the preview stopped because {process} is in use: {ADVICE}"));
             }
             backtests.iter().for_each(Backtest::measure);
-            std::thread::sleep(SLICE.mul_f64(self.pause_factor));
+            std::thread::sleep(SLICE.mul_f64(self.sleep_factor));
             self.slice_began.set(Instant::now());
         }
         self.check_memory(backtests)

@@ -5,8 +5,8 @@ use std::io::{self, ErrorKind, Seek, SeekFrom, Write};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
-/// Bytes that are kept free, because the member needs them for alerts. On a small disk it is a
-/// tenth.
+/// Bytes that are kept free, because the member needs them for alerts. On a small disk, a tenth of
+/// its size is kept instead.
 const RESERVE: u64 = 256 << 20;
 
 #[derive(Debug)]

@@ -83,10 +83,11 @@ impl RunControl {
 pub(crate) struct Runs<T: 'static> {
     store: Arc<Store>,
     table: Table<BackgroundRun<T>>,
-    /// Locked while the store is written, so that both agree. So reading can block on the disk,
-    /// too.
+    /// All runs by id. The lock is held while the store is written, so that both agree. A reader
+    /// may therefore wait for the disk.
     known: Mutex<BTreeMap<String, BackgroundRun<T>>>,
-    /// A deleted run stays here until its thread has ended, so its id cannot be reused before.
+    /// The runs that have a thread. A deleted run stays here until its thread has ended, so its id
+    /// cannot be reused before.
     running: Mutex<BTreeMap<String, Arc<RunControl>>>,
     ended: Condvar,
 }
@@ -101,8 +102,13 @@ impl<T: Clone + Serialize + DeserializeOwned + Send + 'static> Runs<T> {
             run.status = RunStatus::Failed;
             CRASHED.clone_into(&mut run.error);
         }
-        let (running, ended) = Default::default();
-        Ok(Self { store, table, known: Mutex::new(known), running, ended })
+        Ok(Self {
+            store,
+            table,
+            known: Mutex::new(known),
+            running: Mutex::default(),
+            ended: Condvar::new(),
+        })
     }
 
     /// Returns all runs, the newest first.

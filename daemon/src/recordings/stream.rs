@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_recording_with_a_hole_has_failed() {
+    fn a_recording_with_a_gap_has_failed() {
         let dir = tempfile::tempdir().expect("a directory");
         let feed = Feed::default();
         for n in 0..3 {

@@ -109,7 +109,8 @@ mod tests {
     }
 
     fn points(policy: &str, lines: &str) -> Vec<Arc<Point>> {
-        let (database, policy) = ("d".into(), policy.into());
+        let database = "d".into();
+        let policy = policy.into();
         let precision = Precision::Nanos;
         line_protocol::parse(
             lines.as_bytes(),

@@ -8,7 +8,7 @@ use engine::{AlertOutline, Task};
 use member::{AlertTopics, Input, OutOfReach, TaskEdit};
 use replica::{State, TaskSpec};
 
-use super::disabled::PausedTask;
+use super::disabled::InterruptedTask;
 use super::{Runner, inline_handlers};
 use crate::definition::TaskDefinition;
 use crate::system::{clock, panics};
@@ -17,29 +17,28 @@ impl Runner {
     /// Returns the state that a task continues from, if its previous version has left one.
     pub(super) fn inherit(
         &self,
-        (task, spec): (&TaskDefinition, &TaskSpec),
-        paused: Option<PausedTask>,
+        task: &TaskDefinition,
+        spec: &TaskSpec,
+        interrupted: Option<InterruptedTask>,
         replaced: Option<&TaskDefinition>,
     ) -> Option<State> {
         let in_memory =
-            paused.filter(|it| it.handle.reloads == task.reloads).and_then(|it| it.state);
+            interrupted.filter(|old| old.handle.reloads == task.reloads).and_then(|old| old.state);
         let on_disk = || {
             let old = replaced.filter(|old| old.reloads == task.reloads)?;
             let old = TaskSpec { enabled: spec.enabled, ..self.spec(old, spec.member).ok()? };
             self.load(&old).map(Box::new)
         };
-        let (old, new) = (in_memory.or_else(on_disk)?, spec.start().ok()?);
+        let old = in_memory.or_else(on_disk)?;
+        let new = spec.start().ok()?;
         panics::catch(|| State::inherit(new, &old, clock::now())).ok()
     }
 
     /// Moves the alerts that are on to the nodes that raise them from now on, and ends those that
     /// have none.
     pub(crate) fn carry_alerts_over(&self, old: &TaskDefinition, new: &TaskDefinition) {
-        let (Ok((old_task, old_plan)), Ok((new_task, new_plan))) =
-            (self.build(old), self.build(new))
-        else {
-            return;
-        };
+        let Ok((old_task, old_plan)) = self.build(old) else { return };
+        let Ok((new_task, new_plan)) = self.build(new) else { return };
         let inline = inline_handlers(&old_task, old);
         let topics = |task: &Task| {
             let anonymous: BTreeMap<_, _> = task.handlers().into_iter().collect();

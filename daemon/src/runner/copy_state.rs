@@ -36,9 +36,10 @@ const PARALLEL_COPIES: usize = 8;
 const ENCODER_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) struct Takeovers {
+    /// Limits the requests for states that this member makes at once.
     permits: Semaphore,
-    /// One for each core. More states at once could all miss their deadlines, and be asked for
-    /// again.
+    /// Limits the states that are encoded for other members to one for each core. More states at
+    /// once could all miss their deadlines, and be asked for again.
     encoders: Arc<Semaphore>,
     /// The number of states that were copied from other members.
     pub(crate) copies: AtomicU64,
@@ -57,11 +58,11 @@ impl Default for Takeovers {
 
 /// The phase of a task whose needs are supplied.
 pub(super) enum Supplying {
-    /// It has no state yet, and started with the member.
+    /// The task has no state yet, and started with the member.
     Booting {
         _counted: Booting,
     },
-    /// It has no state yet, and started later.
+    /// The task has no state yet, and started later.
     Starting,
     Running,
 }
@@ -76,8 +77,8 @@ impl From<Occasion> for Supplying {
 }
 
 impl Runner {
-    /// Returns what supplies the needs of a task whenever it is quiet. `first` is its phase at the
-    /// first time.
+    /// Returns a function that starts the supplier of a task, which answers each [`Need`] while the
+    /// task is starting or behind. The first supplier begins in the phase `first`.
     pub(super) fn supplier(
         self: &Arc<Self>,
         handle: Arc<TaskHandle>,
@@ -104,7 +105,8 @@ impl Runner {
         while let Some(need) = needs.next().await {
             let is_starting = !matches!(phase, Supplying::Running);
             let supply = match need {
-                // Boxed, because all tasks have a supplier while the member starts.
+                // The futures are boxed to keep suppliers small: all tasks have one while the
+                // member starts.
                 Need::Ask(ask) => {
                     let left = ask.deadline.since(clock::instant());
                     let response =
@@ -139,8 +141,8 @@ impl Runner {
         }
     }
 
-    /// Like [`Self::load`]. A task that was running when its member crashed may have no snapshot
-    /// yet.
+    /// Like [`Self::load`], but at boot a task without a snapshot gets [`State::recover`]: its
+    /// member may have crashed before the first one was written.
     pub(super) fn load_or_recover(&self, spec: &TaskSpec, is_boot: bool) -> Option<State> {
         let recover = || State::recover(spec.start().ok()?, spec, clock::now());
         self.load(spec).or_else(|| is_boot.then(recover).flatten())
@@ -233,19 +235,21 @@ impl Runner {
         self.ingest.write_log.write().merge(clock::instant(), from, &copy.page, subscribes);
         let stored = is_starting.then(|| self.snapshots.read(id, spec.key)).flatten();
         let task = spec.start().ok()?;
-        let stored = stored.map(|it| it.times.taken);
+        let stored = stored.map(|snapshot| snapshot.times.taken);
         let state = panics::catch(|| State::adopt(task, &copy, stored, clock::now())).ok()?;
         let state = state.map_err(|error| warn_unreadable(spec, error)).ok()??;
         for (node, snapshot) in copy.agents {
             self.context.functions.put_snapshot(id, &node, snapshot.into());
         }
-        let offers =
-            copy.offers.iter().filter_map(|it| wire::decode_within(alert::MEMORY_FACTOR, it).ok());
+        let offers = copy
+            .offers
+            .iter()
+            .filter_map(|bytes| wire::decode_within(alert::MEMORY_FACTOR, bytes).ok());
         self.member.tell(Input::Offers(from, offers.collect()));
         self.takeovers.copies.fetch_add(1, Ordering::Relaxed);
         if !is_starting {
             tracing::info!(service = "tasks", task = %id, member = %from, "copied the state of the task");
-            // The tasks that read its output lack whatever it skips.
+            // The copy skips points, so the tasks that read this one's loopback output miss some.
             for dbrp in spec.plan.loopback_targets() {
                 self.ingest.write_log.write().add_missed(clock::instant(), &dbrp);
             }
@@ -253,7 +257,7 @@ impl Runner {
         Some(state)
     }
 
-    /// Serves the request of another member.
+    /// Serves another member's request for the state of a task.
     pub(crate) async fn state(&self, from: MemberId, request: StateRequest) -> StateReply {
         let Some(handle) = self.handle(&request.task) else { return StateReply::Absent };
         let id = request.task.clone();
@@ -289,7 +293,7 @@ impl Runner {
         let Ok(encoder) = encoder.await else { return StateReply::Running };
         let encode = move || {
             let _encoder = encoder;
-            offer.encode(agents, waiting.iter().map(|it| wire::encode(it).into()).collect())
+            offer.encode(agents, waiting.iter().map(|event| wire::encode(event).into()).collect())
         };
         let encoded = tokio::task::spawn_blocking(|| panics::catch(encode)).await;
         encoded.ok().and_then(Result::ok).unwrap_or(StateReply::Absent)
@@ -300,8 +304,8 @@ impl Runner {
         self.member.raised().await;
         let look = move |member: &Member| {
             let mut bytes = 0;
-            let fitting = member.waiting_offers(&task).take_while(|it| {
-                bytes += it.event.weight();
+            let fitting = member.waiting_offers(&task).take_while(|offer| {
+                bytes += offer.event.weight();
                 bytes <= MAX_OFFER_BYTES
             });
             fitting.collect()

@@ -16,7 +16,7 @@ pub(super) struct DbrpLists(Mutex<BTreeSet<List>>);
 impl DbrpLists {
     /// Returns the list that other tasks have, if there is an equal one.
     pub(super) fn share(&self, dbrps: &[Dbrp]) -> List {
-        let list: List = dbrps.iter().map(|it| ((*it.db).into(), (*it.rp).into())).collect();
+        let list: List = dbrps.iter().map(|dbrp| ((*dbrp.db).into(), (*dbrp.rp).into())).collect();
         let mut known = self.0.lock();
         if let Some(known) = known.get(&list) {
             return known.clone();

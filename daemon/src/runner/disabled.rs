@@ -20,48 +20,56 @@ const QUEUED_FOR: Duration = Duration::from_secs(5);
 pub(crate) const KEPT_FOR: model::Duration = model::Duration::from_secs(300);
 
 /// A task that has stopped, and whose worker holds its points for the next start.
-pub(crate) struct PausedTask {
+pub(crate) struct InterruptedTask {
     pub(super) handle: Arc<TaskHandle>,
-    /// `None` if it was still starting.
+    /// `None` if the task was still starting.
     pub(super) state: Option<Box<State>>,
     pub(super) since: model::Time,
 }
 
 impl Runner {
     /// Stops a task that is disabled.
-    pub(crate) async fn pause(self: &Arc<Self>, id: &str) {
-        let Some(paused) = self.interrupt(id).await else { return self.stopped(id).await };
+    pub(crate) async fn disable(self: &Arc<Self>, id: &str) {
+        let Some(interrupted) = self.interrupt(id).await else {
+            self.report_stopped(id).await;
+            return;
+        };
         let runner = Arc::downgrade(self);
         let id = id.to_owned();
-        let start = paused.handle.start;
-        self.paused.lock().insert(id.clone(), paused);
+        let start = interrupted.handle.start;
+        self.just_disabled.lock().insert(id.clone(), interrupted);
         tokio::spawn(async move {
             sleep(QUEUED_FOR).await;
             if let Some(runner) = runner.upgrade() {
-                runner.save_paused(|task, paused| task == id && paused.handle.start == start).await;
+                runner
+                    .save_disabled(|task, interrupted| {
+                        task == id && interrupted.handle.start == start
+                    })
+                    .await;
             }
         });
     }
 
     /// Stops a task for a restart. Returns `None` if it does not run here.
-    pub(super) async fn interrupt(&self, id: &str) -> Option<PausedTask> {
+    pub(super) async fn interrupt(&self, id: &str) -> Option<InterruptedTask> {
         let handle = self.take_handle(id)?;
         let state = handle.end_for_restart().await;
-        self.stopped(id).await;
-        Some(PausedTask { handle, state, since: clock::now() })
+        self.report_stopped(id).await;
+        Some(InterruptedTask { handle, state, since: clock::now() })
     }
 
     /// Returns a task that was disabled a moment ago. Otherwise its state is on the disk by now.
-    pub(super) async fn take_paused(&self, id: &str) -> Option<PausedTask> {
+    pub(super) async fn take_disabled(&self, id: &str) -> Option<InterruptedTask> {
         let _saving = self.saving.lock().await;
-        self.paused.lock().remove(id)
+        self.just_disabled.lock().remove(id)
     }
 
-    /// Moves the state of paused tasks to the disk, and drops their points.
-    pub(super) async fn save_paused(&self, matches: impl Fn(&str, &PausedTask) -> bool) {
+    /// Moves the state of disabled tasks to the disk, and drops their points.
+    pub(super) async fn save_disabled(&self, matches: impl Fn(&str, &InterruptedTask) -> bool) {
         let _saving = self.saving.lock().await;
-        let due: Vec<_> = self.paused.lock().extract_if(.., |id, it| matches(id, it)).collect();
-        for (id, PausedTask { handle, state, since }) in due {
+        let due: Vec<_> =
+            self.just_disabled.lock().extract_if(.., |id, task| matches(id, task)).collect();
+        for (id, InterruptedTask { handle, state, since }) in due {
             self.drop_points(&handle);
             if let Some(snapshot) = state.and_then(|state| state.snapshot(since)) {
                 let key = handle.spec.key;

@@ -15,14 +15,15 @@ use super::workers::{Remains, RunningTask};
 use super::{Runner, TaskHandle};
 use crate::system::{clock, panics};
 
-/// Handing a small snapshot to another thread takes longer than writing it.
+/// Snapshots are written in chunks of this size, because handing a small one to another thread
+/// takes longer than writing it.
 const TASKS_PER_WRITE: usize = 256;
 
 impl Runner {
     /// Stops all tasks, and saves their state for the next start. Requests are abandoned at the
     /// deadline.
     pub(crate) async fn suspend_all(&self, deadline: Instant) {
-        self.save_paused(|_, _| true).await;
+        self.save_disabled(|_, _| true).await;
         let handles = std::mem::take(&mut *self.handles.lock());
         let suspend = |(id, handle): (String, Arc<TaskHandle>)| async move {
             self.ingest.disconnect(handle.key);

@@ -55,8 +55,14 @@ impl fmt::Debug for Sideloads {
 struct Source {
     name: String,
     values: RwLock<Values>,
-    /// Fingerprints of the files when they were last read, and at the last poll.
-    seen: Mutex<[u64; 2]>,
+    seen: Mutex<Fingerprints>,
+}
+
+/// The fingerprints of a source's files.
+#[derive(Debug, Default)]
+struct Fingerprints {
+    at_last_read: u64,
+    at_last_poll: u64,
 }
 
 impl Source {
@@ -70,9 +76,9 @@ impl Source {
         let Some(directory) = self.directory() else { return false };
         let now = files::fingerprint(&directory);
         let mut seen = self.seen.lock();
-        let [taken, last] = *seen;
-        seen[1] = now;
-        now == last && now != taken
+        let is_stable = now == seen.at_last_poll;
+        seen.at_last_poll = now;
+        is_stable && now != seen.at_last_read
     }
 }
 
@@ -181,7 +187,7 @@ impl Sideloads {
         let values = match source.directory() {
             Some(directory) => {
                 let now = files::fingerprint(&directory);
-                *source.seen.lock() = [now; 2];
+                *source.seen.lock() = Fingerprints { at_last_read: now, at_last_poll: now };
                 files::read(&directory).map_err(|error| {
                     let directory = directory.display();
                     format!(

@@ -44,7 +44,7 @@ impl SnapshotFiles {
         Self { dir, after_stop }
     }
 
-    /// Ids can be too long for a file name, or differ only in case.
+    /// The name has a hash, because ids can be too long for a file name, or differ only in case.
     fn path(&self, task: &str) -> PathBuf {
         let start: String = task.chars().take(40).collect();
         self.dir.join(format!("{start}-{:016x}", xxh3_64(task.as_bytes())))
@@ -81,10 +81,10 @@ impl SnapshotFiles {
                 written = draft.append(part);
             }
         });
-        // A full disk gets its space back.
-        written
-            .and_then(|()| draft.replace(&self.path(task)))
-            .inspect_err(|_| _ = fs::remove_file(self.dir.join(TEMPORARY)))
+        // The temporary file is removed after a failure, because the disk may be full.
+        written.and_then(|()| draft.replace(&self.path(task))).inspect_err(|_| {
+            let _ = fs::remove_file(self.dir.join(TEMPORARY));
+        })
     }
 
     /// Records that the snapshots are the last state of their tasks.
@@ -92,7 +92,7 @@ impl SnapshotFiles {
         create(&self.dir, STOPPED).map(drop)
     }
 
-    /// A file that stays is removed by [`Self::retain`] later.
+    /// A file that cannot be removed now is removed by [`Self::retain`] later.
     pub(super) fn remove(&self, task: &str) {
         let _ = fs::remove_file(self.path(task));
     }

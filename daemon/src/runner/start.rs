@@ -11,7 +11,7 @@ use replica::{Replica, State, TaskSpec};
 use tokio::task::block_in_place;
 
 use super::copy_state::Supplying;
-use super::disabled::PausedTask;
+use super::disabled::InterruptedTask;
 use super::workers::{Job, RunningTask};
 use super::{Occasion, Runner, TaskHandle, inline_handlers, start_task};
 use crate::definition::{TaskDefinition, TaskError, TaskResult};
@@ -28,15 +28,15 @@ impl Runner {
         replaced: Option<&TaskDefinition>,
         occasion: Occasion,
     ) -> TaskResult {
-        let paused = match self.interrupt(&task.id).await {
-            None => self.take_paused(&task.id).await,
+        let interrupted = match self.interrupt(&task.id).await {
+            None => self.take_disabled(&task.id).await,
             running => running,
         };
         if let Some(old) = replaced {
             self.carry_alerts_over(old, task);
         }
-        let old = paused.as_ref().map(|it| it.handle.clone());
-        let started = self.start(task, (paused, replaced), occasion).await;
+        let old = interrupted.as_ref().map(|old| old.handle.clone());
+        let started = self.start(task, interrupted, replaced, occasion).await;
         if let Some(old) = old.filter(|_| started.is_err()) {
             self.drop_points(&old);
         }
@@ -46,7 +46,8 @@ impl Runner {
     async fn start(
         self: &Arc<Self>,
         definition: &TaskDefinition,
-        (paused, replaced): (Option<PausedTask>, Option<&TaskDefinition>),
+        interrupted: Option<InterruptedTask>,
+        replaced: Option<&TaskDefinition>,
         occasion: Occasion,
     ) -> TaskResult {
         let version = definition.version();
@@ -55,8 +56,9 @@ impl Runner {
             (member.id(), matches!(member.next_source(&name, &[]), NextSource::Nobody))
         };
         let stopping = |_| TaskError::Failed("this member is shutting down".into());
-        let (member, is_alone) = self.member.look(look).await.map_err(stopping)?;
-        let is_alone = (is_alone && !self.ingest.write_log.read().contact.is_answered())
+        let (member, has_no_source) = self.member.look(look).await.map_err(stopping)?;
+        // A task is alone if no other member can have a state for it.
+        let is_alone = (has_no_source && !self.ingest.write_log.read().contact.is_answered())
             || self.reads_statistics(definition);
         let spec = Arc::new(self.spec(definition, member)?);
         let id = spec.settings.task_id.clone();
@@ -64,8 +66,9 @@ impl Runner {
         if matches!(occasion, Occasion::AfterCrash) {
             task.take_history(None);
         }
-        let queue = paused.as_ref().map(|it| (it.handle.key, it.handle.feed.clone()));
-        let (key, feed) = queue.unwrap_or_else(|| (self.new_key(), Arc::default()));
+        // A task that restarts keeps its key and its queue, and so the points that are waiting.
+        let key = interrupted.as_ref().map_or_else(|| self.new_key(), |old| old.handle.key);
+        let feed = interrupted.as_ref().map_or_else(Arc::default, |old| old.handle.feed.clone());
         let handle = Arc::new(TaskHandle {
             key,
             start: self.next_start.fetch_add(1, Ordering::Relaxed),
@@ -76,12 +79,12 @@ impl Runner {
             agents: Mutex::default(),
         });
         let inline = inline_handlers(&task, definition);
-        let inherited = block_in_place(|| self.inherit((definition, &spec), paused, replaced));
+        let inherited = block_in_place(|| self.inherit(definition, &spec, interrupted, replaced));
         let has_inherited = inherited.is_some();
-        // A copy of its state need only include the writes that are logged now, so the task must
-        // get all later ones.
+        // A state that is copied from another member may lack any write that is logged from now on.
+        // So writes wait until the task is connected.
         let held_writes = (!is_alone).then(|| self.ingest.hold_writes());
-        let replica = self.replica(&spec, (task, inherited), is_alone, &occasion);
+        let replica = self.replica(&spec, task, inherited, is_alone, &occasion);
         let has_state = has_inherited || is_alone;
         let phase = if has_state { Supplying::Running } else { occasion.into() };
         let supplier = self.supplier(handle.clone(), phase);
@@ -112,7 +115,8 @@ impl Runner {
     fn replica(
         &self,
         spec: &Arc<TaskSpec>,
-        (task, inherited): (Task, Option<State>),
+        task: Task,
+        inherited: Option<State>,
         is_alone: bool,
         occasion: &Occasion,
     ) -> Replica {

@@ -25,10 +25,10 @@ impl Runner {
             };
             handle.end(how, Instant::now() + STOP_TIMEOUT).await;
         }
-        if let Some(paused) = self.take_paused(id).await {
-            self.drop_points(&paused.handle);
+        if let Some(interrupted) = self.take_disabled(id).await {
+            self.drop_points(&interrupted.handle);
         }
-        self.stopped(id).await;
+        self.report_stopped(id).await;
         if reason == StopReason::Deleted {
             self.context.functions.forget(id);
         }
@@ -36,9 +36,11 @@ impl Runner {
         block_in_place(|| self.snapshots.remove(id));
     }
 
-    pub(super) async fn stopped(&self, id: &str) {
+    /// Tells the member that a task has stopped, after the task's last events.
+    pub(super) async fn report_stopped(&self, id: &str) {
         self.wait_for_events().await;
-        // The states of a deleted task stay until its alerts have ended: see `ending.rs`.
+        // Topics keep the alerts of a deleted task until these have ended: see
+        // `tasks/alerts_of_deleted.rs`.
         self.member.tell(Input::TaskStopped { id: id.into(), deleted: false });
     }
 

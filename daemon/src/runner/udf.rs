@@ -68,7 +68,7 @@ impl Functions {
             let functions = Arc::downgrade(&functions);
             tokio::spawn(async move {
                 let name = Str::from(name);
-                let mut pause = MIN_BACKOFF;
+                let mut backoff = MIN_BACKOFF;
                 loop {
                     let answer = describe(&name, &function).await;
                     let Some(functions) = functions.upgrade() else { return };
@@ -78,8 +78,8 @@ impl Functions {
                     if is_known {
                         return;
                     }
-                    sleep(pause).await;
-                    pause = (pause * 2).min(MAX_BACKOFF);
+                    sleep(backoff).await;
+                    backoff = (backoff * 2).min(MAX_BACKOFF);
                 }
             });
         }

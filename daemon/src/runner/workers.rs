@@ -324,7 +324,8 @@ impl Loop {
                 };
                 let offer = running.replica.serve(
                     clock::both(),
-                    (from, &request),
+                    from,
+                    &request,
                     last,
                     &self.host.log().read(),
                 );

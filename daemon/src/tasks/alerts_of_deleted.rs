@@ -29,11 +29,12 @@ impl Tasks {
         let alerts = self.alerts_of(id).await;
         if !alerts.is_empty() {
             if self.is_kept_elsewhere(id).await {
-                // The last member that deletes it needs the states.
+                // The alerts stay in their topics, so that the last member to delete the task can
+                // end them.
                 return;
             }
             self.runner.member.tell(Input::EndAlerts(Ending {
-                alerts: alerts.into_iter().map(|it| (it.topic, it.id)).collect(),
+                alerts: alerts.into_iter().map(|alert| (alert.topic, alert.id)).collect(),
                 inline: old.map(|task| self.inline_handlers(&task)).unwrap_or_default(),
                 reason: format!("the task {id} was deleted"),
             }));
@@ -41,21 +42,24 @@ impl Tasks {
         self.runner.member.tell(Input::TaskStopped { id: id.into(), deleted: true });
     }
 
-    /// Members delete first and ask afterwards, so the last one finds that no other has the task. A
-    /// member that does not respond may still have it.
+    /// True if another member may still have the task. Members delete first and ask afterwards, so
+    /// the last one finds that no other has the task. A member that does not respond may still have
+    /// it.
     async fn is_kept_elsewhere(&self, id: &str) -> bool {
         let member = &self.runner.member;
         let key = SpecKey::task(id);
-        if self.shared.is_some() && !loaded::keys(&self.store).is_ok_and(|it| it.contains(&key)) {
+        if self.shared.is_some() && !loaded::keys(&self.store).is_ok_and(|keys| keys.contains(&key))
+        {
             // Without a tombstone, this member has only left the cluster that has the task.
-            let has_tombstone =
-                move |it: &Member| it.specs().state(&key).is_some_and(|it| it.value.is_none());
+            let has_tombstone = move |member: &Member| {
+                member.specs().state(&key).is_some_and(|spec| spec.value.is_none())
+            };
             return !member.look(has_tombstone).await.unwrap_or_default();
         }
         let Ok(others) = member.look(Member::others).await else { return true };
         let question = Question { about: HAS_TASK.into(), json: json!(id).to_string().into() };
         let asked =
-            others.iter().map(|it| ask(&self.runner.caller, it, question.clone(), DEADLINE));
+            others.iter().map(|other| ask(&self.runner.caller, other, question.clone(), DEADLINE));
         join_all(asked).await.iter().any(|has_task| has_task.as_deref() != Ok("false"))
     }
 

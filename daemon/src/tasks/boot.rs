@@ -13,8 +13,8 @@ use super::start::log_failure;
 use crate::definition::TaskDefinition;
 use crate::runner::Occasion;
 
-/// Each start waits for an answer of the member's thread, which takes about as long as the rest of
-/// it.
+/// The number of tasks that a thread starts at once. A start spends about half of its time waiting
+/// for the member's thread.
 const PARALLEL_STARTS: usize = 64;
 
 /// Fewer tasks start too quickly to be worth another thread.
@@ -24,11 +24,14 @@ impl Tasks {
     /// Starts every enabled task. A task that fails to start shows its error.
     pub(crate) async fn start_enabled(&self) {
         let _changing = self.changing.lock().await;
-        // The count must not reach zero between two tasks.
+        // The count of booting tasks must not reach zero between two tasks.
         let _starting_all = self.booting.add();
         for task in self.enabled().filter(|task| task.script.contains("influxDBOut")) {
             let outputs = self.runner.plan(&task).map(|plan| plan.outputs()).unwrap_or_default();
-            self.runner.outputs.lock().extend(outputs.into_iter().map(|it| (task.id.clone(), it)));
+            self.runner
+                .outputs
+                .lock()
+                .extend(outputs.into_iter().map(|output| (task.id.clone(), output)));
         }
         let tasks: Vec<_> = self.enabled().collect();
         let per_thread = tasks.len().div_ceil(self.runner.workers.len()).max(MIN_TASKS_PER_THREAD);

@@ -32,6 +32,7 @@ impl Tasks {
         self.apply_and_start(edits, &unshared).await
     }
 
+    /// Stores an edit on this member only.
     pub(crate) async fn apply_unshared(&self, edit: Edit) -> TaskResult {
         let unshared = [edit.encode()];
         Ok(self.apply(vec![edit], &unshared).await?)
@@ -62,7 +63,8 @@ impl Tasks {
 
     /// Stores a change in one transaction, and stops the tasks that it deletes.
     ///
-    /// Its `unshared` parts go into the audit trail. The others did so when they entered the map.
+    /// The `unshared` parts are recorded in the audit trail here. Shared parts were recorded when
+    /// they entered the replicated map.
     async fn apply(&self, edits: Vec<Edit>, unshared: &[MapEntry]) -> Result<(), StoreError> {
         let mut changes = Vec::new();
         let mut replaced = Vec::new();
@@ -78,7 +80,9 @@ impl Tasks {
                 Edit::DeleteTask(id) => {
                     changes.extend([Change::delete(TASKS, id), Change::delete(REPLACED, id)]);
                 }
-                Edit::PutTemplate(it) => changes.push(Change::put(TEMPLATES, &it.id, it)?),
+                Edit::PutTemplate(template) => {
+                    changes.push(Change::put(TEMPLATES, &template.id, template)?);
+                }
                 Edit::DeleteTemplate(id) => changes.push(Change::delete(TEMPLATES, id)),
             }
         }
@@ -102,10 +106,12 @@ impl Tasks {
                     self.runner.stop(&id, StopReason::Deleted).await;
                     self.end_alerts_of_deleted(&id, last_run).await;
                 }
-                Edit::PutTemplate(it) => {
-                    self.definitions.lock().templates.insert(it.id.clone(), it);
+                Edit::PutTemplate(template) => {
+                    self.definitions.lock().templates.insert(template.id.clone(), template);
                 }
-                Edit::DeleteTemplate(id) => drop(self.definitions.lock().templates.remove(&id)),
+                Edit::DeleteTemplate(id) => {
+                    self.definitions.lock().templates.remove(&id);
+                }
             }
         }
         Ok(())

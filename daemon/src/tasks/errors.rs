@@ -23,7 +23,8 @@ impl Tasks {
         let known = self.definitions.lock();
         let problems = self.problems.lock();
         let error = |id, state| self.run_error(id, state).or_else(|| problems.get(id).cloned());
-        let mut all: Vec<_> = known.tasks.iter().map(|(id, (_, s))| (id, error(id, s))).collect();
+        let mut all: Vec<_> =
+            known.tasks.iter().map(|(id, (_, state))| (id, error(id, state))).collect();
         all.sort_by_key(|(_, error)| error.is_none());
         let failing = all.partition_point(|(_, error)| error.is_some());
         all.retain(|(id, error)| matches(&[id, error.as_deref().unwrap_or_default()]));
@@ -40,7 +41,10 @@ impl Tasks {
     /// Returns the id and the error of each enabled task that is not processing points.
     pub(crate) fn stopped(&self) -> Vec<(String, String)> {
         let tasks = &self.definitions.lock().tasks;
-        tasks.iter().filter_map(|(id, (_, s))| Some((id.clone(), self.run_error(id, s)?))).collect()
+        tasks
+            .iter()
+            .filter_map(|(id, (_, state))| Some((id.clone(), self.run_error(id, state)?)))
+            .collect()
     }
 
     /// Sets the texts from the list of problems, by task id.

@@ -1,7 +1,8 @@
 //! Measures the state of tasks, and acts when known groups outgrow `[task] memory-limit`.
 //!
-//! Tasks refuse new groups by themselves ([`engine::Budget`]). Above the limit, the largest forgets
-//! its newest groups. Only if it cannot, it is stopped, and starts again with back-off.
+//! Tasks refuse new groups by themselves ([`engine::Budget`]). Above the limit, the largest task
+//! forgets its newest groups. If that frees nothing, the task is stopped, and starts again with
+//! back-off.
 //!
 //! Measuring visits every group, so it is rare. In between, only totals are watched.
 
@@ -17,7 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::Tasks;
-use super::restart_crashed::backoff;
+use super::restart_crashed::backoff_after;
 use crate::runner::workers::{Job, RunningTask};
 use crate::runner::{INSPECT_CHUNK, StopReason};
 use crate::system::{clock, memory};
@@ -27,17 +28,19 @@ const WATCH_INTERVAL: Duration = Duration::from_millis(100);
 /// The longest time between two measurements.
 const MEASURE_INTERVAL: Duration = Duration::from_mins(1);
 
-/// The same while memory is short.
+/// The longest time between two measurements while memory is short.
 const SHORT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// While memory is short, tasks are measured after a growth by the limit divided by this.
+/// While memory is short, tasks are measured whenever their use has grown by this fraction of the
+/// limit.
 const GROWTH_DIVISOR: usize = 16;
 
 /// The time for which workers may measure before they process points again.
 const TIME_SLICE: Duration = Duration::from_millis(10);
 
-/// At these percentages of the member's memory, tasks refuse new groups, and give up known ones.
+/// At this percentage of the member's memory, tasks refuse new groups.
 const PROCESS_FULL: usize = 85;
+/// At this percentage of the member's memory, tasks give up known groups.
 const PROCESS_EXHAUSTED: usize = 95;
 
 /// The memory that is in use, and the limit that applies to it.
@@ -78,10 +81,10 @@ impl Tasks {
             self.shed_idle().await;
             self.note_refusals().await;
             while let Some((id, usage)) = self.largest_above_limit().await {
-                if let Some(pause) = self.shrink_or_stop(&id, usage).await {
+                if let Some(backoff) = self.shrink_or_stop(&id, usage).await {
                     let tasks = self.clone();
                     restarts.spawn(async move {
-                        sleep(pause).await;
+                        sleep(backoff).await;
                         tasks.start_if_stopped(&id).await;
                     });
                 }
@@ -93,7 +96,8 @@ impl Tasks {
         }
     }
 
-    /// A task that gets no new groups does not look for idle ones by itself.
+    /// Tells all tasks to forget idle groups while memory is short. A task that gets no new groups
+    /// does not look for idle ones by itself.
     async fn shed_idle(&self) {
         if self.runner.budget.is_short() {
             let ids = self.runner.running();
@@ -125,23 +129,25 @@ impl Tasks {
         Some((id, usage))
     }
 
-    /// If it has to stop the task, returns the pause before its next start.
+    /// Makes a task forget its newest groups. If that frees nothing, stops the task, and returns
+    /// the back-off before its next start.
     async fn shrink_or_stop(&self, id: &Str, usage: Usage) -> Option<Duration> {
         let _changing = self.changing.lock().await;
         // A change may have restarted it since it was measured.
         let (_, state) = self.task(id).filter(|(_, state)| state.bytes > 0)?;
         let now = clock::now();
         self.update_run_state(id, |state| state.shed_at = Some(now));
-        if self.shed(id, Shed::Newest).await? {
+        let has_freed = self.shed(id, Shed::Newest).await?;
+        if has_freed {
             tracing::warn!(service = "tasks", task = %id, %usage, "shrinking the largest task");
             return None;
         }
         let mut stops = state.memory_stops;
         stops.add(now);
-        let pause = backoff(stops.count(now));
+        let backoff = backoff_after(stops.count(now));
         let error = format!(
             "it was stopped because its state took {} while {usage} was in use, and starts again \
-             within {pause:?}: shorten its windows, or raise that limit",
+             within {backoff:?}: shorten its windows, or raise that limit",
             ByteSize(state.bytes),
         );
         tracing::error!(service = "tasks", task = %id, error, "stopping the largest task");
@@ -152,7 +158,7 @@ impl Tasks {
             state.error = error;
             state.memory_stops = stops;
         });
-        Some(pause)
+        Some(backoff)
     }
 
     /// The part of `[task] memory-limit` that is in use.
@@ -197,8 +203,8 @@ impl Tasks {
                 measurement
             };
             open = self.runner.look_at(&ids, look).await;
-            let complete = open.extract_if(.., |_, it| it.is_complete());
-            sizes.extend(complete.map(|(id, it)| (id, it.bytes)));
+            let complete = open.extract_if(.., |_, measurement| measurement.is_complete());
+            sizes.extend(complete.map(|(id, measurement)| (id, measurement.bytes)));
         }
         sizes
     }
@@ -216,8 +222,8 @@ impl Tasks {
     }
 }
 
-/// The limit for which tasks with these `bytes` of state have to give some up. That of the process
-/// counts only while they take enough to be a cause.
+/// Returns the limit that is exceeded if all tasks together have these `bytes` of state. The limit
+/// of the process counts only if tasks take more than a quarter of it.
 fn exceeded(bytes: usize, limit: usize, process: Usage) -> Option<Usage> {
     if bytes > limit {
         return Some(Usage::of_tasks(bytes, limit));
@@ -231,7 +237,8 @@ async fn wait_for_growth(budget: &Budget) {
     let step = budget.limit() / GROWTH_DIVISOR;
     let used = budget.used();
     let mut lowest = memory::resident();
-    while began.elapsed() < if budget.is_short() { SHORT_INTERVAL } else { MEASURE_INTERVAL } {
+    let interval = || if budget.is_short() { SHORT_INTERVAL } else { MEASURE_INTERVAL };
+    while began.elapsed() < interval() {
         sleep(WATCH_INTERVAL).await;
         let resident = memory::resident();
         budget.set_process_full(

@@ -20,18 +20,32 @@ use crate::definition::TaskDefinition;
 use crate::runner::Occasion;
 
 /// The placement also changes with time, so it is checked at least this often.
-const INTERVAL: Duration = Duration::from_secs(2);
-/// The pause between two checks while members report changes.
-const PAUSE: Duration = Duration::from_millis(100);
+const MAX_INTERVAL: Duration = Duration::from_secs(2);
+/// The shortest time between two checks while members report changes.
+const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The ties of a task to other tasks on its member.
 #[derive(Debug, Default)]
 pub(super) struct LocalTies {
-    /// It uses inhibition or `kapacitorLoopback`, or reads `[stats]`.
+    /// The task uses inhibition or `kapacitorLoopback`, or reads `[stats]`.
     is_tied: bool,
     topics: Vec<Str>,
     reads: Arc<[(Str, Str)]>,
     loops_back_to: Vec<(Str, Str)>,
+}
+
+/// Where a task should run.
+struct Decision {
+    id: String,
+    runs_here: bool,
+    is_spread: bool,
+}
+
+/// The ids of the tasks that this member should start and stop.
+#[derive(Default)]
+struct Moves {
+    starts: Vec<String>,
+    stops: Vec<String>,
 }
 
 impl LocalTies {
@@ -73,18 +87,17 @@ impl Tasks {
     /// Moves tasks to and from this member as other members come and go.
     pub(crate) async fn follow_placement(self: Arc<Self>) {
         while let Some(changes) = self.shared.as_ref().filter(|_| self.spreads) {
-            let _ = timeout(INTERVAL, changes.placement.notified()).await;
-            sleep(PAUSE).await;
+            let _ = timeout(MAX_INTERVAL, changes.placement.notified()).await;
+            sleep(MIN_INTERVAL).await;
             let _changing = self.changing.lock().await;
-            let (starts, stops): (Vec<_>, Vec<_>) =
-                self.misplaced().await.into_iter().partition(|(_, runs_here)| *runs_here);
+            let Moves { starts, stops } = self.plan_moves().await;
             // Starts come first, because a task may be running nowhere.
-            for (id, _) in starts {
+            for id in starts {
                 log_failure(&id, self.place(&id, true, Occasion::Change).await);
             }
             // A stop waits for the task's queue. On an overloaded member, that is short only if all
             // stop at once.
-            join_all(stops.iter().map(|(id, _)| self.leave_to_others(id))).await;
+            join_all(stops.iter().map(|id| self.leave_to_others(id))).await;
         }
     }
 
@@ -97,8 +110,8 @@ impl Tasks {
         }
     }
 
-    /// Returns the tasks that this member should start (true) or stop (false).
-    async fn misplaced(&self) -> Vec<(String, bool)> {
+    /// Compares the tasks that run here with the placement, and records which ones are spread.
+    async fn plan_moves(&self) -> Moves {
         let mut tasks = Vec::new();
         let mut looped = BTreeSet::new();
         for (id, (_, state)) in &self.definitions.lock().tasks {
@@ -114,19 +127,24 @@ impl Tasks {
                 let is_spread = ties.allow_spreading(&id, member, &aggregated)
                     && (loaded.is_empty() || !loaded.contains(&SpecKey::task(&id)))
                     && !ties.reads.iter().any(|dbrp| looped.contains(dbrp));
-                (!is_spread || placement.runs_here(&id), is_spread, id)
+                let runs_here = !is_spread || placement.runs_here(&id);
+                Decision { id, runs_here, is_spread }
             };
             tasks.into_iter().map(decide).collect::<Vec<_>>()
         };
         let decisions = self.runner.member.look(look).await.unwrap_or_default();
         let tasks = &mut self.definitions.lock().tasks;
-        let misplaced = decisions.into_iter().filter_map(|(runs_here, is_spread, id)| {
-            let (_, state) = tasks.get_mut(&id)?;
+        let mut moves = Moves::default();
+        for Decision { id, runs_here, is_spread } in decisions {
+            let Some((_, state)) = tasks.get_mut(&id) else { continue };
             state.is_spread = is_spread;
-            (if runs_here { state.is_elsewhere } else { state.executing })
-                .then_some((id, runs_here))
-        });
-        misplaced.collect()
+            if runs_here && state.is_elsewhere {
+                moves.starts.push(id);
+            } else if !runs_here && state.executing {
+                moves.stops.push(id);
+            }
+        }
+        moves
     }
 
     /// Before a stop: waits until other members have taken over the tasks that run only here.
@@ -134,7 +152,7 @@ impl Tasks {
         self.runner.member.tell(Input::HandOverTasks);
         let is_needed = |member: &Member| member.placement().is_needed();
         while self.runner.member.look(is_needed).await.unwrap_or(false) {
-            sleep(PAUSE).await;
+            sleep(MIN_INTERVAL).await;
         }
     }
 

@@ -18,7 +18,7 @@ use crate::store::crashes::Crashes;
 use crate::system::clock;
 use crate::system::panics::Panic;
 
-/// The pause after the first crash. It doubles with each further one.
+/// The back-off after the first crash. It doubles with each further one.
 const MIN_BACKOFF: Duration = Duration::from_secs(1);
 const MAX_BACKOFF: Duration = Duration::from_mins(1);
 
@@ -30,7 +30,7 @@ pub(crate) struct TaskCrashes {
 }
 
 impl Tasks {
-    /// Runs for as long as the workers do.
+    /// Restarts each task that a worker reports as crashed. Runs for as long as the workers do.
     pub(crate) async fn restart_crashed(
         self: Arc<Self>,
         mut crashed: UnboundedReceiver<CrashedTask>,
@@ -42,8 +42,8 @@ impl Tasks {
                 task = crashed.recv() => {
                     let Some(task) = task else { return };
                     let id = task.id.to_string();
-                    let pause = self.stop_crashed(task).await;
-                    restarts.insert(id, Instant::now() + pause);
+                    let backoff = self.stop_crashed(task).await;
+                    restarts.insert(id, Instant::now() + backoff);
                 }
                 () = sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {
                     for (id, _) in restarts.extract_if(.., |_, at| Some(*at) == next) {
@@ -54,7 +54,7 @@ impl Tasks {
         }
     }
 
-    /// Records a crash, and removes what is left of the task. Returns the pause before its next
+    /// Records a crash, and removes what is left of the task. Returns the back-off before its next
     /// start.
     async fn stop_crashed(&self, task: CrashedTask) -> Duration {
         let CrashedTask { id, key, start, worker, panic } = task;
@@ -64,15 +64,15 @@ impl Tasks {
         let now = clock::now();
         let error = panic.to_string();
         let known = self.task(&id).and_then(|(_, state)| state.crashes);
-        let mut crashes = known.map(|it| it.crashes).unwrap_or_default();
+        let mut crashes = known.map(|known| known.crashes).unwrap_or_default();
         crashes.add(now);
-        let pause = backoff(crashes.count(now));
-        tracing::error!(service = "tasks", task = %id, error, ?pause, "the task crashed");
+        let backoff = backoff_after(crashes.count(now));
+        tracing::error!(service = "tasks", task = %id, error, ?backoff, "the task crashed");
         self.update_run_state(&id, |state| {
             state.crashes = Some(Box::new(TaskCrashes { crashes, panic }));
             if is_current {
                 state.executing = false;
-                state.error = format!("it crashed and starts again within {pause:?}: {error}");
+                state.error = format!("it crashed and starts again within {backoff:?}: {error}");
             }
         });
         if is_current {
@@ -81,7 +81,7 @@ impl Tasks {
             self.runner.member.tell(Input::TaskFailed(id));
         }
         worker.give(Job::Forget { key });
-        pause
+        backoff
     }
 
     pub(super) async fn start_if_stopped(&self, id: &str) {
@@ -96,13 +96,13 @@ impl Tasks {
     pub(crate) fn crashed(&self, now: Time) -> Vec<(String, TaskCrashes)> {
         let tasks = &self.definitions.lock().tasks;
         let all = tasks.iter().filter_map(|(id, (_, state))| Some((id, state.crashes.as_ref()?)));
-        all.filter(|(_, it)| it.crashes.count(now) > 0)
-            .map(|(id, it)| (id.clone(), TaskCrashes::clone(it)))
+        all.filter(|(_, crashed)| crashed.crashes.count(now) > 0)
+            .map(|(id, crashed)| (id.clone(), TaskCrashes::clone(crashed)))
             .collect()
     }
 }
 
-pub(super) fn backoff(crashes: u64) -> Duration {
+pub(super) fn backoff_after(crashes: u64) -> Duration {
     let doublings = u32::try_from(crashes.saturating_sub(1)).unwrap_or(u32::MAX);
     MIN_BACKOFF.saturating_mul(2_u32.saturating_pow(doublings)).min(MAX_BACKOFF)
 }
@@ -112,8 +112,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_pause_doubles_up_to_a_minute() {
-        let seconds = [1, 2, 3, 6, 7, u64::MAX].map(|crashes| backoff(crashes).as_secs());
+    fn the_backoff_doubles_up_to_a_minute() {
+        let seconds = [1, 2, 3, 6, 7, u64::MAX].map(|crashes| backoff_after(crashes).as_secs());
         assert_eq!(seconds, [1, 2, 4, 32, 60, 60]);
     }
 }

@@ -62,7 +62,9 @@ impl Edit {
             (SpecKey::Task { id }, None) => Ok(Self::DeleteTask(id.to_string())),
             (SpecKey::Task { .. }, Some(text)) => serde_json::from_str(&text).map(Self::PutTask),
             (SpecKey::Template { id }, None) => Ok(Self::DeleteTemplate(id.to_string())),
-            (SpecKey::Template { .. }, Some(t)) => serde_json::from_str(&t).map(Self::PutTemplate),
+            (SpecKey::Template { .. }, Some(text)) => {
+                serde_json::from_str(&text).map(Self::PutTemplate)
+            }
             _ => return None,
         };
         if let Err(error) = &edit {
@@ -106,7 +108,8 @@ impl WriteTimes {
 
     fn get(&self, key: &SpecKey) -> Option<Time> {
         let at = self.0.binary_search_by(|(known, _)| known.cmp(key)).ok()?;
-        Some(self.0[at].1)
+        let (_, written) = self.0[at];
+        Some(written)
     }
 
     fn into_keys(self) -> impl Iterator<Item = SpecKey> {
@@ -132,8 +135,7 @@ impl Tasks {
         }
     }
 
-    /// After this member has left its cluster: tells it once the tasks of that cluster have
-    /// stopped.
+    /// Stops the tasks of a cluster that this member has left, and then tells the member machine.
     pub(crate) async fn stop_shared(self: Arc<Self>) {
         let _changing = self.begin_change().await;
         self.runner.member.tell(Input::SharedTasksStopped);
@@ -172,8 +174,11 @@ impl Tasks {
     /// The keys of the local definitions that are newer than those in the map.
     fn modified_after(&self, written: &WriteTimes) -> BTreeSet<SpecKey> {
         let known = self.definitions.lock();
-        let tasks = known.tasks.values().map(|(it, _)| (SpecKey::task(&it.id), it.modified));
-        let templates = known.templates.values().map(|it| (SpecKey::template(&it.id), it.modified));
+        let tasks = known.tasks.values().map(|(task, _)| (SpecKey::task(&task.id), task.modified));
+        let templates = known
+            .templates
+            .values()
+            .map(|template| (SpecKey::template(&template.id), template.modified));
         let is_newer = |(key, modified): &(SpecKey, Time)| written.get(key) < Some(*modified);
         tasks.chain(templates).filter(is_newer).map(|(key, _)| key).collect()
     }

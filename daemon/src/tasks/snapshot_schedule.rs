@@ -21,10 +21,12 @@ impl Tasks {
     /// Saves the state of all tasks once per interval, unless that is zero.
     pub(crate) async fn save_periodically(self: Arc<Self>, interval: Duration) {
         if interval.is_zero() {
-            // The tasks have read their snapshots by then. A later crash must not bring those back.
+            // The snapshots of the last stop are removed once the tasks have read them. Otherwise a
+            // later crash would bring that old state back.
             tokio::time::sleep(Duration::from_mins(1)).await;
             let _changing = self.changing.lock().await;
-            return tokio::task::block_in_place(|| self.runner.snapshots.retain(&[]));
+            tokio::task::block_in_place(|| self.runner.snapshots.retain(&[]));
+            return;
         }
         let mut ticks = tokio::time::interval_at(tokio::time::Instant::now() + interval, interval);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

@@ -17,7 +17,7 @@ impl Tasks {
             return if before == task.status { Ok(()) } else { self.start(id).await };
         }
         if state.is_started() || !state.error.is_empty() {
-            self.runner.pause(id).await;
+            self.runner.disable(id).await;
         }
         self.update_run_state(id, |state| *state = RunState::default());
         Ok(())
@@ -38,6 +38,7 @@ impl Tasks {
         self.place(id, runs_here, occasion).await
     }
 
+    /// Starts a task here if `runs_here`. Otherwise stops it here, and only checks its definition.
     pub(super) async fn place(&self, id: &str, runs_here: bool, occasion: Occasion) -> TaskResult {
         let Some((task, state)) = self.task(id) else { return Ok(()) };
         let replaced = self.definitions.lock().replaced.get(id).cloned();

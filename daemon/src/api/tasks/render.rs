@@ -55,7 +55,8 @@ async fn render(
     fields: &[&str],
     with_index: bool,
 ) -> Vec<Json> {
-    let (stats, dot) = (wants(fields, "stats"), wants(fields, "dot"));
+    let stats = wants(fields, "stats");
+    let dot = wants(fields, "dot");
     let mut live = BTreeMap::new();
     let ViewOptions { labels, memory, usage, .. } = options;
     if stats || dot || memory || usage {
@@ -89,7 +90,7 @@ async fn render(
             task["event-time"] = json!(event_time);
         }
         if tasks.is_elsewhere(id) {
-            task["executing"] = members.as_ref().is_some_and(|it| !it.is_empty()).into();
+            task["executing"] = members.as_ref().is_some_and(|members| !members.is_empty()).into();
         }
         // Clients of the original take any `error` for a failure.
         if let Some(problem) =
@@ -141,7 +142,7 @@ fn task_json(
         "modified": task.modified.to_string(),
         "modified-by": task.modified_by,
         // Go's zero time.
-        "last-enabled": task.last_enabled.map_or("0001-01-01T00:00:00Z".into(), |t| t.to_string()),
+        "last-enabled": task.last_enabled.map_or("0001-01-01T00:00:00Z".into(), |time| time.to_string()),
     }))
 }
 

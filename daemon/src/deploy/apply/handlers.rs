@@ -32,7 +32,10 @@ struct Existing {
 impl Existing {
     fn of(state: &SpecState) -> Option<Self> {
         let spec = HandlerSpec::from_json(state.value.as_ref()?.as_bytes()).ok()?;
-        Some(Self { spec, is_loaded: state.history.first().is_some_and(|it| it.file.is_some()) })
+        Some(Self {
+            spec,
+            is_loaded: state.history.first().is_some_and(|write| write.file.is_some()),
+        })
     }
 
     fn origin(&self) -> Origin<'_> {
@@ -60,8 +63,9 @@ impl HandlerPlan {
         for (id, (file, (spec, _))) in files {
             let old = existing.get(id);
             let Some(Some(handler)) = report.check(file, build(spec, old, scope)) else { continue };
-            let (new, old) = (handler.spec(), old.map(|old| &old.spec));
-            report.change(name(id), old.map(|it| render(it, None)), Some(render(new, old)));
+            let new = handler.spec();
+            let old = old.map(|old| &old.spec);
+            report.change(name(id), old.map(|old| render(old, None)), Some(render(new, old)));
             if let Some(finding) = missing_section(&sections, handler.action()) {
                 report.note(format!("{}: {}", name(id), new.redact(&finding.to_string())));
             }
@@ -144,7 +148,9 @@ async fn existing(runner: &Runner) -> TaskResult<BTreeMap<HandlerId, Existing>> 
     let states =
         runner.member.look(look).await.map_err(|_| failed("this member is shutting down"))?;
     let handlers = states.iter().filter_map(Existing::of);
-    Ok(handlers.map(|it| ((it.spec.topic.clone(), it.spec.id.clone()), it)).collect())
+    Ok(handlers
+        .map(|handler| ((handler.spec.topic.clone(), handler.spec.id.clone()), handler))
+        .collect())
 }
 
 /// Checks the handler of a file. Returns `None` if it is unchanged.
@@ -160,8 +166,12 @@ fn build(
         ..spec.clone()
     });
     if let Some(existing @ Existing { spec: old, .. }) = old {
-        if (&old.kind, &old.matching, &old.options, &old.notify, &old.set, &old.secrets)
-            == (&new.kind, &new.matching, &new.options, &new.notify, &new.set, &new.secrets)
+        if old.kind == new.kind
+            && old.matching == new.matching
+            && old.options == new.options
+            && old.notify == new.notify
+            && old.set == new.set
+            && old.secrets == new.secrets
         {
             return Ok(None);
         }
@@ -186,7 +196,8 @@ fn render(spec: &HandlerSpec, old: Option<&HandlerSpec>) -> String {
     let fields = fields.into_iter().filter(|(_, value)| !value.is_empty());
     let public = spec.public_options();
     let options = spec.options.iter().map(|(name, value)| {
-        let is_changed = old.and_then(|old| old.options.get(name)).is_some_and(|it| it != value);
+        let is_changed =
+            old.and_then(|old| old.options.get(name)).is_some_and(|before| before != value);
         let source = if public[name] == *value { "" } else { " from a secret" };
         format!("option {name}: {REDACTED}{source}{}\n", if is_changed { " (changed)" } else { "" })
     });

@@ -18,7 +18,7 @@ pub(super) fn task(task: &TaskDefinition) -> String {
         + &setting("status", status)
         + &setting("template-id", &task.template_id);
     if script::declared_dbrps(&task.script).is_empty() {
-        text.extend(task.dbrps.iter().map(|it| format!("dbrp: {:?}.{:?}\n", it.db, it.rp)));
+        text.extend(task.dbrps.iter().map(|dbrp| format!("dbrp: {:?}.{:?}\n", dbrp.db, dbrp.rp)));
     }
     text.extend(task.vars.iter().map(|(name, var)| {
         let description = var["description"].as_str().unwrap_or_default();

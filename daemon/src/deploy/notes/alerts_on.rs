@@ -11,11 +11,14 @@ use crate::tasks::Tasks;
 /// Maximum number of alerts that a note names.
 const MAX_NAMED: usize = 10;
 
-/// Names the alerts that end with a definition, or may get no more points. Call it before that
-/// is stored.
+/// Names the alerts that a `new` definition ends, or may leave without points. Call it before that
+/// definition is stored.
 pub(crate) async fn note_for_edit(tasks: &Tasks, new: &TaskDefinition) -> Option<String> {
     let (old, _) = tasks.task(&new.id).filter(|_| new.status == TaskStatus::Enabled)?;
-    let alerts = Some(tasks.alerts_of(&new.id).await).filter(|alerts| !alerts.is_empty())?;
+    let alerts = tasks.alerts_of(&new.id).await;
+    if alerts.is_empty() {
+        return None;
+    }
     let plan = tasks.runner.plan(new).ok()?;
     let old = tasks.runner.plan(&old).ok()?;
     let out_of_reach = OutOfReach::new(plan.out_of_reach(&old));

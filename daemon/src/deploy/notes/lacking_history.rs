@@ -45,6 +45,6 @@ async fn predict_wait(
     let history = now.minus(task.limited_lookback(spec.usual_history()))..now;
     let since = tasks.runner.context.reader.beginning(spec, history, deadline).await;
     task.lack_history_before(since, now);
-    // A count that was cut short proves nothing.
+    // If InfluxDB did not count the points in time, the history may be there after all.
     task.cannot_alert_until(now).filter(|_| Instant::now() < deadline)
 }

@@ -1,6 +1,6 @@
 //! The agent of one node. It starts and ends with its task, and is restarted if it fails.
 //!
-//! Data is queued while the agent is slow or down. A task whose queue is full is paused.
+//! Data is queued while the agent is slow or down. A task whose queue is full takes no points.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -18,7 +18,7 @@ use super::state::SnapshotStore;
 use crate::config::Function;
 use crate::system::memory::Share;
 
-/// The task is paused while this many points are queued for an agent.
+/// The task takes no points while this many are queued for an agent.
 const QUEUE: usize = 5_000;
 /// Limits for an agent's output that is waiting for the task, in messages and in bytes.
 const MAX_OUTPUT_MESSAGES: usize = 1_000;
@@ -82,7 +82,7 @@ impl Agent {
         state: SnapshotStore,
         wake: Wake,
     ) -> Self {
-        // Bounded, because the task pauses when the queue is full.
+        // Bounded, because the task takes no points while the queue is full.
         let (input, inbox) = mpsc::unbounded_channel();
         let (output, received) = mpsc::channel(MAX_OUTPUT_MESSAGES);
         let status = Arc::new(AgentStatus {
@@ -134,7 +134,7 @@ impl Agent {
         answered
     }
 
-    /// False while the queue is so full that the task must pause.
+    /// False while the queue is so full that the task must wait.
     pub(crate) fn has_room(&self) -> bool {
         self.status.queued.load(Ordering::Relaxed) < QUEUE
     }
@@ -149,7 +149,7 @@ impl Agent {
             received.push(message);
         }
         if received.len() == MAX_OUTPUT_MESSAGES {
-            self.status.tell();
+            self.status.wake_for_output();
         }
         received
     }
@@ -175,7 +175,7 @@ impl AgentStatus {
         }
     }
 
-    fn tell(&self) {
+    fn wake_for_output(&self) {
         if !self.is_woken.swap(true, Ordering::SeqCst) {
             (self.wake)();
         }
@@ -183,32 +183,32 @@ impl AgentStatus {
 }
 
 impl Work {
-    /// Passes a message of size `bytes` to the task. Waits while the task is behind.
+    /// Passes a message of size `bytes` to the task. Waits while too much output is unread.
     pub(super) async fn tell(&self, message: FromAgent, bytes: usize) {
         let room = self.room.clone().acquire_many_owned(bytes as u32).await;
         let room = room.expect("it is never closed");
         // If the receiver is gone, this future is about to be dropped.
         let _ = self.output.send((message, room)).await;
-        self.status.tell();
+        self.status.wake_for_output();
     }
 
     async fn run(self) {
-        let mut pause = MIN_BACKOFF;
+        let mut backoff = MIN_BACKOFF;
         loop {
             let began = Instant::now();
             let Err(why) = session::run(&self).await else { break };
             if began.elapsed() > STEADY {
-                pause = MIN_BACKOFF;
+                backoff = MIN_BACKOFF;
             }
             let trouble = format!("{}: {why}", self.purpose.node);
             *self.status.trouble.lock() = Some(trouble);
-            self.tell(FromAgent::Failed(format!("{why}; restarting in {pause:?}")), 0).await;
+            self.tell(FromAgent::Failed(format!("{why}; restarting in {backoff:?}")), 0).await;
             tokio::select! {
                 biased;
                 () = self.status.ending.notified() => break,
-                () = sleep(pause) => {}
+                () = sleep(backoff) => {}
             }
-            pause = (pause * 2).min(MAX_BACKOFF);
+            backoff = (backoff * 2).min(MAX_BACKOFF);
         }
         self.tell(FromAgent::Ended, 0).await;
     }

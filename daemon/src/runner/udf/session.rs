@@ -25,6 +25,7 @@ const END_LIMIT: Duration = Duration::from_secs(5);
 const NEVER: Duration = Duration::from_hours(24 * 365);
 
 /// The time of the agent's last message.
+#[derive(Clone, Copy)]
 struct Heard {
     at: Instant,
     keepalive: Option<Time>,
@@ -34,7 +35,7 @@ struct Heard {
 struct Shared<'a> {
     work: &'a Work,
     heard: Mutex<Heard>,
-    /// Reading is paused because the task is behind.
+    /// The reader waits until the task has taken earlier output.
     is_waiting: AtomicBool,
     /// The agent's input has been closed.
     is_closed: AtomicBool,
@@ -204,15 +205,12 @@ impl Shared<'_> {
         writer.write(Ask::Snapshot(Empty {})).await
     }
 
-    /// Returns once the agent has been silent for too long. Time in which reading is paused does
-    /// not count.
+    /// Returns once the agent has been silent for too long. Time in which the reader waits for the
+    /// task does not count.
     async fn watch(&self) -> String {
         let timeout = self.work.function.timeout;
         loop {
-            let (at, keepalive) = {
-                let heard = self.heard.lock();
-                (heard.at, heard.keepalive)
-            };
+            let Heard { at, keepalive } = *self.heard.lock();
             if at.elapsed() < timeout {
                 sleep_until(at + timeout).await;
             } else if self.is_waiting.load(Ordering::Relaxed)

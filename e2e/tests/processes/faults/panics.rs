@@ -13,7 +13,8 @@ fn start() -> Option<Member> {
 /// The count of the member's problem of this kind, or 0.
 fn count(member: &Member, kind: &str) -> u64 {
     let all = member.json("/problems").expect("served");
-    let problem = all["problems"].as_array().expect("a list").iter().find(|it| it["kind"] == kind);
+    let problem =
+        all["problems"].as_array().expect("a list").iter().find(|problem| problem["kind"] == kind);
     problem.map_or(0, |problem| problem["count"].as_u64().expect("a count"))
 }
 
@@ -57,7 +58,7 @@ fn a_task_that_panics_starts_again_without_state_and_the_others_go_on() {
     for id in &others {
         has_counted(&member, id, 5);
     }
-    member.wait_for_log("pause=2s");
+    member.wait_for_log("backoff=2s");
     assert!(member.stop(SOON).success());
 }
 
