@@ -172,3 +172,34 @@ fn modules_of_the_daemon_import_only_those_declared_before_them() {
         }
     }
 }
+
+/// A method can be called without an import, so a method that a higher module adds to a type would
+/// hide a cycle from the test above.
+#[test]
+fn modules_of_the_daemon_add_methods_only_to_their_own_types() {
+    let daemon = root().join("daemon/src");
+    let mut code_by_module = BTreeMap::<String, String>::new();
+    for path in sources() {
+        let Ok(file) = path.strip_prefix(&daemon) else { continue };
+        let file = file.to_string_lossy();
+        let module = file.split(['/', '.']).next().unwrap_or_default();
+        let text = std::fs::read_to_string(&path).expect("readable");
+        code_by_module.entry(module.to_owned()).or_default().push_str(&text);
+    }
+    for (module, code) in &code_by_module {
+        let declarations = code.split("struct ").skip(1).chain(code.split("enum ").skip(1));
+        let own_types: BTreeSet<&str> = declarations.map(leading_name).collect();
+        let impls = code.lines().filter_map(|line| line.strip_prefix("impl "));
+        for name in impls.filter(|head| !head.contains(" for ")).map(leading_name) {
+            assert!(
+                own_types.contains(name),
+                "daemon/src/{module} adds methods to `{name}`, which belongs to another module: \
+                 write functions that take it as an argument"
+            );
+        }
+    }
+}
+
+fn leading_name(code: &str) -> &str {
+    code.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default()
+}
