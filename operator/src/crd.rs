@@ -7,26 +7,26 @@
 #![expect(unreachable_pub, reason = "KubeSchema generates a second type inside a function")]
 
 mod alert;
-mod bounded;
+mod bounded_json;
 mod cleanup;
 mod definitions;
 mod duration;
 #[cfg(test)]
-mod examples;
+mod example_tests;
 mod influxdb;
 mod monitoring;
 mod network;
+mod object_refs;
 mod pod;
-mod reference;
 #[cfg(test)]
 mod reference_page;
-#[cfg(test)]
-mod rules;
 mod service;
 mod status;
 #[cfg(test)]
 mod tests;
 mod tls;
+#[cfg(test)]
+mod validation_tests;
 
 use std::collections::BTreeMap;
 
@@ -40,8 +40,8 @@ use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize};
 
 pub use alert::{Alert, Cluster, Http};
-pub(crate) use bounded::value as bounded_value;
-pub use bounded::{MAX_VALUES, TOO_LARGE};
+pub(crate) use bounded_json::value as bounded_value;
+pub use bounded_json::{MAX_VALUES, TOO_LARGE};
 pub use cleanup::{Cleanup, CleanupPolicy};
 pub use definitions::{
     Dbrp, DefinitionStatus, KapacitorHandler, KapacitorHandlerSpec, KapacitorTask,
@@ -51,11 +51,11 @@ pub use duration::Duration;
 pub use influxdb::{Influxdb, InfluxdbTls, SubscriptionProtocol};
 pub use monitoring::{Monitoring, PodMonitoring};
 pub use network::{DisruptionBudget, External, NetworkPolicy};
+pub use object_refs::{CaConfigMapRef, ConfigMapRef, SecretKeyRef, SecretRef, UsersSecretRef};
 pub use pod::{
     ClaimPolicy, Image, Load, LoadKind, PodTemplate, PodTemplateMetadata, PullPolicy, Storage,
     UpdateStrategy,
 };
-pub use reference::{CaConfigMapRef, ConfigMapRef, SecretKeyRef, SecretRef, UsersSecretRef};
 pub use service::{Service, ServiceType, TrafficPolicy};
 pub use status::{InfluxdbStatus, KapacitorClusterStatus, MemberState, MemberStatus};
 pub use tls::{CertManager, IssuerRef, Tls, TlsSecrets};

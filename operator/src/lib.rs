@@ -6,18 +6,18 @@
 //! Start with [`controller`] for clusters, and with [`definitions`] for tasks, templates and
 //! handlers.
 
+pub mod admin_key;
 pub mod command;
 pub mod context;
 pub mod controller;
 pub mod crd;
 pub mod definitions;
-pub mod foreign;
 mod health;
-pub mod key;
 mod lease;
 pub mod member;
 pub mod metrics;
 pub mod name;
+pub mod optional_kinds;
 pub mod quantity;
 pub mod reason;
 pub mod secret;

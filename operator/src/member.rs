@@ -11,10 +11,10 @@ use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
 
+use crate::admin_key::{AdminKey, PRIVATE};
 use crate::context::Context;
 use crate::controller::build;
 use crate::crd::KapacitorCluster;
-use crate::key::{AdminKey, PRIVATE};
 use crate::name::{HTTP_PORT, Names};
 use crate::reason::{Outcome, Reason};
 use crate::secret;

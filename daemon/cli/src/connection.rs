@@ -2,9 +2,9 @@
 
 use client::{Client, Options, Trust};
 
+use crate::admin_token;
 use crate::command::{Call, Failure};
 use crate::flags::{Flag, parse_bool};
-use crate::token;
 
 pub(crate) const GLOBAL_FLAGS: &[Flag] = &[
     Flag::value("url", "URL", URL_HELP),
@@ -23,9 +23,9 @@ impl Call {
     pub(crate) fn client(&self) -> Result<Client, Failure> {
         let url = self.line.flag("url").or_else(|| self.environment.var("KAPACITOR_URL"));
         let url = url.filter(|url| !url.is_empty()).map(str::to_owned);
-        let url = url.or_else(|| token::local_url(self.value("config"), &self.environment));
+        let url = url.or_else(|| admin_token::local_url(self.value("config"), &self.environment));
         let url = url.unwrap_or_else(|| Options::default().url);
-        token::log_in(self, self.connect(Options { url, ..Options::default() })?)
+        admin_token::log_in(self, self.connect(Options { url, ..Options::default() })?)
     }
 
     /// A client that sends no credentials except those in its URL.

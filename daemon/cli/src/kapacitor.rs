@@ -27,13 +27,13 @@ mod show_topic;
 mod stats;
 mod test;
 
+mod background_job;
 pub(crate) mod compile;
 mod dbrp;
-mod excerpt;
+mod error_excerpt;
+mod find_files;
 mod handler_file;
-mod job;
-mod search;
-mod value;
+mod var_format;
 
 #[cfg(test)]
 mod tests;

@@ -9,6 +9,7 @@
 //! Flags follow Go's syntax: one dash or two, `-name value` or `-name=value`. They are accepted in
 //! any position. A command line written for the original tools means the same here.
 
+mod admin_token;
 mod command;
 mod completion;
 mod connection;
@@ -20,7 +21,6 @@ mod selector;
 mod silence;
 mod table;
 mod terminal;
-mod token;
 mod tool;
 mod version;
 
@@ -28,11 +28,11 @@ mod ctl;
 mod kapacitor;
 
 #[cfg(test)]
-mod example;
+mod example_tests;
 #[cfg(test)]
 mod fake_member;
 #[cfg(test)]
-mod library;
+mod library_tests;
 
 pub use ctl::KAPACITORCTL;
 pub use kapacitor::KAPACITOR;

@@ -12,20 +12,19 @@ mod action;
 pub mod kind;
 
 mod context;
-mod fit;
 mod layout;
 mod options;
 mod parameter;
 mod request;
-mod sample;
 mod sections;
+mod service_test;
+mod truncate;
 
 #[cfg(test)]
 mod tests;
 
 pub use action::Action;
 pub use context::{Context, origin, parse_message, render};
-use fit::{fit, fit_key, head};
 pub use kind::{HandlerKind, KINDS, KindError, Script, Work, keeps_incidents, post, sections};
 use layout::{Layout, Markup};
 pub use options::Options;
@@ -33,6 +32,7 @@ pub use parameter::{Form, Parameter, whole_number, written_duration};
 pub use request::{
     BodyCheck, HandlerRequest, Http, KafkaRecord, Mail, MailLogin, Method, MqttMessage, Rejection,
 };
-use sample::Sample;
 use schema::ConfigSection;
 pub use sections::Sections;
+use service_test::Sample;
+use truncate::{fit, fit_key, head};

@@ -1,10 +1,10 @@
 //! Builds the objects of a cluster from [`Desired`], without I/O. Each kind of object has a file.
 
 mod admin_key;
-mod budget;
 mod certificate;
 mod cluster_keys;
 mod config;
+mod disruption_budget;
 mod environment;
 mod mounts;
 mod network_policy;
@@ -13,7 +13,7 @@ mod pod;
 mod pod_monitor;
 mod pod_security;
 mod services;
-mod set;
+mod stateful_set;
 #[cfg(test)]
 mod tests;
 
@@ -27,7 +27,7 @@ use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::desired::Desired;
-use crate::foreign::{Certificate, PodMonitor};
+use crate::optional_kinds::{Certificate, PodMonitor};
 
 pub use admin_key::admin_key;
 pub(super) use cluster_keys::KEYS;
@@ -65,15 +65,15 @@ pub fn children(
     // Running members reload the other files, so those must not roll the pods.
     let content = hash(&config.data.as_ref().and_then(|files| files.get(config::FILE)));
     Children {
-        account: set::service_account(desired),
+        account: stateful_set::service_account(desired),
         config,
         headless: services::headless(desired),
         service: services::service(desired),
-        budget: budget::budget(desired),
+        budget: disruption_budget::budget(desired),
         network_policy: network_policy::network_policy(desired, operator_namespace),
         certificate: certificate::certificate(desired),
         pod_monitor: pod_monitor::pod_monitor(desired),
-        set: set::stateful_set(desired, size, &format!("{content:016x}")),
+        set: stateful_set::stateful_set(desired, size, &format!("{content:016x}")),
     }
 }
 

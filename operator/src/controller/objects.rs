@@ -12,8 +12,8 @@ use super::desired::Desired;
 use super::owner::Owner;
 use super::snapshot::Snapshot;
 use super::{Reconciler, volumes};
+use crate::admin_key::AdminKey;
 use crate::context::{MANAGER, Object};
-use crate::key::AdminKey;
 use crate::reason::{Outcome, Reason, failed_to};
 use crate::{member, secret};
 

@@ -16,9 +16,9 @@ use kube::ResourceExt as _;
 use kube::api::ListParams;
 
 use super::pod::PodState;
+use crate::admin_key::AdminKey;
 use crate::context::Context;
 use crate::crd::KapacitorCluster;
-use crate::key::AdminKey;
 use crate::member::{self, MemberApi};
 use crate::name::{self, Names};
 use crate::reason::{Outcome, failed_to};

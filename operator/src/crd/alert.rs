@@ -6,7 +6,7 @@ use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
 use super::duration::Duration;
-use super::reference::{SecretKeyRef, SecretRef, UsersSecretRef};
+use super::object_refs::{SecretKeyRef, SecretRef, UsersSecretRef};
 
 /// How members share the tasks, and gossip, by which they find and watch each other.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -8,7 +8,7 @@ use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::bounded;
+use super::bounded_json;
 
 /// A task that runs on all members of the clusters that select it.
 #[derive(CustomResource, KubeSchema, Clone, Debug, Serialize, Deserialize)]
@@ -40,7 +40,11 @@ pub struct KapacitorTaskSpec {
     /// Values for the vars of the script or template, such as `warn: 80`, `period: 5m` or
     /// `groups: [host]`. The script determines their types. Write lambdas and regular expressions
     /// as strings.
-    #[serde(default, deserialize_with = "bounded::value", skip_serializing_if = "Value::is_null")]
+    #[serde(
+        default,
+        deserialize_with = "bounded_json::value",
+        skip_serializing_if = "Value::is_null"
+    )]
     #[schemars(schema_with = "any_object")]
     pub vars: Value,
 
@@ -108,7 +112,11 @@ pub struct KapacitorHandlerSpec {
 
     /// The options of this kind. Any string can be replaced by
     /// `{secretKeyRef: {name: NAME, key: KEY}}`, which reads it from a Secret in this namespace.
-    #[serde(default, deserialize_with = "bounded::value", skip_serializing_if = "Value::is_null")]
+    #[serde(
+        default,
+        deserialize_with = "bounded_json::value",
+        skip_serializing_if = "Value::is_null"
+    )]
     #[schemars(schema_with = "any_object")]
     pub options: Value,
 
@@ -120,7 +128,11 @@ pub struct KapacitorHandlerSpec {
     /// Makes the handler group, remind and escalate, and send the end of each alert that it has
     /// sent. The options are group-by, wait, interval, repeat, after, during, except, fallback and
     /// message; `{}` gives the defaults.
-    #[serde(default, deserialize_with = "bounded::value", skip_serializing_if = "Value::is_null")]
+    #[serde(
+        default,
+        deserialize_with = "bounded_json::value",
+        skip_serializing_if = "Value::is_null"
+    )]
     #[schemars(schema_with = "any_object")]
     pub notify: Value,
 }

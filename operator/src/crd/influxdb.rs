@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::cleanup::Cleanup;
 use super::duration::Duration;
-use super::reference::SecretRef;
+use super::object_refs::SecretRef;
 use super::tls::Tls;
 
 /// One InfluxDB. Each member subscribes for itself, so that each receives every point.

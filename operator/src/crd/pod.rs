@@ -9,8 +9,8 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::bounded;
-use super::reference::ConfigMapRef;
+use super::bounded_json;
+use super::object_refs::ConfigMapRef;
 
 /// The image of the members.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -138,7 +138,7 @@ pub struct PodTemplate {
     /// node (privileges, host paths and namespaces, `nodeName`, other ServiceAccounts), unless the
     /// operator's chart allows it.
     #[serde(default, skip_serializing_if = "Value::is_null")]
-    #[serde(deserialize_with = "bounded::value")]
+    #[serde(deserialize_with = "bounded_json::value")]
     #[schemars(schema_with = "pod_spec_schema")]
     pub spec: Value,
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::cleanup::Cleanup;
 use super::influxdb::{Influxdb, InfluxdbTls};
-use super::reference::SecretRef;
+use super::object_refs::SecretRef;
 
 /// The state of the cluster, as the operator last saw it.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

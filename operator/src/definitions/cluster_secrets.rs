@@ -53,7 +53,7 @@ fn collect(field: &str, value: &Value, secrets: &mut BTreeSet<String>) {
     }
     match value {
         Value::Object(fields) => {
-            fields.iter().for_each(|(name, value)| collect(name, value, secrets))
+            fields.iter().for_each(|(name, value)| collect(name, value, secrets));
         }
         Value::Array(items) => items.iter().for_each(|item| collect(field, item, secrets)),
         _ => {}

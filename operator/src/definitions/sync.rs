@@ -20,9 +20,9 @@ use super::resource::DefinitionSpec;
 use super::selection::{Entry, Selection};
 use super::status::{DefinitionReason, Report, Verdict};
 use super::{Shared, cluster_secrets};
+use crate::admin_key::AdminKey;
 use crate::context::Context;
 use crate::crd::{KapacitorCluster, SecretKeyRef};
-use crate::key::AdminKey;
 use crate::member::{self, MemberApi};
 use crate::name::{self, Names};
 

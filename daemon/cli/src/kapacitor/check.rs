@@ -4,7 +4,7 @@
 //! The name of a file's folder says what the file is, as for `kapacitor apply`. A script in any
 //! other folder is a template if it has a var without a value, and otherwise a task.
 
-pub(super) mod place;
+pub(super) mod error_position;
 mod script;
 
 #[cfg(test)]
@@ -20,7 +20,7 @@ use notify::{Handler, HandlerError};
 use receiver::KindError;
 use tick::Diagnostic;
 
-use super::{compile, excerpt, handler_file, search};
+use super::{compile, error_excerpt, find_files, handler_file};
 use crate::command::{Call, Command, CommandResult, Failure, Output};
 use crate::file;
 
@@ -39,7 +39,7 @@ fn run(call: &Call) -> CommandResult {
         return Err(Failure::usage("Must provide a file or a folder."));
     }
     let is_wanted = |path: &Path| folder::is_script(path) || folder::locate(path).is_some();
-    let files = search::find(&call.line.arguments, is_wanted, "scripts, tasks or handlers")?;
+    let files = find_files::find(&call.line.arguments, is_wanted, "scripts, tasks or handlers")?;
     let mut checker = Checker::default();
     let errors: Vec<String> = files.iter().filter_map(|path| checker.check(path).err()).collect();
     let notes = Output::notes(checker.notes);
@@ -70,11 +70,11 @@ struct Source<'a> {
 
 impl Source<'_> {
     fn script_error(&self, error: &Diagnostic) -> String {
-        excerpt::describe(&self.name, &self.text, error)
+        error_excerpt::describe(&self.name, &self.text, error)
     }
 
     fn error(&self, error: InvalidDefinition) -> String {
-        self.script_error(&place::locate(&self.text, error))
+        self.script_error(&error_position::locate(&self.text, error))
     }
 }
 
@@ -88,7 +88,7 @@ struct Checker {
 impl Checker {
     /// Returns the first error of a file, ready to be shown.
     fn check(&mut self, path: &Path) -> Result<(), String> {
-        let name = search::shown(path);
+        let name = find_files::shown(path);
         let location = folder::locate(path);
         if let Some((root, _)) = &location {
             folder::confine(root, path)?;
@@ -106,7 +106,7 @@ impl Checker {
             Some((root, TASKS)) => self.check_task(source, &root),
             // No line is shown, because it may contain a secret.
             Some((root, _)) => self.check_handler(source, &root).map_err(|error| {
-                excerpt::headline(&source.name, &place::locate(&source.text, error))
+                error_excerpt::headline(&source.name, &error_position::locate(&source.text, error))
             }),
             None if folder::is_script(path) => {
                 self.note_functions(source, &source.text);
@@ -128,7 +128,7 @@ impl Checker {
         let mut template = String::new();
         if !task.template_id.is_empty() {
             let (path, script) = read_template(root, &task.template_id).map_err(invalid)?;
-            template = search::shown(path.strip_prefix(root).unwrap_or(&path));
+            template = find_files::shown(path.strip_prefix(root).unwrap_or(&path));
             task.script = script;
         } else if task.script.is_empty() {
             return Err(invalid(InvalidDefinition::whole(
@@ -142,9 +142,10 @@ impl Checker {
         let in_script = |error: Diagnostic| match &*task.template_id {
             _ if folder::is_script(source.path) => source.script_error(&error),
             "" => invalid(InvalidDefinition::key("script", error.message)),
-            _ => {
-                invalid(InvalidDefinition::key("template-id", excerpt::headline(&template, &error)))
-            }
+            _ => invalid(InvalidDefinition::key(
+                "template-id",
+                error_excerpt::headline(&template, &error),
+            )),
         };
         let program = tick::parse(&task.script).map_err(in_script)?;
         compile::check_var_names(&program, &task.vars).map_err(invalid)?;
@@ -187,7 +188,7 @@ impl Checker {
         if path::absolute(&*first).ok() == path::absolute(source.path).ok() {
             return Ok(());
         }
-        let text = format!("{} defines the same ID: remove one of them", search::shown(first));
+        let text = format!("{} defines the same ID: remove one of them", find_files::shown(first));
         Err(InvalidDefinition::key("id", text))
     }
 

@@ -8,7 +8,7 @@ use client::task::{DbRp, DefinitionChange, Task, Template};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::{compile, dbrp, excerpt};
+use super::{compile, dbrp, error_excerpt};
 use crate::command::{Call, Command, CommandResult, Failure, Output};
 use crate::file;
 use crate::flags::Flag;
@@ -128,7 +128,7 @@ fn refused(call: &Call, change: &DefinitionChange, error: client::Error) -> Fail
         .filter_map(Result::err)
         .find(|found| found.line > 0 && text.contains(&found.message));
     match same {
-        Some(found) => format!("{text}\n{}", excerpt::point_at(name, script, &found)).into(),
+        Some(found) => format!("{text}\n{}", error_excerpt::point_at(name, script, &found)).into(),
         None => error.into(),
     }
 }

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::io::Write as _;
 use std::path::Path;
 
-use super::{excerpt, search};
+use super::{error_excerpt, find_files};
 use crate::command::{Call, Command, CommandResult, Failure, Output};
 use crate::flags::Flag;
 use crate::{file, terminal};
@@ -33,9 +33,9 @@ fn run(call: &Call) -> CommandResult {
         _ => {}
     }
     let mut output = Output::default();
-    for path in search::find(&call.line.arguments, client::folder::is_script, "*.tick files")? {
+    for path in find_files::find(&call.line.arguments, client::folder::is_script, "*.tick files")? {
         let _ = match format_file(&path, only_checks) {
-            Ok(true) => writeln!(output.out, "{}", search::shown(&path)),
+            Ok(true) => writeln!(output.out, "{}", find_files::shown(&path)),
             Ok(false) => Ok(()),
             Err(error) => writeln!(output.note, "{error}"),
         };
@@ -46,7 +46,7 @@ fn run(call: &Call) -> CommandResult {
 
 /// Returns true if the file was not formatted.
 fn format_file(path: &Path, only_checks: bool) -> Result<bool, String> {
-    let name = search::shown(path);
+    let name = find_files::shown(path);
     let text = file::read(&name)?;
     let formatted = format(&name, &text)?;
     let differs = formatted != text;
@@ -73,7 +73,7 @@ fn format_input(only_checks: bool) -> CommandResult {
 }
 
 fn format(name: &str, text: &str) -> Result<String, String> {
-    tick::format_file(text).map_err(|error| excerpt::describe(name, text, &error))
+    tick::format_file(text).map_err(|error| error_excerpt::describe(name, text, &error))
 }
 
 #[cfg(test)]

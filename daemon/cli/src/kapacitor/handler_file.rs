@@ -7,8 +7,8 @@ use client::definition::InvalidDefinition;
 use client::{folder, secrets};
 use receiver::Action;
 
-use super::check::place;
-use super::{excerpt, search};
+use super::check::error_position;
+use super::{error_excerpt, find_files};
 use crate::file;
 
 /// Values that stand in for a secret, one for each form that an option may require.
@@ -30,7 +30,7 @@ pub(super) fn read_all(paths: &[PathBuf]) -> Result<Vec<HandlerSpec>, String> {
         let spec = read(path)?;
         let is_same = |known: &HandlerSpec| known.id == spec.id && known.topic == spec.topic;
         if let Some(first) = handlers.iter().position(is_same) {
-            let [name, first] = [path, &paths[first]].map(|path| search::shown(path));
+            let [name, first] = [path, &paths[first]].map(|path| find_files::shown(path));
             return Err(format!("{name}: {first} defines the same ID: remove one of them"));
         }
         handlers.push(spec);
@@ -40,9 +40,10 @@ pub(super) fn read_all(paths: &[PathBuf]) -> Result<Vec<HandlerSpec>, String> {
 
 fn read(path: &Path) -> Result<HandlerSpec, String> {
     file::require_extension(path, &["yaml", "yml", "json"])?;
-    let name = search::shown(path);
+    let name = find_files::shown(path);
     let text = file::read(&name)?;
-    parse(&text).map_err(|error| excerpt::headline(&name, &place::locate(&text, error)))
+    parse(&text)
+        .map_err(|error| error_excerpt::headline(&name, &error_position::locate(&text, error)))
 }
 
 /// Makes a handler valid if it lacks only the values of its secrets.

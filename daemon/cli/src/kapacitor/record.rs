@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::job::{self, CLUSTER, NO_WAIT, PAST, QUERY, START, STOP, TASK};
+use super::background_job::{self, CLUSTER, NO_WAIT, PAST, QUERY, START, STOP, TASK};
 use crate::command::{Call, Command, CommandResult, Failure};
 use crate::dates;
 use crate::flags::Flag;
@@ -33,7 +33,7 @@ async fn run(call: Call) -> CommandResult {
             let stop = dates::now().plus(length).to_string();
             (json!({"task": task, "stop": stop}), Some(length.as_secs_f64()))
         }
-        "batch" => (job::batch_request(&call)?, None),
+        "batch" => (background_job::batch_request(&call)?, None),
         "query" => {
             let missing = Failure::MissingFlag("both query and type are required");
             let (query, kind) = call.value("query").zip(call.value("type")).ok_or(missing)?;
@@ -46,5 +46,5 @@ async fn run(call: Call) -> CommandResult {
         }
     };
     request["id"] = call.value("recording-id").unwrap_or_default().into();
-    job::run(&call, &["recordings", source], request, seconds).await
+    background_job::run(&call, &["recordings", source], request, seconds).await
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::job::{self, CLUSTER, NO_WAIT, PAST, QUERY, START, STOP, TASK};
+use super::background_job::{self, CLUSTER, NO_WAIT, PAST, QUERY, START, STOP, TASK};
 use crate::command::{Call, Command, CommandResult, Failure};
 use crate::flags::Flag;
 
@@ -40,7 +40,9 @@ async fn recording(call: Call) -> CommandResult {
 
 async fn live(call: Call) -> CommandResult {
     match call.arguments()[..] {
-        ["batch", ..] => replay(&call, &["replays", "batch"], job::batch_request(&call)?).await,
+        ["batch", ..] => {
+            replay(&call, &["replays", "batch"], background_job::batch_request(&call)?).await
+        }
         ["query", ..] => {
             let missing = Failure::MissingFlag("both task and query are required");
             let (task, query) = call.value("task").zip(call.value("query")).ok_or(missing)?;
@@ -59,5 +61,5 @@ async fn replay(call: &Call, path: &[&str], mut request: Json) -> CommandResult 
     request["id"] = call.value("replay-id").unwrap_or_default().into();
     request["recording-time"] = call.line.is_on("rec-time").into();
     request["clock"] = if call.line.is_on("real-clock") { "real" } else { "fast" }.into();
-    job::run(call, path, request, None).await
+    background_job::run(call, path, request, None).await
 }

@@ -3,7 +3,7 @@
 use client::task::{EventTime, PendingAlert, Task, Template};
 use jiff::tz::TimeZone;
 
-use super::{dbrp, value};
+use super::{dbrp, var_format};
 use crate::command::{Call, Command, CommandResult, FORMAT};
 use crate::dates::rfc822;
 use crate::flags::Flag;
@@ -68,10 +68,9 @@ pub(super) fn render_task(task: &Task) -> String {
         "" => String::new(),
         name => format!("Modified by: {name}\n"),
     };
-    let rows = task
-        .vars
-        .iter()
-        .map(|(name, var)| [name.clone(), var.kind.clone(), value::show(var).unwrap_or_default()]);
+    let rows = task.vars.iter().map(|(name, var)| {
+        [name.clone(), var.kind.clone(), var_format::show(var).unwrap_or_default()]
+    });
     let vars = table::render([left("Name", 30), left("Type", 10), left("Value", 40)], rows);
     let vars = if task.vars.is_empty() { String::new() } else { format!("Vars:\n{vars}") };
     format!(
@@ -96,7 +95,7 @@ pub(super) fn render_template(template: &Template) -> String {
     let Template { id, error, kind, script, dot, created, modified, vars } = template;
     let [created, modified] = [created, modified].map(|at| rfc822(at, &TimeZone::UTC));
     let rows = vars.iter().map(|(name, var)| {
-        let default = value::show(var).unwrap_or_else(|| "<required>".to_owned());
+        let default = var_format::show(var).unwrap_or_else(|| "<required>".to_owned());
         [name.clone(), var.kind.clone(), default, var.description.clone()]
     });
     let columns =

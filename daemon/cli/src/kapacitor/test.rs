@@ -1,23 +1,23 @@
 //! `kapacitor test PATH…`: runs scripts on test data in virtual time, without a member, and reports
 //! differences from the expected results.
 
-mod answers;
 mod backtest;
-mod check;
-mod data;
+mod compare;
+mod data_reached;
 pub(super) mod impact;
+mod influxdb_data;
+mod input_points;
 mod junit;
-mod line;
-mod past;
-mod reach;
+mod point_line;
+mod query_answers;
 mod report;
+mod run_one;
 mod script;
-mod sentence;
 mod sideload;
 mod subject;
 mod suite;
 mod suites;
-mod verdict;
+mod timing;
 mod watch;
 
 #[cfg(test)]

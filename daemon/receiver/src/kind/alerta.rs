@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::parameter::{duration, option, template, templates, text, values};
-use crate::sample::{Sets, sample};
+use crate::service_test::{Sets, sample};
 use crate::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Script};
 
 pub(super) static ALERTA: HandlerKind = HandlerKind {

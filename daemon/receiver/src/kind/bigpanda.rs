@@ -4,7 +4,7 @@ use alert::json;
 use serde_json::{Map, Value};
 
 use crate::parameter::{option, template, text, values};
-use crate::sample::{Sets, empty, sample};
+use crate::service_test::{Sets, empty, sample};
 use crate::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Script, fit};
 
 pub(super) static BIGPANDA: HandlerKind = HandlerKind {

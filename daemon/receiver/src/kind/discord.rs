@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::layout::escape_markdown;
 use crate::parameter::{template, text};
-use crate::sample::{Sets, empty, sample};
+use crate::service_test::{Sets, empty, sample};
 use crate::{
     ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Script, fit,
 };

@@ -4,7 +4,7 @@
 use serde_json::json;
 
 use crate::parameter::text;
-use crate::sample::{Sets, empty, sample};
+use crate::service_test::{Sets, empty, sample};
 use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script};
 
 pub(super) static HIPCHAT: HandlerKind = HandlerKind {

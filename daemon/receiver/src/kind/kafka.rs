@@ -6,7 +6,7 @@ use crc32fast::hash as crc32;
 use template::{Mode, Template};
 
 use crate::parameter::{flag, text};
-use crate::sample::{Sets, sample};
+use crate::service_test::{Sets, sample};
 use crate::{
     ConfigSection, Context, HandlerKind, HandlerRequest, Http, KafkaRecord, Options, Script,
 };

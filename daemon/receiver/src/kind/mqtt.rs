@@ -3,7 +3,7 @@
 use tick::{ArgType, Signature};
 
 use crate::parameter::{option, template, text};
-use crate::sample::{Sets, empty, sample};
+use crate::service_test::{Sets, empty, sample};
 use crate::{
     ConfigSection, Context, Form, HandlerKind, HandlerRequest, MqttMessage, Options, Script,
 };

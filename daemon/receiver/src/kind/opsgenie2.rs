@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tick::{ArgType, Signature};
 
 use crate::parameter::{flag, option, texts};
-use crate::sample::{Sets, sample};
+use crate::service_test::{Sets, sample};
 use crate::{
     ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Method, Script, fit, fit_key,
     request,

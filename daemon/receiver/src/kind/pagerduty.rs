@@ -5,7 +5,7 @@ use alert::Level;
 use serde_json::json;
 
 use crate::parameter::text;
-use crate::sample::{Sets, sample};
+use crate::service_test::{Sets, sample};
 use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit, fit_key};
 
 pub(super) static PAGERDUTY: HandlerKind = HandlerKind {

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use tick::{ArgType, Signature};
 
 use crate::parameter::{option, text};
-use crate::sample::{Sets, sample};
+use crate::service_test::{Sets, sample};
 use crate::{
     ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Script, fit, fit_key,
     request,

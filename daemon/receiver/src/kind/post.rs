@@ -8,7 +8,7 @@ use template::{Mode, Template};
 use tick::{ArgType, Signature};
 
 use crate::parameter::{duration, flag, option, text};
-use crate::sample::{Sets, sample};
+use crate::service_test::{Sets, sample};
 use crate::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Options, Script};
 
 const S: ArgType = ArgType::String;

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::parameter::text;
-use crate::sample::{Sets, empty, sample};
+use crate::service_test::{Sets, empty, sample};
 use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Rejection, Script, fit};
 
 pub(super) static PUSHOVER: HandlerKind = HandlerKind {

@@ -4,7 +4,7 @@ use serde_json::{Map, Value, json};
 use tick::{ArgType, Signature};
 
 use crate::parameter::{option, template, texts};
-use crate::sample::{Sets, sample};
+use crate::service_test::{Sets, sample};
 use crate::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Script};
 
 pub(super) static SENSU: HandlerKind = HandlerKind {

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::bigpanda::text_of;
 use crate::parameter::{template, text, values};
-use crate::sample::{Sets, empty, sample};
+use crate::service_test::{Sets, empty, sample};
 use crate::{
     ConfigSection, Context, HandlerKind, HandlerRequest, Http, Rejection, Script, fit, fit_key,
 };

@@ -4,7 +4,7 @@ use alert::escape_html;
 use serde_json::{Value, json};
 
 use crate::parameter::{option, template, text};
-use crate::sample::{Sets, empty, sample};
+use crate::service_test::{Sets, empty, sample};
 use crate::{
     ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Markup, Rejection,
     Script, fit,

@@ -7,7 +7,7 @@ use tick::{ArgType, Signature};
 
 use crate::layout::Link;
 use crate::parameter::{option, templates, texts};
-use crate::sample::{Sets, sample};
+use crate::service_test::{Sets, sample};
 use crate::{
     ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Mail, MailLogin,
     Markup, Options, Script,

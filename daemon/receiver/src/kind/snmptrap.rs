@@ -4,7 +4,7 @@ use serde_json::Value;
 use tick::{ArgType, Signature};
 
 use crate::parameter::{option, text};
-use crate::sample::{Sets, sample};
+use crate::service_test::{Sets, sample};
 use crate::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Options, Script};
 
 const S: ArgType = ArgType::String;

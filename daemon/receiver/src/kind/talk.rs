@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::sample::{Sets, sample};
+use crate::service_test::{Sets, sample};
 use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script};
 
 pub(super) static TALK: HandlerKind = HandlerKind {

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::layout::escape_markdown;
 use crate::parameter::text;
-use crate::sample::{Sets, empty, sample};
+use crate::service_test::{Sets, empty, sample};
 use crate::{
     ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Rejection, Script,
     fit, head,

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::layout::backslash;
 use crate::parameter::{flag, int, template, text};
-use crate::sample::{Sets, empty, sample};
+use crate::service_test::{Sets, empty, sample};
 use crate::{
     ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Script, fit, request,
 };

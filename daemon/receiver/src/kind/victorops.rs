@@ -4,7 +4,7 @@ use alert::Level;
 use serde_json::{Value, json};
 
 use crate::parameter::text;
-use crate::sample::{Sets, empty, sample};
+use crate::service_test::{Sets, empty, sample};
 use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Rejection, Script, fit};
 
 pub(super) static VICTOROPS: HandlerKind = HandlerKind {

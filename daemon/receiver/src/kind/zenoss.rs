@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::parameter::{int, template, text, values};
-use crate::sample::{Sets, empty, sample};
+use crate::service_test::{Sets, empty, sample};
 use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Rejection, Script, fit};
 
 pub(super) static ZENOSS: HandlerKind = HandlerKind {

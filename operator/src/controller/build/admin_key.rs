@@ -4,7 +4,7 @@ use k8s_openapi::api::core::v1::Secret;
 use serde_json::json;
 
 use super::super::desired::Desired;
-use crate::key::{AdminKey, PRIVATE, PUBLIC};
+use crate::admin_key::{AdminKey, PRIVATE, PUBLIC};
 
 /// The Secret is created once and never applied again.
 pub fn admin_key(desired: &Desired, key: &AdminKey) -> Secret {

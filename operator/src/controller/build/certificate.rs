@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use serde_json::json;
 
 use super::super::desired::Desired;
-use crate::foreign::Certificate;
+use crate::optional_kinds::Certificate;
 
 pub(super) fn certificate(desired: &Desired) -> Option<Certificate> {
     let issuer = &desired.spec.tls.cert_manager.as_ref()?.issuer_ref;

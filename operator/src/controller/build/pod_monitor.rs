@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::super::desired::Desired;
-use crate::foreign::PodMonitor;
+use crate::optional_kinds::PodMonitor;
 
 pub(super) fn pod_monitor(desired: &Desired) -> Option<PodMonitor> {
     let monitor = &desired.spec.monitoring.pod_monitor;

@@ -13,11 +13,11 @@ use model::{Duration, Str, Time};
 use replay::{Receiver, SentAlert, Tally};
 use serde_json::Value as Json;
 
-use super::past::InfluxDb;
+use super::influxdb_data::InfluxDb;
 use super::script::Script;
-use super::sentence;
 use super::subject::{Origin, Subject};
 use super::suite::Vars;
+use super::timing;
 use crate::command::{Call, CommandResult, Failure, Output};
 use crate::kapacitor::{define, handler_file};
 use crate::table::{left, render, right};
@@ -56,7 +56,7 @@ pub(super) async fn run(call: &Call, name: &str) -> CommandResult {
 
 /// The time range for a value of `-since`.
 pub(in crate::kapacitor) fn range(since: &str) -> Result<(Time, Time), Failure> {
-    let length = sentence::duration(since).filter(|length| length.0 > 0).ok_or_else(|| {
+    let length = timing::duration(since).filter(|length| length.0 > 0).ok_or_else(|| {
         Failure::Usage(format!(
             "invalid value {since:?} for flag -since: expected a duration such as 24h or 7d"
         ))

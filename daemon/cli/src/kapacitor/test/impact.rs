@@ -10,7 +10,7 @@ use client::apply::{Comparison, Rule};
 use model::Time;
 
 use super::backtest::message_counts;
-use super::past::InfluxDb;
+use super::influxdb_data::InfluxDb;
 use super::subject::Subject;
 use crate::command::Failure;
 use crate::kapacitor::handler_file::with_stand_ins;

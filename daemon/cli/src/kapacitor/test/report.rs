@@ -7,8 +7,8 @@ use std::time::Duration as Elapsed;
 use model::Duration;
 use replay::LogLine;
 
-use super::check::Verdict;
-use super::verdict::TimelineRow;
+use super::compare::TimelineRow;
+use super::run_one::Verdict;
 
 /// Passed tests are listed only if there are at most this many tests.
 const MAX_LISTED: usize = 30;

@@ -8,8 +8,8 @@ use client::folder::{self, TASKS};
 use super::script::Script;
 use crate::command::{Call, Failure};
 use crate::file;
-use crate::kapacitor::check::{place, read_template};
-use crate::kapacitor::{excerpt, search};
+use crate::kapacitor::check::{error_position, read_template};
+use crate::kapacitor::{error_excerpt, find_files};
 
 /// What a name on the command line or in a test file stands for.
 #[derive(Clone, Copy, Debug)]
@@ -55,7 +55,7 @@ impl Subject {
     }
 
     pub(super) fn read(path: &Path) -> Result<Self, String> {
-        let name = search::shown(path);
+        let name = find_files::shown(path);
         let root = folder::locate(path).map(|(root, _)| root);
         match &root {
             Some(root) => {
@@ -69,7 +69,7 @@ impl Subject {
             }
         }
         let text = file::read(&name)?;
-        let invalid = |error| excerpt::headline(&name, &place::locate(&text, error));
+        let invalid = |error| error_excerpt::headline(&name, &error_position::locate(&text, error));
         let task = folder::parse_task(path, &text).map_err(invalid)?;
         let mut rule = Rule { script: task.script, vars: task.vars, dbrps: task.dbrps };
         let mut template = None;
@@ -84,8 +84,9 @@ impl Subject {
     pub(super) fn plan(&self) -> Result<Script, String> {
         let Rule { script, vars, dbrps } = &self.rule;
         Script::plan(&self.id, script, vars, dbrps).map_err(|error| {
-            let template = self.template.as_deref().filter(|_| error.line > 0).map(search::shown);
-            excerpt::describe(template.as_ref().unwrap_or(&self.name), script, &error)
+            let template =
+                self.template.as_deref().filter(|_| error.line > 0).map(find_files::shown);
+            error_excerpt::describe(template.as_ref().unwrap_or(&self.name), script, &error)
         })
     }
 

@@ -15,10 +15,10 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{self, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
-use super::line::Line;
-use super::sentence::{self, When};
+use super::point_line::Line;
 use super::sideload::SideloadFiles;
 use super::subject::Origin;
+use super::timing::{self, When};
 use crate::kapacitor::dbrp;
 
 /// A test file.
@@ -128,7 +128,7 @@ pub(super) struct Acknowledge {
 
 impl<'de> Deserialize<'de> for Acknowledge {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let read = |text: &str| match sentence::read(text)? {
+        let read = |text: &str| match timing::read(text)? {
             (id, When { at: Some(at), range: None }) => Ok(Self { id: id.to_owned(), at }),
             _ => {
                 Err(format!("{text:?} needs an alert ID and one time, such as `cpu:host=a at 5m`"))
@@ -235,7 +235,7 @@ impl Test {
 impl Alert {
     /// `CRITICAL cpu:host=a at 5m`
     fn read(sentence: &str) -> Result<Self, String> {
-        let (what, when) = sentence::read(sentence)?;
+        let (what, when) = timing::read(sentence)?;
         let form = "an alert is written as `CRITICAL ID at 5m`";
         let (word, id) = what.split_once(char::is_whitespace).unwrap_or((what, ""));
         let level = Level::ALL.into_iter().find(|level| level.name() == word).ok_or_else(|| {
@@ -301,7 +301,7 @@ fn explain(error: &serde_yaml::Error) -> FileError {
 fn read_duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
     let wrong =
         |text: &str| format!("invalid duration {text:?}: expected a value such as 10s or 1h30m");
-    let read = |text: &str| sentence::duration(text).ok_or_else(|| wrong(text));
+    let read = |text: &str| timing::duration(text).ok_or_else(|| wrong(text));
     deserializer.deserialize_any(Word(read)).map(Some)
 }
 

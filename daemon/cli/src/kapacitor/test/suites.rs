@@ -9,15 +9,15 @@ use std::time::{Duration, Instant};
 use alert::HandlerSpec;
 use client::folder::{HANDLERS, takes, walk};
 
-use super::check::check;
 use super::report::Outcome;
+use super::run_one::check;
 use super::script::Script;
 use super::subject::{Origin, Subject};
 use super::suite::{FileError, Suite, Test, Vars};
 use crate::command::{Call, Failure};
 use crate::file;
 use crate::kapacitor::check::definitions_in;
-use crate::kapacitor::{handler_file, search};
+use crate::kapacitor::{find_files, handler_file};
 
 /// Folders are searched for files with these endings.
 const ENDINGS: [&str; 2] = [".test.yaml", ".test.yml"];
@@ -40,7 +40,7 @@ struct Opened {
 
 /// Returns the files among `paths`, and the test files inside the folders.
 pub(super) fn find(paths: &[String]) -> Result<Vec<PathBuf>, String> {
-    search::find(paths, is_test, "*.test.yaml files")
+    find_files::find(paths, is_test, "*.test.yaml files")
 }
 
 pub(super) fn is_test(path: &Path) -> bool {
@@ -78,7 +78,7 @@ impl Suites {
         let checked = definitions_in(folder);
         self.read.extend(checked.iter().map(|(path, _)| path.clone()));
         let failure = |(path, result): (PathBuf, Result<(), String>)| {
-            let file = search::shown(&path);
+            let file = find_files::shown(&path);
             let result = Err(result.err()?);
             Some(Outcome { file, line: None, name: String::new(), took: Duration::ZERO, result })
         };

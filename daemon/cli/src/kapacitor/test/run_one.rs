@@ -8,14 +8,14 @@ use model::line_protocol::Interner;
 use model::{Duration, Point, Str, Time, nearest};
 use replay::{LogLine, Simulation};
 
-use super::answers::Answers;
-use super::data;
-use super::line::Line;
-use super::reach::{self, InputSummary};
+use super::compare::{self, TimelineRow};
+use super::data_reached::{self, InputSummary};
+use super::input_points;
+use super::point_line::Line;
+use super::query_answers::Answers;
 use super::script::Script;
-use super::sentence::When;
 use super::suite::{Named, Suite, Test};
-use super::verdict::{self, TimelineRow};
+use super::timing::When;
 use crate::kapacitor::dbrp;
 
 /// A Monday at midnight, so that the start is a multiple of weeks, days and hours.
@@ -58,7 +58,7 @@ pub(super) fn check(
     let mut length = test.until.unwrap_or_default();
     for (place, sources) in &test.points.0 {
         let place = place_of(place.as_deref(), script)?;
-        let (more, end) = data::read(sources, folder, start, &place)?;
+        let (more, end) = input_points::read(sources, folder, start, &place)?;
         points.extend(more);
         length = length.max(end);
     }
@@ -67,7 +67,7 @@ pub(super) fn check(
     given.points(&input);
     let mut answers = Answers::default();
     for (part, sources) in &test.answers.0 {
-        let (lines, end) = data::read(sources, folder, start, &script.dbrps()[0])?;
+        let (lines, end) = input_points::read(sources, folder, start, &script.dbrps()[0])?;
         let lines: Vec<_> = lines.into_iter().map(|arrival| arrival.point).collect();
         given.answers(&lines);
         answers.0.push((part.clone(), lines));
@@ -103,7 +103,7 @@ pub(super) fn check(
             Step::Check(check) => {
                 simulation.pass(start.plus(at))?;
                 let served = simulation.served(&check.name).unwrap_or_default();
-                rows.extend(verdict::served(at, &check.name, &check.expected, &served));
+                rows.extend(compare::served(at, &check.name, &check.expected, &served));
             }
         }
     }
@@ -111,15 +111,15 @@ pub(super) fn check(
     simulation.pass(start.plus(length))?;
     let (observed, stats) = simulation.end();
 
-    rows.extend(verdict::alerts(&test.alerts, &observed.alerts));
+    rows.extend(compare::alerts(&test.alerts, &observed.alerts));
     if let Some(written) = &test.written {
         rows.extend(compare_written(written, script, &observed.written, start)?);
     }
     rows.sort_by_key(|row| row.at);
     let is_silent = rows.is_empty();
-    let causes = reach::causes(&given, script, &observed, &stats, is_silent);
+    let causes = data_reached::causes(&given, script, &observed, &stats, is_silent);
     let hints =
-        if causes.is_empty() { reach::hints(script, &observed, &stats) } else { Vec::new() };
+        if causes.is_empty() { data_reached::hints(script, &observed, &stats) } else { Vec::new() };
     Ok(Verdict { rows, causes, hints, log: observed.log })
 }
 
@@ -192,7 +192,7 @@ fn compare_written(
     let mut rows = Vec::new();
     for (place, lines) in &written.0 {
         let place = place.as_deref().map(|name| place_of(Some(name), script)).transpose()?;
-        rows.extend(verdict::points(lines, place.as_ref(), got, start)?);
+        rows.extend(compare::points(lines, place.as_ref(), got, start)?);
     }
     Ok(rows)
 }

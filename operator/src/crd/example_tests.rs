@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::rules::refusal;
+use super::validation_tests::refusal;
 use super::*;
 use crate::controller::desired::Desired;
 use crate::definitions::DefinitionSpec;

@@ -7,7 +7,7 @@ use model::{Duration, Hashes, Point, Str, Tags, Time, Value};
 use replay::SentAlert;
 use serde_json::Value as Json;
 
-use super::line::Line;
+use super::point_line::Line;
 use super::suite::Alert;
 
 /// Maximum number of unexpected points shown.

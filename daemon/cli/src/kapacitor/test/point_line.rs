@@ -8,7 +8,7 @@ use model::line_protocol::{Interner, Precision, parse};
 use model::{Duration, Point, Str, Time};
 use serde::{Deserialize, Deserializer, de};
 
-use super::sentence::{self, When};
+use super::timing::{self, When};
 
 /// Input points, or expected points.
 #[derive(Clone, Debug)]
@@ -33,9 +33,9 @@ enum Piece {
 impl Line {
     /// Parses a line, and validates it by building its first point.
     pub(super) fn read(sentence: &str) -> Result<Self, String> {
-        let (sentence, delay) = sentence::read_delay(sentence);
-        let (text, when) = sentence::read(sentence)?;
-        if let Some(("delayed" | "late" | "delay", time)) = sentence::unknown_word(text) {
+        let (sentence, delay) = timing::read_delay(sentence);
+        let (text, when) = timing::read(sentence)?;
+        if let Some(("delayed" | "late" | "delay", time)) = timing::unknown_word(text) {
             return Err(format!("for points that arrive late, end the line with `delayed {time}`"));
         }
         let pieces = pieces(text);
@@ -51,7 +51,7 @@ impl Line {
             Err(_) if !text.contains(' ') => Err(format!(
                 "invalid point {text:?}: it has no field. Write `cpu,host=a usage_idle=5`, in quotes if it is inside [ ]"
             )),
-            Err(_) if let Some((word, time)) = sentence::unknown_word(text) => {
+            Err(_) if let Some((word, time)) = timing::unknown_word(text) => {
                 Err(format!("unknown word `{word}`: write `at {time}`, or `every 10s for {time}`"))
             }
             Err(reason) => Err(format!(

@@ -131,7 +131,7 @@ impl GroupBy {
 mod tests {
     use model::line_protocol::Interner;
 
-    use super::super::line::parse_lines;
+    use super::super::point_line::parse_lines;
     use super::*;
 
     #[test]

@@ -9,7 +9,7 @@ use flate2::read::MultiGzDecoder;
 use model::line_protocol::{Interner, LineErrors, Precision, is_whole, parse};
 use model::{Duration, Point, Str, Time};
 
-use super::line::parse_lines;
+use super::point_line::parse_lines;
 use super::suite::{self, Source};
 use crate::file;
 
