@@ -1,110 +1,140 @@
-"""Compares what a daemon has done with a recorded expectation and its placeholders (api-format.md)."""
+"""Compares what a daemon has done with a recorded expectation (see api-format.md)."""
 
 import json
 import re
 
 UUID = r'[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}'
-RFC = r'\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)'
-CLIT = r'\d\d [A-Z][a-z]{2} \d\d \d\d:\d\d [A-Z+\-0-9]+'
-TOK = {
+RFC_3339 = r'\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)'
+CLI_TIME = r'\d\d [A-Z][a-z]{2} \d\d \d\d:\d\d [A-Z+\-0-9]+'
+# What `<<NAME>>` stands for inside a string.
+TEXT_PLACEHOLDERS = {
     'any': r'.*?',
     'uuid': UUID,
-    'time': '(?:%s|%s)' % (RFC, CLIT),
+    'time': '(?:%s|%s)' % (RFC_3339, CLI_TIME),
     'int': r'-?\d+',
     'float': r'-?[0-9.eE+\-]+',
     'size': r'[0-9.]+ ?[kMG]?i?B',
 }
 
 
-def text_rx(s):
-    return ''.join(
-        TOK[p[2:-2]] if i % 2 else re.escape(p) for i, p in enumerate(re.split(r'(<<(?:%s)>>)' % '|'.join(TOK), s))
-    )
-
-
-def same_mistake(want, have):
-    """The place is the original's; the words are ours where it names Go's types, and they may go on with what to do."""
-    word = r'(?:reflect|\*pipeline\.|\*ast\.|int64|time\.Duration)'
-    go = re.match(r'(.*?line \d+ char \d+: ).*' + word + '|(.*?)' + word, want, re.S)
-    return have.startswith((go[1] or go[2]) if go else want.rstrip())
-
-
-def without_zenoss_key(a):
-    """Our [zenoss] has one more secret, api-key."""
-    if a.get('link') != {'rel': 'self', 'href': '/kapacitor/v1/config/zenoss/'}:
-        return a
-    options = {k: v for k, v in a['options'].items() if k != 'api-key'}
-    return {**a, 'options': options, 'redacted': [k for k in a['redacted'] if k != 'api-key']}
-
-
-def match(e, a, b, at='$'):
-    """None when the actual value a fits the expectation e, else the first difference."""
-    if isinstance(e, str) and e.startswith('$'):
-        k = e[1:]
-        if k == 'any':
+def match(want, got, bound, at='$'):
+    """Returns the first difference, or None. `bound` holds the values of `$bind:NAME`."""
+    if isinstance(want, dict):
+        return match_object(want, got, bound, at)
+    if isinstance(want, list):
+        return match_list(want, got, bound, at)
+    if isinstance(want, str) and want.startswith('$'):
+        if want.startswith('$bind:'):
+            bound[want.removeprefix('$bind:')] = got
             return None
-        if k.startswith('bind:'):
-            b[k[5:]] = a
-            return None
-        if k in b:
-            return None if b[k] == a else '%s: want bound %r got %r' % (at, b[k], a)
-        num = isinstance(a, (int, float)) and not isinstance(a, bool)
-        ok = {
-            'uuid': lambda: isinstance(a, str) and re.fullmatch(UUID, a),
-            'time': lambda: isinstance(a, str) and re.fullmatch(RFC, a),
-            'float': lambda: num,
-            'num': lambda: num,
-            'int': lambda: num and a == int(a),
-            'string': lambda: isinstance(a, str),
-            'bool': lambda: isinstance(a, bool),
-            'nonempty': lambda: bool(a),
-        }.get(k)
-        if k.startswith('re:'):
+        if want[1:] in bound:
+            want = bound[want[1:]]
+            fits = want == got
+        else:
+            fits = fits_placeholder(want, got)
+    elif isinstance(want, str):
+        fits = fits_text(want, got)
+    else:
+        # In Python, True equals 1.
+        fits = want == got and isinstance(want, bool) == isinstance(got, bool)
+    return None if fits else '%s: want %s got %s' % (at, shown(want), shown(got))
 
-            def ok():
-                return isinstance(a, str) and re.fullmatch(k[3:], a, re.S)
 
-        if ok:
-            return None if ok() else '%s: want %s got %s' % (at, e, json.dumps(a)[:300])
-    if isinstance(e, dict):
-        if not isinstance(a, dict):
-            return '%s: want object got %s' % (at, json.dumps(a)[:200])
-        a = without_zenoss_key(a)
-        sub = e.get('$subset')
-        for k, v in e.items():
-            if k == '$subset':
-                continue
-            if k not in a:
-                return '%s: key %r missing' % (at, k)
-            d = match(v, a[k], b, at + '.' + k)
-            if d:
-                return d
-        # Our tasks and handlers also say who changed them last, and [smtp] has options for OAuth.
-        a = {k: v for k, v in a.items() if k != 'modified-by' and not k.startswith('oauth-')}
-        if not sub and set(a) - set(e):
-            return '%s: extra key %r' % (at, sorted(set(a) - set(e))[0])
-        return None
-    if isinstance(e, list):
-        if not isinstance(a, list):
-            return '%s: want list got %s' % (at, json.dumps(a)[:200])
-        for i, (x, y) in enumerate(zip(e, a, strict=False)):
-            d = match(x, y, b, '%s[%d]' % (at, i))
-            if d:
-                return d
-        if len(e) != len(a):
-            return '%s: want %d items got %d: %s' % (at, len(e), len(a), json.dumps(a[len(e) :] or a)[:200])
-        return None
-    if isinstance(e, str) and isinstance(a, str) and re.match('(Error: )?invalid ', e) and same_mistake(e, a):
-        return None
+def match_object(want, got, bound, at):
+    if not isinstance(got, dict):
+        return '%s: want object got %s' % (at, shown(got))
+    got = without_zenoss_key(got)
+    for key, value in want.items():
+        if key == '$subset':
+            continue
+        if key not in got:
+            return '%s: key %r missing' % (at, key)
+        difference = match(value, got[key], bound, at + '.' + key)
+        if difference:
+            return difference
+    extra = sorted(key for key in got if key not in want and not is_our_addition(key, got[key]))
+    if extra and not want.get('$subset'):
+        return '%s: extra key %r: %s' % (at, extra[0], shown(got[extra[0]]))
+    return None
+
+
+def match_list(want, got, bound, at):
+    if not isinstance(got, list):
+        return '%s: want list got %s' % (at, shown(got))
+    for index in range(min(len(want), len(got))):
+        difference = match(want[index], got[index], bound, '%s[%d]' % (at, index))
+        if difference:
+            return difference
+    if len(want) != len(got):
+        return '%s: want %d items got %d: %s' % (at, len(want), len(got), shown(got[len(want) :] or got))
+    return None
+
+
+def fits_placeholder(want, got):
+    if want.startswith('$re:'):
+        return fits_pattern(want.removeprefix('$re:'), got)
+    is_number = isinstance(got, (int, float)) and not isinstance(got, bool)
+    results = {
+        '$any': True,
+        '$uuid': fits_pattern(UUID, got),
+        '$time': fits_pattern(RFC_3339, got),
+        '$float': is_number,
+        '$num': is_number,
+        '$int': is_number and got % 1 == 0,
+        '$string': isinstance(got, str),
+        '$bool': isinstance(got, bool),
+        '$nonempty': bool(got),
+    }
+    return results[want] if want in results else fits_text(want, got)
+
+
+def fits_text(want, got):
+    if not isinstance(got, str):
+        return False
+    if re.match('(Error: )?invalid ', want) and same_mistake(want, got):
+        return True
     # Our refusals go on to say how to get the permission.
-    if isinstance(e, str) and isinstance(a, str) and a.startswith(e + ': this needs '):
-        return None
-    if isinstance(e, str) and '<<' in e:
-        return (
-            None
-            if isinstance(a, str) and re.fullmatch(text_rx(e), a, re.S)
-            else '%s: want %r got %r' % (at, e[:400], a if a is None else a[:400])
-        )
-    if type(e) is bool or type(a) is bool or e is None or a is None:
-        return None if e is a else '%s: want %r got %r' % (at, e, a)
-    return None if e == a else '%s: want %s got %s' % (at, json.dumps(e)[:400], json.dumps(a)[:400])
+    if got.startswith(want + ': this needs '):
+        return True
+    if '<<' not in want:
+        return want == got
+    pattern = re.escape(want)
+    for name, replacement in TEXT_PLACEHOLDERS.items():
+        pattern = pattern.replace('<<%s>>' % name, replacement)
+    return fits_pattern(pattern, got)
+
+
+def fits_pattern(pattern, got):
+    return isinstance(got, str) and bool(re.fullmatch(pattern, got, re.S))
+
+
+def same_mistake(want, got):
+    """Whether our error begins like the original's. Ours may go on to say what to do.
+
+    If the original names a type of Go, only the position counts, or else the text before the type.
+    """
+    go_type = r'(?:reflect|\*pipeline\.|\*ast\.|int64|time\.Duration)'
+    prefix = re.match(r'(.*?line \d+ char \d+: ).*' + go_type + '|(.*?)' + go_type, want, re.S)
+    return got.startswith((prefix[1] or prefix[2]) if prefix else want.rstrip())
+
+
+def is_our_addition(key, value):
+    """Whether we add this key to the original's responses on purpose."""
+    # A task whose service is not enabled gets a `problem` when the member next looks for problems.
+    # That can be before the response to its definition, or after it.
+    if key == 'problem':
+        return 'service is not enabled' in str(value)
+    # Tasks and handlers say who changed them last, and [smtp] has options for OAuth.
+    return key == 'modified-by' or key.startswith('oauth-')
+
+
+def without_zenoss_key(section):
+    """Our [zenoss] has one more secret, api-key."""
+    if section.get('link') != {'rel': 'self', 'href': '/kapacitor/v1/config/zenoss/'}:
+        return section
+    options = {key: value for key, value in section['options'].items() if key != 'api-key'}
+    return {**section, 'options': options, 'redacted': [key for key in section['redacted'] if key != 'api-key']}
+
+
+def shown(value):
+    return json.dumps(value)[:400]

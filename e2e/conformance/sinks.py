@@ -1,4 +1,6 @@
-"""The fake receivers of an API case, and what they have captured, in the form that the cases expect."""
+"""The fake receivers of an API case, and what they have captured, in the form that the cases
+expect.
+"""
 
 import json
 import urllib.parse
@@ -6,9 +8,18 @@ import urllib.parse
 from harness.receiver import Receiver, Reply
 from harness.socket_receivers import MailReceiver, TcpReceiver, UdpReceiver
 
+# Tags of BER, the encoding of SNMP.
+INTEGER = 2
+OCTET_STRING = 4
+OBJECT_IDENTIFIER = 6
+SEQUENCES = (0x30, 0xA4, 0xA6, 0xA7)  # the plain one, and the three kinds of notification
+
 
 class Sinks:
-    """One HTTP receiver, and a receiver for each other (kind, name) that a case uses. They serve one case at a time."""
+    """One HTTP receiver, and a receiver for each other (kind, name) that a case uses.
+
+    They serve one case at a time.
+    """
 
     def __init__(self):
         self.http = Receiver(reply=self.reply)
@@ -72,36 +83,39 @@ def describe(request, step):
 
 
 def decode_trap(packet):
-    trap = ber(packet)[0]
+    trap = decode_ber(packet)[0]
     trap[2][0] = 'request-id'
     return trap
 
 
-def ber(b):
-    """Decode BER (enough for an SNMP trap) into nested [tag, value] lists."""
-    out = []
-    while b:
-        tag, n = b[:2]
-        i = 2
-        if n & 128:
-            k = n & 127
-            n = int.from_bytes(b[2 : 2 + k], 'big')
-            i += k
-        v, b = b[i : i + n], b[i + n :]
-        if tag in (0x30, 0xA7, 0xA6, 0xA4):
-            out.append(ber(v))
-            continue
-        if tag == 6:
-            o = [v[0] // 40, v[0] % 40]
-            acc = 0
-            for c in v[1:]:
-                acc = acc << 7 | c & 127
-                if not c & 128:
-                    o.append(acc)
-                    acc = 0
-            out.append('.'.join(map(str, o)))
-        elif tag == 4:
-            out.append(v.decode('utf-8', 'replace'))
+def decode_ber(data):
+    """Decodes as much of BER as an SNMP trap needs, into nested lists."""
+    values = []
+    while data:
+        tag, length = data[:2]
+        start = 2
+        if length & 128:  # the other bits count the bytes of the length
+            start += length & 127
+            length = int.from_bytes(data[2:start], 'big')
+        content = data[start : start + length]
+        data = data[start + length :]
+        if tag in SEQUENCES:
+            values.append(decode_ber(content))
+        elif tag == OBJECT_IDENTIFIER:
+            values.append(decode_object_identifier(content))
+        elif tag == OCTET_STRING:
+            values.append(content.decode('utf-8', 'replace'))
         else:
-            out.append({'tag': tag, 'int': int.from_bytes(v, 'big', signed=tag == 2)})
-    return out
+            values.append({'tag': tag, 'int': int.from_bytes(content, 'big', signed=tag == INTEGER)})
+    return values
+
+
+def decode_object_identifier(content):
+    numbers = list(divmod(content[0], 40))
+    number = 0
+    for byte in content[1:]:
+        number = number << 7 | byte & 127
+        if not byte & 128:
+            numbers.append(number)
+            number = 0
+    return '.'.join(map(str, numbers))
