@@ -7,7 +7,7 @@
 //! [`LineReceiver`] stands in for receivers without HTTP. The harness for Python is `e2e/harness`.
 //!
 //! `KAPACITOR_PROGRAMS` is the directory of the programs under test. The default is the tests' own
-//! build. If a program is missing, the test prints a note and passes; with `CI=true` it fails
+//! build. If a program is missing, the test is skipped; with `CI=true` it fails
 //! ([`program::need`]).
 
 pub mod cluster;

@@ -38,11 +38,14 @@ fn built() -> PathBuf {
 }
 
 /// Reports that a test is skipped and why. With `CI=true` this is a failure.
+///
+/// The test then returns, which cargo counts as passed. `e2e/report_skipped.sh` corrects that.
 pub fn skip(why: &str) {
     assert_ne!(std::env::var("CI").as_deref(), Ok("true"), "skipped: {why}");
     let thread = std::thread::current();
-    // Write directly to standard error, because the test harness captures `eprintln!`.
-    let _ = writeln!(std::io::stderr(), "SKIPPED {}: {why}", thread.name().unwrap_or("a test"));
+    let notice = format!("SKIPPED {}: {why}\n", thread.name().unwrap_or("unnamed"));
+    // The test harness would capture `eprintln!`. A single write keeps other output off the line.
+    let _ = std::io::stderr().write_all(notice.as_bytes());
 }
 
 fn find(name: &str) -> Option<PathBuf> {

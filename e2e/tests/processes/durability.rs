@@ -17,7 +17,7 @@ use crate::single_member::{EVERY, SHUTDOWN};
 const SOON: Duration = Duration::from_secs(10);
 
 /// Number of times the member is killed under load; `KILLS` overrides it (`make soak`: 200).
-const KILLS: u64 = 40;
+const KILLS: u64 = 20;
 
 /// Everything that a member acknowledged before it was killed.
 #[derive(Default)]

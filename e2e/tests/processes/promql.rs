@@ -5,15 +5,13 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use e2e::program::{need, root, run, skip};
+use e2e::program::{need, root, run};
 use serde_json::{Value as Json, json};
 
 #[test]
 fn both_forms_of_each_alert_fire_once_and_on_time() {
     let Some(_) = need("kapacitor") else { return };
-    if Command::new("promtool").arg("--version").output().is_err() {
-        return skip("promtool is not installed (Debian's package prometheus)");
-    }
+    let Some(_) = need("promtool") else { return };
     let page = fs::read_to_string(root().join("docs/coming-from-prometheus.md")).expect("the page");
     let cases =
         fs::read_to_string(root().join("e2e/tests/processes/promql.yaml")).expect("the data");

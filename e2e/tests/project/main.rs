@@ -1,8 +1,9 @@
 //! Rules that keep the project easy to navigate. These tests are quick, because they start no
-//! program.
+//! server.
 
 mod docs;
 mod layers;
 mod metrics;
+mod skipped;
 mod tidy;
 mod workflows;

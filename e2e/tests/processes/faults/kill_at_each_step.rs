@@ -1,6 +1,7 @@
 //! kill -9 of a member at each step of an alert, a sync, a join and a removal. Nothing may be lost,
 //! and only alerts that the killed member may have sent can arrive twice. The programs under test
-//! are built with debug assertions, which enable fault points (`daemon/src/system/fault.rs`).
+//! are built with debug assertions, which enable fault points
+//! (`daemon/src/system/fault_injection.rs`).
 
 use std::time::{Duration, Instant};
 
@@ -265,18 +266,19 @@ fn a_member_may_die_at_any_step_of_its_removal() {
 }
 
 #[test]
+#[ignore = "needs the release programs: make soak"]
 fn release_programs_have_no_fault_points() {
     let Some(file) = need("kapacitord") else { return };
-    let debug = e2e::program::need_debug("kapacitord");
+    let Some(debug) = e2e::program::need_debug("kapacitord") else { return };
+    if debug == file {
+        e2e::program::skip("KAPACITOR_PROGRAMS does not name the release programs");
+        return;
+    }
     let has = |file: &std::path::Path| {
         let bytes = std::fs::read(file).expect("readable");
         let name = b"KAPACITOR_FAULT_";
         bytes.windows(name.len()).any(|w| w == name)
     };
-    if let Some(debug) = debug {
-        assert!(has(&debug), "a build with debug assertions has them");
-        if debug != file {
-            assert!(!has(&file), "{} has fault points", file.display());
-        }
-    }
+    assert!(has(&debug), "a build with debug assertions has them");
+    assert!(!has(&file), "{} has fault points", file.display());
 }

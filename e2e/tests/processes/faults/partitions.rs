@@ -76,6 +76,7 @@ fn a_partition_of_two_members_from_two_sends_at_most_one_copy_per_side() {
 }
 
 #[test]
+#[ignore = "takes a minute, and the simulator loses packets, too: make soak"]
 fn losing_every_fifth_udp_packet_causes_no_duplicates() {
     let Some((lab, members)) = lab_of(3) else { return };
     let receiver = Receiver::start_on(Lab::HERE);
