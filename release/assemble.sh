@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Makes all files of a release from compiled programs. The same programs and commit give the same
 # bytes.
-#   assemble.sh OUT ARCH=PROGRAMS...    OUT is replaced; ARCH: amd64 or arm64;
+#   assemble.sh OUT ARCH=PROGRAMS...
+# OUT is replaced; ARCH: amd64 or arm64;
 #                                       PROGRAMS: the folder that programs.sh printed
 set -euo pipefail
 cd "$(dirname "$0")/.."

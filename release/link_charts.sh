@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Makes charts name their repository on GitHub, since Artifact Hub shows them without it: home,
 # sources, icon, and the links of their READMEs.
-#   link_charts.sh REPOSITORY TAG CHART...    REPOSITORY is a URL;
+#   link_charts.sh REPOSITORY TAG CHART...
+# REPOSITORY is a URL;
 #                                             each CHART is a folder, and is changed in place
 set -euo pipefail
 repository=$1 tag=$2

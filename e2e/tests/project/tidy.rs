@@ -43,8 +43,11 @@ const TOP: &[&str] = &[
 /// Maximum lines of a source file, including its tests.
 const MAX_LINES: usize = 600;
 
+/// Maximum width of a comment line, which no formatter wraps. For Python, ruff checks it.
+const MAX_COMMENT_COLUMNS: usize = 100;
+
 /// Names that say nothing about a file's content.
-const HOMELESS: &[&str] =
+const VAGUE_NAMES: &[&str] =
     &["utils", "util", "common", "helpers", "types", "misc", "manager", "base"];
 
 /// Crates that do no I/O.
@@ -53,7 +56,7 @@ const CORE: &[&str] =
 
 /// Files that may read responses directly, because they stream them or limit each call.
 const READERS: [&str; 4] = [
-    "daemon/src/api/query.rs",
+    "daemon/src/api/influxdb_query.rs",
     "daemon/connect/src/response.rs",
     "daemon/client/src/download.rs",
     "daemon/src/cluster/call.rs",
@@ -63,25 +66,30 @@ pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("e2e is in the root").to_owned()
 }
 
+/// All files of Rust.
 pub(crate) fn sources() -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for top in ["daemon", "operator", "e2e"] {
-        collect(&root().join(top), &mut found);
-    }
-    found.sort();
+    let found = files("rs");
     assert!(found.len() > 100, "the sources were found");
     found
 }
 
+/// The project's files with this extension, in order.
+fn files(extension: &str) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    collect(&root(), &mut found);
+    found.retain(|path| path.extension().is_some_and(|actual| actual == extension));
+    found.sort();
+    found
+}
+
 fn collect(dir: &Path, found: &mut Vec<PathBuf>) {
-    let skipped = ["target", "bin", "state", "kube"];
+    let untracked = [".git", "target", "e2e/kube/bin", "e2e/kube/state"];
     for entry in std::fs::read_dir(dir).expect("readable") {
         let path = entry.expect("readable").path();
-        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        if path.is_dir() && !(skipped.contains(&name.as_str()) && dir.ends_with("e2e")) {
-            collect(&path, found);
-        } else if path.extension().is_some_and(|e| e == "rs") {
+        if !path.is_dir() {
             found.push(path);
+        } else if !untracked.iter().any(|folder| path.ends_with(folder)) {
+            collect(&path, found);
         }
     }
 }
@@ -127,10 +135,33 @@ fn files_stay_small_enough_to_read() {
 }
 
 #[test]
+fn comments_are_wrapped() {
+    let mut wide = Vec::new();
+    for (extension, marker) in [("rs", "//"), ("sh", "#"), ("toml", "#")] {
+        let paths = files(extension);
+        assert!(!paths.is_empty(), "no .{extension} file was found");
+        for path in paths {
+            let text = std::fs::read_to_string(&path).expect("readable");
+            for (index, line) in text.lines().enumerate() {
+                let is_comment = line.trim_start().starts_with(marker);
+                if is_comment && line.chars().count() > MAX_COMMENT_COLUMNS {
+                    wide.push(format!("{}:{}", shown(&path), index + 1));
+                }
+            }
+        }
+    }
+    assert!(wide.is_empty(), "wrap these comments at {MAX_COMMENT_COLUMNS} columns: {wide:#?}");
+}
+
+#[test]
 fn files_are_named_after_their_content() {
     for path in sources() {
         let stem = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        assert!(!HOMELESS.contains(&stem.as_str()), "{}: name it after its content", shown(&path));
+        assert!(
+            !VAGUE_NAMES.contains(&stem.as_str()),
+            "{}: name it after its content",
+            shown(&path)
+        );
         assert_ne!(stem, "mod", "{}: write foo.rs beside foo/", shown(&path));
     }
 }
