@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Makes arm64 programs runnable on this machine. Prints a folder with a wrapper script for each program, which
-# starts it under qemu.
+# Makes arm64 programs runnable on this machine. Prints a folder with a wrapper script for each
+# program, which starts it under qemu.
 #   emulated.sh PROGRAMS
 set -euo pipefail
 programs=$(cd "$1" && pwd)

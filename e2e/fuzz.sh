@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Runs each fuzz target of daemon/fuzz for SECONDS. A finding fails the run and is saved in target/fuzz/found.
+# Runs each fuzz target of daemon/fuzz for SECONDS. A finding fails the run and is saved in
+# target/fuzz/found.
 #
 # e2e/fuzz.sh [SECONDS [TARGET…]]
 set -uo pipefail
@@ -13,7 +14,8 @@ targets=$*
 failed=0
 for target in $targets; do
     mkdir -p "$home/corpus/$target" "$home/found"
-    # No sanitizer, because it needs a nightly compiler. The goal is to find panics, hangs and excessive memory use.
+    # No sanitizer, because it needs a nightly compiler. The goal is to find panics, hangs and
+    # excessive memory use.
     if cargo fuzz run --fuzz-dir daemon/fuzz --target-dir "$home/target" --sanitizer none "$target" "$home/corpus/$target" -- \
         -max_total_time="$time" -max_len=65536 -timeout=10 -rss_limit_mb=1024 -artifact_prefix="$home/found/$target-" >"$home/$target.log" 2>&1; then
         printf '%-13s ok      %s\n' "$target" "$(grep -oE 'Done [0-9]+ runs.*' "$home/$target.log")"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Breaks de-duplication and gossip one function or operator at a time (mutants.toml) and runs the tests of the crate.
-# Prints the mutants that no test caught and the share that was caught. Fails below 90 %.
+# Breaks de-duplication and gossip one function or operator at a time (mutants.toml) and runs the
+# tests of the crate. Prints the mutants that no test caught and the share that was caught. Fails
+# below 90 %.
 #
 # e2e/mutants.sh [PART/PARTS]    1/4: every fourth mutant, beginning with the first
 set -euo pipefail

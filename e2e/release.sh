@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Publishes the files of `make release` to a registry on this machine, and installs them on a real Kubernetes: first with
-# the commands that `make publish` prints, then with the Kustomize base. Needs root.
+# Publishes the files of `make release` to a registry on this machine, and installs them on a real
+# Kubernetes: first with the commands that `make publish` prints, then with the Kustomize base.
+# Needs root.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . e2e/kube/lib.sh

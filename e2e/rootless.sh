@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Runs a command as root in new namespaces, for users who are not root. Tests can then create and cut networks, and mount
-# small disks. Nothing outside changes, and only the tests' networks are reachable.
+# Runs a command as root in new namespaces, for users who are not root. Tests can then create and
+# cut networks, and mount small disks. Nothing outside changes, and only the tests' networks are
+# reachable.
 #
 # e2e/rootless.sh COMMAND [ARGUMENT…]
 set -euo pipefail

@@ -1,4 +1,6 @@
-"""Drives Debian's chromium with Playwright, saves pictures, and serves a site that is not the cluster's."""
+"""Drives Debian's chromium with Playwright, saves pictures, and serves a site that is not the
+cluster's.
+"""
 
 import contextlib
 import http.client
@@ -37,11 +39,19 @@ class Browser:
         is_phone = viewport['width'] < 500
         defaults = {'timezone_id': ZONE, 'is_mobile': is_phone, 'has_touch': is_phone, 'device_scale_factor': 1.5}
         page = self.chromium.new_context(viewport=viewport, **{**defaults, **options}).new_page()
-        page.on('console', lambda message: message.type == 'error' and self.complaints.append(message.text))
+        page.on('console', self.note_error)
         page.on('pageerror', lambda error: self.complaints.append(str(error)))
-        page.on('dialog', lambda dialog: (self.complaints.append('dialog: ' + dialog.message), dialog.dismiss()))
+        page.on('dialog', self.refuse_dialog)
         page.goto(url)
         return page
+
+    def note_error(self, message):
+        if message.type == 'error':
+            self.complaints.append(message.text)
+
+    def refuse_dialog(self, dialog):
+        self.complaints.append('dialog: ' + dialog.message)
+        dialog.dismiss()
 
     def close_pages(self):
         for context in self.chromium.contexts:
@@ -59,17 +69,20 @@ class Browser:
 
 @contextlib.contextmanager
 def other_site(html, proxied):
-    """Serves `html` at the address that it yields, and the member at `proxied` below /kapacitor/."""
+    """Serves `html` at the URL that it yields, and the member at `proxied` below /kapacitor/."""
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
-            status, headers, body = 200, [('Content-Type', 'text/html')], html.encode()
+            status = 200
+            headers = [('Content-Type', 'text/html')]
+            body = html.encode()
             if self.path.startswith('/kapacitor/'):
                 with contextlib.closing(http.client.HTTPConnection(urllib.parse.urlsplit(proxied).netloc)) as member:
                     request = self.rfile.read(int(self.headers.get('Content-Length') or 0))
                     member.request(self.command, self.path.removeprefix('/kapacitor'), request, dict(self.headers))
                     response = member.getresponse()
-                    status, body = response.status, response.read()
+                    status = response.status
+                    body = response.read()
                     headers = [header for header in response.getheaders() if header[0] != 'transfer-encoding']
             self.send_response(status)
             for header in headers:

@@ -1,4 +1,5 @@
-"""Tests the status page in chromium, against a cluster of three with the demo's sample data. Start it with run.sh.
+"""Tests the status page in chromium, against a cluster of three with the demo's sample data. Start
+it with run.sh.
 
 page.py PROGRAMS [WORD…]      runs the tests whose names contain one of the words, or all
 
@@ -61,7 +62,7 @@ def silences(world, name):
 
 
 def deliveries(world, alert):
-    return [it for it in world.receiver.alerts() if it['id'] == alert]
+    return [sent for sent in world.receiver.alerts() if sent['id'] == alert]
 
 
 def post(url, fields, headers=None):
@@ -219,7 +220,7 @@ def a_flood_becomes_one_message(world, browser):
     for name in NAMES:
         until('member %s has nothing left to send' % name, lambda: world.metric(name, 'kapacitor_alert_pending') == 0)
     messages = sample.flood_messages(world)
-    check('one message lists each host', [len(it['alerts']) for it in messages] == [300], len(messages))
+    check('one message lists each host', [len(message['alerts']) for message in messages] == [300], len(messages))
     page = browser.open(world.page('two') + 'ui/alert?topic=hosts&id=ping/app-001')
     expect(page.locator('#events')).to_contain_text('in the message ' + sample.FLOOD_ID)
     check('no single alert was sent', not deliveries(world, 'ping/app-001'))
@@ -340,7 +341,7 @@ def the_keyboard_silences_one_alert_and_its_receivers_get_nothing(world, browser
     page.keyboard.type('Rebuilding an index\n')
     expect(page.locator('.row').first).to_contain_text(re.compile('alert=cpu/db-1.*Rebuilding an index'))
     for name in NAMES:
-        until('member %s has the silence' % name, lambda: any(it['comment'] for it in silences(world, name)))
+        until('member %s has the silence' % name, lambda: any(silence['comment'] for silence in silences(world, name)))
     sent = len(deliveries(world, 'cpu/db-1'))
     now = time.time_ns()
     world.write(['cpu,%s usage=85 %d' % (host, now) for host in sample.HOSTS if 'db-' in host])

@@ -1,4 +1,7 @@
-"""Tests the preview of a task, against one member with a real InfluxDB. page.py runs these tests."""
+"""Tests the preview of a task, against one member with a real InfluxDB.
+
+page.py runs these tests.
+"""
 
 import json
 import math

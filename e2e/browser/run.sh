@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Tests the status page in Debian's chromium, against a cluster of three. Installs the browser and its driver first.
+# Tests the status page in Debian's chromium, against a cluster of three. Installs the browser and
+# its driver first.
 #   run.sh PROGRAMS [TEST…]    PROGRAMS: the directory of kapacitord, kapacitor and kapacitorctl
 # Pictures go to target/pictures or, with UPDATE=1, to docs/pictures.
 set -euo pipefail

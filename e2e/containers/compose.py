@@ -1,4 +1,5 @@
-"""compose.yaml without Docker: each service is a pod with the file's commands, variables and mounts.
+"""compose.yaml without Docker: each service is a pod with the file's commands, variables and
+mounts.
 
 No registry is used. Debian's influxd stands in for the image of InfluxDB, and `Telegraf` for
 Telegraf. The workflow in .github runs the real ones.

@@ -46,7 +46,7 @@ def main():
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     kubernetes.check_none_is_running()
-    kubernetes.build('docker-compose')
+    kubernetes.install('docker-compose')
     try:
         kubernetes.start(sys.argv[1])
         kubernetes.install_operator()

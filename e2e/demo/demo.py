@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
-"""A narrated demo of a cluster with three members. Every claim is checked, and the first failure ends the demo.
+"""A narrated demo of a cluster with three members. Every claim is checked, and the first failure
+ends the demo.
 
 demo.py --programs DIR [--influx] [--exit]
 
-Starts three kapacitord processes on 127.0.0.1, an alert receiver and, with --influx, a real influxd that
-feeds them through subscriptions. The receiver counts how many copies of each alert arrived. Afterwards the
-cluster keeps running with sample data until Ctrl-C, or stops at once with --exit. Exit code 0 if all checks passed.
+Starts three kapacitord processes on 127.0.0.1, an alert receiver and, with --influx, a real influxd
+that feeds them through subscriptions. The receiver counts how many copies of each alert arrived.
+Afterwards the cluster keeps running with sample data until Ctrl-C, or stops at once with --exit.
+Exit code 0 if all checks passed.
 """
 
 import argparse
@@ -47,7 +49,7 @@ def say(text):
     print('%5.1fs  %s' % (time.time() - START, text), flush=True)
 
 
-def point(world):
+def raise_alert(world):
     """Writes one point over the threshold. Returns the seconds until its alert arrived."""
     before = set(world.delivered())
     written = time.time()
@@ -57,12 +59,14 @@ def point(world):
     return min(world.delivered()[new.pop()]) - written
 
 
-def nothing_more(world):
-    """Waits until every member has had its turn for all raised alerts, then checks that each arrived once."""
+def check_no_duplicates(world):
+    """Waits until every member has had its turn for all raised alerts, then checks that each
+    arrived once.
+    """
     last = time.time()
     until('a quiet time', lambda: time.time() > last + DELAY * len(NAMES))
     copies = world.delivered()
-    check('one copy of each alert', all(len(c) == 1 for c in copies.values()), dict(copies))
+    check('one copy of each alert', all(len(arrivals) == 1 for arrivals in copies.values()), dict(copies))
     return len(copies)
 
 
@@ -108,18 +112,18 @@ def subscriptions(world):
 
 
 def statuses(world, name):
-    return {m['rpc-address']: m['status'] for m in world.get(name, '/cluster')['members']}
+    return {member['rpc-address']: member['status'] for member in world.get(name, '/cluster')['members']}
 
 
 def fail_over(world):
     say('A point above the threshold reaches every member.')
-    took = point(world)
+    took = raise_alert(world)
     raised = [world.metric(name, 'kapacitor_alert_events_raised_total') for name in NAMES]
     until(
         'every member has raised it',
         lambda: all(world.metric(n, 'kapacitor_alert_events_raised_total') == 1 for n in NAMES),
     )
-    nothing_more(world)
+    check_no_duplicates(world)
     say('Three alerts were raised, one was delivered, after %.0f ms.' % (took * 1000))
     actor = [name for name in NAMES if world.metric(name, 'kapacitor_alert_primary_handled_total') > 0]
     check('one member handled it', len(actor) == 1, (actor, raised))
@@ -129,9 +133,9 @@ def fail_over(world):
     say('Member %s handled it. It is killed, and the next alert comes at once.' % actor)
     print('        $ kill -9 %d' % world.members[actor].pid)
     world.kill(actor)
-    took = point(world)
+    took = raise_alert(world)
     check('another member sends at once', took < DELAY, took)
-    nothing_more(world)
+    check_no_duplicates(world)
     say('Another member delivered it, once, after %.0f ms.' % (took * 1000))
     until('the dead member is seen', lambda: statuses(world, others[0])[address] == 'failed')
     world.user(others[0], 'kapacitorctl', 'member', 'list')
@@ -139,8 +143,8 @@ def fail_over(world):
     world.start_member(actor)
     world.all_alive(NAMES)
     world.user(actor, 'kapacitorctl', 'member', 'list')
-    took = point(world)
-    nothing_more(world)
+    took = raise_alert(world)
+    check_no_duplicates(world)
     say(
         'It rejoined automatically. An alert that all members raised was delivered once, after %.0f ms.' % (took * 1000)
     )
@@ -157,7 +161,7 @@ def remove(world):
     check('it keeps its id', world.get('three', '/cluster')['member-id'] == leaver['member-id'])
     world.user('three', 'kapacitorctl', 'member', 'list')
     world.user('one', 'kapacitorctl', 'member', 'list')
-    took = point(world)
+    took = raise_alert(world)
     say('The remaining two members keep working: one alert, after %.0f ms.' % (took * 1000))
 
 
@@ -181,7 +185,7 @@ def start_playground(world):
     say('A switch has failed, and 300 hosts are unreachable. The pager groups its alerts by switch.')
     until('the message about the switch arrives', lambda: sample.flood_messages(world))
     messages = sample.flood_messages(world)
-    check('one message has all hosts', [len(it['alerts']) for it in messages] == [300])
+    check('one message has all hosts', [len(message['alerts']) for message in messages] == [300])
     say('It gets one message: %s' % messages[0]['message'])
     print(PLAYGROUND % (world.page('one'), world.programs, world.members['one'].url), flush=True)
 
@@ -212,7 +216,7 @@ def tell(world, influx, exits):
     define(world)
     fail_over(world)
     remove(world)
-    n = nothing_more(world)
+    n = check_no_duplicates(world)
     check('four alerts', n == 4, n)
     say('Result: %d alerts were received, one copy of each.' % n)
     start_playground(world)
@@ -222,16 +226,16 @@ def tell(world, influx, exits):
 
 
 def main():
-    p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    p.add_argument('--programs', required=True, help='directory of kapacitord, kapacitorctl and kapacitor')
-    p.add_argument('--influx', action='store_true', help='get the points from a real influxd')
-    p.add_argument('--exit', action='store_true', help='stop at the end, instead of waiting for Ctrl-C')
-    a = p.parse_args()
+    parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
+    parser.add_argument('--programs', required=True, help='directory of kapacitord, kapacitorctl and kapacitor')
+    parser.add_argument('--influx', action='store_true', help='get the points from a real influxd')
+    parser.add_argument('--exit', action='store_true', help='stop at the end, instead of waiting for Ctrl-C')
+    arguments = parser.parse_args()
     for number in [signal.SIGTERM, signal.SIGHUP]:
         signal.signal(number, lambda number, _: sys.exit(128 + number))
-    world = World(a.programs)
+    world = World(arguments.programs)
     try:
-        tell(world, a.influx, a.exit)
+        tell(world, arguments.influx, arguments.exit)
     except KeyboardInterrupt:
         return 130
     except (CheckFailed, OSError) as e:

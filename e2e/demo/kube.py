@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """A demo of the operator on a real Kubernetes.
 
-Installs a cluster, gives it a task and a Slack handler, scales, stops and deletes it, then recreates it with Helm.
-Narrates each step, shows the commands as a user types them, and checks the results. Exit code 0 if all checks passed.
-Without KUBECONFIG it starts a one-node Kubernetes on this machine (as root), loads the images, and removes it at the
-end; KUBE_KEEP=1 keeps it running. With KUBECONFIG it uses that cluster, in separate namespaces; REGISTRY is where it
-finds the images kapacitor-operator and kapacitord (`make publish` pushes them), INFLUXDB_IMAGE an InfluxDB 1.x.
+Installs a cluster, gives it a task and a Slack handler, scales, stops and deletes it, then
+recreates it with Helm. Narrates each step, shows the commands as a user types them, and checks the
+results. Exit code 0 if all checks passed. Without KUBECONFIG it starts a one-node Kubernetes on
+this machine (as root), loads the images, and removes it at the end; KUBE_KEEP=1 keeps it running.
+With KUBECONFIG it uses that cluster, in separate namespaces; REGISTRY is where it finds the images
+kapacitor-operator and kapacitord (`make publish` pushes them), INFLUXDB_IMAGE an InfluxDB 1.x.
 """
 
 import argparse
@@ -24,8 +25,8 @@ from harness.kubernetes import ROOT, InfluxdService, run
 from harness.receiver import Receiver
 
 SYSTEM = 'kapacitor-system'
-SPACE = 'kapacitor-demo'
-INFLUXD = InfluxdService(SPACE)
+NAMESPACE = 'kapacitor-demo'
+INFLUXD = InfluxdService(NAMESPACE)
 RESTRICTED = ['pod-security.kubernetes.io/%s=restricted' % what for what in ['enforce', 'warn']]
 START = time.time()
 # The manual installs the published charts, and the demo those of this repository.
@@ -38,15 +39,18 @@ def say(text):
 
 
 def wait_for(what, ask, expected, within):
-    """Returns the seconds until the result is the expected one. Each question starts kubectl, so they are rare."""
+    """Returns the seconds until the result is the expected one.
+
+    Each question starts kubectl, so they are rare.
+    """
     began = time.time()
-    until_equal(what, ask, expected, within, pause=0.2)
+    until_equal(what, ask, expected, within, interval=0.2)
     return time.time() - began
 
 
 def user(*words, show=True):
     """Runs a command from the manual, as a user would in the project's folder."""
-    shown = ' '.join("'%s'" % w if re.search(r'[{}]', w) else w for w in words)
+    shown = ' '.join("'%s'" % word if re.search(r'[{}]', word) else word for word in words)
     # The image options differ between registries, so the manual does not have them.
     check('the manual has this command', shown.partition(' --set image.')[0] in MANUAL, shown)
     print('        $ ' + shown, flush=True)
@@ -67,40 +71,46 @@ def items(*words):
 
 
 def pods():
-    return [p['metadata']['name'] for p in items('pods', '-l', 'app.kubernetes.io/instance=demo')]
+    return [pod['metadata']['name'] for pod in items('pods', '-l', 'app.kubernetes.io/instance=demo')]
 
 
 def claims():
-    return sorted(c['metadata']['name'] for c in items('pvc'))
+    return sorted(claim['metadata']['name'] for claim in items('pvc'))
 
 
 def condition(resource, kind):
-    for c in resource.get('status', {}).get('conditions', []):
-        if c['type'] == kind:
-            return c['status'], c['reason']
+    for entry in resource.get('status', {}).get('conditions', []):
+        if entry['type'] == kind:
+            return entry['status'], entry['reason']
     return '?', '?'
 
 
 def in_sync(n):
-    """Waits until the resource says that its `n` members are in sync, and each member lists the same."""
+    """Waits until the resource says that its `n` members are in sync, and each member lists the
+    same.
+    """
 
     def ask():
-        it = get('kc', 'demo')
+        resource = get('kc', 'demo')
         return (
-            it.get('status', {}).get('observedGeneration') == it.get('metadata', {}).get('generation'),
-            it.get('status', {}).get('readyReplicas'),
-            condition(it, 'Ready'),
+            resource.get('status', {}).get('observedGeneration') == resource.get('metadata', {}).get('generation'),
+            resource.get('status', {}).get('readyReplicas'),
+            condition(resource, 'Ready'),
         )
 
     took = wait_for('%d members in sync' % n, ask, (True, n, ('True', 'InSync')), 240)
-    for m in range(n):
-        rows = members(run('kubectl', 'exec', 'demo-%d' % m, '--', 'kapacitorctl', 'member', 'list'))
-        check('demo-%d lists %d members by their stable names' % (m, n), rows == [host(o) for o in range(n)], rows)
+    for asked in range(n):
+        rows = members(run('kubectl', 'exec', 'demo-%d' % asked, '--', 'kapacitorctl', 'member', 'list'))
+        check(
+            'demo-%d lists %d members by their stable names' % (asked, n),
+            rows == [host(ordinal) for ordinal in range(n)],
+            rows,
+        )
     return took
 
 
 def host(ordinal):
-    return 'demo-%d.demo-members.%s.svc.cluster.local' % (ordinal, SPACE)
+    return 'demo-%d.demo-members.%s.svc.cluster.local' % (ordinal, NAMESPACE)
 
 
 def members(text):
@@ -113,7 +123,7 @@ def members(text):
 def identities():
     status = get('kc', 'demo').get('status', {})
     return status.get('clusterID'), {
-        int(m['name'].rpartition('-')[2]): m['memberID'] for m in status.get('members', [])
+        int(member['name'].rpartition('-')[2]): member['memberID'] for member in status.get('members', [])
     }
 
 
@@ -122,19 +132,20 @@ def subscriptions():
 
 
 def subscribed(n):
-    expected = ['http://%s:9092/subscription' % host(o) for o in range(n)]
+    expected = ['http://%s:9092/subscription' % host(ordinal) for ordinal in range(n)]
     wait_for('subscriptions of %d members' % n, subscriptions, expected, 120)
 
 
 def events():
     """(time, reason, note) of the resource's events, in order."""
-    ours = [e for e in items('events.events.k8s.io') if e['regarding'].get('kind') == 'KapacitorCluster']
+    ours = [event for event in items('events.events.k8s.io') if event['regarding'].get('kind') == 'KapacitorCluster']
     return sorted(
-        (e.get('eventTime') or e.get('deprecatedFirstTimestamp'), e['reason'], e.get('note', '')) for e in ours
+        (event.get('eventTime') or event.get('deprecatedFirstTimestamp'), event['reason'], event.get('note', ''))
+        for event in ours
     )
 
 
-# --- the story --------------------------------------------------------------------------------------------------------
+# --- the story ------------------------------------------------------------------------------------
 
 
 def install(helm_set):
@@ -186,7 +197,7 @@ def make():
     row = rows[1].split()
     check('the row', row[:2] == ['demo', '3/3'] and row[3] == 'InSync', row)
     listed = user('kubectl', 'exec', 'demo-0', '--', 'kapacitorctl', 'member', 'list')
-    check('three members by their stable names', members(listed) == [host(o) for o in range(3)], listed)
+    check('three members by their stable names', members(listed) == [host(ordinal) for ordinal in range(3)], listed)
     subscribed(3)
     say('Each of them has its own subscription in InfluxDB, so every member gets every point.')
 
@@ -243,19 +254,23 @@ def shrink():
 
     def remaining():
         n = len(members(run('kubectl', 'exec', 'demo-0', '--', 'kapacitorctl', 'member', 'list')))
-        it = get('kc', 'demo')
-        left = len(it['status'].get('members', []))
-        return n, left, condition(it, 'Ready')
+        resource = get('kc', 'demo')
+        left = len(resource['status'].get('members', []))
+        return n, left, condition(resource, 'Ready')
 
     took = wait_for('three have left', remaining, (2, 2, ('True', 'InSync')), 240)
     in_sync(2)
     check(
         'no subscription is left behind',
-        subscriptions() == ['http://%s:9092/subscription' % host(o) for o in range(2)],
+        subscriptions() == ['http://%s:9092/subscription' % host(ordinal) for ordinal in range(2)],
         subscriptions(),
     )
     removed = [note for _, reason, note in events() if reason == 'MemberRemoved']
-    check('the highest goes first', removed == ['member %s in pod demo-%d' % (ids[o], o) for o in [4, 3, 2]], removed)
+    check(
+        'the highest goes first',
+        removed == ['member %s in pod demo-%d' % (ids[ordinal], ordinal) for ordinal in [4, 3, 2]],
+        removed,
+    )
     wait_for('their volumes are deleted, the others are not', claims, ['data-demo-0', 'data-demo-1'], 30)
     say('Three left, one after the other, within %.0f s, and their subscriptions were dropped. The events:' % took)
     for note in removed:
@@ -306,7 +321,7 @@ def by_chart(before):
     now = identities()
     check(
         'the members found their volumes again',
-        now[0] == before[0] and all(now[1][o] == before[1][o] for o in range(2)),
+        now[0] == before[0] and all(now[1][ordinal] == before[1][ordinal] for ordinal in range(2)),
         (before, now),
     )
     subscribed(3)
@@ -322,11 +337,11 @@ def leave():
     check('the definition stays', get('crd', 'kapacitorclusters.kapacitor.dev') != {})
 
 
-# --- the Kubernetes to use --------------------------------------------------------------------------------------------
+# --- the Kubernetes to use ------------------------------------------------------------------------
 
 
-class Here:
-    """A one-node Kubernetes on this machine, with the images that a release would have published."""
+class LocalKubernetes:
+    """A one-node Kubernetes on this machine, with the images that a release would publish."""
 
     def __init__(self, programs):
         self.programs = programs
@@ -341,7 +356,7 @@ class Here:
         say(
             'A one-node Kubernetes is started on this machine: etcd, API server, controllers, kubelet, containerd, DNS.'
         )
-        kubernetes.build()
+        kubernetes.install()
         self.started = True
         kubernetes.start(self.programs)
         chart = (ROOT / 'charts/kapacitor-operator/Chart.yaml').read_text()
@@ -368,7 +383,7 @@ class Here:
             say('The Kubernetes is still running: export KUBECONFIG=%s; `make kube-down` stops it.' % self.config)
 
 
-class There:
+class GivenKubernetes:
     """The cluster that KUBECONFIG names."""
 
     def __init__(self, config):
@@ -387,16 +402,16 @@ class There:
 
     def begin(self):
         if not kubernetes.has_commands():
-            say('kubectl or helm is missing, so both are built now.')
-            kubernetes.build()
-        say('The demo uses the Kubernetes in %s, in the namespaces %s and %s.' % (self.config, SYSTEM, SPACE))
-        for namespace in [SYSTEM, SPACE]:
+            say('kubectl or helm is missing, so both are installed now.')
+            kubernetes.install()
+        say('The demo uses the Kubernetes in %s, in the namespaces %s and %s.' % (self.config, SYSTEM, NAMESPACE))
+        for namespace in [SYSTEM, NAMESPACE]:
             check('the namespace %s does not exist yet' % namespace, get('namespace', namespace) == {})
         self.started = True
 
     def end(self):
         if self.started:
-            run('kubectl', 'delete', 'namespace', SYSTEM, SPACE, '--ignore-not-found', may_fail=True)
+            run('kubectl', 'delete', 'namespace', SYSTEM, NAMESPACE, '--ignore-not-found', may_fail=True)
             say('Both namespaces are deleted. The CRDs stay: kubectl delete -f crds/')
 
 
@@ -406,9 +421,9 @@ def tell(place, work):
     mine = os.path.join(work, 'kubeconfig')
     shutil.copy(place.config, mine)
     os.environ['KUBECONFIG'] = mine
-    run('kubectl', 'create', 'namespace', SPACE)
-    run('kubectl', 'label', 'namespace', SPACE, *RESTRICTED)
-    run('kubectl', 'config', 'set-context', '--current', '--namespace=' + SPACE)
+    run('kubectl', 'create', 'namespace', NAMESPACE)
+    run('kubectl', 'label', 'namespace', NAMESPACE, *RESTRICTED)
+    run('kubectl', 'config', 'set-context', '--current', '--namespace=' + NAMESPACE)
     install(place.helm_set)
     begin_influxdb(place.influxdb_image)
     make()
@@ -433,12 +448,12 @@ def diagnose():
 
 
 def main():
-    p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    p.add_argument('--programs', required=True, help='directory of the static release programs')
-    a = p.parse_args()
+    parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
+    parser.add_argument('--programs', required=True, help='directory of the static release programs')
+    arguments = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     given = os.environ.get('KUBECONFIG')
-    place = There(given) if given else Here(a.programs)
+    place = GivenKubernetes(given) if given else LocalKubernetes(arguments.programs)
     work = tempfile.mkdtemp(prefix='kapacitor-kube-demo-')
     try:
         tell(place, work)

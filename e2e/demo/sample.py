@@ -1,4 +1,4 @@
-"""Sample tasks and data: an overloaded host, filling disks, a failed switch, and a task with a bug."""
+"""Sample tasks and data: an overloaded host, filling disks, a failed switch, and a buggy task."""
 
 import math
 import random
@@ -16,7 +16,8 @@ HOSTS = [
     'host=db-2,dc=fra,switch=sw-03',
     'host=cache-1,dc=fra,switch=sw-04',
 ]
-MINUTE, HOUR = 60, 3600
+MINUTE = 60
+HOUR = 3600
 
 FLOOD = {'group-by': ['switch'], 'wait': '5s'}
 FLOOD_ID = 'hosts/pager:switch=sw-07'  # of its message
@@ -114,7 +115,7 @@ def wait_for_task(world, task):
 
 def flood_messages(world):
     """The JSON of the messages that the pager has got about the failed switch."""
-    return [it.json for it in world.receiver.received('alerts') if it.json['id'] == FLOOD_ID]
+    return [request.json for request in world.receiver.received('alerts') if request.json['id'] == FLOOD_ID]
 
 
 def cpu_usage(host, time, age):

@@ -1,4 +1,6 @@
-"""Three members on this machine, a receiver of alerts and optionally an influxd, for the demo and the browser tests."""
+"""Three members on this machine, a receiver of alerts and optionally an influxd, for the demo and
+the browser tests.
+"""
 
 import collections
 import os
@@ -29,7 +31,10 @@ OPTIONS = {
 
 
 def choose_ports():
-    """Name -> ports. The first member gets the default ports if they are free, and each next one 100 more."""
+    """Name -> ports.
+
+    The first member gets the default ports if they are free, and each next one 100 more.
+    """
     for offset in [0, *range(10_000, 20_000, 10)]:
         chosen = {name: Ports(*(port + offset + 100 * n for port in DEFAULT_PORTS)) for n, name in enumerate(NAMES)}
         if all(is_free(HOST, port) for ports in chosen.values() for port in ports):

@@ -1,12 +1,13 @@
 """What all Python programs of e2e use to run kapacitord and its surroundings.
 
-member, influxd             the programs under test, each a `process` with a `config`, on free `ports`
+member, influxd             the programs under test
+process, config, ports      how they are started, configured and given free ports
 receiver, socket_receivers  fake receivers of alerts: HTTP; TCP, UDP and SMTP
-network, kubernetes         where they run: hosts whose links can be cut, and a Kubernetes of one node
-cgroup                      a CPU limit for a process
+network, kubernetes         where they run: hosts whose links can be cut, or a Kubernetes
+cgroup                      limits of CPU and memory
 api                         HTTP requests
 checks                      what must be true, now or before a deadline
 
-Each folder of programs has a link to this one, so that a program runs by its path, with nothing to install.
-Only the standard library is used. The harness for tests in Rust is e2e/src.
+Each folder of programs has a link to this one, so that a program runs by its path, with nothing to
+install. Only the standard library is used. The harness for tests in Rust is e2e/src.
 """

@@ -21,7 +21,10 @@ class Connection(http.client.HTTPConnection):
         super().__init__(address, timeout=timeout)
 
     def ask(self, method, path, body=None, headers=None):
-        """Returns the response, whatever its status. A body that is neither text nor bytes is sent as JSON."""
+        """Returns the response, whatever its status.
+
+        A body that is neither text nor bytes is sent as JSON.
+        """
         if isinstance(body, (dict, list)):
             body = json.dumps(body)
         self.request(method, path, body.encode() if isinstance(body, str) else body, headers or {})

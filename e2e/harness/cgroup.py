@@ -11,7 +11,8 @@ LEAST_QUOTA = 1_000  # microseconds: the kernel accepts no less
 
 def groups(controller, pid):
     """The group that a process is in, and the path for a new one."""
-    mount, name = (ROOT / controller, controller) if IS_V1 else (ROOT, '')
+    mount = ROOT / controller if IS_V1 else ROOT
+    name = controller if IS_V1 else ''
     lines = [line.split(':', 2) for line in pathlib.Path('/proc/%d/cgroup' % pid).read_text().splitlines()]
     home = mount / next(path[1:] for _, names, path in lines if name in names.split(','))
     # In version 2, a group with processes cannot limit groups below it.

@@ -2,7 +2,7 @@
 
 import time
 
-PAUSE = 0.02  # seconds between two polls
+INTERVAL = 0.02  # seconds between two polls
 
 
 class CheckFailed(Exception):
@@ -14,17 +14,20 @@ def check(what, true, seen=''):
         raise CheckFailed('%s (%s)' % (what, seen))
 
 
-def until(what, ask, within=20.0, pause=PAUSE):
-    """Polls until the result is true, and returns it. A server that cannot be reached is asked again."""
-    return _poll(what, ask, bool, within, pause)
+def until(what, ask, within=20.0, interval=INTERVAL):
+    """Polls until the result is true, and returns it.
+
+    A server that cannot be reached is asked again.
+    """
+    return _poll(what, ask, bool, within, interval)
 
 
-def until_equal(what, ask, expected, within=20.0, pause=PAUSE):
+def until_equal(what, ask, expected, within=20.0, interval=INTERVAL):
     """Polls until the result is the expected one. A failure shows the last result."""
-    _poll(what, ask, lambda seen: seen == expected, within, pause)
+    _poll(what, ask, lambda seen: seen == expected, within, interval)
 
 
-def _poll(what, ask, is_good, within, pause):
+def _poll(what, ask, is_good, within, interval):
     end = time.monotonic() + within
     while True:
         try:
@@ -36,4 +39,4 @@ def _poll(what, ask, is_good, within, pause):
                 return seen
         if time.monotonic() > end:
             raise CheckFailed('%s: timed out after %g s (%r)' % (what, within, seen))
-        time.sleep(pause)
+        time.sleep(interval)

@@ -4,7 +4,10 @@ import json
 
 
 def merged(*layers):
-    """Later options replace earlier ones. Sections are merged, but lists of sections are replaced."""
+    """Later options replace earlier ones.
+
+    Sections are merged, but lists of sections are replaced.
+    """
     result = {}
     for layer in layers:
         for key, value in layer.items():

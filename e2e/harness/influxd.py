@@ -17,7 +17,8 @@ NO_QUERY_LOG = {'data': {'query-log-enabled': False}}
 class Influxd(Process, Server):
     """An influxd that is configured, but not yet started. By default it has a free port.
 
-    `options` are dictionaries in the shape of influxdb.conf; later ones win. `process` is passed to `Process`.
+    `options` are dictionaries in the shape of influxdb.conf; later ones win. `process` is passed to
+    `Process`.
     """
 
     def __init__(self, dir, *options, command=('influxd',), host='127.0.0.1', port=None, timeout=TIMEOUT, **process):
@@ -80,5 +81,5 @@ def series_of(statement, response_body):
 
 def subscriptions_in(series, db):
     """Name -> destinations without their tokens, from the result of SHOW SUBSCRIPTIONS."""
-    rows = [row for it in series if it['name'] == db for row in it['values']]
+    rows = [row for database in series if database['name'] == db for row in database['values']]
     return {name: [re.sub('~subscriber:[^@]*@', '', url) for url in urls] for _, name, _, urls in rows}

@@ -1,4 +1,6 @@
-"""The Kubernetes of one node that e2e/kube starts on this machine, and the commands that talk to a Kubernetes."""
+"""The Kubernetes of one node that e2e/kube starts on this machine, and the commands that talk to a
+Kubernetes.
+"""
 
 import json
 import os
@@ -23,7 +25,10 @@ OPERATOR = 'system:serviceaccount:kapacitor-system:kapacitor-operator'
 
 
 def run(*words, stdin=None, may_fail=False):
-    """Runs a command in the repository's root, and returns its output. Our kubectl and helm come first."""
+    """Runs a command in the repository's root, and returns its output.
+
+    Our kubectl and helm come first.
+    """
     done = subprocess.run(words, input=stdin, capture_output=True, text=True, cwd=ROOT, env=os.environ | {'PATH': PATH})
     if done.returncode != 0 and not may_fail:
         command = ' '.join(map(str, words))
@@ -35,8 +40,8 @@ def has_commands():
     return all(shutil.which(name, path=PATH) for name in ['kubectl', 'helm'])
 
 
-def build(*tools):
-    """Builds the programs of Kubernetes, helm and these tools, unless they exist."""
+def install(*tools):
+    """Installs the programs of Kubernetes, helm and these tools, unless they exist."""
     run(SCRIPTS.parent / 'install/kubernetes.sh', 'helm', *tools)
 
 
@@ -59,7 +64,10 @@ def stop(may_fail=False):
 
 
 def install_operator(*settings):
-    """Installs the chart with the images of `start`, and waits until it runs. `settings` are those of helm's --set."""
+    """Installs the chart with the images of `start`, and waits until it runs.
+
+    `settings` are those of helm's --set.
+    """
     images = [
         'image.repository=localhost/kapacitor-operator,image.tag=e2e',
         'memberImage.repository=localhost/kapacitord,memberImage.tag=e2e',
@@ -78,7 +86,10 @@ def writes_of_the_operator():
 
 
 class InfluxdService:
-    """The service `influxdb` of a namespace. Requests go through the API server, which can always reach it."""
+    """The service `influxdb` of a namespace.
+
+    Requests go through the API server, which can always reach it.
+    """
 
     def __init__(self, namespace):
         self.path = '/api/v1/namespaces/%s/services/influxdb:8086/proxy' % namespace

@@ -27,7 +27,9 @@ def kapacitord(programs):
 
 
 def options_for_the_original(dir):
-    """With these options the original Kapacitor runs, too: it writes only below `dir`, and reports to nobody."""
+    """With these options the original Kapacitor runs, too: it writes only below `dir`, and reports
+    to nobody.
+    """
     return {
         'hostname': 'localhost',
         'replay': {'dir': dir + '/data/replay'},
@@ -40,9 +42,11 @@ def options_for_the_original(dir):
 
 
 class Member(Process, Server):
-    """A member that is configured, but not yet started. By default it has free ports and no InfluxDB.
+    """A member that is configured, but not yet started. By default it has free ports and no
+    InfluxDB.
 
-    `options` are dictionaries in the shape of kapacitor.conf; later ones win. `process` is passed to `Process`.
+    `options` are dictionaries in the shape of kapacitor.conf; later ones win. `process` is passed
+    to `Process`.
     """
 
     def __init__(self, command, dir, *options, host='127.0.0.1', ports=None, timeout=TIMEOUT, **process):
@@ -91,7 +95,10 @@ class Member(Process, Server):
         return {'Authorization': 'Bearer ' + token.read_text().strip()} if token.exists() else {}
 
     def api(self, method, path, body=None):
-        """A request below /kapacitor/v1 that must succeed, as an admin if that needs a login. Returns its JSON."""
+        """A request below /kapacitor/v1 that must succeed, as an admin if that needs a login.
+
+        Returns its JSON.
+        """
         login = {} if self.options.get('auth') == NO_LOGIN['auth'] else self.admin_login()
         return json.loads(self.call(method, '/kapacitor/v1' + path, body, login) or '{}')
 
@@ -143,7 +150,7 @@ def wait_until_all_are_ready(members, within):
     """Waits until each member lists as many as there are, all alive and ready."""
 
     def listed():
-        return [[(it['status'], it['ready']) for it in member.get('/cluster')['members']] for member in members]
+        return [[(peer['status'], peer['ready']) for peer in member.get('/cluster')['members']] for member in members]
 
     all_well = [[('alive', True)] * len(members)] * len(members)
     until_equal('%d members see each other alive and ready' % len(members), listed, all_well, within)

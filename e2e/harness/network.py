@@ -1,6 +1,8 @@
-"""A network of hosts on this machine, in which any path can be cut. Nothing outside the run sees it.
+"""A network of hosts on this machine, in which any path can be cut. Nothing outside the run sees
+it.
 
-A host is a number: the last part of its address. Each has a network namespace, and a bridge connects them.
+A host is a number: the last part of its address. Each has a network namespace, and a bridge
+connects them.
 """
 
 import os
@@ -11,7 +13,9 @@ HERE = 100  # the host of this program and of the receivers
 
 
 def isolate():
-    """Starts this program again in namespaces of its own, so that several runs can use the same addresses."""
+    """Starts this program again in namespaces of its own, so that several runs can use the same
+    addresses.
+    """
     if os.environ.get('E2E_ISOLATED'):
         return
     os.environ['E2E_ISOLATED'] = '1'
@@ -44,7 +48,8 @@ class Network:
             'link set lo up',
             'link add name bridge type bridge',
             'address add %s/24 dev bridge' % address(HERE),
-            # Otherwise the bridge takes the address of one of its ports, and changes it when a host is added.
+            # Otherwise the bridge takes the address of one of its ports, and changes it when a host
+            # is added.
             'link set bridge address 02:00:00:00:00:01 up',
         )
 

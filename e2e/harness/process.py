@@ -11,7 +11,10 @@ from .checks import CheckFailed
 
 
 class Process:
-    """Runs in its directory, where the file `out` collects its output. The end of a `with` block kills it."""
+    """Runs in its directory, where the file `out` collects its output.
+
+    The end of a `with` block kills it.
+    """
 
     def __init__(self, command, dir, environment=None, ignores_ctrl_c=False):
         self.command = command

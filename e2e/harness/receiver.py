@@ -68,7 +68,8 @@ class Listener(socketserver.BaseServer):
 
 
 class Receiver(Listener, socketserver.ThreadingTCPServer):
-    """`reply` gets each request before it is recorded, and returns a `Reply`. `file` gets a line for each alert.
+    """`reply` gets each request before it is recorded, and returns a `Reply`. `file` gets a line
+    for each alert.
 
     With an `ssl.SSLContext` as `tls`, it serves HTTPS.
     """

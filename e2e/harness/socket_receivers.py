@@ -1,4 +1,7 @@
-"""Fake receivers of alerts that do not speak HTTP. Each has a free port on loopback, and a list of messages."""
+"""Fake receivers of alerts that do not speak HTTP.
+
+Each has a free port on loopback, and a list of messages.
+"""
 
 import email
 import email.policy
@@ -11,7 +14,8 @@ ANY_PORT = ('127.0.0.1', 0)
 
 
 class TcpReceiver(Listener, socketserver.TCPServer):
-    """A message is the text of a connection. Connections are served in turn, so messages keep their order.
+    """A message is the text of a connection. Connections are served in turn, so messages keep their
+    order.
 
     `acknowledgement` is sent once a JSON object has ended, as Sensu does.
     """

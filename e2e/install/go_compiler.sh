@@ -19,7 +19,7 @@ if [ "$(printf '%s\n' 1.26.0 "${have:-0}" | sort -V | head -1)" != 1.26.0 ]; the
 fi
 # All tools use the same tags, or half of Kubernetes' packages would be built twice.
 export CGO_ENABLED=0 GOFLAGS="-mod=readonly -buildvcs=false -trimpath -tags=selinux,notest,grpcnotrace" GOTOOLCHAIN=local
-# These programs only serve tests, so build time matters more than their speed: no inlining, no debug information, and
-# fewer garbage collections in the compiler.
+# These programs only serve tests, so build time matters more than their speed: no inlining, no
+# debug information, and fewer garbage collections in the compiler.
 GOFLAGS+=" '-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false"
 go() { GOGC=400 command go "$@"; }

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Installs tools that are written in Go, unless already installed, and prints the folder they are in.
+# Installs tools that are written in Go, unless already installed, and prints the folder they are
+# in.
 #   go_tools.sh [kubernetes] [helm] [actionlint] [cosign] [docker-compose]
-# With micromamba they come from conda-forge, in seconds. Without it, or with FROM_SOURCE=1, they are compiled from their
-# Go modules, which takes about ten minutes and gives a newer Kubernetes.
+# With micromamba they come from conda-forge, in seconds. Without it, or with FROM_SOURCE=1, they
+# are compiled from their Go modules, which takes about ten minutes and gives a newer Kubernetes.
 set -euo pipefail
 installers=$(cd "$(dirname "$0")" && pwd)
 . "$installers/../kube/lib.sh"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Builds the original Kapacitor's own command line from its Go module, into target/original. Prints its path.
+# Builds the original Kapacitor's own command line from its Go module, into target/original. Prints
+# its path.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 version=v1.8.3 folder=$PWD/target/original
@@ -7,7 +8,8 @@ if [ ! -x "$folder/$version" ]; then
     module() { go mod download -json "$1" | python3 -c 'import json, sys; print(json.load(sys.stdin)["Dir"])'; }
     source=$(module github.com/influxdata/kapacitor@$version)
     mkdir -p "$folder/flux"
-    # Its Flux commands need a Rust library. The tests never call them, so stubs are enough for the linker.
+    # Its Flux commands need a Rust library. The tests never call them, so stubs are enough for the
+    # linker.
     flux=$(module "$(awk '$1 == "github.com/influxdata/flux" { print $1 "@" $2 }' "$source/go.mod")")/libflux/include
     {
         echo '#include <stdlib.h>'

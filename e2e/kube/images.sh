@@ -1,6 +1,8 @@
 #!/bin/bash
-# Images for the tests, straight into containerd: ours from the release programs, influxd as Debian ships it.
-#   images.sh PROGRAMS [PROGRAM...]    folder of the release programs; further programs of Debian, such as prometheus
+# Images for the tests, straight into containerd: ours from the release programs, influxd as Debian
+# ships it.
+#   images.sh PROGRAMS [PROGRAM...]
+# PROGRAMS is the folder of the release programs. Each PROGRAM is one of Debian, such as prometheus.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 programs=$1 work=$(mktemp -d)

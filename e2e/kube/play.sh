@@ -1,8 +1,8 @@
 #!/bin/bash
-# A Kubernetes to play with: one node, our images, the operator, and an InfluxDB with its login, so that
-# `kubectl apply -f examples/cluster.yaml` works at once.
+# A Kubernetes to play with: one node, our images, the operator, and an InfluxDB with its login, so
+# that `kubectl apply -f examples/cluster.yaml` works at once.
 #   play.sh PROGRAMS    folder of the static programs
-# Run again it brings new programs. `make kube-down` stops it. Needs root.
+# Run it again to load new programs. `make kube-down` stops it. Needs root.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 root=$(cd "$here/../.." && pwd)
@@ -13,7 +13,7 @@ bash "$here/images.sh" "$programs"
 helm upgrade --install kapacitor-operator "$root/charts/kapacitor-operator" -n kapacitor-system --create-namespace --wait --timeout 120s \
     --set image.repository=localhost/kapacitor-operator --set image.tag=e2e \
     --set memberImage.repository=localhost/kapacitord --set memberImage.tag=e2e \
-    --set-string podAnnotations.started="$(date +%s)" >/dev/null    # a pod runs the image that was there when it began
+    --set-string podAnnotations.started="$(date +%s)" >/dev/null    # new pods, for the new image
 kubectl apply -f "$root/e2e/tests/kube/influxdb.yaml" >/dev/null
 kubectl create secret generic influxdb --from-literal=influxdb-user=kapacitor --from-literal=influxdb-password=demo \
     --dry-run=client -o yaml | kubectl apply -f - >/dev/null

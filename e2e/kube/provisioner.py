@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Stands in for a CSI driver on one node: each claim gets a folder and a `local` volume, which are deleted with it.
+"""Stands in for a CSI driver on one node: each claim gets a folder and a `local` volume, which are
+deleted with it.
 
 provisioner.py API_URL CERTIFICATES VOLUMES
 """
@@ -35,7 +36,10 @@ class Provisioner:
         return self.opener.open(request, timeout=60)
 
     def watch(self, path):
-        """Yields objects as they change. Each request begins with all of them, so what has failed is tried again."""
+        """Yields objects as they change.
+
+        Each request begins with all of them, so what has failed is tried again.
+        """
         while True:
             try:
                 with self.request('GET', '%s?watch=true&timeoutSeconds=%d' % (path, RESYNC_SECONDS)) as lines:
@@ -53,7 +57,8 @@ class Provisioner:
                 print('failed to handle', item['metadata']['name'], error, flush=True)
 
     def provision(self, claim):
-        metadata, spec = claim['metadata'], claim['spec']
+        metadata = claim['metadata']
+        spec = claim['spec']
         annotations = metadata.get('annotations', {})
         node = annotations.get('volume.kubernetes.io/selected-node')
         is_ours = annotations.get('volume.kubernetes.io/storage-provisioner') == NAME

@@ -1,8 +1,8 @@
 #!/bin/bash
 # The chart, the operator and real members on a real Kubernetes, under Pod Security `restricted`.
 #   smoke.sh PROGRAMS    folder of the static programs
-# Every wait has a deadline. At a failure it says what was awaited and shows resource, events and logs.
-# SMOKE_KEEP=1 leaves the cluster up. Needs root. The last line is `N passed, N failed`.
+# Every wait has a deadline. At a failure it says what was awaited and shows resource, events and
+# logs. SMOKE_KEEP=1 leaves the cluster up. Needs root. The last line is `N passed, N failed`.
 set -u
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 root=$(cd "$here/../.." && pwd)
@@ -23,7 +23,8 @@ finish() {
 trap finish EXIT
 trap 'exit 1' INT TERM
 
-# check WHAT SECONDS COMMAND...: the command succeeds before the deadline, else the rest makes no sense.
+# check WHAT SECONDS COMMAND...: repeats the command until it succeeds. After the deadline the whole
+# test fails, because later steps depend on this one.
 check() {
     local what=$1 limit=$2 from=$SECONDS; shift 2
     until "$@" >"$work/out" 2>&1; do
@@ -44,7 +45,7 @@ diagnose() {
     done
 }
 
-# --- what is asked again and again ----------------------------------------------------------
+# --- the commands that checks run - ----------------------------------------------------------
 members() { k exec "demo-$1" -- kapacitorctl member list; }
 # sees POD N: the member lists exactly the first N by their stable names, all alive.
 sees() {
@@ -62,7 +63,7 @@ reason() { k get kc demo -o 'jsonpath={.status.conditions[?(@.type=="Ready")].re
 reason_is() { local got; got=$(reason); echo "reason: $got"; [ "$got" = "$1" ]; }
 ready() { [ "$(k get kc demo -o jsonpath='{.status.readyReplicas}')" = "$1" ] && reason_is "${2-InSync}"; }
 refused() { ! k apply --dry-run=server -f "$work/bad.yaml" >"$work/why" 2>&1 && { cat "$work/why"; grep -q -- "$1" "$work/why"; }; }
-bad() { # text SPEC...: a resource with this spec is refused and the refusal says so
+bad() { # TEXT SPEC [NAME]: a resource with this spec is refused with this text
     local says=$1 name=${3-other}
     printf 'apiVersion: kapacitor.dev/v1alpha1\nkind: KapacitorCluster\nmetadata: {name: %s}\nspec: %s\n' "$name" "$2" >"$work/bad.yaml"
     check "refused: $says" 3 refused "$says"

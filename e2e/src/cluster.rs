@@ -55,7 +55,7 @@ pub fn add(to: &Member, joiner: &Member) {
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
 }
 
-/// The same, for a member with a different key.
+/// Adds `joiner`, which has a different key, to the cluster of `to`.
 pub fn invite(to: &Member, joiner: &Member) {
     let command = joiner.ctl(&["member", "invite"]);
     assert_eq!(command.code, Some(0), "{command:?}");

@@ -16,7 +16,8 @@ const ROW: u16 = 254;
 pub fn fresh() -> Ipv4Addr {
     let pid = std::process::id();
     let n = NEXT.fetch_add(1, Ordering::Relaxed);
-    let (row, last) = (n / ROW, n % ROW + 1);
+    let row = n / ROW;
+    let last = n % ROW + 1;
     assert!(row < 2, "508 hosts are enough for one test process");
     // 127.0.x.y is left to the system and to manual use.
     let second = (pid / 250 % 120) as u8 * 2 + 1 + row as u8;

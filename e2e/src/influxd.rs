@@ -104,13 +104,13 @@ impl Influxd {
     /// The number of `SELECT` statements that it has run.
     pub fn reads(&self) -> usize {
         // InfluxDB logs `SHOW FIELD KEYS` as a query of `_fieldKeys`.
-        self.statements(|it| it.contains("SELECT ") && !it.contains("_fieldKeys"))
+        self.statements(|line| line.contains("SELECT ") && !line.contains("_fieldKeys"))
     }
 
     /// The number of statements that it has run, and whose line in its log matches.
     pub fn statements(&self, matches: impl Fn(&str) -> bool) -> usize {
         let log = self.process.as_ref().expect("influxd was started").log();
-        log.lines().filter(|it| it.contains("Executing query") && matches(it)).count()
+        log.lines().filter(|line| line.contains("Executing query") && matches(line)).count()
     }
 
     fn config(&self) -> String {

@@ -27,6 +27,7 @@ const PREFIX: &str = "kapacitor";
 pub struct Lab {
     name: String,
     hosts: u8,
+    /// The network namespace to which the thread returns.
     before: File,
 }
 
@@ -49,7 +50,7 @@ impl Lab {
             skip("only root can create network namespaces: run the test with e2e/rootless.sh");
             return None;
         }
-        sweep();
+        delete_leftovers();
         let name =
             format!("{PREFIX}-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
         let before = File::open("/proc/thread-self/ns/net").expect("a thread has a network");
@@ -105,17 +106,16 @@ impl Lab {
 
     /// Number of UDP packets that [`Lab::lose_udp`] has dropped.
     pub fn lost(&self, n: usize) -> u64 {
-        let mut list = self.at(n, "nft");
+        let mut list = self.command_on(n, "nft");
         list.args(["list", "table", "inet", "loss"]);
         let text = String::from_utf8_lossy(&list.output().expect("nft runs").stdout).into_owned();
         let counts = text.split("packets ").skip(1);
         counts.filter_map(|c| c.split(' ').next()?.parse::<u64>().ok()).sum()
     }
 
-    /// Bytes that host `n` has sent to and received from host `other` on TCP port `port`, since the
-    /// call of [`Lab::meter`].
+    /// The bytes that [`Lab::meter`] has counted on host `n`.
     pub fn metered(&self, n: usize) -> u64 {
-        let mut list = self.at(n, "nft");
+        let mut list = self.command_on(n, "nft");
         list.args(["list", "table", "inet", "metered"]);
         let text = String::from_utf8_lossy(&list.output().expect("nft runs").stdout).into_owned();
         let counts = text.split(" bytes ").skip(1);
@@ -156,7 +156,7 @@ impl Lab {
         run("ip", &["netns", "exec", &name, "nft", "-f", "-"], rules);
     }
 
-    fn at(&self, n: usize, program: &str) -> Command {
+    fn command_on(&self, n: usize, program: &str) -> Command {
         let mut command = Command::new("ip");
         command.args(["netns", "exec", &self.host_name(n), program]);
         command
@@ -242,7 +242,7 @@ fn delete(name: &str) {
 }
 
 /// Removes the namespaces that killed test processes have left behind.
-fn sweep() {
+fn delete_leftovers() {
     for entry in std::fs::read_dir("/run/netns").into_iter().flatten().flatten() {
         let name = entry.file_name().to_string_lossy().into_owned();
         let mut parts = name.split('-');

@@ -24,7 +24,7 @@ const PERIOD: Duration = Duration::from_millis(50);
 
 /// Most writes that may wait for a slow member. It misses further ones, as with InfluxDB, unless
 /// all are that slow.
-const WAITING: usize = 100;
+const MAX_QUEUED_WRITES: usize = 100;
 
 /// The events that a test has written, and the numbers of those that at least one member has
 /// accepted.
@@ -44,7 +44,7 @@ pub struct Load {
     clock: Option<JoinHandle<()>>,
 }
 
-/// A member to write to, with its queue of writes.
+/// The members to write to, each with its queue of writes.
 type Targets = Arc<Mutex<BTreeMap<SocketAddr, SyncSender<Batch>>>>;
 
 /// Points of one write, and their numbers.
@@ -122,32 +122,28 @@ impl Events {
     /// Waits until each event has been accepted by some member.
     pub fn all_taken(&self, within: Duration) {
         until(within, "every event is accepted by some member", || {
-            let (taken, made) = (self.taken() as u64, self.next());
+            let taken = self.taken() as u64;
+            let made = self.next();
             if taken == made { Ok(()) } else { Err(format!("{taken} of {made}")) }
         });
     }
 
     /// Waits until the receiver has every accepted event.
     pub fn all_received(&self, receiver: &Receiver, within: Duration) {
-        let mut last = (usize::MAX, Vec::new());
+        // Finding the missing events parses every alert, so repeat it only when more have come.
+        let mut checked_at_count = None;
+        let mut missing = Vec::new();
         until(within, "every event is received", || {
             let count = receiver.count();
-            if count < self.taken() {
-                let missing = self.missing(receiver);
-                let some = &missing[..missing.len().min(20)];
-                return Err(format!(
-                    "{count} alerts for {} events; missing: {some:?}",
-                    self.taken()
-                ));
+            if count < self.taken() || checked_at_count != Some(count) {
+                checked_at_count = Some(count);
+                missing = self.missing(receiver);
             }
-            if last.0 != count {
-                last = (count, self.missing(receiver));
-            }
-            if last.1.is_empty() {
+            if missing.is_empty() {
                 return Ok(());
             }
-            let some = &last.1[..last.1.len().min(20)];
-            Err(format!("{} of {} are missing: {some:?}", last.1.len(), self.taken()))
+            let some = &missing[..missing.len().min(20)];
+            Err(format!("{} of {} are missing: {some:?}", missing.len(), self.taken()))
         });
     }
 }
@@ -193,13 +189,13 @@ impl Load {
             for tick in 1.. {
                 let due = (start + PERIOD * tick).saturating_duration_since(Instant::now());
                 thread::sleep(due);
-                let lines = lock(&to);
-                if stopped.load(Ordering::Relaxed) && (unsent.is_none() || lines.is_empty()) {
+                let queues = lock(&to);
+                if stopped.load(Ordering::Relaxed) && (unsent.is_none() || queues.is_empty()) {
                     return;
                 }
                 if unsent.is_none() {
                     let until_now = rate * start.elapsed().as_millis() as u64 / 1000;
-                    if until_now > written && !lines.is_empty() {
+                    if until_now > written && !queues.is_empty() {
                         let (points, numbers) = events.batch(until_now - written, topics);
                         unsent = Some((points.into(), numbers));
                     }
@@ -207,8 +203,8 @@ impl Load {
                 }
                 let mut is_queued = false;
                 if let Some(batch) = &unsent {
-                    for line in lines.values() {
-                        is_queued |= line.try_send(batch.clone()).is_ok();
+                    for queue in queues.values() {
+                        is_queued |= queue.try_send(batch.clone()).is_ok();
                     }
                 }
                 if is_queued {
@@ -225,7 +221,7 @@ impl Load {
         targets.retain(|member, _| members.contains(member));
         for member in members {
             targets.entry(*member).or_insert_with(|| {
-                let (line, batches) = sync_channel::<Batch>(WAITING);
+                let (queue, batches) = sync_channel::<Batch>(MAX_QUEUED_WRITES);
                 let member = *member;
                 let events = events.clone();
                 thread::spawn(move || {
@@ -233,7 +229,7 @@ impl Load {
                         events.deliver(member, &lines, numbers);
                     }
                 });
-                line
+                queue
             });
         }
     }

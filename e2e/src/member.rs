@@ -126,7 +126,7 @@ impl Member {
     }
 
     /// Makes the member crash, panic or hang at this step (see [`Member::set_faulty`]; the steps
-    /// are in `daemon/src/system/fault.rs`).
+    /// are in `daemon/src/system/fault_injection.rs`).
     pub fn arm(&self, step: &str) {
         // Rename the file into place, so that the member never reads a partial step name.
         let file = self.fault_file();
@@ -335,8 +335,7 @@ impl Member {
             "dbrps": [{"db": "telegraf", "rp": "autogen"}],
         });
         let answer = self.send("POST", "/tasks", &task).expect("the task is accepted");
-        // The error of a task that runs is a problem of it, which the member may have found
-        // already.
+        // A task with an error is accepted, too, so check that it runs.
         let task = answer.json();
         assert!(task["error"] == "" || task["executing"] == true, "the task does not run: {task}");
     }
@@ -405,7 +404,9 @@ impl Member {
         // kapacitorctl does not look up the token of another host, so pass it as an administrator
         // would.
         let token = std::fs::read_to_string(self.data_dir().join("admin.token"));
-        if let (Some(_), Ok(token)) = (&self.host.namespace, &token) {
+        if self.host.namespace.is_some()
+            && let Ok(token) = &token
+        {
             environment.push(("KAPACITOR_ADMIN_TOKEN", token.trim()));
         }
         program::run_with("kapacitorctl", &all, &environment)

@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::time::{Duration, Instant};
 
 /// Time between two checks.
-const PAUSE: Duration = Duration::from_millis(10);
+const INTERVAL: Duration = Duration::from_millis(10);
 
 /// Polls until the result is `Ok`. Panics after `within` with the last error.
 ///
@@ -22,7 +22,7 @@ pub fn until<T, E: Display>(
             Err(seen) if start.elapsed() > within => {
                 panic!("timed out after {within:?} waiting until {what}; last seen: {seen}")
             }
-            Err(_) => std::thread::sleep(PAUSE),
+            Err(_) => std::thread::sleep(INTERVAL),
         }
     }
 }
@@ -37,7 +37,7 @@ pub fn holds<E: Display>(during: Duration, what: &str, mut ask: impl FnMut() -> 
         if start.elapsed() > during {
             return;
         }
-        std::thread::sleep(PAUSE);
+        std::thread::sleep(INTERVAL);
     }
 }
 

@@ -1,5 +1,5 @@
-//! Renders as Kubernetes' schemas and checkov's rules of security see them. `e2e/install/python_tools.sh checkers`
-//! installs both.
+//! Renders as Kubernetes' schemas and checkov's rules of security see them.
+//! `e2e/install/python_tools.sh checkers` installs both.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -45,7 +45,9 @@ fn checker(name: &str) -> Option<Command> {
     if program.is_file() {
         return Some(Command::new(program));
     }
-    e2e::program::skip("target/checkers is missing: e2e/install/python_tools.sh checkers installs it");
+    e2e::program::skip(
+        "target/checkers is missing: e2e/install/python_tools.sh checkers installs it",
+    );
     None
 }
 

@@ -43,7 +43,9 @@ fn rows(path: &str, value: &Value, comments: &BTreeMap<String, String>, table: &
     let below = |path: &str| format!("{path}.");
     let own = comments.get(path);
     let inner = comments.keys().any(|other| other.starts_with(&below(path)));
-    if let (Value::Mapping(fields), true) = (value, inner || path.is_empty()) {
+    if let Value::Mapping(fields) = value
+        && (inner || path.is_empty())
+    {
         for (name, field) in fields {
             let name = name.as_str().expect("keys are texts");
             let path = if path.is_empty() { name.to_owned() } else { below(path) + name };

@@ -12,7 +12,11 @@ pub(crate) const CHARTS: [&str; 2] = ["kapacitor", "kapacitor-operator"];
 pub(crate) fn helm() -> Command {
     let bin = std::env::var_os("KUBE_BIN").map_or_else(|| root().join("e2e/kube/bin"), Into::into);
     let helm = bin.join("helm");
-    assert!(helm.is_file(), "{} is missing: e2e/install/go_tools.sh helm installs it", helm.display());
+    assert!(
+        helm.is_file(),
+        "{} is missing: e2e/install/go_tools.sh helm installs it",
+        helm.display()
+    );
     Command::new(helm)
 }
 
@@ -37,7 +41,8 @@ pub(crate) fn compare(path: &Path, got: &str) {
     if committed == got {
         return;
     }
-    let (mut old, mut new) = (committed.lines(), got.lines());
+    let mut old = committed.lines();
+    let mut new = got.lines();
     let line = 1 + std::iter::from_fn(|| Some((old.next(), new.next())))
         .take_while(|(old, new)| old == new && old.is_some())
         .count();

@@ -1,6 +1,9 @@
-"""Checks manifests against Kubernetes' own schemas, no unknown field allowed: validate.py FOLDER VERSION…
+"""Checks manifests against Kubernetes' own schemas, no unknown field allowed.
 
-Prints how many checks were made; exit code 1 and a line each for what is wrong. Custom resources have no schema here.
+validate.py FOLDER VERSION…
+
+Prints how many checks were made; exit code 1 and a line each for what is wrong. Custom resources
+have no schema here.
 """
 
 import pathlib

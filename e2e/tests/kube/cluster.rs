@@ -21,8 +21,8 @@ pub(crate) const LONG: Duration = Duration::from_mins(4);
 /// A cleanup policy with a short deadline.
 pub(crate) const BEST_EFFORT: &str = "{policy: BestEffort, deadline: 10s}";
 
-/// A spec of `n` members that subscribe to the InfluxDB of their namespace, `main`, with its `cleanup`,
-/// and `more` fields.
+/// A spec of `n` members that subscribe to the InfluxDB of their namespace, `main`, with its
+/// `cleanup`, and `more` fields.
 pub(crate) fn subscribing(n: usize, cleanup: &str, more: &str) -> String {
     format!(
         "{{replicas: {n}, storage: {{size: 64Mi}}, influxdb: [{{name: main, default: true, \
@@ -112,8 +112,10 @@ impl<'a> Cluster<'a> {
     pub(crate) fn await_message(&self, kind: &str, status: &str, part: &str) {
         until(LONG, &format!("{kind} is {status} and mentions {part}"), || {
             let conditions = self.resource()["status"]["conditions"].clone();
-            let found = conditions.as_array().into_iter().flatten().any(|it| {
-                it["type"] == kind && it["status"] == status && text(&it["message"]).contains(part)
+            let found = conditions.as_array().into_iter().flatten().any(|condition| {
+                condition["type"] == kind
+                    && condition["status"] == status
+                    && text(&condition["message"]).contains(part)
             });
             if found { Ok(()) } else { Err(conditions.to_string()) }
         });
@@ -233,7 +235,7 @@ impl<'a> Cluster<'a> {
         let cluster = self.http(ordinal, "GET", "/cluster", "")?.success()?.json();
         let claims = json!({"aud": cluster["cluster-id"], "exp": 4_000_000_000_u64});
         let parts =
-            [json!({"alg": "EdDSA"}), claims].map(|it| URL_SAFE_NO_PAD.encode(it.to_string()));
+            [json!({"alg": "EdDSA"}), claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string()));
         let signed = parts.join(".");
         Ok(format!(
             "Bearer {signed}.{}",

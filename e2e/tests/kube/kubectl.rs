@@ -52,6 +52,7 @@ pub(crate) fn run(program: &str, arguments: &[&str], input: &str) -> Result<Stri
     if output.status.success() {
         return Ok(text(&output.stdout));
     }
-    let (out, err) = (text(&output.stdout), text(&output.stderr));
+    let out = text(&output.stdout);
+    let err = text(&output.stderr);
     Err(format!("{program} {}: {out} {err}", arguments.join(" ")))
 }

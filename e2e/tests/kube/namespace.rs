@@ -165,9 +165,7 @@ impl Namespace {
         }
         text
     }
-}
 
-impl Namespace {
     /// Log lines of all operators about this namespace.
     fn operator_says(&self) -> String {
         let logs = "logs -l app.kubernetes.io/name=kapacitor-operator --tail=60 --prefix";
@@ -195,8 +193,7 @@ impl Drop for Namespace {
                 return;
             }
         }
-        // Its InfluxDB goes at the same time, and perhaps its operator: nothing is to wait for
-        // them.
+        // Remove the finalizers: the InfluxDB and the operator that they need may be deleted first.
         let _ = self.try_kubectl(&["delete", "kc", "--all", "--wait=false"]);
         let held = self.try_kubectl(&["get", "kc", "-o", "name"]).unwrap_or_default();
         for cluster in held.lines() {

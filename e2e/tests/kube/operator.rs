@@ -35,8 +35,9 @@ impl<'a> Operator<'a> {
         let mut arguments = vec!["upgrade", "--install", &self.release, &chart, "-n", namespace];
         arguments.extend(["--wait", "--timeout", "120s", "--set", &watch]);
         arguments.extend(["--set", "crds.install=false"]);
-        arguments
-            .extend(IMAGES.into_iter().chain(set.iter().copied()).flat_map(|it| ["--set", it]));
+        arguments.extend(
+            IMAGES.into_iter().chain(set.iter().copied()).flat_map(|value| ["--set", value]),
+        );
         must(helm(&arguments));
     }
 

@@ -73,7 +73,10 @@ impl Prometheus {
         let answer = self.ask("query", &[("query", query)])?;
         let series = answer["result"].as_array().cloned().unwrap_or_default();
         let value = |series: &Json| series["value"][1].as_str().and_then(|v| v.parse().ok());
-        Ok(series.iter().filter_map(|it| Some((it["metric"].clone(), value(it)?))).collect())
+        Ok(series
+            .iter()
+            .filter_map(|series| Some((series["metric"].clone(), value(series)?)))
+            .collect())
     }
 
     /// Targets that are up.
@@ -106,8 +109,9 @@ impl Prometheus {
 
     /// All values of `label_values(SERIES, LABEL)`, as a pattern that matches any of them.
     fn all(&self, query: &str) -> Result<String, String> {
-        let inner = query.strip_prefix("label_values(").and_then(|it| it.strip_suffix(')'));
-        let (series, label) = inner.and_then(|it| it.rsplit_once(',')).expect("label_values");
+        let inner = query.strip_prefix("label_values(").and_then(|rest| rest.strip_suffix(')'));
+        let (series, label) =
+            inner.and_then(|arguments| arguments.rsplit_once(',')).expect("label_values");
         let path = format!("label/{}/values", label.trim());
         let answer = self.ask(&path, &[("match[]", series)])?;
         let values: Vec<&str> = answer.as_array().into_iter().flatten().map(text).collect();
@@ -115,7 +119,7 @@ impl Prometheus {
     }
 }
 
-/// Longer names first: one may begin another.
+/// Replaces variables, longer names first, because one name may be a prefix of another.
 fn substituted(query: &str, variables: &[(String, String)]) -> String {
     let mut variables: Vec<_> = variables.iter().collect();
     variables.sort_by_key(|(name, _)| std::cmp::Reverse(name.len()));
@@ -159,9 +163,10 @@ fn job(namespace: &Namespace, monitor: &Yaml) -> Json {
 fn pods(namespace: &Namespace, selector: &str, port: &str) -> Vec<(String, String)> {
     let of = |pod: &Json| {
         let containers = pod["spec"]["containers"].as_array()?;
-        let mut ports =
-            containers.iter().flat_map(|it| it["ports"].as_array().into_iter().flatten());
-        let number = &ports.find(|it| it["name"] == port)?["containerPort"];
+        let mut ports = containers
+            .iter()
+            .flat_map(|container| container["ports"].as_array().into_iter().flatten());
+        let number = &ports.find(|declared| declared["name"] == port)?["containerPort"];
         Some((
             format!("{}:{number}", pod["status"]["podIP"].as_str()?),
             text(&pod["metadata"]["name"]).to_owned(),
@@ -177,7 +182,9 @@ fn services(namespace: &Namespace, selector: &str, port: &str) -> Vec<(String, S
         let of = format!("kubernetes.io/service-name={}", text(&service["metadata"]["name"]));
         for slice in list(&["-n", &namespace.name, "endpointslices", "-l", &of]) {
             let mut ports = slice["ports"].as_array().into_iter().flatten();
-            let Some(number) = ports.find(|it| it["name"] == port).map(|it| &it["port"]) else {
+            let Some(number) =
+                ports.find(|declared| declared["name"] == port).map(|declared| &declared["port"])
+            else {
                 continue;
             };
             for endpoint in slice["endpoints"].as_array().into_iter().flatten() {

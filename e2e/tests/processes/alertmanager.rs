@@ -35,9 +35,10 @@ fn has(address: SocketAddr, expect: &[&str]) {
     until(SOON, &format!("Alertmanager has {expect:?}"), || {
         let answer = http::request(address, "GET", "/api/v2/alerts", &[], b"");
         let alerts = answer.map_err(|error| error.to_string())?.success()?.json();
-        let show = |it: &Json| format!("{} {}", it["labels"]["bay"], it["labels"]["severity"]);
+        let show =
+            |alert: &Json| format!("{} {}", alert["labels"]["bay"], alert["labels"]["severity"]);
         let all = alerts.as_array().into_iter().flatten();
-        let mut all: Vec<String> = all.map(|it| show(it).replace('"', "")).collect();
+        let mut all: Vec<String> = all.map(|alert| show(alert).replace('"', "")).collect();
         all.sort();
         if all == expect { Ok(()) } else { Err(alerts.to_string()) }
     });

@@ -71,7 +71,7 @@ fn stored(member: &Member) -> [Json; 3] {
 fn ids(member: &Member) -> Vec<String> {
     let lists = stored(member).into_iter().zip(["tasks", "templates", "handlers"]);
     let all = lists.flat_map(|(list, key)| list[key].as_array().cloned().unwrap_or_default());
-    all.map(|it| it["id"].as_str().expect("an id").to_owned()).collect()
+    all.map(|definition| definition["id"].as_str().expect("an id").to_owned()).collect()
 }
 
 fn agree(members: &[Member]) {
@@ -126,7 +126,10 @@ fn changes_are_shown_then_made_once_on_any_member() {
         assert_eq!(stored(member), before, "{planned}");
         let said = apply(member, &dir, &[]);
         assert_eq!(planned.split("Would create").next(), said.split("Created").next());
-        assert!(expected.iter().all(|it| said.contains(it)) && !said.contains("secret"), "{said}");
+        assert!(
+            expected.iter().all(|part| said.contains(part)) && !said.contains("secret"),
+            "{said}"
+        );
         agree(&members);
         let after = stored(member);
         for member in &members {
@@ -254,7 +257,8 @@ fn prune_deletes_only_what_the_set_has_made() {
 
 #[test]
 fn an_exported_folder_changes_nothing_here_and_copies_everything_elsewhere() {
-    let (Some(member), Some(other)) = (Member::start(), Member::start()) else { return };
+    let Some(member) = Member::start() else { return };
+    let Some(other) = Member::start() else { return };
     let script = "var by list\nvar crit lambda\nvar n = 1.5\nvar hosts regex  \nstream\n\t|from().groupBy(by)|where(crit)";
     let vars = json!({
         "by": {"type": "list", "value": [{"type": "star", "value": ""}]},

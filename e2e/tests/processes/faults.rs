@@ -164,7 +164,8 @@ fn difference(a: &Json, b: &Json) -> String {
     let of = |json: &Json| -> Vec<String> {
         json["events"].as_array().into_iter().flatten().map(ToString::to_string).collect()
     };
-    let (a, b) = (of(a), of(b));
+    let a = of(a);
+    let b = of(b);
     let first = a.iter().zip(&b).find(|(a, b)| a != b);
     format!("{} events against {}; first difference {first:?}", a.len(), b.len())
 }

@@ -30,7 +30,8 @@ fn changes(output: &str, host: usize) -> Vec<usize> {
 
 #[test]
 fn alerts_fire_in_the_same_minutes_as_with_promtool() {
-    let (Some(promtool), Some(_)) = (need("promtool"), need("kapacitor")) else { return };
+    let Some(promtool) = need("promtool") else { return };
+    let Some(_) = need("kapacitor") else { return };
     let folder = tempfile::tempdir().expect("a folder");
     let write = |name: &str, text: String| {
         let path = folder.path().join(name);
@@ -40,7 +41,8 @@ fn alerts_fire_in_the_same_minutes_as_with_promtool() {
     for (case, (hold, keep)) in
         [(0, 60), (0, 300), (120, 180), (240, 90), (90, 0)].iter().enumerate()
     {
-        let (hold, keep) = (format!("{hold}s"), format!("{keep}s"));
+        let hold = format!("{hold}s");
+        let keep = format!("{keep}s");
         let series: Vec<_> = (0..HOSTS).map(|host| random_series(case * HOSTS + host)).collect();
 
         let script = format!(

@@ -139,7 +139,8 @@ fn an_incident_is_sent_late(end: fn(&mut Member)) {
     until(SOON, "each point is counted once", || {
         let shown = site.member.json("/tasks/count/count")?;
         let series = shown["series"].as_array().into_iter().flatten();
-        let counts = series.map(|it| (it["tags"]["host"].as_str(), it["values"][0][1].as_u64()));
+        let counts =
+            series.map(|series| (series["tags"]["host"].as_str(), series["values"][0][1].as_u64()));
         let expected = [(Some("a"), Some(6)), (Some("late"), Some(1))];
         let is_right = counts.collect::<BTreeMap<_, _>>() == expected.into();
         if is_right { Ok(()) } else { Err(shown.to_string()) }
@@ -208,9 +209,13 @@ fn the_gap_is_a_problem(fail: fn(&mut Influxd)) {
 
     let gap = until(SOON, "the gap is a problem", || {
         let all = problems(&site.member)?;
-        all.iter().find(|it| it["kind"] == "gap").cloned().ok_or_else(|| json!(all).to_string())
+        all.iter()
+            .find(|problem| problem["kind"] == "gap")
+            .cloned()
+            .ok_or_else(|| json!(all).to_string())
     });
-    let is_time = |word: &&str| word.split(':').skip(1).any(|it| it.starts_with(char::is_numeric));
+    let is_time =
+        |word: &&str| word.split(':').skip(1).any(|part| part.starts_with(char::is_numeric));
     let times = gap["text"].as_str().expect("a text").split(' ').filter(is_time);
     assert!(times.count() >= 2, "it has a beginning and an end: {gap}");
 }

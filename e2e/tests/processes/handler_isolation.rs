@@ -44,7 +44,8 @@ fn bad_handlers_do_not_hold_up_the_good_one() {
         ALERTS => Ok(()),
         n => Err(n),
     });
-    let (hung, failed) = (hanging.count(), failing.count());
+    let hung = hanging.count();
+    let failed = failing.count();
     assert!((1..ALERTS).contains(&hung), "{hung} attempts that hang");
     assert!(failed > 0, "the others were tried as well");
 }

@@ -169,7 +169,8 @@ fn a_renewed_certificate_of_the_api_is_shown_without_a_restart() {
         make_certificate(&to, &names);
         to
     };
-    let (old, new) = (made("old"), made("new"));
+    let old = made("old");
+    let new = made("new");
     let show = |from: &Path| {
         for file in ["tls.crt", "tls.key"] {
             std::fs::copy(from.join(file), dir.path().join(file)).expect("copied");

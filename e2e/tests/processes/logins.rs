@@ -56,8 +56,9 @@ fn define(member: &Member) -> String {
 fn wait_for_audit(member: &Member, parts: &[&str]) {
     until(SOON, &format!("the audit trail has {parts:?}"), || {
         let log = member.log();
-        let has_all =
-            |line: &str| line.contains("service=audit") && parts.iter().all(|it| line.contains(it));
+        let has_all = |line: &str| {
+            line.contains("service=audit") && parts.iter().all(|part| line.contains(part))
+        };
         if log.lines().any(has_all) { Ok(()) } else { Err(log) }
     });
 }

@@ -24,7 +24,7 @@ stream
         .post('URL')
 "#;
 
-/// No gap in alerting, and no duplicates.
+/// No alert is missed, and none comes twice.
 #[test]
 fn a_member_takes_over_what_another_kapacitor_runs() {
     let Some(old) = Member::start() else { return };

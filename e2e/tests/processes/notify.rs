@@ -73,7 +73,11 @@ fn a_flood_is_one_message_for_each_switch() {
     let mut hosts = BTreeSet::new();
     receiver.each(|message| {
         hosts.extend(
-            message["alerts"].as_array().expect("a list").iter().map(|it| it["id"].to_string()),
+            message["alerts"]
+                .as_array()
+                .expect("a list")
+                .iter()
+                .map(|alert| alert["id"].to_string()),
         );
     });
     assert_eq!(hosts.len(), 2_000);
@@ -99,7 +103,8 @@ fn a_task_on_two_of_three_members_is_reported_once_with_its_runbook() {
     }
     write(&members, "ping,host=a loss=0");
     receiver.wait_for(2, SOON);
-    let levels: Vec<_> = all_received(&receiver, &members).into_iter().map(|it| it.level).collect();
+    let levels: Vec<_> =
+        all_received(&receiver, &members).into_iter().map(|alert| alert.level).collect();
     assert_eq!(levels, ["CRITICAL", "OK"]);
     receiver.each(|message| assert_eq!(message["annotations"]["runbook"], "https://wiki/ping"));
 }
@@ -128,8 +133,10 @@ fn an_alert_escalates_over_a_kill_of_all_members_unless_it_is_acknowledged() {
         let all = members[0].json("/acknowledgements")?;
         if all["acknowledgements"] == json!([]) { Ok(()) } else { Err(all.to_string()) }
     });
-    let sent: Vec<_> =
-        all_received(&receiver, &members).into_iter().map(|it| it.id + " " + &it.level).collect();
+    let sent: Vec<_> = all_received(&receiver, &members)
+        .into_iter()
+        .map(|alert| alert.id + " " + &alert.level)
+        .collect();
     assert_eq!(sent, ["a CRITICAL", "a OK"]);
 }
 
@@ -152,7 +159,8 @@ fn neither_a_test_of_a_handler_nor_its_deletion_leaves_an_incident_open() {
 #[test]
 fn mistakes_in_routes_are_problems_and_page_once() {
     let Some(members) = cluster(2, |_| {}) else { return };
-    let (receiver, operators) = (Receiver::start(), Receiver::start());
+    let receiver = Receiver::start();
+    let operators = Receiver::start();
     define_handler(&members[0], "kapacitor", "self", &operators, json!({"notify": {}}));
     define_handler(&members[0], "alerts", "db", &receiver, json!({"match": "\"team\" == 'db'"}));
     define_everywhere(&members, "ping", PING);
@@ -164,8 +172,10 @@ fn mistakes_in_routes_are_problems_and_page_once() {
     operators.wait_for(2, SOON);
     define_handler(&members[1], "alerts", "rest", &receiver, json!({"notify": {"fallback": true}}));
     operators.wait_for(3, SOON);
-    let mut sent: Vec<_> =
-        all_received(&operators, &members).into_iter().map(|it| it.id + " " + &it.level).collect();
+    let mut sent: Vec<_> = all_received(&operators, &members)
+        .into_iter()
+        .map(|alert| alert.id + " " + &alert.level)
+        .collect();
     sent.sort();
     assert_eq!(
         sent,
@@ -180,7 +190,8 @@ fn mistakes_in_routes_are_problems_and_page_once() {
 
 #[test]
 fn a_broken_receiver_of_problems_causes_no_loop_but_stops_the_heartbeat() {
-    let (broken, switch) = (Receiver::start(), Receiver::start());
+    let broken = Receiver::start();
+    let switch = Receiver::start();
     let url = format!("{:?}", switch.url("/"));
     let Some(members) = cluster(2, |member| _ = member.set("[alert]", "heartbeat-url", &url))
     else {

@@ -22,7 +22,8 @@ fn certify(directory: &Path, name: &str, bits: u32, extensions: &str) {
 
 #[test]
 fn old_certificates_work_without_verification_and_what_is_refused_is_explained() {
-    let (Some(nginx), Some(_)) = (need("nginx"), need("openssl")) else { return };
+    let Some(nginx) = need("nginx") else { return };
+    let Some(_) = need("openssl") else { return };
     let Some(mut member) = Member::prepare() else { return };
     let directory = tempfile::tempdir().expect("a directory");
     let directory = directory.path();
@@ -77,7 +78,8 @@ fn old_certificates_work_without_verification_and_what_is_refused_is_explained()
 
 #[test]
 fn a_member_serves_https_with_a_certificate_of_version_1() {
-    let (Some(_), Some(_)) = (need("openssl"), need("kapacitor")) else { return };
+    let Some(_) = need("openssl") else { return };
+    let Some(_) = need("kapacitor") else { return };
     let Some(mut member) = Member::prepare() else { return };
     certify(member.directory(), "v1", 2048, "");
     for (option, file) in [("https-certificate", "v1.crt"), ("https-private-key", "v1.key")] {

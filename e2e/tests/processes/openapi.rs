@@ -64,11 +64,9 @@ fn the_description_has_each_route_with_its_permission() {
 #[test]
 fn each_example_gets_the_response_that_is_described() {
     let prepare = || Member::prepare().map(Member::with_own_key);
-    let (Some(influxd), Some(mut member), Some(mut other)) =
-        (Influxd::start(), prepare(), prepare())
-    else {
-        return;
-    };
+    let Some(influxd) = Influxd::start() else { return };
+    let Some(mut member) = prepare() else { return };
+    let Some(mut other) = prepare() else { return };
     influxd.query("CREATE DATABASE telegraf");
     influxd.write("telegraf", "cpu,host=db2 usage_idle=50");
     follow(&mut member, &influxd);

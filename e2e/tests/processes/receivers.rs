@@ -93,11 +93,9 @@ const MESSAGE: &str = "load is CRITICAL";
 
 #[test]
 fn every_receiver_without_http_gets_an_alert_once_from_three_members() {
-    let (Some(broker), Some(subscriber), Some(traps)) =
-        (need("mosquitto"), need("mosquitto_sub"), need("snmptrapd"))
-    else {
-        return;
-    };
+    let Some(broker) = need("mosquitto") else { return };
+    let Some(subscriber) = need("mosquitto_sub") else { return };
+    let Some(traps) = need("snmptrapd") else { return };
     let host = host::fresh().to_string();
     let directory = tempfile::tempdir().expect("a directory");
     let directory = directory.path();

@@ -156,7 +156,7 @@ fn recordings_leave_a_tenth_of_a_small_disk_free() {
 }
 
 #[test]
-fn a_replay_by_the_real_clock_keeps_the_pauses_and_ends_when_it_is_deleted() {
+fn a_replay_by_the_real_clock_keeps_the_spacing_and_ends_when_it_is_deleted() {
     let Some(member) = Member::start() else { return };
     let receiver = Receiver::start();
     define(&member, "live", "enabled", &receiver);

@@ -52,13 +52,14 @@ fn each_member_subscribes_separately_to_databases_with_any_name() {
     let Some(influxd) = Influxd::start() else { return };
     influxd.query("CREATE DATABASE telegraf");
     influxd.query(r#"CREATE DATABASE "a\"b""#);
-    let (Some(mut first), Some(mut second)) = (follower(&influxd), follower(&influxd)) else {
-        return;
-    };
+    let Some(mut first) = follower(&influxd) else { return };
+    let Some(mut second) = follower(&influxd) else { return };
     first.run();
     second.run();
-    let (one, two) = (own_name(&first), own_name(&second));
-    let (to_one, to_two) = (destination(&first), destination(&second));
+    let one = own_name(&first);
+    let two = own_name(&second);
+    let to_one = destination(&first);
+    let to_two = destination(&second);
     has(
         &influxd,
         "",
@@ -166,7 +167,8 @@ fn subscriptions_of_others_are_never_touched() {
 fn a_replaced_member_leaves_the_subscription_of_its_successor_alone() {
     let Some(influxd) = Influxd::start() else { return };
     influxd.query("CREATE DATABASE telegraf");
-    let (Some(mut peer), Some(mut old)) = (Member::start(), follower(&influxd)) else { return };
+    let Some(mut peer) = Member::start() else { return };
+    let Some(mut old) = follower(&influxd) else { return };
     old.set("[cluster]", "seeds", &format!("[\"{}\"]", peer.rpc())).run();
     everyone_lists(&[&peer, &old], 2);
     let address = destination(&old);
@@ -320,9 +322,8 @@ fn points_written_once_to_influxdb_raise_one_alert_in_a_cluster_of_two() {
         return;
     }
     influxd.query("CREATE DATABASE telegraf");
-    let (Some(mut first), Some(mut second)) = (follower(&influxd), follower(&influxd)) else {
-        return;
-    };
+    let Some(mut first) = follower(&influxd) else { return };
+    let Some(mut second) = follower(&influxd) else { return };
     // Without any option for clusters, as in an old kapacitor.conf.
     for member in [&mut first, &mut second] {
         member.set("[[influxdb]]", "subscription-mode", "\"cluster\"").run();
@@ -344,7 +345,8 @@ fn points_written_once_to_influxdb_raise_one_alert_in_a_cluster_of_two() {
             }
         });
     }
-    let (one, two) = (own_name(&first), own_name(&second));
+    let one = own_name(&first);
+    let two = own_name(&second);
     has(
         &influxd,
         "",
@@ -574,7 +576,7 @@ fn similar_definitions_share_their_queries_and_still_see_a_new_field() {
         assert_eq!(answer.header("x-kapacitor-note"), None, "{field}");
     };
     (0..TASKS).for_each(|n| define(n, "old"));
-    let queries = influxd.statements(|it| it.contains("SHOW TAG KEYS"));
+    let queries = influxd.statements(|line| line.contains("SHOW TAG KEYS"));
     assert!(queries < TASKS / 2, "{queries} queries for {TASKS} tasks");
     influxd.write("telegraf", "cpu new=1");
     define(TASKS, "new");

@@ -149,7 +149,8 @@ fn a_reloaded_task_keeps_its_alerts_on_until_it_has_seen_enough() {
 
 #[test]
 fn an_imported_task_keeps_its_alerts_on_until_it_has_seen_enough() {
-    let (Some(old), Some(new)) = (Member::start(), Member::start()) else { return };
+    let Some(old) = Member::start() else { return };
+    let Some(new) = Member::start() else { return };
     let mut trial = Trial::begin(vec![old], &each(&RESTARTS, &[Way::Define]));
     succeeds(&new, &["import", "-switch-over", &trial.members[0].url()]);
     trial.members.push(new);
@@ -214,7 +215,8 @@ fn a_typo_in_a_message_is_refused_and_changes_nothing() {
     let ways = [Way::Define, Way::Template, Way::Operator];
     let trial = Trial::begin(vec![member], &each(&[("typo", DURATION, typo, KEPT)], &ways));
     let member = &trial.members[0];
-    let stored = || ["/tasks?fields=script", "/templates?fields=script"].map(|it| member.json(it));
+    let stored =
+        || ["/tasks?fields=script", "/templates?fields=script"].map(|path| member.json(path));
     let before = stored();
     let typo = &trial.tasks[0].edited;
     let file = put(member, "typo.tick", typo).display().to_string();

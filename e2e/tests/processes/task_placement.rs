@@ -84,7 +84,7 @@ fn killing_all_members_of_a_zone_under_load_loses_no_alert() {
     };
     let Some(mut members) = cluster_of(6, in_a_zone) else { return };
     let list = members[0].ctl(&["member", "list"]).out;
-    let listed = ["worker kept alive", "worker lost alive"].map(|it| list.matches(it).count());
+    let listed = ["worker kept alive", "worker lost alive"].map(|row| list.matches(row).count());
     assert_eq!(listed, [3, 3], "{list}");
     let receiver = Receiver::start();
     members[0].define_post_handler("all", "h", &receiver.url("/")).expect("defined");
@@ -103,7 +103,7 @@ fn killing_all_members_of_a_zone_under_load_loses_no_alert() {
     writer.events.all_received(&receiver, SOON);
     // An alert that was in flight may arrive twice.
     let alerts = all_received(&receiver, &members);
-    assert!(alerts.iter().all(|it| !it.id.ends_with(":nil")), "a task has miscounted");
+    assert!(alerts.iter().all(|alert| !alert.id.ends_with(":nil")), "a task has miscounted");
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn any_member_serves_requests_about_a_task_and_stands_in_for_its_member() {
     });
     members[1].write("n v=7 1").expect("accepted");
     until(SOON, "it sends", || {
-        receiver.alerts().iter().any(|it| it.id == "n:nil").then_some(()).ok_or("not yet")
+        receiver.alerts().iter().any(|alert| alert.id == "n:nil").then_some(()).ok_or("not yet")
     });
 }
 

@@ -57,7 +57,8 @@ fn after_a_crash_a_task_continues_from_its_last_snapshot() {
     let Some(mut member) = member_with_state("2s") else { return };
     until(SOON, "the member has saved the points", || {
         let saved = snapshots(&member).pop().and_then(|file| std::fs::read(file).ok());
-        let has_points = saved.is_some_and(|it| it.windows(8).any(|w| w == 2_f64.to_le_bytes()));
+        let has_points =
+            saved.is_some_and(|bytes| bytes.windows(8).any(|w| w == 2_f64.to_le_bytes()));
         has_points.then_some(()).ok_or("not yet")
     });
     member.kill();

@@ -18,7 +18,8 @@ fn blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
 /// of a message.
 #[test]
 fn the_tutorial_leads_to_messages_in_slack() {
-    let (Some(kapacitor), Some(_)) = (need("kapacitor"), need("curl")) else { return };
+    let Some(kapacitor) = need("kapacitor") else { return };
+    let Some(_) = need("curl") else { return };
     let Some(member) = Member::start() else { return };
     let slack = Receiver::start();
     let folder = tempfile::tempdir().expect("a folder");
@@ -47,7 +48,7 @@ fn the_tutorial_leads_to_messages_in_slack() {
             "slack" => until(SOON, text, || {
                 let all = slack.received();
                 let bodies: Vec<_> =
-                    all.iter().map(|it| String::from_utf8_lossy(&it.body)).collect();
+                    all.iter().map(|request| String::from_utf8_lossy(&request.body)).collect();
                 let has_it = bodies.iter().any(|body| body.contains(text.trim()));
                 if has_it { Ok(()) } else { Err(format!("{bodies:?}")) }
             }),
@@ -104,6 +105,10 @@ fn one_command_installs_the_library_and_all_tasks_run() {
     until(SOON, "a rule raises its alert", || {
         let events = member.events("alerts")?;
         let level = events.get("certificate-expiry/b from a");
-        if level.is_some_and(|it| it == "CRITICAL") { Ok(()) } else { Err(format!("{events:?}")) }
+        if level.is_some_and(|level| level == "CRITICAL") {
+            Ok(())
+        } else {
+            Err(format!("{events:?}"))
+        }
     });
 }

@@ -60,7 +60,8 @@ fn declared() -> BTreeMap<String, String> {
     for (at, _) in code.match_indices("\"kapacitor_") {
         let (before, rest) = code.split_at(at);
         let mut texts = literals(rest);
-        let (name, help) = (texts.next().expect("a name"), texts.next().expect("a help text"));
+        let name = texts.next().expect("a name");
+        let help = texts.next().expect("a help text");
         let (_, kind) = DECLARATIONS
             .into_iter()
             .find(|(call, _)| before.trim_end().ends_with(*call))

@@ -13,7 +13,10 @@ fn jobs() -> Vec<Yaml> {
         let workflow: Yaml = serde_yaml::from_str(&text).expect("YAML");
         let defaults =
             workflow["permissions"].as_mapping().expect("a workflow names its permissions");
-        assert!(defaults.values().all(|it| it == "read"), "let only single jobs write");
+        assert!(
+            defaults.values().all(|permission| permission == "read"),
+            "let only single jobs write"
+        );
         jobs.extend(workflow["jobs"].as_mapping().expect("jobs").values().cloned());
     }
     jobs
@@ -81,5 +84,21 @@ fn the_printed_commands_install_nothing_unless_all_signatures_are_valid() {
 
 #[test]
 fn a_workflow_checks_the_dependencies() {
-    assert!(jobs().iter().flat_map(|job| steps(job, "run")).any(|it| it.ends_with("make deny")));
+    assert!(
+        jobs()
+            .iter()
+            .flat_map(|job| steps(job, "run"))
+            .any(|command| command.ends_with("make deny"))
+    );
+}
+
+#[test]
+fn a_scheduled_workflow_runs_new_seeds_and_checks_the_dependencies() {
+    let text = std::fs::read_to_string(root().join(".github/workflows/weekly.yaml")).expect("text");
+    let workflow: Yaml = serde_yaml::from_str(&text).expect("YAML");
+    assert!(workflow["on"]["schedule"][0]["cron"].is_string());
+    for (job, command) in [("seeds", "make soak PART=seeds"), ("dependencies", "make deny")] {
+        let mut scripts = steps(&workflow["jobs"][job], "run");
+        assert!(scripts.any(|script| script.contains(command)), "{job} must run `{command}`");
+    }
 }

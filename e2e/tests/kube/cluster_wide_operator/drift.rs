@@ -151,7 +151,7 @@ fn subscriptions_are_dropped_in_an_influxdb_that_leaves_the_spec() {
         until(LONG, &format!("the status records {expected:?}"), || {
             let recorded = cluster.resource()["status"]["influxdb"].clone();
             let all = recorded.as_array().into_iter().flatten();
-            let urls: Vec<String> = all.map(|it| text(&it["urls"][0])).collect();
+            let urls: Vec<String> = all.map(|influxdb| text(&influxdb["urls"][0])).collect();
             if urls == expected { Ok(()) } else { Err(recorded.to_string()) }
         });
     };

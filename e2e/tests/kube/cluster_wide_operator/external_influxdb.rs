@@ -10,10 +10,10 @@ use crate::namespace::{Namespace, must};
 const PORTS: &str = "3147";
 
 /// A Service that leads from a port of the node to this pod.
-fn door(namespace: &Namespace, ordinal: usize) {
+fn expose(namespace: &Namespace, ordinal: usize) {
     let port = PORTS.parse::<usize>().expect("a number") * 10 + ordinal;
     let service = json!({"apiVersion": "v1", "kind": "Service",
-        "metadata": {"name": format!("door-{ordinal}")},
+        "metadata": {"name": format!("expose-{ordinal}")},
         "spec": {
             "type": "NodePort",
             "selector": {"statefulset.kubernetes.io/pod-name": format!("demo-{ordinal}")},
@@ -44,7 +44,7 @@ fn an_influxdb_outside_reaches_each_member_at_an_address_of_its_own() {
     let influxd = Influxd::start_on(node()).expect("the scenarios need influxd");
     influxd.query("CREATE DATABASE smoke");
     let receiver = Receiver::start_on(node());
-    (0..2).for_each(|ordinal| door(&namespace, ordinal));
+    (0..2).for_each(|ordinal| expose(&namespace, ordinal));
     let spec = format!(
         "{{replicas: 2, alert: {{delayPerMember: 2s}}, storage: {{size: 64Mi}}, \
          external: {{addressTemplate: '{}:{PORTS}{{ordinal}}'}}, \

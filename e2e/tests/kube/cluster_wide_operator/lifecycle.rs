@@ -42,9 +42,11 @@ fn a_recreated_cluster_has_the_same_members() {
 
 #[test]
 fn two_clusters_of_one_name_stay_apart() {
-    let (Some(one), Some(two)) = (Namespace::new("twins"), Namespace::new("twins")) else { return };
+    let Some(one) = Namespace::new("twins") else { return };
+    let Some(two) = Namespace::new("twins") else { return };
     let spec = "{replicas: 2, storage: {size: 64Mi}}";
-    let (here, there) = (Cluster::apply(&one, spec), Cluster::apply(&two, spec));
+    let here = Cluster::apply(&one, spec);
+    let there = Cluster::apply(&two, spec);
     here.await_sync(2, SOON);
     there.await_sync(2, SOON);
     assert_ne!(here.cluster_id(2), there.cluster_id(2));

@@ -87,7 +87,7 @@ fn logins_are_turned_on_and_off_in_a_running_cluster() {
     await_subscribers(&cluster, influx, 2);
     for ordinal in 0..2 {
         until(SOON, &format!("points reach member {ordinal}"), || {
-            // One that comes before the InfluxDB has connected again is lost to it.
+            // The member misses points that come before InfluxDB has connected again.
             influx.write("smoke", "m v=1 1000000000");
             let said = cluster.exec(ordinal, &["kapacitor", "stats", "ingress"])?;
             if said.contains("smoke") { Ok(()) } else { Err(said) }

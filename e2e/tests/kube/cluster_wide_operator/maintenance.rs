@@ -1,4 +1,4 @@
-//! Changes, pauses and stops: what happens to a cluster that lives for long.
+//! Rolling updates, evictions, `spec.paused` and scaling to zero.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

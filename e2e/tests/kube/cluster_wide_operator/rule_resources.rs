@@ -35,7 +35,10 @@ fn await_reason(namespace: &Namespace, kind: &str, name: &str, reason: &str) -> 
 
 fn true_conditions(resource: &Json) -> Vec<String> {
     let conditions = resource["status"]["conditions"].as_array().into_iter().flatten();
-    conditions.filter(|it| it["status"] == "True").map(|it| text(&it["type"])).collect()
+    conditions
+        .filter(|condition| condition["status"] == "True")
+        .map(|condition| text(&condition["type"]))
+        .collect()
 }
 
 /// The metrics of all operators.
@@ -83,8 +86,10 @@ fn a_rule_that_does_not_work_is_loud_until_it_is_corrected() {
         );
         until(SOON, &series, || metrics().contains(&series).then_some(()).ok_or("it is missing"));
         until(SOON, &format!("{name} has one event"), || {
-            let events =
-                namespace.events().into_iter().filter(|it| it.0 == format!("{kind}/{name}"));
+            let events = namespace
+                .events()
+                .into_iter()
+                .filter(|(object, ..)| *object == format!("{kind}/{name}"));
             let reasons: Vec<_> = events.map(|(_, reason, _)| reason).collect();
             if reasons == [reason] { Ok(()) } else { Err(format!("{reasons:?}")) }
         });
@@ -94,7 +99,10 @@ fn a_rule_that_does_not_work_is_loud_until_it_is_corrected() {
         apply(&namespace, kind, name, if kind == "KapacitorTask" { HOT } else { FILE });
         let resource = await_reason(&namespace, kind, name, "InSync");
         assert_eq!(true_conditions(&resource), ["Accepted", "Ready"], "{name}");
-        let events = namespace.events().into_iter().filter(|it| it.0 == format!("{kind}/{name}"));
+        let events = namespace
+            .events()
+            .into_iter()
+            .filter(|(object, ..)| *object == format!("{kind}/{name}"));
         assert_eq!(events.count(), 1, "the old fault of {name} is not blamed on its correction");
     }
 

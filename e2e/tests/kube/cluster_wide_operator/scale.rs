@@ -1,5 +1,5 @@
-//! Scaling up and down adds and removes members, one after the other; a hand on the
-//! StatefulSet changes nothing.
+//! Scaling up and down adds and removes members, one after the other; scaling the
+//! StatefulSet by hand changes nothing.
 
 use std::collections::BTreeMap;
 

@@ -18,7 +18,7 @@ fn login(namespace: &Namespace, user: &str, password: &str) {
     must(namespace.apply(&secret.to_string()));
 }
 
-/// [`spec`] of one member that signs in with the Secret `login`.
+/// The spec of one member that signs in with the Secret `login`.
 fn signed_in() -> String {
     let open = subscribing(1, BEST_EFFORT, "");
     let signed = open.replace("name: main,", "name: main, credentialsSecretRef: {name: login},");

@@ -60,9 +60,9 @@ fn scaling_out_lowers_the_load_of_each_member() {
             let tasks = cluster.view(0)?["tasks"].as_array().cloned().unwrap_or_default();
             let runs = tasks.iter().flat_map(|task| task["runs"].as_array().into_iter().flatten());
             let all = runs.clone().count();
-            let warm = runs.clone().filter(|it| it["warm"] == true).count();
+            let warm = runs.clone().filter(|run| run["warm"] == true).count();
             let hosts: std::collections::BTreeSet<_> =
-                runs.map(|it| it["member"].to_string()).collect();
+                runs.map(|run| run["member"].to_string()).collect();
             let seen = (all, warm, hosts.len());
             if seen == (2 * TASKS, 2 * TASKS, members) { Ok(()) } else { Err(format!("{seen:?}")) }
         });

@@ -96,7 +96,7 @@ fn tls_is_turned_on_and_off_in_a_running_cluster() {
     await_destinations(&cluster, influx, "https", 2);
     for ordinal in 0..2 {
         until(SOON, &format!("points reach member {ordinal}"), || {
-            // One that comes before the InfluxDB has connected again is lost to it.
+            // The member misses points that come before InfluxDB has connected again.
             influx.write("smoke", "m v=1 1000000000");
             let said = cluster.exec(ordinal, &["kapacitor", "stats", "ingress"])?;
             if said.contains("smoke") { Ok(()) } else { Err(said) }

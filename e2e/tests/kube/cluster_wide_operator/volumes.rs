@@ -30,10 +30,10 @@ pub(super) fn growing_class() {
 /// The sizes that the claims request.
 pub(super) fn requested(cluster: &Cluster<'_>) -> BTreeSet<String> {
     let claims = cluster.namespace.list("pvc");
-    claims.iter().map(|it| text(&it["spec"]["resources"]["requests"]["storage"])).collect()
+    claims.iter().map(|claim| text(&claim["spec"]["resources"]["requests"]["storage"])).collect()
 }
 
-/// UID of the set, and what it says to pods to come.
+/// The UID of the StatefulSet, and the size that it requests for new volumes.
 fn set(cluster: &Cluster<'_>) -> (String, String) {
     let set = cluster.namespace.get("sts", "demo");
     let claim = &set["spec"]["volumeClaimTemplates"][0]["spec"]["resources"]["requests"];
@@ -68,7 +68,7 @@ fn volumes_grow_and_no_pod_notices() {
     let owners: BTreeSet<String> = owners.iter().map(owner).collect();
     assert_eq!(owners, BTreeSet::from([set(&cluster).0]), "the new set has taken the pods in");
 
-    // A member to come has as much, and the highest leaves as ever.
+    // A new member gets the new size, and scaling down still works.
     cluster.scale(4);
     until(SOON, "a fourth member is in sync", || {
         let seen = cluster.recorded();

@@ -35,7 +35,7 @@ fn cert_manager_makes_the_certificate_and_influxdb_sends_over_udp() {
     await_roll(&cluster, &before);
     await_sync_by_exec(&cluster, 2);
 
-    // The InfluxDB does not trust the new authority: packets need none.
+    // The InfluxDB does not trust the new authority: UDP needs none.
     let before = uids(&cluster);
     let mut influxdb = cluster.resource()["spec"]["influxdb"].clone();
     influxdb[0]["subscriptionProtocol"] = json!("udp");

@@ -44,7 +44,7 @@ fn every_panel_of_the_dashboards_shows_something() {
         5 => Ok(()),
         n => Err(format!("{n} targets are up")),
     });
-    // One leaves, so that there is something to see of that, too.
+    // A member leaves, so that the panels about removals have data, too.
     cluster.scale(2);
     cluster.await_sync(2, LONG);
     cluster.await_recorded(2, LONG);

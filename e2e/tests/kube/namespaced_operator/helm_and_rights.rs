@@ -64,8 +64,8 @@ fn the_operator_has_rights_in_its_namespace_only() {
     assert!(!may("create", "pods/exec", &namespace.name), "it may not enter pods");
 }
 
-/// The namespaces of all these tests are restricted; here it is said what a pod that is not would
-/// get.
+/// The namespaces of all these tests are restricted; this test shows that the restriction is
+/// enforced.
 #[test]
 fn everything_runs_under_pod_security_restricted() {
     let Some(namespace) = Namespace::new("policy") else { return };

@@ -80,7 +80,7 @@ fn wait_for_level(
         for member in members {
             levels.push(member.events("cpu")?.remove("a"));
         }
-        let is_reached = levels.iter().all(|it| it.as_deref() == Some(level));
+        let is_reached = levels.iter().all(|seen| seen.as_deref() == Some(level));
         if is_reached { Ok(()) } else { Err(format!("{levels:?}")) }
     });
 }
@@ -128,7 +128,8 @@ fn a_deadman_goes_on_after_the_clock_was_ahead() {
 fn a_difference_between_clocks_is_a_problem_while_it_lasts() {
     let Some((mut members, clock)) = pair() else { return };
     join(&mut members);
-    let (wrong, right) = (members[0].http(), members[1].http());
+    let wrong = members[0].http();
+    let right = members[1].http();
     let text = |fast, slow| format!("the clock of {fast} is 3600 s ahead of that of {slow}");
     for (seconds, expect) in
         [(3_600, vec![text(wrong, right)]), (0, vec![]), (-3_600, vec![text(right, wrong)])]
@@ -138,7 +139,8 @@ fn a_difference_between_clocks_is_a_problem_while_it_lasts() {
             until(LONG, &format!("the problems are {expect:?}"), || {
                 let list = member.json("/problems")?;
                 let problems = list["problems"].as_array().expect("a list").iter();
-                let texts: Vec<_> = problems.filter_map(|it| it["text"].as_str()).collect();
+                let texts: Vec<_> =
+                    problems.filter_map(|problem| problem["text"].as_str()).collect();
                 if texts == expect { Ok(()) } else { Err(format!("{texts:?}")) }
             });
         }

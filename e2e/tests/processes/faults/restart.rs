@@ -94,7 +94,8 @@ fn a_restart_with_a_window_of_ten_minutes_raises_nothing_that_a_running_member_w
     for member in members.iter().chain([&reference]) {
         member.define("windowed", script);
     }
-    // One point every 10 s of data time for an hour; high in the middle, with gaps near the end.
+    // One point every 10 s of data time for an hour; high in the middle, with none for a while near
+    // the end.
     let line = |n: u64| {
         let value = if (150..230).contains(&n) { 95 } else { 10 + n % 7 };
         format!("cpu,host=a value={value} {}", (1_700_000_000 + n * 10) * 1_000_000_000)
@@ -106,7 +107,7 @@ fn a_restart_with_a_window_of_ten_minutes_raises_nothing_that_a_running_member_w
         }
         if restarts.peek().is_some_and(|(at, _)| *at == n) {
             let (_, who) = restarts.next().expect("peeked");
-            // A member that works off a backlog reports many deliveries at once, and all would be
+            // A member that works off a queue reports many deliveries at once, and all would be
             // repeated.
             members.iter().for_each(holds_nothing);
             members[who].kill();
@@ -117,12 +118,14 @@ fn a_restart_with_a_window_of_ten_minutes_raises_nothing_that_a_running_member_w
     }
     let raised = |receiver: &Receiver| -> BTreeSet<_> { receiver.alerts().into_iter().collect() };
     until(LONG, "the cluster has raised what one member alone has", || {
-        let (has, wants) = (raised(&receiver), raised(&wanted));
+        let has = raised(&receiver);
+        let wants = raised(&wanted);
         let lacks: Vec<_> = wants.difference(&has).collect();
         if lacks.is_empty() && wants.len() > 20 { Ok(()) } else { Err(format!("{lacks:?}")) }
     });
     receiver.settle(DELAY * 4);
-    let (has, wants) = (raised(&receiver), raised(&wanted));
+    let has = raised(&receiver);
+    let wants = raised(&wanted);
     let more: Vec<_> = has.difference(&wants).collect();
     assert!(more.is_empty(), "a member that was never restarted raises none of {more:?}");
     let extra = receiver.count() - has.len();

@@ -79,7 +79,7 @@ fn post(to: SocketAddr, path: &str, lines: &str) -> Option<u16> {
     [204, 400].contains(&status).then_some(status)
 }
 
-/// Sends writes one by one and in order. Its pause doubles with each failure.
+/// Sends writes one by one and in order. Its back-off doubles with each failure.
 #[derive(Default)]
 struct Replication {
     queue: VecDeque<String>,
@@ -95,8 +95,8 @@ impl Replication {
         for _ in 0..REPLICATED_WRITES {
             let Some(write) = self.queue.front() else { return };
             if post(remote, "/api/v2/write?bucket=telegraf&org=0000000000000001", write).is_none() {
-                let pause = Duration::from_millis(250) * 2_u32.pow(self.failures);
-                self.retry_at = Some(Instant::now() + pause);
+                let back_off = Duration::from_millis(250) * 2_u32.pow(self.failures);
+                self.retry_at = Some(Instant::now() + back_off);
                 self.failures += 1;
                 return;
             }
