@@ -2,32 +2,41 @@
 //!
 //! [`Events`] is a state machine inside the member. After each change, call [`Events::pump`], then
 //! [`Events::poll`] for the effects. It knows nothing about gossip, calls or disks.
+//!
+//! Each field of [`Events`] owns one kind of data, and keeps the invariants of that data.
+//! [`Events`] only passes changes from one owner to the next; start with `raise.rs`, then
+//! `deliver.rs`. The rest of the member can read the owners, but changes them only through
+//! [`Events`].
 
+mod availability;
 mod corrections;
 mod deliver;
 mod delivery_order;
 mod ending;
+mod group_messages;
 mod history_records;
 mod journal;
+mod local_tasks;
+mod merge_states;
 mod overtaken;
 mod raise;
 mod reports;
 mod shared_ids;
 mod slow_members;
-pub(crate) mod states;
+pub(crate) mod state_index;
+mod states;
 mod task_edit;
 mod tasks;
 mod unconfirmed;
+mod unrouted;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use alert::{Event, GroupKey, SharedTopics, Topics};
-use dedup::{Cluster as _, Dedup, Message, PendingEvent, QueueId};
+use alert::{Event, GroupKey};
+use dedup::{Cluster as _, Dedup, Message, PendingEvent};
 use model::{MemberId, Str};
-use notify::{
-    Acknowledgements, Delivery, DeliveryLimits, Handlers, Inhibitions, Publisher, Reporter, Silence,
-};
+use notify::{Delivery, DeliveryLimits, Handlers, Publisher, Silence};
 use rpc::RowKey;
 
 use crate::config::Config;
@@ -35,15 +44,16 @@ use crate::counters::EventCounters;
 use crate::input::{Now, Slowness};
 use crate::output::Output;
 use crate::persist::Record;
+use crate::view::SharedId;
+use availability::Availability;
 use corrections::Corrections;
 use delivery_order::DeliveryOrder;
-use overtaken::RecentDelivery;
-use reports::DueMessages;
+use group_messages::GroupMessages;
+use local_tasks::LocalTasks;
+use overtaken::RecentDeliveries;
 use shared_ids::SharedIds;
 use states::States;
-
-/// The longest time by which another member may be ahead in receiving the same points.
-const DATA_LAG: Duration = Duration::from_secs(10);
+use unrouted::UnroutedAlerts;
 
 #[derive(Debug)]
 pub(crate) enum Effect {
@@ -64,46 +74,30 @@ pub(crate) enum Effect {
 pub(crate) struct Events {
     me: MemberId,
     now: Now,
-    persist_topics: bool,
-    pub(crate) topics: SharedTopics,
-    pub(crate) states: States,
-    pub(crate) handlers: Handlers,
-    /// The local tasks, each with the topics of its inline handlers.
-    tasks: BTreeMap<Str, Vec<Str>>,
-    /// Those that were stopped but still have pending events. Until these are done, other members
-    /// see them as running.
-    stopped_tasks: BTreeSet<Str>,
-    /// The shared tasks of the cluster that this member has left, until the daemon has stopped
-    /// them. Their events are ignored, because that cluster sends them.
-    pub(crate) left_behind: BTreeSet<Str>,
-    /// True with `[cluster] task-members`.
-    spreads_tasks: bool,
-    /// The tasks that could not start, by member.
-    failed: BTreeMap<MemberId, BTreeSet<Str>>,
-    /// The members that want their tasks to be taken over.
-    leaving: BTreeSet<MemberId>,
-    is_handing_over: bool,
-    is_disk_failing: bool,
-    pub(crate) order: DeliveryOrder,
-    pub(crate) dedup: Dedup,
-    pub(crate) delivery: Delivery,
-    /// The deliveries that some member may not know of.
-    recent: BTreeMap<QueueId, RecentDelivery>,
-    pub(crate) corrections: Option<Corrections>,
+
+    // Where events come from.
+    tasks: LocalTasks,
+    availability: Availability,
+    corrections: Corrections,
+
+    // What an event changes, and which handlers get it.
+    states: States,
+    handlers: Handlers,
     publisher: Publisher,
-    pub(crate) reporter: Reporter,
-    pub(crate) inhibitions: Inhibitions,
-    pub(crate) acknowledgements: Acknowledgements,
-    due_messages: DueMessages,
-    /// The topics and ids of the alerts that are on, and that no handler of their topic matched.
-    pub(crate) unrouted: BTreeSet<(Str, Str)>,
+    group_messages: GroupMessages,
+
+    // Which member sends an event, and when.
+    order: DeliveryOrder,
+    dedup: Dedup,
+    delivery: Delivery,
+    recent_deliveries: RecentDeliveries,
+
+    // Mistakes in the definitions, which users see as problems.
+    unrouted: UnroutedAlerts,
     shared_ids: SharedIds,
-    delay_per_member: Duration,
-    /// Set if this is the only member. From that time on, no other member can have sent an event
-    /// that is raised here.
-    alone_from: Option<Duration>,
+
     effects: VecDeque<Effect>,
-    pub(crate) counters: EventCounters,
+    counters: EventCounters,
 }
 
 impl Events {
@@ -111,42 +105,71 @@ impl Events {
         Self {
             me,
             now,
-            persist_topics: config.persist_topics,
-            topics: SharedTopics::new(
-                Topics::new(config.persist_topics).within(config.limits.topic_states),
-            ),
-            states: States::new(config.limits.ok_states),
+            tasks: LocalTasks::default(),
+            availability: Availability::new(me, config.task_members > 0),
+            corrections: Corrections::default(),
+            states: States::new(config),
             handlers: Handlers::default(),
-            tasks: BTreeMap::new(),
-            stopped_tasks: BTreeSet::new(),
-            left_behind: BTreeSet::new(),
-            spreads_tasks: config.task_members > 0,
-            failed: BTreeMap::new(),
-            leaving: BTreeSet::new(),
-            is_handing_over: false,
-            is_disk_failing: false,
+            publisher: Publisher::default(),
+            group_messages: GroupMessages::new(config.delay_per_member),
             order: DeliveryOrder::new(me, config.deduplicate_inline, now),
             dedup: new_dedup(me, config),
             delivery: new_delivery(config),
-            recent: BTreeMap::new(),
-            corrections: None,
-            publisher: Publisher::default(),
-            reporter: Reporter::default(),
-            inhibitions: Inhibitions::default(),
-            acknowledgements: Acknowledgements::default(),
-            due_messages: DueMessages::default(),
-            unrouted: BTreeSet::new(),
-            shared_ids: SharedIds::new(),
-            delay_per_member: config.delay_per_member,
-            alone_from: Some(Duration::ZERO),
+            recent_deliveries: RecentDeliveries::default(),
+            unrouted: UnroutedAlerts::default(),
+            shared_ids: SharedIds::default(),
             effects: VecDeque::new(),
             counters: EventCounters::default(),
         }
     }
 
+    pub(crate) fn tasks(&self) -> &LocalTasks {
+        &self.tasks
+    }
+
+    pub(crate) fn availability(&self) -> &Availability {
+        &self.availability
+    }
+
+    pub(crate) fn states(&self) -> &States {
+        &self.states
+    }
+
+    pub(crate) fn handlers(&self) -> &Handlers {
+        &self.handlers
+    }
+
+    pub(crate) fn group_messages(&self) -> &GroupMessages {
+        &self.group_messages
+    }
+
+    pub(crate) fn order(&self) -> &DeliveryOrder {
+        &self.order
+    }
+
+    pub(crate) fn dedup(&self) -> &Dedup {
+        &self.dedup
+    }
+
+    pub(crate) fn delivery(&self) -> &Delivery {
+        &self.delivery
+    }
+
+    pub(crate) fn counters(&self) -> &EventCounters {
+        &self.counters
+    }
+
+    pub(crate) fn unrouted_alerts(&self) -> impl Iterator<Item = &(Str, Str)> {
+        self.unrouted.iter()
+    }
+
+    pub(crate) fn shared_ids(&self) -> Vec<SharedId> {
+        self.shared_ids.list()
+    }
+
     pub(crate) fn set_now(&mut self, now: Now) {
         self.now = now;
-        self.order.now = now;
+        self.order.set_now(now);
     }
 
     /// Runs de-duplication and delivery until both are idle. Returns true if either did anything.
@@ -157,7 +180,7 @@ impl Events {
                 self.handle_dedup_output(output);
             } else if let Some(event) = self.publisher.poll_event() {
                 self.accept(event);
-            } else if let Some(output) = self.reporter.poll_output() {
+            } else if let Some(output) = self.group_messages.poll_output() {
                 self.handle_reporter_output(output);
             } else if let Some(finished) = self.delivery.poll_finished() {
                 self.delivery_finished(&finished);
@@ -166,10 +189,12 @@ impl Events {
             }
             was_busy = true;
         }
-        while self.order.not_before <= self.now.elapsed
+        while !self.order.is_held()
             && let Some(attempt) = self.delivery.poll_attempt()
         {
-            was_busy |= !self.attempt(attempt);
+            let was_needed = self.attempt(attempt);
+            // An attempt that is dropped leaves new work for the loop above.
+            was_busy |= !was_needed;
         }
         was_busy
     }
@@ -182,19 +207,20 @@ impl Events {
     pub(crate) fn timeout(&self) -> Option<Duration> {
         let window = Publisher::poll_timeout(&self.handlers);
         let window = window.map(|at| self.now.at(at).max(self.now.elapsed));
-        let report = self.reporter.poll_timeout(self.now.wall).filter(|_| self.order.may_report());
+        let report = self
+            .group_messages
+            .reporter()
+            .poll_timeout(self.now.wall)
+            .filter(|_| self.order.may_report());
         let report = report.map(|at| self.now.at(at).max(self.now.elapsed));
-        // Retries wait for this time, too.
-        let held =
-            Some(self.order.not_before).filter(|at| self.now.elapsed < *at && *at < Duration::MAX);
-        let corrections = self.corrections.as_ref().map(|corrections| corrections.due);
         let timeouts = [
             self.dedup.poll_timeout(),
             self.delivery.poll_timeout(),
             window,
             report,
-            held,
-            corrections,
+            // Retries wait for the end of a hold, too.
+            self.order.held_until(),
+            self.corrections.due(),
         ];
         timeouts.into_iter().flatten().min()
     }
@@ -204,13 +230,11 @@ impl Events {
         if self.delivery.poll_timeout().is_some_and(|at| at <= now) {
             self.delivery.handle_timeout(now);
         }
-        self.drop_outdated_shared_ids();
+        self.shared_ids.drop_outdated(&self.order);
         self.send_due_corrections();
         self.dedup.handle_timeout(now, &self.order);
         self.publisher.handle_timeout(&mut self.handlers, self.now.wall);
-        if self.order.may_report() {
-            self.report(Reporter::handle_timeout);
-        }
+        self.find_due_messages();
     }
 
     /// Sets or removes a silence.
@@ -219,25 +243,23 @@ impl Events {
             Some(silence) => self.order.silences.put(id, silence),
             None => self.order.silences.remove(id),
         }
-        self.reporter.reconsider(self.now.wall);
+        self.group_messages.silences_changed(self.now.wall);
         self.cluster_changed();
     }
 
     /// Sets the members that are up, including this one, and which of them are ready. Returns true
     /// if this is a change.
     pub(crate) fn set_members(&mut self, members: BTreeMap<MemberId, bool>) -> bool {
-        assert!(members.contains_key(&self.me), "a member is in its own delivery order");
-        if members == self.order.members {
+        let changed = self.order.set_members(members);
+        if changed.is_empty() {
             return false;
         }
-        let before = std::mem::replace(&mut self.order.members, members.clone());
-        self.order_changed(|id| before.get(&id) != members.get(&id));
+        self.order_changed(|id| changed.contains(&id));
         true
     }
 
     pub(crate) fn set_alone(&mut self, alone: bool) {
-        let from = self.alone_from.unwrap_or(self.now.elapsed + DATA_LAG);
-        self.alone_from = alone.then_some(from);
+        self.order.set_alone(alone);
     }
 
     pub(crate) fn set_slowness(&mut self, slowness: Slowness) {
@@ -249,14 +271,14 @@ impl Events {
     }
 
     pub(crate) fn send_not_before(&mut self, at: Duration) {
-        self.order.not_before = at;
+        self.order.hold_until(at);
         self.order_changed(|_| false);
     }
 
     /// The positions of `peer` are synced, so this member may send as soon as the others know its
     /// place in the order. One of the two was away, so offers may have been lost.
     pub(crate) fn positions_synced(&mut self, peer: MemberId) {
-        self.order.not_before = self.spread_at().min(self.order.not_before);
+        self.order.shorten_hold();
         self.order_changed(|id| id == peer);
     }
 
@@ -272,7 +294,7 @@ impl Events {
     }
 
     fn placement_changed(&mut self) {
-        if self.spreads_tasks {
+        if self.availability.spreads_tasks() {
             self.output(Output::PlacementChanged);
         }
     }
@@ -300,19 +322,20 @@ impl Events {
     pub(crate) fn leave_cluster(&mut self, config: &Config, cutoff: Duration) {
         let old = std::mem::replace(&mut self.dedup, new_dedup(self.me, config));
         let is_local = |event: &Event| self.order.order(event).iter().all(|id| *id == self.me);
-        let is_late = |it: &PendingEvent| {
-            cutoff < it.since && !self.left_behind.contains(&it.event.body.data.task)
+        let is_late = |pending: &PendingEvent| {
+            cutoff < pending.since && !self.tasks.is_left_behind(&pending.event.body.data.task)
         };
-        let stays =
-            |it: &PendingEvent| it.event.group.is_none() && (is_local(&it.event) || is_late(it));
+        let stays = |pending: &PendingEvent| {
+            pending.event.group.is_none() && (is_local(&pending.event) || is_late(pending))
+        };
         let local: Vec<PendingEvent> = old.waiting().filter(stays).collect();
         self.delivery = new_delivery(config);
-        self.forget_due_messages();
-        self.recent.clear();
+        self.group_messages.forget_queues(self.now.wall);
+        self.recent_deliveries = RecentDeliveries::default();
         for handler in self.handlers.iter() {
             self.delivery.set_parallel(&handler.name(), handler.parallel());
         }
-        self.order.members = [(self.me, true)].into();
+        self.order.set_members([(self.me, true)].into());
         self.set_leaving(false);
         self.effects.push_back(Effect::Write(Record::Forget));
         for PendingEvent { event, handler, .. } in local {

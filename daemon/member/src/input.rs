@@ -70,20 +70,22 @@ pub enum Input {
     Raise(alert::Event),
     /// A local task has found that a topic has the wrong level.
     Correct(alert::Correction),
-    /// A local task has copied the state of this member, where these events of it were waiting.
+    /// A local task has copied its state from the given member. These events of the task were
+    /// waiting there.
     Offers(MemberId, Vec<dedup::Offer>),
     /// Sets an event state, so that the topics of an alert node agree with each other.
     RestoreState { topic: Str, id: Str, state: alert::EventState },
     /// A local task started, or its handlers changed.
     TaskStarted(TaskStarted),
-    /// A task has another definition. This comes after the old one has stopped, if it ran here at
-    /// all, and before the new one starts.
+    /// A task has a new definition. This input comes after the old version has stopped, if it ran
+    /// here at all, and before the new version starts.
     TaskEdited(TaskEdit),
     /// Ends alerts with a recovery. However many members do this, it is sent once.
     EndAlerts(Ending),
     /// A local task has fallen behind, has taken over its state, or its windows have filled.
     TaskProgressed(Str, TaskProgress),
-    /// A local task goes on while this member is cut off, or has since learnt if it was right.
+    /// A local task goes on while this member is cut off, or has since learned whether its events
+    /// of that time were true.
     TaskConfirmed(Str, Confirmation),
     /// No other member answers (true), or one does again (false).
     CutOff(bool),
@@ -132,12 +134,12 @@ pub struct Slowness {
 /// What is known about the events that a task raises while its member is cut off from the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Confirmation {
-    /// From now on its events are unconfirmed: they may be due to points that only this member
-    /// missed.
+    /// From now on the task's events are unconfirmed: they may be due to points that only this
+    /// member missed.
     Pending,
-    /// No member has a better state, so its events stand.
+    /// No member has a better state, so the task's events stand.
     Confirmed,
-    /// It has copied a better state. Its unconfirmed events are withdrawn, unless they were
+    /// The task has copied a better state. Its unconfirmed events are withdrawn, unless they were
     /// delivered.
     Replaced,
 }
@@ -183,7 +185,8 @@ pub struct TaskEdit {
     pub out_of_reach: OutOfReach,
 }
 
-/// Tells by its old node and its tags whether the filters of a new definition exclude an alert.
+/// Tells whether the filters of a new definition exclude an alert, given the alert's old node and
+/// its tags.
 #[derive(Clone)]
 pub struct OutOfReach(Arc<dyn Fn(&alert::EventOrigin) -> bool + Send + Sync>);
 

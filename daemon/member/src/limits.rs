@@ -1,6 +1,6 @@
 //! The bounds of what a member holds for its alerts. They follow from its memory.
 
-/// `docs/limits.md` says what happens at each bound.
+/// `docs/limits.md` lists the bounds that users may meet.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// The number of event ids whose state one topic stores.
@@ -8,14 +8,14 @@ pub struct Limits {
     /// The number of event ids that are remembered to be OK, in all topics.
     pub ok_states: usize,
     /// The size of the events that wait for handlers, and of the messages for each other member.
-    /// Those share the bodies of the events.
+    /// The messages share the bodies of the events, so they need little memory of their own.
     pub waiting_bytes: usize,
     /// The number of pairs of alert id and handler whose progress is remembered.
     pub positions: usize,
 }
 
 impl Limits {
-    /// The limits of a process that may use so many bytes.
+    /// The limits of a process that may use this many bytes.
     pub fn within(memory: usize) -> Self {
         let kibibytes = memory >> 10;
         Self {

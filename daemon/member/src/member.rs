@@ -87,9 +87,7 @@ impl Member {
             Input::Raise(event) => self.events.raise(event),
             Input::Correct(correction) => self.handle_correction(correction),
             Input::Committed(number) => self.committed(number),
-            Input::Attempted { token, outcome } => {
-                self.events.delivery.handle_outcome(now, token, outcome);
-            }
+            Input::Attempted { token, outcome } => self.events.attempt_ended(token, outcome),
             Input::Datagram { from, bytes } => self.gossip.handle_datagram(now, from, &bytes),
             Input::GossipSync { id, from, bytes } => {
                 let reply = self.gossip.handle_sync(now, from, &bytes);
@@ -123,7 +121,7 @@ impl Member {
             Input::TaskFailed(id) => self.events.task_failed(id),
             Input::HandOverTasks => self.events.set_leaving(true),
             Input::TaskStopped { id, deleted } => self.task_stopped(&id, deleted),
-            Input::SharedTasksStopped => self.events.left_behind.clear(),
+            Input::SharedTasksStopped => self.events.shared_tasks_stopped(),
             Input::Disk(error) => self.disk_changed(error),
             Input::Keys(keys) => {
                 self.config.keys = keys;
@@ -176,7 +174,7 @@ impl Member {
 
     /// Emits an output once all writes so far are durable.
     fn after_writes(&mut self, output: Output) {
-        self.gate.hold(self.gate.written, output);
+        self.gate.hold(self.gate.last_write(), output);
     }
 
     /// Emits a packet or call. These name the boot generation, so they wait for the first write,

@@ -100,7 +100,7 @@ struct Slot {
 #[derive(Clone, Debug)]
 pub struct Specs {
     me: MemberId,
-    /// Boxed, because up to half of the places in a tree are empty.
+    /// The slots are boxed, because the nodes of a B-tree are up to half empty.
     slots: BTreeMap<SpecKey, Box<Slot>>,
     /// The same keys in the order of the sync procedure.
     row_keys: BTreeMap<RowKey, SpecKey>,
@@ -166,7 +166,7 @@ impl Specs {
         self.state(&SpecKey::Deletion { topic: topic.clone() }).map(|state| state.stamp)
     }
 
-    /// The time of that deletion, by the clock of the member that made it.
+    /// The time of the latest deletion of `topic`, by the clock of the member that made it.
     pub(crate) fn deleted_at(&self, topic: &Str) -> Option<Time> {
         let deletion = self.state(&SpecKey::Deletion { topic: topic.clone() })?;
         Some(Time(deletion.written))
@@ -221,8 +221,8 @@ impl Specs {
         remember(&mut history, PastWrite { stamp, file, value: value_hash(value.as_ref()) });
         let state = SpecState { stamp, value, written: wall.0, history, lost: None };
         self.check_limits(&key, &state)?;
-        let (before, after) =
-            (self.state(&key).map_or(0, |old| size(&key, old)), size(&key, &state));
+        let before = self.state(&key).map_or(0, |old| size(&key, old));
+        let after = size(&key, &state);
         if after > before && self.bytes - before + after > MAX_BYTES {
             return Err(SpecError::TooMuch);
         }

@@ -28,6 +28,13 @@ pub enum Call {
     Compare,
 }
 
+struct Properties {
+    path: &'static str,
+    request_limit: usize,
+    answer_limit: usize,
+    deadline_secs: u64,
+}
+
 impl Call {
     /// All calls, in the order of RPC.md.
     pub const ALL: [Self; 14] = [
@@ -47,9 +54,8 @@ impl Call {
         Self::Compare,
     ];
 
-    /// Path, request limit, response limit, and deadline in seconds.
-    const fn properties(self) -> (&'static str, usize, usize, u64) {
-        match self {
+    const fn properties(self) -> Properties {
+        let (path, request_limit, answer_limit, deadline_secs) = match self {
             Self::Hello => ("/rpc/v1/hello", 4 * KIB, 64 * KIB, 3),
             Self::Join => ("/rpc/v1/join", 20 * MIB, 20 * MIB, 10),
             Self::TakeKey => ("/rpc/v1/take-key", 4 * KIB, 64 * KIB, 3),
@@ -64,11 +70,12 @@ impl Call {
             Self::Ask => ("/rpc/v1/ask", MIB, 20 * MIB, 5),
             Self::State => ("/rpc/v1/state", 64 * KIB, 512 * MIB, 10),
             Self::Compare => ("/rpc/v1/compare", 4 * KIB, 20 * MIB, 1),
-        }
+        };
+        Properties { path, request_limit, answer_limit, deadline_secs }
     }
 
     pub const fn path(self) -> &'static str {
-        self.properties().0
+        self.properties().path
     }
 
     /// The last segment of the path.
@@ -82,16 +89,16 @@ impl Call {
 
     /// Maximum size of a request in bytes.
     pub const fn request_limit(self) -> usize {
-        self.properties().1
+        self.properties().request_limit
     }
 
     /// Maximum size of a response in bytes.
     pub const fn answer_limit(self) -> usize {
-        self.properties().2
+        self.properties().answer_limit
     }
 
     /// The caller's timeout, including name resolution and connecting.
     pub const fn deadline(self) -> Duration {
-        Duration::from_secs(self.properties().3)
+        Duration::from_secs(self.properties().deadline_secs)
     }
 }

@@ -48,10 +48,11 @@ pub struct LogPage {
     /// For how long the callee has reached each of its InfluxDBs without a failure. Zero if it has
     /// none.
     pub influxdb_up_for: Duration,
-    /// For how long the callee's process has run, and for how long without a stall.
+    /// For how long the callee's process has run.
     pub uptime: Duration,
+    /// For how long the callee's process has run without a stall.
     pub running_for: Duration,
-    /// True while its member is short of CPU.
+    /// True while the callee is short of CPU.
     #[serde(default)]
     pub is_slow: bool,
 }

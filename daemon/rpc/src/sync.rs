@@ -1,6 +1,6 @@
 //! Messages of the sync procedure, and the rows of the shared tables. See `daemon/member/SYNC.md`.
 
-use alert::{EventState, Level, Position, Report};
+use alert::{Event, EventState, Level, Position, Report};
 use dedup::QueueId;
 use model::{BootGeneration, Str};
 use serde::{Deserialize, Serialize};
@@ -100,9 +100,21 @@ impl TopicState {
     }
 
     pub fn version(&self) -> StateVersion {
-        (self.position, self.state.level)
+        StateVersion { position: self.position, level: self.state.level }
     }
 }
 
 /// Orders the states of one event id. The higher version wins.
-pub type StateVersion = (Position, Level);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct StateVersion {
+    pub position: Position,
+    /// Decides between two states with the same position.
+    pub level: Level,
+}
+
+impl StateVersion {
+    /// The version of the state that an event sets.
+    pub fn of(event: &Event) -> Self {
+        Self { position: event.body.position, level: event.body.level }
+    }
+}

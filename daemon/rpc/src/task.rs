@@ -34,12 +34,12 @@ pub struct AnnouncedTask {
 /// How far a task has come since it started on a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskProgress {
-    /// It has no windows, or they have filled.
+    /// True if the task has no windows, or they have filled.
     pub is_warm: bool,
-    /// It is starting or behind, and computes nothing until it has copied the state of another
-    /// member.
+    /// True if the task is starting or behind, and computes nothing until it has copied the state
+    /// of another member.
     pub is_taking_over: bool,
-    /// It has stopped, and is listed only until its pending events are done.
+    /// True if the task has stopped, and is listed only until its pending events are done.
     pub is_stopped: bool,
 }
 
@@ -70,8 +70,8 @@ pub struct StateRequest {
     pub needs: Option<LogPosition>,
     /// How far the caller has read the callee's log.
     pub read: Option<LogPosition>,
-    /// Set if the caller lacks no write that it knows of: see [`Standing::since`]. It does not want
-    /// a younger state.
+    /// The caller's [`Standing::since`], if it lacks no write that it knows of. It then wants no
+    /// state with a shorter history.
     pub since: Option<Time>,
 }
 
@@ -92,12 +92,13 @@ pub enum StateReply {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Standing {
     pub is_starting: bool,
-    /// Its process has stalled for so long that the logs cannot say what it has missed.
+    /// True if the member's process has stalled for so long that the logs cannot say what it has
+    /// missed.
     pub has_stalled: bool,
-    /// The writes that it has not got.
+    /// The number of writes that the task has not got.
     pub missed: u64,
-    /// The writes that it got while its member was cut off. After a minute, the logs no longer say
-    /// who missed them.
+    /// The number of writes that the task got while its member was cut off. After a minute, the
+    /// logs no longer say who missed them.
     pub got_apart: Reverse<u64>,
     /// When its state was last started from a disk, or from nothing. Copies inherit this time.
     pub since: Time,

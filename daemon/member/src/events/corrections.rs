@@ -10,7 +10,7 @@ use model::Time;
 use rpc::{RowKey, StateVersion};
 
 use super::ending::ended_at;
-use super::states::row_key;
+use super::state_index::row_key;
 use super::{Effect, Events};
 use crate::output::{Output, Severity};
 
@@ -18,57 +18,109 @@ use crate::output::{Output, Severity};
 const SYNC_WAIT: Duration = Duration::from_secs(2);
 
 /// The corrections that wait for a sync, at most one for each id in a topic.
+#[derive(Debug, Default)]
+pub(super) struct Corrections {
+    /// The end of the wait. It is set whenever `held` has entries, and also if this member only
+    /// syncs so that another one can correct a level.
+    due: Option<Duration>,
+    held: BTreeMap<RowKey, HeldCorrection>,
+}
+
 #[derive(Debug)]
-pub(crate) struct Corrections {
-    pub(super) due: Duration,
-    /// Each event, and the state that it corrects.
-    events: BTreeMap<RowKey, (Event, Option<StateVersion>)>,
+struct HeldCorrection {
+    event: Event,
+    /// The state that the event corrects. If the sync changes that state, the event is dropped.
+    corrects: Option<StateVersion>,
+}
+
+impl Corrections {
+    pub(super) fn due(&self) -> Option<Duration> {
+        self.due
+    }
+
+    /// Waits for a sync, with a correction if this member is the one to send it. Returns true if
+    /// the wait begins now.
+    fn await_sync(&mut self, now: Duration, correction: Option<HeldCorrection>) -> bool {
+        if let Some(correction) = correction {
+            let key = row_key(&correction.event.topic, &correction.event.body.id);
+            self.held.insert(key, correction);
+        }
+        let begins = self.due.is_none();
+        self.due.get_or_insert(now + SYNC_WAIT);
+        begins
+    }
+
+    /// Drops the correction for the id of a new event, if that event has another level.
+    pub(super) fn drop_if_contradicted(&mut self, event: &Event) {
+        if self.held.is_empty() {
+            return;
+        }
+        let key = row_key(&event.topic, &event.body.id);
+        if self.held.get(&key).is_some_and(|held| held.event.body.level != event.body.level) {
+            self.held.remove(&key);
+        }
+    }
+
+    /// Removes and returns all corrections, if the wait is over.
+    fn take_due(&mut self, now: Duration) -> BTreeMap<RowKey, HeldCorrection> {
+        if self.due.is_none_or(|due| now < due) {
+            return BTreeMap::new();
+        }
+        self.due = None;
+        std::mem::take(&mut self.held)
+    }
 }
 
 impl Events {
     pub(crate) fn compare_levels(&mut self) {
         if !self.tasks.is_empty() && self.order.may_report() {
-            let mut levels = self.topics.read().levels();
-            levels.are_all_own = self.alone_from.is_some();
+            let mut levels = self.states.topics().levels();
+            levels.are_all_own = self.order.is_alone();
             self.output(Output::CompareLevels(Arc::new(levels)));
         }
     }
 
-    /// `deleted` is the time at which the topic was last deleted.
-    pub(crate) fn hold_correction(&mut self, correction: Correction, deleted: Option<Time>) {
+    /// Holds a correction until the members have synced. Returns true if the caller must start that
+    /// sync. `deleted` is the time at which the topic was last deleted.
+    pub(crate) fn hold_correction(
+        &mut self,
+        correction: Correction,
+        deleted: Option<Time>,
+    ) -> bool {
         let Correction { topic, body, is_fed_locally } = correction;
-        let Some(task) = self.order.task(self.me, &body.data.task) else { return };
+        let Some(task) = self.order.task(self.me, &body.data.task) else { return false };
         let state = self.states.version(&topic, &body.id);
-        let (last, level) = state.unwrap_or((Position::FIRST, Level::Ok));
+        let last = state.map_or(Position::FIRST, |state| state.position);
+        let level = state.map_or(Level::Ok, |state| state.level);
         // Another member has had newer data, or other data of the same time.
         let is_outdated = (body.time..=self.now.wall).contains(&last.time)
             && (is_fed_locally || body.time < last.time);
         let event = Event { version: task.version, ..Event::new(topic, body) };
         if level == event.body.level || is_outdated || self.is_meant_to_differ(&event, deleted) {
-            return;
+            return false;
         }
-        let due = self.now.elapsed + SYNC_WAIT;
-        let held = self.corrections.get_or_insert(Corrections { due, events: BTreeMap::new() });
-        // Members whose states differ would otherwise correct each other forever.
-        if is_fed_locally || self.order.order(&event).first() == Some(&self.me) {
-            held.events.insert(row_key(&event.topic, &event.body.id), (event, state));
-        }
+        // Only the first member corrects a level of shared data. Members whose states differ would
+        // otherwise correct each other forever.
+        let is_sender = is_fed_locally || self.order.order(&event).first() == Some(&self.me);
+        let held = is_sender.then_some(HeldCorrection { event, corrects: state });
+        self.corrections.await_sync(self.now.elapsed, held)
     }
 
     /// True if the state belongs to another alert with the same id, if the alert was ended or
     /// deleted on purpose, or if its topic may have no room for it.
     fn is_meant_to_differ(&self, event: &Event, deleted: Option<Time>) -> bool {
         let began = Some(event.body.time.minus(event.body.duration));
-        let topics = self.topics.read();
+        let topics = self.states.topics();
         match topics.alert(&event.topic, &event.body.id) {
-            Some(state) => self.is_of_another(&state.origin, event) || began <= ended_at(&state),
+            Some(state) => self.has_other_origin(&state.origin, event) || began <= ended_at(&state),
             None => began <= deleted || topics.overflowed() > 0,
         }
     }
 
-    /// True for another node or group, and for another version of the task that still runs.
-    fn is_of_another(&self, origin: &EventOrigin, event: &Event) -> bool {
-        let mut instances = self.order.tasks.get(&origin.task).into_iter().flatten();
+    /// True if a state with this origin comes from another node or group than the event, or from
+    /// another version of the task that still runs.
+    fn has_other_origin(&self, origin: &EventOrigin, event: &Event) -> bool {
+        let mut instances = self.order.instances(&origin.task);
         let is_other_version = origin.version != event.version
             && instances.any(|(_, instance)| instance.version == origin.version);
         let is_other_alert =
@@ -76,25 +128,14 @@ impl Events {
         !origin.task.is_empty() && (is_other_version || is_other_alert)
     }
 
-    /// An event with another level shows that the task has changed its mind.
-    pub(super) fn drop_outdated_correction(&mut self, event: &Event) {
-        let Some(Corrections { events, .. }) = &mut self.corrections else { return };
-        let key = row_key(&event.topic, &event.body.id);
-        if events.get(&key).is_some_and(|(held, _)| held.body.level != event.body.level) {
-            events.remove(&key);
-        }
-    }
-
     pub(super) fn send_due_corrections(&mut self) {
-        let Some(held) = self.corrections.take_if(|held| held.due <= self.now.elapsed) else {
-            return;
-        };
+        let held = self.corrections.take_due(self.now.elapsed);
         let mut count = 0;
-        for (event, state) in held.events.into_values() {
+        for HeldCorrection { event, corrects } in held.into_values() {
             let task = self.order.task(self.me, &event.body.data.task);
             if task.is_some_and(|task| task.progress.is_ready() && task.version == event.version)
                 && self.order.may_report()
-                && self.states.version(&event.topic, &event.body.id) == state
+                && self.states.version(&event.topic, &event.body.id) == corrects
             {
                 count += 1;
                 self.send_as_latest(event);
@@ -119,7 +160,6 @@ impl Events {
         Arc::make_mut(&mut event.body).position = last.next(time);
         let key = row_key(&event.topic, &event.body.id);
         self.accept(event);
-        let peers = self.order.members.keys().filter(|id| **id != self.me);
-        self.effects.extend(peers.map(|id| Effect::PushState(*id, key)));
+        self.effects.extend(self.order.peers().map(|peer| Effect::PushState(peer, key)));
     }
 }

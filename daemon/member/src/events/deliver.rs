@@ -6,7 +6,7 @@ use std::sync::Arc;
 use alert::{Event, HandlerName, HandlerSpec, Position};
 use dedup::{Message, QueueId};
 use model::MemberId;
-use notify::{Attempt, End, Finished, Handler};
+use notify::{Attempt, End, Finished, Handler, Outcome, Token};
 
 use super::{Effect, Events};
 use crate::output::Output;
@@ -35,37 +35,46 @@ impl Events {
                 }
             }
             dedup::Output::Stop { queue, handler } => {
-                if !self.delivery.cancel(&handler, queue.0) {
+                let was_pending = self.delivery.cancel(&handler, queue.0);
+                if !was_pending {
                     self.dedup.ended(now, queue, false, &self.order);
                 }
             }
         }
     }
 
+    /// Handles the result of an [`Output::Attempt`].
+    pub(crate) fn attempt_ended(&mut self, token: Token, outcome: Outcome) {
+        self.delivery.handle_outcome(self.now.elapsed, token, outcome);
+    }
+
+    /// Reports all deliveries in progress to a member that may have just started.
+    pub(crate) fn report_deliveries(&mut self, to: MemberId) {
+        self.dedup.report_deliveries(to);
+    }
+
     pub(super) fn delivery_finished(&mut self, finished: &Finished) {
         let Finished { event, handler, key, end, .. } = finished;
+        let queue = QueueId(*key);
+        let is_final = *end != End::Cancelled;
         if event.group.is_some() {
             self.message_finished(finished);
-            return self.dedup.ended(
-                self.now.elapsed,
-                QueueId(*key),
-                *end != End::Cancelled,
-                &self.order,
-            );
+            self.dedup.ended(self.now.elapsed, queue, is_final, &self.order);
+            return;
         }
         if let Some(record) = self.finished_record(event, finished) {
             self.record(event, record);
         }
         if matches!(end, End::Refused(_) | End::GivenUp(_)) {
-            self.reporter.handle_failure(self.now.wall, handler, &event.body.id);
+            self.group_messages.handle_failure(self.now.wall, handler, &event.body.id);
         }
         if *end == End::Delivered {
-            self.confirm_delivered(event);
+            self.order.unconfirmed.confirm_delivered(event);
             self.restore_if_withdrawn(event, &handler.handler);
             self.note_delivery(event, &handler.handler);
         }
-        self.dedup.ended(self.now.elapsed, QueueId(*key), *end != End::Cancelled, &self.order);
-        self.resend_overtaken(QueueId(*key)..=QueueId(*key));
+        self.dedup.ended(self.now.elapsed, queue, is_final, &self.order);
+        self.resend_overtaken(queue..=queue);
         if *end == End::Delivered {
             self.resend_other_version(event, &handler.handler);
         }
@@ -90,7 +99,7 @@ impl Events {
     fn sender_of(&self, name: &HandlerName, event: &Event) -> Option<Arc<Handler>> {
         self.handlers
             .for_event(name, event)
-            .or_else(|| self.reporter.deleted_handler(name).cloned())
+            .or_else(|| self.group_messages.reporter().deleted_handler(name).cloned())
     }
 
     /// Merges a position from a sync with `peer`.
@@ -108,7 +117,7 @@ impl Events {
         let handler = self.handlers.put(name, spec).map_err(|why| why.to_string())?;
         self.delivery.set_parallel(name, handler.parallel());
         self.delivery.forget_error(name);
-        self.topics.write().touch(&name.topic);
+        self.states.show_topic(&name.topic);
         self.handlers_changed(&name.topic);
         Ok(())
     }

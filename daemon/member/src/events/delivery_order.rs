@@ -1,37 +1,46 @@
 //! The order in which members may deliver an event. All members must compute the same order.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use alert::{AnonymousTopic, Event};
 use dedup::{Cluster, Next, Waiting, order};
 use model::{MemberId, Str, Time};
 use notify::{Release, ReleaseReason, Silences};
-use rpc::TaskProgress;
+use rpc::{AnnouncedTask, TaskProgress};
 
 use super::slow_members::SlowMembers;
 use super::unconfirmed::Unconfirmed;
 use crate::input::Now;
+
+/// The longest time by which another member may be ahead in receiving the same points.
+pub(super) const DATA_LAG: Duration = Duration::from_secs(10);
+/// A member that moves up in the delivery order sends nothing for this long. By then the others
+/// know its new place, and it has their reports of the alerts that they were sending.
+pub(super) const SPREAD_TIME: Duration = Duration::from_secs(1);
 
 /// The members that are up and the tasks they run, as far as this member knows.
 #[derive(Debug)]
 pub(crate) struct DeliveryOrder {
     me: MemberId,
     /// The members that are up, including this one. The value is true if the member is ready.
-    pub(super) members: BTreeMap<MemberId, bool>,
+    members: BTreeMap<MemberId, bool>,
+    /// Set if the roster has no other member. From that time on, no other member can have sent an
+    /// event that is raised here.
+    alone_from: Option<Duration>,
     /// The members that run each task, sorted by id. A map for each task would take ten times the
     /// memory.
-    pub(crate) tasks: BTreeMap<Str, Vec<(MemberId, TaskInstance)>>,
+    tasks: BTreeMap<Str, Vec<(MemberId, TaskInstance)>>,
     pub(crate) slow: SlowMembers,
-    /// By task.
+    /// The reports that the events of each task wait for.
     awaited_reports: BTreeMap<Str, Vec<AwaitedReports>>,
     /// `[alert] deduplicate-inline`.
     deduplicate_inline: bool,
     /// This member sends nothing before this time.
-    pub(super) not_before: Duration,
+    not_before: Duration,
     pub(crate) silences: Silences,
     pub(super) unconfirmed: Unconfirmed,
-    pub(super) now: Now,
+    now: Now,
 }
 
 /// A task on one member.
@@ -43,18 +52,18 @@ pub(crate) struct TaskInstance {
     /// When this member learned of that progress.
     pub(crate) since: Duration,
     /// For local tasks only: none of its events are sent before this time.
-    pub(super) not_before: Duration,
+    not_before: Duration,
 }
 
 /// A task has just stopped or fallen behind on `peer`. The events that it may have sent wait for
 /// its reports.
 #[derive(Debug)]
-pub(super) struct AwaitedReports {
-    pub(super) peer: MemberId,
-    pub(super) until: Duration,
-    /// True if it was sending events of the task, which it can also do from a later place in the
-    /// order.
-    pub(super) was_worker: bool,
+struct AwaitedReports {
+    peer: MemberId,
+    until: Duration,
+    /// True if `peer` was sending events of the task, which it can also do from a later place in
+    /// the order.
+    was_worker: bool,
 }
 
 impl DeliveryOrder {
@@ -62,6 +71,7 @@ impl DeliveryOrder {
         Self {
             me,
             members: [(me, true)].into(),
+            alone_from: Some(Duration::ZERO),
             tasks: BTreeMap::new(),
             slow: SlowMembers::new(me),
             awaited_reports: BTreeMap::new(),
@@ -73,10 +83,126 @@ impl DeliveryOrder {
         }
     }
 
-    pub(super) fn put_task(&mut self, member: MemberId, task: &Str, instance: TaskInstance) {
+    pub(super) fn set_now(&mut self, now: Now) {
+        self.now = now;
+    }
+
+    /// Sets the members that are up, and which of them are ready. Returns those that have changed.
+    pub(super) fn set_members(&mut self, members: BTreeMap<MemberId, bool>) -> BTreeSet<MemberId> {
+        assert!(members.contains_key(&self.me), "a member is in its own delivery order");
+        let all = self.members.keys().chain(members.keys()).copied();
+        let changed = all.filter(|id| self.members.get(id) != members.get(id)).collect();
+        self.members = members;
+        changed
+    }
+
+    /// The other members that are up.
+    pub(super) fn peers(&self) -> impl Iterator<Item = MemberId> {
+        self.members.keys().copied().filter(|id| *id != self.me)
+    }
+
+    pub(super) fn set_alone(&mut self, is_alone: bool) {
+        let from = self.alone_from.unwrap_or(self.now.elapsed + DATA_LAG);
+        self.alone_from = is_alone.then_some(from);
+    }
+
+    /// True if the roster has no other member, whether up or down.
+    pub(super) fn is_alone(&self) -> bool {
+        self.alone_from.is_some()
+    }
+
+    /// True if no other member, not even a former one, can have sent an event that is raised now.
+    pub(super) fn is_only_sender(&self) -> bool {
+        self.alone_from.is_some_and(|from| from <= self.now.elapsed)
+    }
+
+    /// The time by which all other members know about a change that is announced now.
+    pub(crate) fn spread_at(&self) -> Duration {
+        if self.is_alone() { Duration::ZERO } else { self.now.elapsed + SPREAD_TIME }
+    }
+
+    /// Lets this member send nothing before that time. `Duration::MAX` means until further notice.
+    pub(super) fn hold_until(&mut self, end: Duration) {
+        self.not_before = end;
+    }
+
+    /// Ends the hold as soon as the others know this member's place in the order.
+    pub(super) fn shorten_hold(&mut self) {
+        self.not_before = self.spread_at().min(self.not_before);
+    }
+
+    pub(super) fn is_held(&self) -> bool {
+        self.now.elapsed < self.not_before
+    }
+
+    /// The end of the current hold, if it has one.
+    pub(super) fn held_until(&self) -> Option<Duration> {
+        (self.is_held() && self.not_before < Duration::MAX).then_some(self.not_before)
+    }
+
+    /// Notes that a local task has started or made progress. Its events wait until the other
+    /// members know that.
+    pub(super) fn put_local_task(&mut self, task: &Str, version: u64, progress: TaskProgress) {
+        let instance = TaskInstance {
+            version,
+            progress,
+            since: self.now.elapsed,
+            not_before: self.spread_at(),
+        };
+        self.put_task(self.me, task, instance);
+    }
+
+    /// Marks a local task as stopped. It keeps its place for the events that it has raised.
+    pub(super) fn stop_local_task(&mut self, task: &Str) {
+        let mut instance = self.task(self.me, task).expect("each local task is in the order");
+        instance.progress.is_stopped = true;
+        self.put_task(self.me, task, instance);
+    }
+
+    /// Replaces the tasks of a peer, and returns those that have changed. `worked_on` are the tasks
+    /// whose events the peer is sending.
+    pub(super) fn set_tasks_of(
+        &mut self,
+        peer: MemberId,
+        tasks: Vec<AnnouncedTask>,
+        worked_on: &BTreeSet<Str>,
+    ) -> BTreeSet<Str> {
+        let mut listed: BTreeMap<Str, AnnouncedTask> =
+            tasks.into_iter().map(|task| (task.id.clone(), task)).collect();
+        let ids = self.tasks.keys().chain(listed.keys());
+        let differs = |id: &&Str| {
+            let known = self.task(peer, id).map(|task| (task.version, task.progress));
+            known != listed.get(*id).map(|task| (task.version, task.progress))
+        };
+        let changed: BTreeSet<Str> = ids.filter(differs).cloned().collect();
+        self.drop_expired_waits();
+        for id in &changed {
+            let was_ready = self.is_ready_on(peer, id);
+            match listed.remove(id) {
+                Some(task) => self.put_peer_task(peer, task),
+                None => self.remove_task(peer, id),
+            }
+            if was_ready && !self.is_ready_on(peer, id) {
+                let until = self.now.elapsed + SPREAD_TIME;
+                let was_worker = worked_on.contains(id);
+                self.await_reports(id, AwaitedReports { peer, until, was_worker });
+            }
+        }
+        changed
+    }
+
+    fn put_peer_task(&mut self, peer: MemberId, task: AnnouncedTask) {
+        let AnnouncedTask { id, version, progress } = task;
+        let unchanged = self.task(peer, &id).filter(|known| known.progress == progress);
+        let since = unchanged.map_or(self.now.elapsed, |known| known.since);
+        let instance = TaskInstance { version, progress, since, not_before: Duration::ZERO };
+        self.put_task(peer, &id, instance);
+    }
+
+    fn put_task(&mut self, member: MemberId, task: &Str, instance: TaskInstance) {
         let instances = self.tasks.entry(task.clone()).or_insert_with(|| Vec::with_capacity(1));
         match instances.binary_search_by_key(&member, |(id, _)| *id) {
-            Ok(at) => instances[at].1 = instance,
+            Ok(at) => instances[at] = (member, instance),
             Err(at) => instances.insert(at, (member, instance)),
         }
     }
@@ -93,13 +219,27 @@ impl DeliveryOrder {
         instance_on(member, self.tasks.get(task)?)
     }
 
-    pub(super) fn await_reports(&mut self, task: &Str, reports: AwaitedReports) {
+    /// The tasks that run on any member, ordered by id.
+    pub(crate) fn task_ids(&self) -> impl ExactSizeIterator<Item = &Str> {
+        self.tasks.keys()
+    }
+
+    /// The members that run a task, whether up or down, ordered by id.
+    pub(crate) fn instances(&self, task: &str) -> impl Iterator<Item = &(MemberId, TaskInstance)> {
+        self.tasks.get(task).into_iter().flatten()
+    }
+
+    fn is_ready_on(&self, member: MemberId, task: &str) -> bool {
+        self.task(member, task).is_some_and(|instance| instance.progress.is_ready())
+    }
+
+    fn await_reports(&mut self, task: &Str, reports: AwaitedReports) {
         self.awaited_reports.entry(task.clone()).or_default().push(reports);
     }
 
-    pub(super) fn drop_expired_waits(&mut self) {
+    fn drop_expired_waits(&mut self) {
         self.awaited_reports.retain(|_, awaited| {
-            awaited.retain(|it| self.now.elapsed < it.until);
+            awaited.retain(|reports| self.now.elapsed < reports.until);
             !awaited.is_empty()
         });
     }
@@ -116,7 +256,7 @@ impl DeliveryOrder {
     /// True if this member's states and reports are fit to decide that a message of a group is due.
     pub(super) fn may_report(&self) -> bool {
         self.members.get(&self.me) == Some(&true)
-            && self.not_before <= self.now.elapsed
+            && !self.is_held()
             && !self.unconfirmed.awaits_verdict()
     }
 
@@ -164,11 +304,13 @@ impl DeliveryOrder {
                 && order(&event.topic, [self.me, peer])[0] == self.me
         };
         let awaited = self.awaited_reports.get(id).into_iter().flatten();
-        let reported_at =
-            awaited.filter(|it| it.was_worker || !is_ahead_of(it.peer)).map(|it| it.until);
+        let reported_at = awaited
+            .filter(|reports| reports.was_worker || !is_ahead_of(reports.peer))
+            .map(|reports| reports.until);
         reported_at.fold(task.not_before.max(self.not_before), Duration::max)
     }
 
+    /// The time until which this member, if it is short of CPU, leaves an event to the others.
     fn patient_until(&self, Waiting { event, since }: &Waiting) -> Duration {
         if !self.slow.is_slow(self.me, *since) {
             return Duration::ZERO;
@@ -208,8 +350,8 @@ impl Cluster for DeliveryOrder {
             return vec![self.me];
         }
         if event.forced.is_some() || event.group.is_some() {
-            // Its task is changing, so members would not agree on who runs it, or it comes from
-            // many tasks.
+            // The task of a forced recovery is changing, so members would not agree on who runs it.
+            // The message of a group comes from many tasks.
             let mut order = self.of_topic(&event.topic);
             order.sort_by_key(|id| !self.members[id]);
             return order;
@@ -232,7 +374,8 @@ impl Cluster for DeliveryOrder {
         order
     }
 
-    /// Any member may have just started the task, and have raised the event, too.
+    /// All members that are up, because any of them may have just started the task, and have raised
+    /// the event, too.
     fn audience(&self, event: &Event) -> Vec<MemberId> {
         if self.is_deduplicated(event) {
             self.members.keys().copied().collect()
@@ -324,7 +467,8 @@ mod tests {
             (0, true, run(1, false), false, true),
             (0, true, run(1, true), true, true),
         ] {
-            let (me, peer) = (hashed[place], hashed[1 - place]);
+            let me = hashed[place];
+            let peer = hashed[1 - place];
             let id = &event.body.data.task;
             let mut order = DeliveryOrder::new(me, true, Now::default());
             order.members.insert(me, is_ready);

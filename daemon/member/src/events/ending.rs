@@ -8,13 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::{
-    AnonymousTopic, Body, CurrentAlert, Data, Details, Event, EventOrigin, Forced, HAS_ENDED,
-    HandlerSpec, Level, Series, Source,
+    Body, CurrentAlert, Data, Details, Event, EventOrigin, Forced, HAS_ENDED, HandlerSpec, Level,
+    Series,
 };
 use model::{Fields, Str, Time};
 
 use super::Events;
-use super::states::row_key;
+use super::state_index::row_key;
 use crate::input::Ending;
 
 /// The time at which an alert was ended, if that is its last event.
@@ -24,26 +24,10 @@ pub(super) fn ended_at(alert: &CurrentAlert) -> Option<Time> {
 }
 
 impl Events {
-    /// The alerts that are on and match, ordered by topic and id. An imported alert in an anonymous
-    /// topic belongs to the node of that topic.
-    pub(crate) fn alerts_on(&self, matches: impl Fn(&CurrentAlert) -> bool) -> Vec<CurrentAlert> {
-        let with_origin = |mut alert: CurrentAlert| {
-            if let Some(task) =
-                AnonymousTopic::task_of(&alert.topic).filter(|_| alert.origin.task.is_empty())
-            {
-                alert.origin.task = task.into();
-                alert.origin.source = Source::from(alert.topic.clone());
-            }
-            alert
-        };
-        let mut alerts: Vec<_> =
-            self.topics.read().alerts_on().map(with_origin).filter(matches).collect();
-        alerts.sort_by(|a, b| (&a.topic, &a.id).cmp(&(&b.topic, &b.id)));
-        alerts
-    }
-
     pub(crate) fn end(&mut self, Ending { alerts, inline, reason }: &Ending) {
-        let alerts = self.alerts_on(|it| alerts.contains(&(it.topic.clone(), it.id.clone())));
+        let alerts = self
+            .states
+            .alerts_on(|alert| alerts.contains(&(alert.topic.clone(), alert.id.clone())));
         self.end_alerts(&alerts, inline, reason);
     }
 
@@ -66,8 +50,9 @@ impl Events {
             self.accept(Event { version: alert.origin.version, forced, ..event });
         }
         // An alert that was published to another topic has just ended there, too.
-        let ended: BTreeSet<_> = alerts.iter().map(|it| row_key(&it.topic, &it.id)).collect();
-        self.publisher.discard(|it| ended.contains(&row_key(&it.topic, &it.body.id)));
+        let ended: BTreeSet<_> =
+            alerts.iter().map(|alert| row_key(&alert.topic, &alert.id)).collect();
+        self.publisher.discard(|event| ended.contains(&row_key(&event.topic, &event.body.id)));
     }
 
     fn recovery(&self, alert: &CurrentAlert, reason: &str) -> Body {
@@ -85,9 +70,6 @@ impl Events {
         let last = self.states.position(&alert.topic, &alert.id);
         let time = self.now.wall;
         let message = format!("{}{HAS_ENDED}{reason}", alert.id);
-        let fields = Fields::default();
-        let recoverable = !no_recoveries;
-        let series = Series::Point;
         Body {
             id: alert.id.clone(),
             details: Details::of_plain(&message),
@@ -102,9 +84,9 @@ impl Events {
                 inhibits: Arc::default(),
                 group,
                 tags,
-                fields,
-                recoverable,
-                series,
+                fields: Fields::default(),
+                recoverable: !no_recoveries,
+                series: Series::Point,
                 annotations,
                 gained_tags,
             },

@@ -13,8 +13,9 @@ use crate::output::Output;
 impl Events {
     /// Records an event raised here, with its first state at each handler.
     pub(super) fn record_raised(&mut self, event: &Event, mut deliveries: Vec<DeliveryRecord>) {
-        let internal = self.handlers.of_topic(&event.topic).filter(|it| it.action().is_internal());
-        for handler in internal.filter(|it| it.takes(event)) {
+        let internal =
+            self.handlers.of_topic(&event.topic).filter(|handler| handler.action().is_internal());
+        for handler in internal.filter(|handler| handler.takes(event)) {
             let record = self.new_record(event, handler.name().handler, DeliveryState::Published);
             deliveries
                 .push(DeliveryRecord { reason: handler.action().targets().join(", "), ..record });
@@ -55,7 +56,9 @@ impl Events {
     /// Records the pending events that another member reports as done.
     pub(super) fn record_done(&mut self, by: MemberId, queue: QueueId, to: Position) {
         let done = self.dedup.waiting_in(queue).take_while(|p| p.event.body.position <= to);
-        for PendingEvent { event, handler, .. } in done.filter(|it| it.event.group.is_none()) {
+        for PendingEvent { event, handler, .. } in
+            done.filter(|pending| pending.event.group.is_none())
+        {
             let record = self.new_record(&event, handler, DeliveryState::Done);
             let record = DeliveryRecord { member: by.to_string().into(), ..record };
             self.effects.push_back(update(&event, false, vec![record]));

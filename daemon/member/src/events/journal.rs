@@ -5,13 +5,13 @@
 
 use std::collections::BTreeMap;
 
-use alert::{AnonymousTopic, Level};
+use alert::Level;
 use model::wire::encode;
 use notify::CollectedEvent;
 use rpc::{RowKey, StateVersion, TopicState};
 
 use super::Events;
-use super::states::row_key;
+use super::state_index::row_key;
 use crate::persist::{Damaged, Record};
 
 impl Events {
@@ -21,7 +21,8 @@ impl Events {
         let mut states: BTreeMap<RowKey, TopicState> = BTreeMap::new();
         let mut pending = Vec::new();
         let mut positions = Vec::new();
-        // Each range applies to the pending events that came before it, which the number counts.
+        // Each withdrawn range comes with the length of `pending` at its record, because it applies
+        // only to the events before that record.
         let mut withdrawn: BTreeMap<RowKey, Vec<_>> = BTreeMap::new();
         let mut collected = Vec::new();
         let mut reports = Vec::new();
@@ -39,7 +40,11 @@ impl Events {
                 Record::EventState(stored) => state = Some(stored),
                 Record::Done(queue, position) => positions.push((queue, position)),
                 Record::Dropped(topic) => states.retain(|_, state| state.topic != topic),
-                Record::Forget => (pending, positions, withdrawn) = Default::default(),
+                Record::Forget => {
+                    pending.clear();
+                    positions.clear();
+                    withdrawn.clear();
+                }
                 Record::Withdrawn(topic, id, (first, last)) => {
                     let key = row_key(&topic, &id);
                     if states.get(&key).is_some_and(|state| state.position == last) {
@@ -63,16 +68,8 @@ impl Events {
         for (queue, position) in positions {
             self.dedup.restore_done(queue, position);
         }
-        for TopicState { topic, id, position, state, .. } in states.into_values() {
-            if state.level == Level::Ok {
-                self.states.put_without_texts(&topic, &id, (position, state.level));
-            } else if self.persist_topics {
-                self.states.put(&topic, &id, (position, state.level));
-                self.topics.write().restore(&topic, id, state);
-                if AnonymousTopic::is(&topic) {
-                    self.topics.write().close(&topic);
-                }
-            }
+        for state in states.into_values() {
+            self.states.restore(state);
         }
         self.restore_windows(collected);
         self.restore_reports(
@@ -107,7 +104,7 @@ impl Events {
         let is_needed = match Record::decode(bytes).ok()? {
             Record::Event { event, mut handlers, is_state } => {
                 handlers.retain(|handler| self.dedup.is_waiting(&event, handler));
-                let version = (event.body.position, event.body.level);
+                let version = StateVersion::of(&event);
                 let is_state = is_state && self.is_current(&event.topic, &event.body.id, version);
                 let is_needed = is_state || !handlers.is_empty();
                 return is_needed.then(|| encode(&Record::Event { event, handlers, is_state }));
@@ -117,9 +114,12 @@ impl Events {
             Record::Collected(saved) => {
                 self.handlers.open_window(&saved.handler_name()) == Some(saved.window_end)
             }
-            Record::Report(report) => self.reporter.report(report.group_key()) == Some(&report),
+            Record::Report(report) => {
+                self.group_messages.reporter().report(report.group_key()) == Some(&report)
+            }
             Record::Unreported(saved) => {
-                let current = self.reporter.saved(&saved.handler_name(), &saved.id);
+                let current =
+                    self.group_messages.reporter().saved(&saved.handler_name(), &saved.id);
                 let is_needed = saved.candidate.is_some() && current.candidate.is_some();
                 return is_needed.then(|| encode(&Record::Unreported(current)));
             }
@@ -131,6 +131,6 @@ impl Events {
     /// True for the current state of an event id, unless it is OK. An OK state needs no record once
     /// all older records are gone.
     fn is_current(&self, topic: &str, id: &str, version: StateVersion) -> bool {
-        version.1 != Level::Ok && self.states.version(topic, id) == Some(version)
+        version.level != Level::Ok && self.states.version(topic, id) == Some(version)
     }
 }

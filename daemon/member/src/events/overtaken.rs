@@ -4,45 +4,90 @@
 //! event by then, the order at the receiver is unknown. That happens in a partition, and when a
 //! request that was stuck in the network goes through after all.
 
+use std::collections::BTreeMap;
 use std::ops::RangeBounds;
 use std::sync::Arc;
 use std::time::Duration;
 
 use alert::{Event, Level, Position};
-use dedup::{Progress, QueueId};
+use dedup::{Dedup, Progress, QueueId};
 use model::Str;
+use rpc::StateVersion;
 
 use super::Events;
-use super::states::ok_without_texts;
-use super::tasks::SPREAD_TIME;
+use super::delivery_order::SPREAD_TIME;
+use super::states::{States, ok_without_texts};
 
 /// Maximum number of deliveries that are remembered.
 const MAX_DELIVERIES: usize = 10_000;
 
-/// A member that hears its peer later than this gives up its comparisons, and counts as cut off.
+/// The longest delay with which a slow member hears its peer. Beyond it, the member gives up its
+/// comparisons, and counts as cut off.
 const MAX_LAG: Duration = Duration::from_secs(30);
 
-/// This member's last delivery from a queue.
+/// This member's last delivery from each queue, while some member may not know of it.
+#[derive(Debug, Default)]
+pub(super) struct RecentDeliveries {
+    /// At most [`MAX_DELIVERIES`].
+    by_queue: BTreeMap<QueueId, RecentDelivery>,
+}
+
 #[derive(Debug)]
-pub(super) struct RecentDelivery {
+struct RecentDelivery {
     event: Arc<Event>,
     handler: Str,
-    /// An event that is reported after this time has arrived after this one.
+    /// An event that another member reports after this time has reached the receiver after `event`.
     settled: Duration,
+}
+
+impl RecentDeliveries {
+    fn insert(&mut self, queue: QueueId, delivery: RecentDelivery) {
+        if self.by_queue.len() >= MAX_DELIVERIES {
+            self.by_queue.pop_first();
+        }
+        self.by_queue.insert(queue, delivery);
+    }
+
+    fn forget_if_settled(&mut self, now: Duration, queue: QueueId) {
+        if self.by_queue.get(&queue).is_some_and(|delivery| delivery.settled <= now) {
+            self.by_queue.remove(&queue);
+        }
+    }
+
+    /// Keeps a delivery that was overtaken, until the newer level is known.
+    fn forget_settled_before(&mut self, time: Duration, dedup: &Dedup) {
+        self.by_queue.retain(|queue, delivery| {
+            time <= delivery.settled || dedup.done(*queue) > delivery.event.body.position
+        });
+    }
+
+    /// Removes and returns the deliveries whose id has a newer state that was sent, or no state.
+    fn take_overtaken(
+        &mut self,
+        queues: impl RangeBounds<QueueId>,
+        states: &States,
+        dedup: &Dedup,
+    ) -> Vec<RecentDelivery> {
+        let overtaken = self.by_queue.extract_if(queues, |queue, RecentDelivery { event, .. }| {
+            let Some(newest) = states.version(&event.topic, &event.body.id) else { return true };
+            // A repeat of the newest event differs from it only in its number.
+            let repeats = newest.position..=Position { number: u32::MAX, ..newest.position };
+            repeats.contains(&dedup.done(*queue)) && states.supersedes(event)
+        });
+        overtaken.map(|(_, delivery)| delivery).collect()
+    }
 }
 
 impl Events {
     pub(super) fn note_delivery(&mut self, event: &Arc<Event>, handler: &Str) {
-        if self.alone_from.is_some() || !self.order.is_deduplicated(event) {
+        if self.order.is_alone() || !self.order.is_deduplicated(event) {
             return;
-        }
-        if self.recent.len() >= MAX_DELIVERIES {
-            self.recent.pop_first();
         }
         let queue = QueueId::of(event, handler);
         // A member that has sent this event, too, may have sent the next one already.
         let is_duplicate = self.dedup.done(queue) == event.body.position;
-        // A slow member keeps its turn if it has only one peer, and hears late what that has sent.
+        // A slow member keeps its turn if it has only one peer, and hears late what that peer has
+        // sent.
         let margin = if self.order.slow.has_one_peer() {
             MAX_LAG
         } else if is_duplicate {
@@ -55,41 +100,26 @@ impl Events {
             handler: handler.clone(),
             settled: self.now.elapsed + margin,
         };
-        self.recent.insert(queue, delivery);
+        self.recent_deliveries.insert(queue, delivery);
     }
 
-    /// A member that is in contact reports at once. So if this is news, it was sent last.
+    /// Handles the report of a peer that is in contact. Such a peer reports at once, so an event
+    /// that is news here has reached the receiver after this member's delivery.
     pub(crate) fn forget_delivery_before(&mut self, progress: &Progress) {
-        let is_settled = |delivery: &RecentDelivery| delivery.settled <= self.now.elapsed;
-        if self.dedup.done(progress.queue) < progress.position
-            && self.recent.get(&progress.queue).is_some_and(is_settled)
-        {
-            self.recent.remove(&progress.queue);
+        if self.dedup.done(progress.queue) < progress.position {
+            self.recent_deliveries.forget_if_settled(self.now.elapsed, progress.queue);
         }
     }
 
-    /// All other members know of the deliveries before this time, and this one knows of theirs.
-    /// A delivery that was overtaken is kept until the newer level is known.
+    /// Call this when all other members know of the deliveries before this time, and this member
+    /// knows of theirs.
     pub(crate) fn forget_deliveries_until(&mut self, time: Duration) {
-        self.recent.retain(|queue, delivery| {
-            time.min(self.now.elapsed) <= delivery.settled
-                || self.dedup.done(*queue) > delivery.event.body.position
-        });
+        self.recent_deliveries.forget_settled_before(time.min(self.now.elapsed), &self.dedup);
     }
 
     pub(crate) fn resend_overtaken(&mut self, queues: impl RangeBounds<QueueId>) {
-        let overtaken = self.recent.extract_if(queues, |queue, RecentDelivery { event, .. }| {
-            let old = &event.body;
-            let Some((newest, level)) = self.states.version(&event.topic, &old.id) else {
-                return true;
-            };
-            // A repeat of the newest event differs from it only in its number.
-            let repeats = newest..=Position { number: u32::MAX, ..newest };
-            let is_replaced =
-                newest > old.position || (newest == old.position && level != old.level);
-            is_replaced && repeats.contains(&self.dedup.done(*queue))
-        });
-        for (_, RecentDelivery { event, handler, .. }) in overtaken.collect::<Vec<_>>() {
+        let overtaken = self.recent_deliveries.take_overtaken(queues, &self.states, &self.dedup);
+        for RecentDelivery { event, handler, .. } in overtaken {
             if let Some(repeat) = self.repeat_after(&event, &handler) {
                 self.enqueue(&Arc::new(repeat), vec![handler], None);
             }
@@ -100,20 +130,23 @@ impl Events {
     /// event of the next. Call this when an event has been delivered, and has left its queue.
     pub(super) fn resend_other_version(&mut self, old: &Event, handler: &Str) {
         let id = &old.body.id;
-        let Some((position, level)) = self.states.version(&old.topic, id) else { return };
+        let Some(StateVersion { position, level }) = self.states.version(&old.topic, id) else {
+            return;
+        };
         if position <= old.body.position || level == old.body.level {
             return;
         }
-        let Some(state) = self.topics.read().stored(&old.topic, id) else { return };
+        let Some(state) = self.states.topics().stored(&old.topic, id) else { return };
         let origin = &state.origin;
         let is_quiet = level == Level::Ok && origin.no_recoveries;
         if origin.source != old.body.source || origin.version == old.version || is_quiet {
             return;
         }
         let mut repeat = Event::of_state(old.topic.clone(), id.clone(), position, state);
-        let queues = [old, &repeat].map(|event| QueueId::of(event, handler));
-        let is_last = queues.iter().all(|queue| self.dedup.waiting_in(*queue).next().is_none());
-        let done = self.dedup.done(queues[1]);
+        let new_queue = QueueId::of(&repeat, handler);
+        let is_empty = |queue| self.dedup.waiting_in(queue).next().is_none();
+        let is_last = is_empty(QueueId::of(old, handler)) && is_empty(new_queue);
+        let done = self.dedup.done(new_queue);
         if is_last && position <= done {
             repeat.previous = old.body.level;
             Arc::make_mut(&mut repeat.body).position = done.next(done.time);
@@ -124,9 +157,9 @@ impl Events {
     /// The state of an alert as an event, unless it has the level of the `old` one.
     fn repeat_after(&self, old: &Event, handler: &str) -> Option<Event> {
         let id = &old.body.id;
-        let (position, level) = self.states.version(&old.topic, id)?;
+        let StateVersion { position, level } = self.states.version(&old.topic, id)?;
         let forgotten = || (level == Level::Ok).then(|| ok_without_texts(position, old.origin()));
-        let state = self.topics.read().stored(&old.topic, id).or_else(forgotten)?;
+        let state = self.states.topics().stored(&old.topic, id).or_else(forgotten)?;
         let is_quiet = level == Level::Ok && state.origin.no_recoveries;
         let queue = QueueId::of(old, handler);
         let done = self.dedup.done(queue);

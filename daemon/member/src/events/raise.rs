@@ -8,7 +8,7 @@ use dedup::{Message, Offer, Offerer, QueueId};
 use model::{MemberId, Str};
 use notify::{DeliveryRecord, DeliveryState, Route, Unpublished, Verdict};
 
-use super::states::row_key;
+use super::state_index::row_key;
 use super::{Effect, Events};
 use crate::output::{Output, Severity};
 use crate::persist::Record;
@@ -18,7 +18,7 @@ impl Events {
     pub(crate) fn raise(&mut self, event: Event) {
         if self.order.is_ready_only_elsewhere(&event) {
             self.counters.warming_up += 1;
-        } else if !self.left_behind.contains(&event.body.data.task) {
+        } else if !self.tasks.is_left_behind(&event.body.data.task) {
             self.accept(event);
         }
     }
@@ -26,20 +26,21 @@ impl Events {
     /// Takes an event of a local task, `publish` or `aggregate`.
     pub(super) fn accept(&mut self, mut event: Event) {
         self.counters.raised += 1;
-        self.counters.cut += u64::from(event.cut());
+        let was_cut = event.cut();
+        self.counters.cut += u64::from(was_cut);
         self.place(&mut event);
-        self.note_if_unconfirmed(&event);
-        self.note_if_shared(&event);
-        self.drop_outdated_correction(&event);
+        self.order.unconfirmed.note_raised(&event, &self.states);
+        self.shared_ids.observe(&event, &self.states.topics(), &self.handlers);
+        self.corrections.drop_if_contradicted(&event);
         let event = self.collect(event);
         let handlers = if event.body.quiet { Vec::new() } else { self.match_handlers(&event) };
         self.enqueue(&event, handlers, None);
         // Members that run the task raise the event themselves. The others need its state.
-        for id in self.order.members.keys().filter(|id| **id != self.me) {
-            let task = self.order.task(*id, &event.body.data.task);
+        for peer in self.order.peers() {
+            let task = self.order.task(peer, &event.body.data.task);
             if task.is_none_or(|task| task.progress.is_taking_over) {
                 self.effects
-                    .push_back(Effect::PushState(*id, row_key(&event.topic, &event.body.id)));
+                    .push_back(Effect::PushState(peer, row_key(&event.topic, &event.body.id)));
             }
         }
         if !event.body.quiet {
@@ -58,7 +59,7 @@ impl Events {
         let now = self.now.elapsed;
         handlers.retain(|handler| self.dedup.add(now, event, handler, from, &self.order));
         let event = Arc::clone(event);
-        let is_state = self.persist_topics;
+        let is_state = self.states.is_persistent();
         let count = handlers.len();
         if count > 0 || (is_state && from.is_none()) {
             self.effects.push_back(Effect::Write(Record::Event { event, handlers, is_state }));
@@ -72,7 +73,7 @@ impl Events {
     fn place(&self, event: &mut Event) {
         let last = self.last_position(event);
         let mut position = event.body.position.in_round(last, self.now.wall);
-        if position <= last && self.alone_from.is_some_and(|from| from <= self.now.elapsed) {
+        if position <= last && self.order.is_only_sender() {
             position = last.next(event.body.time);
         }
         if position != event.body.position {
@@ -102,7 +103,7 @@ impl Events {
     }
 
     pub(crate) fn handle_offer(&mut self, member: MemberId, offer: Offer) {
-        self.note_offer(member, &offer);
+        self.order.unconfirmed.note_offer(member, &offer);
         let Offer { event, handler, is_sending } = offer;
         let from = Offerer { member, is_sending };
         let name = HandlerName { topic: event.topic.clone(), handler };
@@ -112,7 +113,8 @@ impl Events {
         }
         let is_new = self.states.position(&event.topic, &event.body.id) < event.body.position;
         let event = if is_new { self.collect(Event::clone(&event)) } else { event };
-        self.counters.offered += self.enqueue(&event, vec![name.handler], Some(from)) as u64;
+        let added = self.enqueue(&event, vec![name.handler], Some(from));
+        self.counters.offered += added as u64;
         if is_new {
             self.publish(&event);
         }
@@ -121,17 +123,13 @@ impl Events {
     /// Stores an event as the state of its id, unless a later state, or another one of the same
     /// time, is already there.
     fn collect(&mut self, mut event: Event) -> Arc<Event> {
-        let version = (event.body.position, event.body.level);
-        let (topic, id) = (&event.topic, &event.body.id);
-        let is_later = |(at, level)| at > version.0 || (at == version.0 && level != version.1);
-        if self.states.version(topic, id).is_some_and(is_later) {
-            event.previous =
-                self.topics.read().level_of(topic, id).map(|(level, _)| level).unwrap_or_default();
+        if self.states.supersedes(&event) {
+            let known = self.states.topics().level_of(&event.topic, &event.body.id);
+            event.previous = known.map(|(level, _)| level).unwrap_or_default();
             return Arc::new(event);
         }
-        let collected = self.topics.write().collect(event);
+        let collected = self.states.collect(event);
         if collected.remembered {
-            self.states.put(&collected.event.topic, &collected.event.body.id, version);
             self.state_changed(&collected.event.topic, &collected.event.body.id);
         }
         self.hide_unless_running(&collected.event.topic);
@@ -151,8 +149,9 @@ impl Events {
             }
         }
         while let Some(collected) = self.publisher.poll_collected() {
-            self.effects
-                .extend(self.persist_topics.then_some(Effect::Write(Record::Collected(collected))));
+            if self.states.is_persistent() {
+                self.effects.push_back(Effect::Write(Record::Collected(collected)));
+            }
         }
     }
 
@@ -176,7 +175,7 @@ impl Events {
                 }
             });
         }
-        self.note_if_unrouted(event);
+        self.unrouted.observe(event, &self.handlers);
         self.record_raised(event, records);
         matching
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use model::MemberId;
 
-use super::DATA_LAG;
+use super::delivery_order::DATA_LAG;
 use crate::input::Slowness;
 
 /// A slow member begins its wait for an event this much later.
@@ -21,7 +21,8 @@ pub(crate) struct SlowMembers {
     me: MemberId,
     /// See [`Slowness::heard_late`].
     heard_late: BTreeSet<MemberId>,
-    /// Each of these members is slow for the events that were raised here before its time.
+    /// For each member that is or was slow, the end of that time. The member counts as slow for the
+    /// events that were raised here before then.
     until: BTreeMap<MemberId, Duration>,
 }
 
@@ -74,7 +75,8 @@ impl SlowMembers {
     ) -> Duration {
         let is_slow = |member| self.is_slow(member, raised);
         let faster = order.iter().find(|member| !is_slow(**member) && is_ready(**member));
-        // The only peer of a slow member is cut off again and again, which holds it up, too.
+        // In a cluster of two, the slow member keeps its turn. Its peer gets so few answers that it
+        // often counts as cut off, and would be no faster.
         let sender = faster.filter(|_| order.len() > 2).or(order.first());
         let is_patient = is_slow(self.me) && sender != Some(&self.me);
         if is_patient { raised + PATIENCE } else { Duration::ZERO }

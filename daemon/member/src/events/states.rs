@@ -1,340 +1,186 @@
-//! The shared tables of event states: an index over the states of all topics. The texts stay in
-//! [`alert::Topics`].
+//! The latest state of each event id in each topic.
 //!
-//! OK states have a separate digest, because their number is unbounded. Above a limit the older
-//! ones are dropped, and from then on this member compares only the states that are not OK.
-//!
-//! After a restart, a member knows when an event id became OK, but not the message. Such a state is
-//! left out of the digests. It still outranks a peer's older state, and a sync fetches the message
-//! from a peer that has it.
+//! A state is kept in two places. [`Topics`] has its texts, which other threads read, too, and the
+//! [`StateIndex`] has its position and its share of the digests. Only [`States`] writes to either,
+//! so every state in a topic is also in the index, unless it is OK and the index has dropped it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Deref;
+use std::sync::Arc;
 
-use alert::{Event, EventOrigin, EventState, Level, Position};
+use alert::{
+    AnonymousTopic, Collected, CurrentAlert, Event, EventOrigin, EventState, Level, Position,
+    SharedTopics, Source, TopicReader, Topics,
+};
 use model::Str;
 use rpc::{RowKey, StateVersion, TopicState};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::ending::ended_at;
-use super::{Effect, Events};
-use crate::persist::Record;
+use super::state_index::StateIndex;
+use crate::config::Config;
 
-#[derive(Debug, Default)]
 pub(crate) struct States {
-    slots: BTreeMap<u64, Slot>,
-    ok_count: usize,
-    /// Above this number of OK states, the older half is dropped.
-    max_ok: usize,
-    /// The number of OK states dropped because there were too many.
-    pub(crate) forgotten: u64,
-    /// XOR of the hashes of the states that are not OK.
-    digest: u64,
-    ok_digest: u64,
-}
-
-#[derive(Clone, Debug)]
-struct Slot {
-    topic: Str,
-    id: Str,
-    version: StateVersion,
-    /// True if the message and details are known.
-    has_texts: bool,
-}
-
-impl Slot {
-    fn is_ok(&self) -> bool {
-        self.version.1 == Level::Ok
-    }
-
-    fn hash(&self, key: u64) -> u64 {
-        position_hash(key ^ u64::from(self.version.1.number()), self.version.0)
-    }
+    topics: SharedTopics,
+    index: StateIndex,
+    /// `[alert] persist-topics`.
+    is_persistent: bool,
 }
 
 impl States {
-    pub(super) fn new(max_ok: usize) -> Self {
-        Self { max_ok, ..Self::default() }
-    }
-
-    pub(crate) fn put(&mut self, topic: &Str, id: &Str, version: StateVersion) {
-        self.insert(Slot { topic: topic.clone(), id: id.clone(), version, has_texts: true });
-    }
-
-    /// Notes that an event id was OK before a restart.
-    pub(super) fn put_without_texts(&mut self, topic: &Str, id: &Str, version: StateVersion) {
-        self.insert(Slot { topic: topic.clone(), id: id.clone(), version, has_texts: false });
-    }
-
-    fn insert(&mut self, slot: Slot) {
-        let key = row_key(&slot.topic, &slot.id) as u64;
-        self.account(key, &slot, 1);
-        if let Some(old) = self.slots.insert(key, slot) {
-            self.account(key, &old, -1);
-        }
-        if self.ok_count > self.max_ok {
-            self.forget_ok(self.max_ok / 2);
+    pub(super) fn new(config: &Config) -> Self {
+        let topics = Topics::new(config.persist_topics).within(config.limits.topic_states);
+        Self {
+            topics: SharedTopics::new(topics),
+            index: StateIndex::new(config.limits.ok_states),
+            is_persistent: config.persist_topics,
         }
     }
 
-    fn remove_where(&mut self, matches: impl Fn(u64, &Slot) -> bool) {
-        let removed: Vec<_> = self.slots.extract_if(.., |key, slot| matches(*key, slot)).collect();
-        for (key, slot) in removed {
-            self.account(key, &slot, -1);
-        }
+    /// True if states belong in the journal.
+    pub(super) fn is_persistent(&self) -> bool {
+        self.is_persistent
     }
 
-    /// Updates the digests and the count for a slot that is added (1) or removed (-1).
-    fn account(&mut self, key: u64, slot: &Slot, change: isize) {
-        let hash = if slot.has_texts { slot.hash(key) } else { 0 };
-        if slot.is_ok() {
-            self.ok_digest ^= hash;
-            self.ok_count =
-                self.ok_count.checked_add_signed(change).expect("every OK state was counted");
-        } else {
-            self.digest ^= hash;
-        }
+    pub(crate) fn topics(&self) -> impl Deref<Target = Topics> {
+        self.topics.read()
     }
 
-    /// Drops all but the newest `keep` OK states.
-    fn forget_ok(&mut self, keep: usize) {
-        let ok = self.slots.iter().filter(|(_, slot)| slot.is_ok());
-        let mut ok: Vec<_> = ok.map(|(key, slot)| (slot.version, *key)).collect();
-        let excess = ok.len() - keep;
-        let oldest_kept = *ok.select_nth_unstable(excess).1;
-        self.remove_where(|key, slot| slot.is_ok() && (slot.version, key) < oldest_kept);
-        self.forgotten += excess as u64;
+    pub(crate) fn topic_reader(&self) -> TopicReader {
+        self.topics.reader()
     }
 
-    fn get(&self, topic: &str, id: &str) -> Option<&Slot> {
-        self.slots.get(&(row_key(topic, id) as u64))
+    pub(crate) fn index(&self) -> &StateIndex {
+        &self.index
+    }
+
+    /// The number of OK states that were dropped because there were too many.
+    pub(crate) fn forgotten(&self) -> u64 {
+        self.topics().forgotten() + self.index.forgotten()
     }
 
     pub(crate) fn version(&self, topic: &str, id: &str) -> Option<StateVersion> {
-        self.get(topic, id).map(|slot| slot.version)
+        self.index.version(topic, id)
     }
 
     /// The position of the latest event of an id.
     pub(super) fn position(&self, topic: &str, id: &str) -> Position {
-        self.version(topic, id).map_or(Position::FIRST, |(position, _)| position)
+        self.version(topic, id).map_or(Position::FIRST, |version| version.position)
     }
 
-    /// The topics that have states and match.
-    pub(super) fn topics(&self, matches: impl Fn(&str) -> bool) -> BTreeSet<Str> {
-        self.slots
-            .values()
-            .map(|slot| &slot.topic)
-            .filter(|topic| matches(topic))
-            .cloned()
-            .collect()
+    /// True if the event's id has a later state, or one with the same position and another level.
+    pub(super) fn supersedes(&self, event: &Event) -> bool {
+        let new = StateVersion::of(event);
+        let known = self.version(&event.topic, &event.body.id);
+        known.is_some_and(|known| known != new && known.position >= new.position)
     }
 
-    /// The ids in a topic that are not OK.
-    pub(super) fn ids_on(&self, topic: &str) -> impl Iterator<Item = Str> {
-        let on = self.slots.values().filter(move |slot| !slot.is_ok() && *slot.topic == *topic);
-        on.map(|slot| slot.id.clone())
-    }
-
-    pub(crate) fn len(&self) -> usize {
-        self.slots.len()
-    }
-
-    pub(crate) fn digest(&self) -> u64 {
-        self.digest
-    }
-
-    /// Returns `None` once any OK state was dropped.
-    pub(crate) fn ok_digest(&self) -> Option<u64> {
-        (self.forgotten == 0).then_some(self.ok_digest)
-    }
-
-    /// Row keys and hashes for the sync procedure, of the states that are `ok` or of the others.
-    pub(crate) fn hashes_from(
-        &self,
-        from: RowKey,
-        ok: bool,
-    ) -> impl Iterator<Item = (RowKey, u64)> {
-        let slots = u64::try_from(from).into_iter().flat_map(|from| self.slots.range(from..));
-        let slots = slots.filter(move |(_, slot)| slot.has_texts && slot.is_ok() == ok);
-        slots.map(|(key, slot)| (RowKey::from(*key), slot.hash(*key)))
-    }
-}
-
-impl Events {
-    /// Returns the last confirmed state with its texts. Those of an OK state are empty if they are
-    /// no longer known.
-    pub(crate) fn state_row(&self, key: RowKey) -> Option<TopicState> {
-        let Slot { topic, id, version, .. } = self.states.slots.get(&(key as u64))?;
-        let (position, level) = *version;
-        let state = self.topics.read().stored(topic, id).or_else(|| {
+    /// A state with its texts. Those of an OK state are empty if they are no longer known.
+    pub(super) fn row(&self, key: RowKey) -> Option<TopicState> {
+        let (topic, id, StateVersion { position, level }) = self.index.row(key)?;
+        let state = self.topics().stored(topic, id).or_else(|| {
             (level == Level::Ok).then(|| ok_without_texts(position, EventOrigin::default()))
         })?;
-        self.order.unconfirmed.confirmed(key, TopicState::new(topic, id, position, state))
+        Some(TopicState::new(topic, id, position, state))
     }
 
-    /// Merges the state of a peer.
-    pub(crate) fn merge_peer_state(&mut self, mut theirs: TopicState) {
-        let Some(own) = self.topics.read().alert(&theirs.topic, &theirs.id) else {
-            return self.merge_state(theirs);
+    /// The state of an id as an event. The texts of an OK state may have been forgotten.
+    pub(super) fn last_event(&self, topic: &Str, id: &Str) -> Option<Arc<Event>> {
+        let StateVersion { position, level } = self.version(topic, id)?;
+        let without_texts = || {
+            let state = ok_without_texts(position, EventOrigin::default());
+            Arc::new(Event::of_state(topic.clone(), id.clone(), position, state))
         };
-        let origin = &mut theirs.state.origin;
-        // An OK state without texts has no origin either.
-        if origin.task.is_empty() {
-            *origin = own.origin.clone();
-        }
-        let is_same_alert = origin.source == own.origin.source
-            && origin.group == own.origin.group
-            && origin.version == own.origin.version;
-        let position = self.states.position(&own.topic, &own.id);
-        if is_same_alert
-            && position == theirs.position
-            && ended_at(&own).is_none()
-            && own.level < theirs.state.level
-        {
-            // Members have raised different levels for the same data. Receivers may have either.
-            self.send_as_latest(Event::of_state(own.topic, own.id, position, theirs.state));
-        } else {
-            self.merge_state(theirs);
-        }
+        let event = self.topics().last_event(topic, id, position);
+        event.or_else(|| (level == Level::Ok).then(without_texts))
     }
 
-    /// Merges a state, if it is newer or supplies missing texts.
-    pub(super) fn merge_state(&mut self, theirs: TopicState) {
-        let TopicState { topic, id, state, .. } = &theirs;
-        let version = theirs.version();
-        let own = self.states.get(topic, id).map(|own| (own.version, own.has_texts));
-        if own >= Some((version, true)) {
-            return;
-        }
-        let lacks_texts =
-            state.level == Level::Ok && state.message.is_empty() && state.details.is_empty();
-        if !lacks_texts || self.topics.read().stored(topic, id).is_some() {
-            if !self.topics.write().restore(topic, id.clone(), state.clone()) {
-                return;
+    /// The alerts that are on and match, ordered by topic and id. An imported alert in an anonymous
+    /// topic belongs to the node of that topic.
+    pub(crate) fn alerts_on(&self, matches: impl Fn(&CurrentAlert) -> bool) -> Vec<CurrentAlert> {
+        let with_origin = |mut alert: CurrentAlert| {
+            if let Some(task) =
+                AnonymousTopic::task_of(&alert.topic).filter(|_| alert.origin.task.is_empty())
+            {
+                alert.origin.task = task.into();
+                alert.origin.source = Source::from(alert.topic.clone());
             }
-            self.hide_unless_running(topic);
+            alert
+        };
+        let mut alerts: Vec<_> =
+            self.topics().alerts_on().map(with_origin).filter(matches).collect();
+        alerts.sort_by(|a, b| (&a.topic, &a.id).cmp(&(&b.topic, &b.id)));
+        alerts
+    }
+
+    /// Makes an event the state of its id, if its topic has room, and fills in its previous level.
+    pub(super) fn collect(&mut self, event: Event) -> Collected {
+        let collected = self.topics.write().collect(event);
+        if collected.remembered {
+            let event = &collected.event;
+            self.index.put(&event.topic, &event.body.id, StateVersion::of(event));
         }
-        self.states.put(topic, id, version);
-        self.state_changed(topic, id);
-        // If only the texts were missing, the journal already has this state.
-        if self.persist_topics && own != Some((version, false)) {
-            self.effects.push_back(Effect::Write(Record::EventState(theirs)));
+        collected
+    }
+
+    /// Replaces the state of an id. Returns false if its topic has no room for it.
+    pub(super) fn put(&mut self, row: &TopicState) -> bool {
+        let has_room = self.topics.write().restore(&row.topic, row.id.clone(), row.state.clone());
+        if has_room {
+            self.index.put(&row.topic, &row.id, row.version());
+        }
+        has_room
+    }
+
+    /// Notes that an id is OK without listing it in its topic, because there is no text to show.
+    pub(super) fn put_unlisted(&mut self, row: &TopicState) {
+        self.index.put(&row.topic, &row.id, row.version());
+    }
+
+    /// Restores a state from the journal. An anonymous topic stays hidden until its task starts.
+    pub(super) fn restore(&mut self, row: TopicState) {
+        let version = row.version();
+        let TopicState { topic, id, state, .. } = row;
+        if state.level == Level::Ok {
+            self.index.put_without_texts(&topic, &id, version);
+        } else if self.is_persistent {
+            self.index.put(&topic, &id, version);
+            self.topics.write().restore(&topic, id, state);
+            if AnonymousTopic::is(&topic) {
+                self.hide_topic(&topic);
+            }
         }
     }
 
-    /// Sets the state of an event id, at the request of a restarted alert node.
-    pub(crate) fn restore_state(&mut self, topic: &Str, id: &Str, mut state: EventState) {
-        if let Some(task) = self.order.task(self.me, &state.origin.task) {
-            state.origin.version = task.version;
-        }
-        if !self.topics.write().restore(topic, id.clone(), state.clone()) {
-            return;
-        }
-        let position = self.states.position(topic, id).max(Position::at(state.time));
-        self.states.put(topic, id, (position, state.level));
-        self.state_changed(topic, id);
-        if self.persist_topics {
-            let state = TopicState::new(topic, id, position, state);
-            self.effects.push_back(Effect::Write(Record::EventState(state)));
-        }
-    }
-
-    pub(super) fn remove_state(&mut self, topic: &Str, id: &Str) {
+    pub(super) fn remove(&mut self, topic: &str, id: &str) {
         self.topics.write().remove(topic, id);
-        let key = row_key(topic, id) as u64;
-        if let Some(slot) = self.states.slots.remove(&key) {
-            self.states.account(key, &slot, -1);
-        }
-        self.state_changed(topic, id);
+        self.index.remove(topic, id);
     }
 
-    /// Drops all states of a topic.
-    pub(crate) fn drop_topic(&mut self, topic: &Str) {
+    /// Deletes a topic with its states. Returns the ids that were not OK.
+    pub(super) fn delete_topic(&mut self, topic: &Str) -> Vec<Str> {
         self.topics.write().delete(topic);
-        let on: Vec<Str> = self.states.ids_on(topic).collect();
-        self.states.remove_where(|_, slot| slot.topic == *topic);
-        for id in on {
-            self.state_changed(topic, &id);
-        }
-        self.reporter.topic_deleted(self.now.wall, topic);
-        self.effects.push_back(Effect::Write(Record::Dropped(topic.clone())));
+        let ids_on = self.index.ids_on(topic).collect();
+        self.index.remove_topic(topic);
+        ids_on
+    }
+
+    /// Lists a topic in the API, even if it has no states.
+    pub(super) fn show_topic(&mut self, topic: &Str) {
+        self.topics.write().touch(topic);
+    }
+
+    /// Stops listing a topic; see [`Topics::close`].
+    pub(super) fn hide_topic(&mut self, topic: &str) {
+        self.topics.write().close(topic);
     }
 }
 
 pub(super) fn ok_without_texts(position: Position, origin: EventOrigin) -> EventState {
-    let message = "".into();
-    let details = "".into();
-    let duration = model::Duration(0);
     EventState {
         time: position.time,
         level: Level::Ok,
-        message,
-        details,
-        duration,
+        message: "".into(),
+        details: "".into(),
+        duration: model::Duration(0),
         origin,
         level_since: None,
-    }
-}
-
-/// The key of an event id in a topic. It uses only the lower 64 bits.
-pub(crate) fn row_key(topic: &str, id: &str) -> RowKey {
-    xxh3_64_with_seed(id.as_bytes(), xxh3_64(topic.as_bytes())).into()
-}
-
-pub(crate) fn position_hash(seed: u64, position: Position) -> u64 {
-    let Position { round, time, number } = position;
-    let bits = (i128::from(time.0) << 64) | (i128::from(round) << 32) | i128::from(number);
-    xxh3_64_with_seed(&bits.to_le_bytes(), seed)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const MAX_OK: usize = 1_000;
-
-    fn at(time: i64, level: Level) -> StateVersion {
-        (Position::at(model::Time(time)), level)
-    }
-
-    #[test]
-    fn equal_states_have_equal_digests_and_ok_states_have_a_separate_one() {
-        let (mut a, mut b) = (States::new(MAX_OK), States::new(MAX_OK));
-        let (t, x, y): (Str, Str, Str) = ("t".into(), "x".into(), "y".into());
-        a.put(&t, &x, at(1, Level::Info));
-        a.put(&t, &x, at(2, Level::Critical));
-        b.put(&t, &y, at(9, Level::Ok));
-        b.put(&t, &x, at(2, Level::Critical));
-        assert_eq!(a.digest(), b.digest());
-        assert!(a.hashes_from(0, false).eq(b.hashes_from(0, false)));
-        assert_ne!(a.ok_digest(), b.ok_digest());
-        assert!(b.hashes_from(0, true).map(|(key, _)| key).eq([row_key("t", "y")]));
-        a.put(&t, &x, at(3, Level::Ok));
-        assert_eq!(a.digest(), 0);
-        b.remove_where(|_, _| true);
-        assert_eq!((b.digest(), b.ok_digest(), b.len(), b.ok_count), (0, Some(0), 0, 0));
-    }
-
-    #[test]
-    fn of_ids_that_are_ok_the_newest_are_kept() {
-        let mut states = States::new(MAX_OK);
-        let t: Str = "t".into();
-        states.put(&t, &"bad".into(), at(0, Level::Critical));
-        for n in 0..=MAX_OK {
-            states.put(&t, &n.to_string().into(), at(n as i64, Level::Ok));
-        }
-        let half = MAX_OK / 2;
-        let known = |n: usize| states.get("t", &n.to_string()).is_some();
-        assert_eq!([known(half), known(half + 1), known(MAX_OK)], [false, true, true]);
-        assert!(states.get("t", "bad").is_some());
-        assert_eq!((states.ok_count, states.forgotten), (half, half as u64 + 1));
-        assert_eq!(states.ok_digest(), None, "other members may have kept them");
-    }
-
-    #[test]
-    fn a_state_without_texts_is_known_but_not_synced() {
-        let mut states = States::new(MAX_OK);
-        states.put_without_texts(&"t".into(), &"x".into(), at(5, Level::Ok));
-        assert_eq!(states.version("t", "x"), Some(at(5, Level::Ok)));
-        assert_eq!((states.ok_digest(), states.hashes_from(0, true).count()), (Some(0), 0));
     }
 }

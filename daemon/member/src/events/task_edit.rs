@@ -26,13 +26,14 @@ enum Fate {
 
 impl Events {
     pub(crate) fn edit_task(&mut self, edit: &TaskEdit) {
-        let is_old =
-            |it: &CurrentAlert| it.origin.task == edit.id && it.origin.version != edit.version;
+        let is_old = |alert: &CurrentAlert| {
+            alert.origin.task == edit.id && alert.origin.version != edit.version
+        };
         let mut ending = Vec::new();
         let mut vacated = Vec::new();
         let mut carried = Vec::new();
         // Nodes may swap their topics, so everything is read before anything is written.
-        for alert in self.alerts_on(is_old) {
+        for alert in self.states.alerts_on(is_old) {
             let node = edit.alerts.iter().find(|(old, _)| old.source == alert.origin.source);
             let Some((old, new)) = node else { continue };
             let new = new.as_ref().filter(|_| !edit.out_of_reach.contains(&alert.origin));
@@ -45,7 +46,9 @@ impl Events {
                 Fate::Dropped => vacated.push(alert),
                 Fate::GoesOn(topic) => {
                     carried.extend(self.carried_over(&alert, &topic, new, edit.version));
-                    vacated.extend((topic != alert.topic).then_some(alert));
+                    if topic != alert.topic {
+                        vacated.push(alert);
+                    }
                 }
             }
         }
@@ -60,8 +63,8 @@ impl Events {
         }
     }
 
-    /// The state of an alert as one of the node `new`, unless the new version already has a state
-    /// in that topic.
+    /// The state of an alert, rewritten as if the node `new` had raised it. Returns `None` if the
+    /// new version already has a state in that topic.
     fn carried_over(
         &self,
         alert: &CurrentAlert,
@@ -69,15 +72,11 @@ impl Events {
         new: &AlertTopics,
         version: u64,
     ) -> Option<TopicState> {
-        if self
-            .topics
-            .read()
-            .stored(topic, &alert.id)
-            .is_some_and(|it| it.origin.version == version)
-        {
+        let existing = self.states.topics().stored(topic, &alert.id);
+        if existing.is_some_and(|state| state.origin.version == version) {
             return None;
         }
-        let state = self.topics.read().stored(&alert.topic, &alert.id)?;
+        let state = self.states.topics().stored(&alert.topic, &alert.id)?;
         // An imported state stays without a node, so that the node still claims it and adds its
         // tags.
         let is_imported = state.origin.task.is_empty();

@@ -12,7 +12,8 @@ use model::{MemberId, Str};
 use notify::{DeliveryRecord, DeliveryState};
 use rpc::{RowKey, TopicState};
 
-use super::states::row_key;
+use super::state_index::row_key;
+use super::states::States;
 use super::{Effect, Events};
 use crate::persist::Record;
 
@@ -23,7 +24,7 @@ const MAX_IDS: usize = 100_000;
 #[derive(Debug, Default)]
 pub(crate) struct Unconfirmed {
     is_cut_off: bool,
-    /// The tasks whose events are unconfirmed.
+    /// The tasks whose events are unconfirmed, each with a span for every id that has such events.
     tasks: BTreeMap<Str, BTreeMap<RowKey, Span>>,
 }
 
@@ -34,9 +35,10 @@ struct Span {
     id: Str,
     first: Position,
     last: Position,
-    /// The state of the id before them.
+    /// The state of the id before `first`.
     replaced: Option<TopicState>,
-    /// Those that other members have offered, by position and handler. They outlast a withdrawal.
+    /// The events of the span that other members have offered, too, by position and handler. They
+    /// outlast a withdrawal.
     offers: BTreeMap<(Position, Str), (MemberId, Offer)>,
 }
 
@@ -68,42 +70,46 @@ impl Unconfirmed {
             _ => Some(state),
         }
     }
-}
 
-impl Events {
     /// Returns true if this is a change.
-    pub(crate) fn set_cut_off(&mut self, is_cut_off: bool) -> bool {
-        if std::mem::replace(&mut self.order.unconfirmed.is_cut_off, is_cut_off) == is_cut_off {
-            return false;
-        }
-        if !is_cut_off {
-            self.dedup.stop_all();
-        }
-        self.cluster_changed();
-        true
+    fn set_cut_off(&mut self, is_cut_off: bool) -> bool {
+        let has_changed = self.is_cut_off != is_cut_off;
+        self.is_cut_off = is_cut_off;
+        has_changed
     }
 
-    pub(crate) fn begin_unconfirmed(&mut self, task: Str) {
-        self.order.unconfirmed.tasks.entry(task).or_default();
+    /// From now on, the events of this task are unconfirmed.
+    fn begin(&mut self, task: Str) {
+        self.tasks.entry(task).or_default();
     }
 
-    pub(crate) fn is_unconfirmed(&self, task: &str) -> bool {
-        self.order.unconfirmed.tasks.contains_key(task)
+    fn has_task(&self, task: &str) -> bool {
+        self.tasks.contains_key(task)
+    }
+
+    fn has_events_of(&self, task: &str) -> bool {
+        self.tasks.get(task).is_some_and(|ids| !ids.is_empty())
+    }
+
+    /// Undoes [`Unconfirmed::begin`], and returns the spans of the task.
+    fn end(&mut self, task: &str) -> BTreeMap<RowKey, Span> {
+        self.tasks.remove(task).unwrap_or_default()
     }
 
     /// Call this before a local event becomes the state of its id.
-    pub(super) fn note_if_unconfirmed(&mut self, event: &Event) {
+    pub(super) fn note_raised(&mut self, event: &Event, states: &States) {
         let task = &event.body.data.task;
         let position = event.body.position;
-        if self.order.unconfirmed.tasks.get(task).is_none_or(|ids| ids.len() >= MAX_IDS) {
+        if self.tasks.get(task).is_none_or(|ids| ids.len() >= MAX_IDS) {
             return;
         }
         let key = row_key(&event.topic, &event.body.id);
-        let replaced = self.state_row(key);
-        let (topic, id) = (event.topic.clone(), event.body.id.clone());
+        let replaced = states.row(key).and_then(|state| self.confirmed(key, state));
+        let topic = event.topic.clone();
+        let id = event.body.id.clone();
         let new =
             Span { topic, id, first: position, last: position, replaced, offers: BTreeMap::new() };
-        let ids = self.order.unconfirmed.tasks.entry(task.clone()).or_default();
+        let ids = self.tasks.entry(task.clone()).or_default();
         ids.entry(key).or_insert(new).last = position;
     }
 
@@ -111,16 +117,16 @@ impl Events {
     pub(super) fn note_offer(&mut self, from: MemberId, offer: &Offer) {
         let Offer { event, handler, .. } = offer;
         let position = event.body.position;
-        let ids = self.order.unconfirmed.tasks.get_mut(&event.body.data.task);
+        let ids = self.tasks.get_mut(&event.body.data.task);
         let span = ids.and_then(|ids| ids.get_mut(&row_key(&event.topic, &event.body.id)));
         if let Some(span) = span.filter(|span| (span.first..=span.last).contains(&position)) {
             span.offers.insert((position, handler.clone()), (from, offer.clone()));
         }
     }
 
-    /// An event that a receiver has got cannot be withdrawn.
+    /// Takes an event out of its span, because what a receiver has got cannot be withdrawn.
     pub(super) fn confirm_delivered(&mut self, event: &Event) {
-        let Some(ids) = self.order.unconfirmed.tasks.get_mut(&event.body.data.task) else { return };
+        let Some(ids) = self.tasks.get_mut(&event.body.data.task) else { return };
         let key = row_key(&event.topic, &event.body.id);
         let body = &event.body;
         let Some(span) = ids.get_mut(&key).filter(|span| span.first <= body.position) else {
@@ -132,9 +138,32 @@ impl Events {
             ids.remove(&key);
         }
     }
+}
 
-    /// An attempt may succeed after its event was withdrawn. Only a level in the topic is
-    /// corrected.
+impl Events {
+    /// Returns true if this is a change.
+    pub(crate) fn set_cut_off(&mut self, is_cut_off: bool) -> bool {
+        let has_changed = self.order.unconfirmed.set_cut_off(is_cut_off);
+        if !has_changed {
+            return false;
+        }
+        if !is_cut_off {
+            self.dedup.stop_all();
+        }
+        self.cluster_changed();
+        true
+    }
+
+    pub(crate) fn begin_unconfirmed(&mut self, task: Str) {
+        self.order.unconfirmed.begin(task);
+    }
+
+    pub(crate) fn is_unconfirmed(&self, task: &str) -> bool {
+        self.order.unconfirmed.has_task(task)
+    }
+
+    /// Puts an event back into its topic if its attempt succeeded after it was withdrawn. Otherwise
+    /// no correction would follow, because tasks compare their levels only with the topics.
     pub(super) fn restore_if_withdrawn(&mut self, event: &Event, handler: &str) {
         if !self.dedup.is_waiting(event, handler) {
             let body = &event.body;
@@ -143,20 +172,21 @@ impl Events {
     }
 
     pub(crate) fn confirm(&mut self, task: &str) {
-        if self.order.unconfirmed.tasks.remove(task).is_some() {
+        if self.is_unconfirmed(task) {
+            self.order.unconfirmed.end(task);
             self.cluster_changed();
         }
     }
 
     /// Undoes the unconfirmed events of a task. Returns true if there were any.
     pub(crate) fn withdraw(&mut self, task: &str) -> bool {
-        let Some(ids) = self.order.unconfirmed.tasks.get(task) else { return false };
-        if ids.is_empty() {
+        if !self.order.unconfirmed.has_events_of(task) {
             self.confirm(task);
             return false;
         }
-        let matches =
-            |it: &Event| *it.body.data.task == *task && self.order.unconfirmed.contains(it);
+        let matches = |event: &Event| {
+            *event.body.data.task == *task && self.order.unconfirmed.contains(event)
+        };
         let pending = self.dedup.withdraw(self.now.elapsed, matches, &self.order);
         for PendingEvent { event, handler, .. } in pending {
             self.counters.withdrawn += 1;
@@ -166,7 +196,7 @@ impl Events {
                 DeliveryRecord { reason: DeliveryRecord::WITHDRAWN.to_owned(), ..record },
             );
         }
-        let spans = self.order.unconfirmed.tasks.remove(task).unwrap_or_default().into_values();
+        let spans = self.order.unconfirmed.end(task).into_values();
         for Span { topic, id, first, last, replaced, offers } in spans {
             let record = Record::Withdrawn(topic.clone(), id.clone(), (first, last));
             self.effects.push_back(Effect::Write(record));
@@ -180,7 +210,7 @@ impl Events {
                 self.handle_offer(from, offer);
             }
         }
-        // Messages of groups have waited for this.
+        // The messages of groups have waited for this verdict.
         self.cluster_changed();
         true
     }

@@ -36,7 +36,8 @@ impl Member {
             Some(FileVerdict::Load) | None => {}
         }
         if create && self.specs.value(&key).is_some() {
-            let (topic, id) = (spec.topic.as_str().into(), spec.id.as_str().into());
+            let topic = spec.topic.as_str().into();
+            let id = spec.id.as_str().into();
             return Err(CommandError::HandlerExists { topic, id });
         }
         let json = spec.to_json().into();
@@ -56,9 +57,10 @@ impl Member {
     pub(super) fn share(&mut self, definitions: Vec<(SpecKey, Option<Str>)>) -> EditResult {
         let mut result = Ok(Done::Ok);
         for (key, value) in definitions {
-            if self.specs.value(&key) != value.as_ref()
-                && let Err(why) = self.write_spec(key.clone(), value, None)
-            {
+            if self.specs.value(&key) == value.as_ref() {
+                continue;
+            }
+            if let Err(why) = self.write_spec(key.clone(), value, None) {
                 self.log(Error, "failed to share a definition", &[("key", &key), ("reason", &why)]);
                 result = Err(why);
             }
@@ -83,11 +85,8 @@ impl Member {
         let merged = match self.specs.merge(key, state) {
             Ok(merged) => merged,
             Err(why) => {
-                return self.log(
-                    Error,
-                    "refused a shared definition",
-                    &[("key", key), ("reason", &why)],
-                );
+                self.log(Error, "refused a shared definition", &[("key", key), ("reason", &why)]);
+                return;
             }
         };
         if merged.changed {
@@ -121,21 +120,27 @@ impl Member {
         let result = match key {
             SpecKey::Handler { topic, id } => {
                 let name = HandlerName { topic: topic.clone(), handler: id.clone() };
-                // A member that leaves its cluster has no tombstone, and must resolve nothing.
+                // Only a tombstone means that the handler was deleted. A member that leaves its
+                // cluster drops its handlers, too, but must not resolve their alerts.
                 if value.is_none() && self.specs.state(key).is_some() {
-                    self.events.reporter.resolve_all(self.now.wall, &name);
+                    self.events.resolve_reported_alerts(&name);
                 }
                 self.apply_handler(&name, value)
             }
             SpecKey::Silence { id } => self.apply_silence(id, value),
             SpecKey::Acknowledgement { alert } => self.apply_acknowledgement(alert, value),
-            SpecKey::Deletion { topic } => return self.events.drop_topic(topic),
+            SpecKey::Deletion { topic } => {
+                self.events.drop_topic(topic);
+                return;
+            }
             SpecKey::Template { .. } | SpecKey::Task { .. } | SpecKey::Override { .. } => {
-                return self.outputs.push_back(Output::DefinitionChanged(key.clone()));
+                self.outputs.push_back(Output::DefinitionChanged(key.clone()));
+                return;
             }
             SpecKey::Unknown { .. } => {
                 let message = "a shared definition of a later release has no effect here";
-                return self.log(Info, message, &[("key", key)]);
+                self.log(Info, message, &[("key", key)]);
+                return;
             }
         };
         if let Err(why) = result {
@@ -195,10 +200,15 @@ impl Member {
                         &[("key", key)],
                     );
                 }
-            } else if value.is_some() && self.write_spec(key.clone(), value.clone(), file).is_ok() {
-                contributed.extend(self.specs.row(row_key(key)));
-            } else {
+                continue;
+            }
+            if value.is_none() {
                 self.spec_dropped(key);
+                continue;
+            }
+            match self.write_spec(key.clone(), value.clone(), file) {
+                Ok(_) => contributed.extend(self.specs.row(row_key(key))),
+                Err(_) => self.spec_dropped(key),
             }
         }
         contributed
@@ -212,7 +222,9 @@ impl Member {
                 // Nothing will confirm the events that the task raised while this member was cut
                 // off.
                 self.events.withdraw(id);
-                self.events.left_behind.extend(state.value.is_some().then(|| id.clone()));
+                if state.value.is_some() {
+                    self.events.leave_task_behind(id.clone());
+                }
             }
             self.spec_dropped(key);
         }

@@ -20,7 +20,7 @@ pub(super) enum Purpose {
     Push,
     /// Runs a step of a sync.
     Sync,
-    /// Checks if a peer is reachable, and if it still counts this member in.
+    /// Checks if a peer is reachable, and if it still has this member in its roster.
     Ping,
     /// Sends roster entries. If they are lost, gossip spreads them later.
     Roster,
@@ -36,27 +36,35 @@ pub(super) enum Purpose {
     DirectProbe(BootGeneration),
 }
 
-/// The calls and probes in flight, each with its callee, if known.
+/// The calls and probes in flight.
 #[derive(Debug, Default)]
 pub(super) struct Calls {
+    /// The number of the latest [`CallId`].
     last: u64,
-    open: BTreeMap<CallId, (Option<MemberId>, Purpose)>,
+    open: BTreeMap<CallId, OpenCall>,
+}
+
+#[derive(Debug)]
+struct OpenCall {
+    /// `None` if only the address of the callee is known.
+    to: Option<MemberId>,
+    purpose: Purpose,
 }
 
 impl Calls {
     pub(super) fn open(&mut self, to: Option<MemberId>, purpose: Purpose) -> CallId {
         self.last += 1;
-        self.open.insert(CallId(self.last), (to, purpose));
+        self.open.insert(CallId(self.last), OpenCall { to, purpose });
         CallId(self.last)
     }
 
     pub(super) fn any(&self, matches: impl Fn(Option<MemberId>, Purpose) -> bool) -> bool {
-        self.open.values().any(|(to, purpose)| matches(*to, *purpose))
+        self.open.values().any(|call| matches(call.to, call.purpose))
     }
 
     /// Ignores the results of the matching calls.
     pub(super) fn cancel(&mut self, matches: impl Fn(Option<MemberId>, Purpose) -> bool) {
-        self.open.retain(|_, (to, purpose)| !matches(*to, *purpose));
+        self.open.retain(|_, call| !matches(call.to, call.purpose));
     }
 }
 
@@ -65,7 +73,8 @@ impl Member {
     /// returns.
     pub(super) fn call(&mut self, to: MemberId, request: Request, purpose: Purpose) {
         if let Some(entry) = self.gossip.roster().get(&to) {
-            return self.call_address(entry.addresses.rpc.clone(), Some(to), request, purpose);
+            self.call_address(entry.addresses.rpc.clone(), Some(to), request, purpose);
+            return;
         }
         let id = self.calls.open(Some(to), purpose);
         self.call_ended(id, Err(CallError::Unreachable("it is not in the member list".into())));
@@ -91,14 +100,20 @@ impl Member {
     }
 
     pub(super) fn call_ended(&mut self, id: CallId, result: CallResult) {
-        let Some((to, purpose)) = self.calls.open.remove(&id) else { return };
-        if let (Some(member), Purpose::NotifyRemoved { readd }) = (to, purpose) {
-            return self.removal_notified(member, readd, &result);
+        let Some(OpenCall { to, purpose }) = self.calls.open.remove(&id) else { return };
+        if let Some(member) = to
+            && let Purpose::NotifyRemoved { readd } = purpose
+        {
+            self.removal_notified(member, readd, &result);
+            return;
         }
         self.counters.calls_failed += u64::from(result.is_err());
         let succeeded = matches!(result, Ok(Ok(_)));
-        let is_gone = to.is_some_and(|peer| self.note_result(peer, purpose, &result));
-        // A member that is being removed chooses another successor only when this one is known to
+        let is_gone = match to {
+            Some(peer) => self.note_result(peer, purpose, &result),
+            None => false,
+        };
+        // A member that is being removed chooses another successor only when the peer is known to
         // be down.
         let gives_up = is_gone && !self.membership.is_handing_over();
         match (purpose, to) {
@@ -138,18 +153,18 @@ impl Member {
             self.direct_probe(peer);
         }
         // Between members that are short of CPU, a handshake can time out.
-        is_foreign || (is_unreachable && !self.events.order.slow.hears_late(peer))
+        is_foreign || (is_unreachable && !self.events.order().slow.hears_late(peer))
     }
 
     pub(super) fn probe_ended(&mut self, id: CallId, result: Result<(), Unanswered>) {
-        match (self.calls.open.remove(&id), result) {
-            (Some((_, Purpose::Add)), result) => {
-                self.add_probe_ended(result.map_err(Unanswered::why));
-            }
-            (Some((Some(peer), Purpose::DirectProbe(boot))), Err(why)) => {
-                self.direct_probe_failed(peer, boot, &why);
-            }
-            _ => {}
+        let Some(OpenCall { to, purpose }) = self.calls.open.remove(&id) else { return };
+        if purpose == Purpose::Add {
+            self.add_probe_ended(result.map_err(Unanswered::why));
+        } else if let Purpose::DirectProbe(boot) = purpose
+            && let Some(peer) = to
+            && let Err(why) = result
+        {
+            self.direct_probe_failed(peer, boot, &why);
         }
     }
 }

@@ -22,13 +22,18 @@ impl Member {
         // Files are loaded in bulk, and do not wait for other members.
         let is_file = matches!(command, Command::PutHandler { file: Some(_), .. });
         let result = match (command, &self.disk_error) {
-            (Command::Barrier, _) => return self.complete(ticket, Ok(Done::Ok)),
+            (Command::Barrier, _) => {
+                self.complete(ticket, Ok(Done::Ok));
+                return;
+            }
             (_, Some(why)) => {
                 let result = Err(CommandError::Disk(why.clone()));
-                return self.outputs.push_back(Output::Completed { ticket, result });
+                self.outputs.push_back(Output::Completed { ticket, result });
+                return;
             }
             (command @ (Command::AddMember { .. } | Command::RemoveMember { .. }), _) => {
-                return self.change_members(ticket, command);
+                self.change_members(ticket, command);
+                return;
             }
             _ if !self.membership.accepts_edits() => Err(self.membership.leaving_error()),
             (Command::PutHandler { spec, create, file }, _) => self.put_handler(spec, create, file),
@@ -75,7 +80,8 @@ impl Member {
 
     pub(super) fn disk_changed(&mut self, error: Option<String>) {
         self.events.set_disk_failing(error.is_some());
-        match (std::mem::replace(&mut self.disk_error, error.clone()), error) {
+        let previous = std::mem::replace(&mut self.disk_error, error.clone());
+        match (previous, error) {
             (None, Some(why)) => {
                 self.log(Severity::Error, "disk writes are failing", &[("reason", &why)]);
                 // The disk may fail for a long time, so waiting commands end now.

@@ -14,16 +14,29 @@ pub(super) const FIRST_WRITE: WriteNumber = WriteNumber(1);
 #[derive(Debug, Default)]
 pub(super) struct Gate {
     /// The latest write.
-    pub(super) written: WriteNumber,
+    written: WriteNumber,
     /// The latest durable write.
-    pub(super) committed: WriteNumber,
-    pub(super) held: VecDeque<(WriteNumber, Output)>,
+    committed: WriteNumber,
+    /// Each waiting output, with the write that it waits for.
+    held: VecDeque<(WriteNumber, Output)>,
 }
 
 impl Gate {
     pub(super) fn next_write(&mut self) -> WriteNumber {
         self.written.0 += 1;
         self.written
+    }
+
+    pub(super) fn last_write(&self) -> WriteNumber {
+        self.written
+    }
+
+    pub(super) fn is_durable(&self, write: WriteNumber) -> bool {
+        write <= self.committed
+    }
+
+    pub(super) fn held_count(&self) -> usize {
+        self.held.len()
     }
 
     pub(super) fn commit(&mut self, number: WriteNumber) {
@@ -51,6 +64,7 @@ impl Gate {
         taken
     }
 
+    /// True once the boot generation of this start is durable.
     pub(super) fn has_started(&self) -> bool {
         self.committed >= FIRST_WRITE
     }

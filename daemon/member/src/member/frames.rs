@@ -18,14 +18,14 @@ const MAX_QUEUED: usize = 100_000;
 const FRAME_BYTES: usize = 256 << 10;
 /// Minimum time between frames, because a call costs more than its content. The first frame is sent
 /// at once.
-const GAP: Duration = Duration::from_millis(100);
+const FRAME_INTERVAL: Duration = Duration::from_millis(100);
 /// Time before a lost or refused frame is sent again.
 const RETRY: Duration = Duration::from_millis(200);
 
 /// The messages for one peer. They stay here until the peer has them.
 #[derive(Debug, Default)]
 pub(super) struct Outbox {
-    /// Each with the time at which it was queued.
+    /// Each message with the time at which it was queued.
     messages: VecDeque<(Duration, Message)>,
     bytes: usize,
     /// The number of messages at the front that are in flight.
@@ -61,14 +61,16 @@ impl Outbox {
             bytes <= FRAME_BYTES
         };
         self.in_flight = self.messages.iter().take_while(fits).count().max(1);
-        self.not_before = if self.in_flight < self.messages.len() { now } else { now + GAP };
+        self.not_before =
+            if self.in_flight < self.messages.len() { now } else { now + FRAME_INTERVAL };
         self.messages.iter().take(self.in_flight).map(|(_, message)| message.clone()).collect()
     }
 
     fn frame_ended(&mut self, now: Duration, arrived: bool) {
         let count = std::mem::take(&mut self.in_flight);
         if arrived {
-            self.bytes -= self.messages.drain(..count).map(|(_, m)| m.weight()).sum::<usize>();
+            self.bytes -=
+                self.messages.drain(..count).map(|(_, message)| message.weight()).sum::<usize>();
         } else if count > 0 {
             self.not_before = now + RETRY;
         }
@@ -166,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_frame_is_sent_at_once_and_the_next_one_after_a_gap() {
+    fn the_first_frame_is_sent_at_once_and_the_next_one_after_an_interval() {
         let mut outbox = Outbox::default();
         assert_eq!(outbox.due(), None);
         assert!(outbox.push(NOW, progress(0), BYTES));
@@ -175,7 +177,7 @@ mod tests {
         assert!(outbox.push(NOW, progress(1), BYTES) && outbox.push(NOW, progress(2), BYTES));
         assert_eq!(outbox.due(), None, "one frame at a time");
         outbox.frame_ended(NOW, true);
-        assert_eq!(outbox.due(), Some(NOW + GAP));
+        assert_eq!(outbox.due(), Some(NOW + FRAME_INTERVAL));
         assert_eq!(drain(&mut outbox), [2]);
     }
 

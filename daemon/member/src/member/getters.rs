@@ -36,10 +36,10 @@ impl Member {
         self.membership.identity.cluster
     }
 
-    /// The time of the last event with this id in a topic. Unlike its topic, this remembers an OK
-    /// over a restart.
+    /// The time of the last event with this id in a topic. It is known even for an OK event from
+    /// before a restart, which the topic has forgotten.
     pub fn last_event(&self, topic: &str, id: &str) -> Option<model::Time> {
-        self.events.states.version(topic, id).map(|(position, _)| position.time)
+        self.events.states().version(topic, id).map(|version| version.position.time)
     }
 
     /// The advertised RPC address.
@@ -52,7 +52,7 @@ impl Member {
         &self.membership.identity.key
     }
 
-    /// True if it was ever removed from a cluster.
+    /// True if this member was ever removed from a cluster.
     pub fn was_removed(&self) -> bool {
         self.membership.identity.epoch > 0
     }
@@ -61,8 +61,8 @@ impl Member {
         self.membership.identity.state
     }
 
-    /// True if others may join it. False while it waits to join a cluster itself, and after a
-    /// removal.
+    /// True if others may join this member. False while it waits to join a cluster itself, and
+    /// after a removal.
     pub fn has_cluster(&self) -> bool {
         self.state() == ClusterState::Initialized
             || !(self.readiness() == Readiness::Joining || self.was_removed())
@@ -73,12 +73,12 @@ impl Member {
     }
 
     pub fn last_write(&self) -> WriteNumber {
-        self.gate.written
+        self.gate.last_write()
     }
 
     /// The number of outputs that wait for a write.
     pub fn waiting(&self) -> usize {
-        self.gate.held.len()
+        self.gate.held_count()
     }
 
     /// True if all writes are durable.
@@ -87,22 +87,22 @@ impl Member {
     }
 
     pub fn topics(&self) -> impl Deref<Target = Topics> {
-        self.events.topics.read()
+        self.events.states().topics()
     }
 
     /// Reads event states from other threads.
     pub fn topic_reader(&self) -> TopicReader {
-        self.events.topics.reader()
+        self.events.states().topic_reader()
     }
 
     /// Returns a compiled topic handler or inline handler.
     pub fn handler(&self, name: &HandlerName) -> Option<&Arc<Handler>> {
-        self.events.handlers.get(name)
+        self.events.handlers().get(name)
     }
 
     /// The compiled handlers of a topic, ordered by id.
     pub fn handlers_of(&self, topic: &str) -> impl Iterator<Item = &Arc<Handler>> {
-        self.events.handlers.of_topic(topic)
+        self.events.handlers().of_topic(topic)
     }
 
     /// The definitions of all topic handlers, ordered by topic and id.
@@ -121,13 +121,13 @@ impl Member {
 
     /// The events that wait for their handlers on this member.
     pub fn pending(&self) -> impl Iterator<Item = PendingEvent> + '_ {
-        self.events.dedup.waiting()
+        self.events.dedup().waiting()
     }
 
     /// The pending events of a task, for a member that copies its state. Those of each queue are in
     /// order.
     pub fn waiting_offers(&self, task: &str) -> impl Iterator<Item = Offer> {
-        let of_task = self.pending().filter(move |it| *it.event.body.data.task == *task);
+        let of_task = self.pending().filter(move |pending| *pending.event.body.data.task == *task);
         of_task.map(|PendingEvent { event, handler, worker, .. }| Offer {
             event,
             handler,
@@ -136,22 +136,22 @@ impl Member {
     }
 
     pub fn pending_count(&self) -> usize {
-        self.events.dedup.waiting_count()
+        self.events.dedup().waiting_count()
     }
 
     /// True if no other member comes after this one in the event's delivery order.
     pub fn is_last_in_order(&self, event: &Event) -> bool {
-        self.events.order.order(event).last().is_none_or(|last| *last == self.id)
+        self.events.order().order(event).last().is_none_or(|last| *last == self.id)
     }
 
     /// The number of queues with a known position.
     pub fn done_count(&self) -> usize {
-        self.events.dedup.done_count()
+        self.events.dedup().done_count()
     }
 
     /// The number of event ids with a known state.
     pub fn state_count(&self) -> usize {
-        self.events.states.len()
+        self.events.states().index().len()
     }
 
     /// The digests of the roster and of the shared tables.
@@ -161,16 +161,16 @@ impl Member {
 
     /// All silences, including expired ones, ordered by id.
     pub fn silences(&self) -> impl Iterator<Item = &notify::Silence> {
-        self.events.order.silences.iter()
+        self.events.order().silences.iter()
     }
 
     pub fn acknowledgements(&self) -> &notify::Acknowledgements {
-        &self.events.acknowledgements
+        self.events.group_messages().acknowledgements()
     }
 
     /// See [`notify::Reporter::group_alerts`].
     pub fn group_alerts(&self, id: &str) -> Option<(Str, BTreeSet<Str>)> {
-        self.events.reporter.group_alerts(id)
+        self.events.group_messages().reporter().group_alerts(id)
     }
 
     /// Why a handler with `notify` has not reported the current level of an alert yet.
@@ -181,7 +181,7 @@ impl Member {
     /// The alerts that are on, and that none of the handlers of their topic matched: the topic and
     /// the id of each.
     pub fn unrouted_alerts(&self) -> impl Iterator<Item = &(Str, Str)> {
-        self.events.unrouted.iter()
+        self.events.unrouted_alerts()
     }
 
     /// The pairs of running tasks that have raised the same alert id for one receiver.
@@ -191,7 +191,7 @@ impl Member {
 
     /// True if this member comes first among the ready ones for a job that one member does for all.
     pub fn is_first_for(&self, job: &str) -> bool {
-        self.events.order.first_ready(job) == Some(self.id)
+        self.events.order().first_ready(job) == Some(self.id)
     }
 
     pub fn roster(&self) -> &gossip::Roster {
@@ -213,7 +213,7 @@ impl Member {
     /// The alerts that are not OK and match, one for each of their topics, also if their task is
     /// stopped.
     pub fn alerts_on(&self, matches: impl Fn(&CurrentAlert) -> bool) -> Vec<CurrentAlert> {
-        self.events.alerts_on(matches)
+        self.events.states().alerts_on(matches)
     }
 
     pub fn specs(&self) -> &Specs {
@@ -222,17 +222,17 @@ impl Member {
 
     /// The delivery counters of each handler.
     pub fn deliveries(&self) -> impl Iterator<Item = (&HandlerName, notify::DeliveryCounters)> {
-        self.events.delivery.counters()
+        self.events.delivery().counters()
     }
 
     /// True if the task runs on that member, as far as this one knows.
     pub fn runs_on(&self, task: &str, member: MemberId) -> bool {
-        self.events.order.task(member, task).is_some()
+        self.events.order().task(member, task).is_some()
     }
 
     /// The API addresses of the members that are up and run the task, sorted.
     pub fn addresses_running(&self, task: &str) -> BTreeSet<Str> {
-        let runs = self.events.order.tasks.get(task).into_iter().flatten();
+        let runs = self.events.order().instances(task);
         let members = runs.filter(|(_, run)| !run.progress.is_stopped).map(|(id, _)| id);
         let up = members.filter(|id| **id == self.id || self.is_up(**id));
         up.filter_map(|id| Some(self.roster().live(id)?.addresses.api.clone())).collect()
@@ -241,16 +241,16 @@ impl Member {
     /// True if this is the member that writes the task's output points.
     pub fn writes_points_of(&self, task: &str) -> bool {
         self.readiness() != Readiness::Joining
-            && self.events.order.writer_of(task).is_none_or(|writer| writer == self.id)
+            && self.events.order().writer_of(task).is_none_or(|writer| writer == self.id)
     }
 
     pub fn counters(&self) -> Counters {
         Counters {
-            unremembered: self.events.topics.read().overflowed(),
-            forgotten: self.events.topics.read().forgotten() + self.events.states.forgotten,
-            events: self.events.counters.clone(),
+            unremembered: self.events.states().topics().overflowed(),
+            forgotten: self.events.states().forgotten(),
+            events: self.events.counters().clone(),
             gossip: self.gossip.counters().clone(),
-            dedup: self.events.dedup.counters().clone(),
+            dedup: self.events.dedup().counters().clone(),
             ..self.counters.clone()
         }
     }
@@ -304,7 +304,7 @@ impl Member {
         let idle: BTreeSet<&Str> = topics.names().filter(|t| !pending.contains_key(*t)).collect();
         let total = pending.len() + idle.len();
         let view = |topic: &Str| {
-            let mut owners = self.events.order.of_topic(topic);
+            let mut owners = self.events.order().of_topic(topic);
             if self.config.redundancy > 0 {
                 owners.truncate(self.config.redundancy);
             }
@@ -319,14 +319,14 @@ impl Member {
 
     /// Returns up to `limit` of the tasks that run on any member, ordered by id.
     pub fn tasks_view(&self, limit: usize) -> Cut<TaskView> {
-        let tasks = &self.events.order.tasks;
-        let shown = tasks.iter().take(limit).map(|(id, instances)| {
-            let runs = instances
-                .iter()
+        let order = self.events.order();
+        let shown = order.task_ids().take(limit).map(|id| {
+            let runs = order
+                .instances(id)
                 .map(|(id, task)| TaskRun { member: *id, ready: task.progress.is_ready() });
             TaskView { id: id.clone(), runs: runs.collect() }
         });
-        Cut { shown: shown.collect(), total: tasks.len() }
+        Cut { shown: shown.collect(), total: order.task_ids().len() }
     }
 
     pub fn replication_view(&self) -> ReplicationView {

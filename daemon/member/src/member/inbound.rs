@@ -40,7 +40,9 @@ impl Member {
         if header.to.is_some_and(|to| to != self.id) {
             return Err(Refusal::OtherMember { id: self.id });
         }
-        if let (Some(why), Join(_) | TakeKey(_) | Roster(_) | Drain) = (&self.disk_error, request) {
+        if let Some(why) = &self.disk_error
+            && matches!(request, Join(_) | TakeKey(_) | Roster(_) | Drain)
+        {
             return Err(Refusal::Disk(why.as_str().into()));
         }
         if matches!(request, Hello | Join(_) | AddMe(_) | TakeKey(_)) {
@@ -76,7 +78,9 @@ impl Member {
             Request::Roster(entries) => self.serve_roster(header, entries),
             Request::Drain => return self.serve_drain(id),
             Request::Frame(frame) => {
-                frame.messages.into_iter().for_each(|m| self.handle_message(from, m));
+                for message in frame.messages {
+                    self.handle_message(from, message);
+                }
                 Ok(Reply::Ok)
             }
             Request::Sync { digests, pull_back, has_dropped } => {

@@ -183,7 +183,8 @@ impl Member {
         match (command, membership.check_idle()) {
             (command, _) if membership.roster_wait.is_some() => {
                 if membership.postponed.len() < MAX_POSTPONED {
-                    return membership.postponed.push((ticket, command));
+                    membership.postponed.push((ticket, command));
+                    return;
                 }
                 self.complete(ticket, Err(CommandError::ChangeUnderWay));
             }

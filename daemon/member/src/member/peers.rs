@@ -30,8 +30,8 @@ pub(super) struct Peer {
     pub(super) sync: SyncStatus,
     /// True if its positions were pulled since either of the two members was last away.
     pub(super) positions_synced: bool,
-    /// True if messages for it were dropped, until a sync tells it so. It may not have noticed that
-    /// it was taken for down.
+    /// True if messages for the peer were dropped, until a sync tells it so. The peer may not have
+    /// noticed that this member considered it down.
     pub(super) lacks_messages: bool,
     /// The version of its task list that this member has.
     pub(super) tasks_version: Option<(BootGeneration, u64)>,
@@ -73,7 +73,7 @@ impl Member {
     pub(super) fn is_up(&self, id: MemberId) -> bool {
         let responded = self.peers.get(&id).and_then(|peer| peer.responded);
         self.is_active(id)
-            || self.events.order.slow.hears_late(id)
+            || self.events.order().slow.hears_late(id)
             || responded.is_some_and(|at| self.now.elapsed < at + RESPONSE_TTL)
     }
 
@@ -94,11 +94,11 @@ impl Member {
         let due = self.peers.iter().filter(|(_, peer)| is_due(peer.due()));
         let due =
             due.map(|(id, peer)| (*id, is_due(peer.changes.due()), is_due(peer.outbox.due())));
-        for (id, push, frame) in due.collect::<Vec<_>>() {
-            if push {
+        for (id, is_push_due, is_frame_due) in due.collect::<Vec<_>>() {
+            if is_push_due {
                 self.send_push(id);
             }
-            if frame {
+            if is_frame_due {
                 self.send_frame(id);
             }
         }
@@ -159,13 +159,14 @@ impl Member {
 
     pub(super) fn note_ready(&mut self, id: MemberId, boot: BootGeneration) {
         if let Some(peer) = self.peers.get_mut(&id) {
-            self.view_changed |= peer.ready.replace(boot) != Some(boot);
+            self.view_changed |= peer.ready != Some(boot);
+            peer.ready = Some(boot);
         }
     }
 
     /// Spreads that this member is ready, faster than gossip's next push/pull would.
     pub(super) fn broadcast_ready(&mut self) {
-        // If gossip's backlog is full, the digests carry the news.
+        // If gossip's queue of broadcasts is full, the digests carry the news.
         let _ = self.gossip.broadcast(READY);
     }
 

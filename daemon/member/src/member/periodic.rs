@@ -41,9 +41,10 @@ impl Member {
             self.events.compare_levels();
             self.events.resend_overtaken(..);
             self.collect_acknowledgements();
-            if std::mem::take(&mut self.periodic.repeat_ready) && self.membership.is_ready() {
+            if self.periodic.repeat_ready && self.membership.is_ready() {
                 self.broadcast_ready();
             }
+            self.periodic.repeat_ready = false;
         }
         if self.periodic.remind <= now {
             self.periodic.remind = now + self.jittered(REMIND_INTERVAL);
@@ -52,7 +53,9 @@ impl Member {
         if self.periodic.full_sync.is_none_or(|at| at <= now) {
             let next =
                 now + self.jittered(self.config.full_sync_interval.max(Duration::from_secs(1)));
-            if self.periodic.full_sync.replace(next).is_some() {
+            let is_startup = self.periodic.full_sync.is_none();
+            self.periodic.full_sync = Some(next);
+            if !is_startup {
                 self.full_sync();
             }
         }

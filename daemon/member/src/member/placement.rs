@@ -23,8 +23,8 @@ use zones::Zones;
 
 /// A member that is down keeps its tasks for this long, so that an upgrade moves nothing.
 const GRACE: Duration = Duration::from_mins(5);
-/// The previous member runs a task for this long after its successor, to report the alerts that
-/// both raised.
+/// The previous member keeps running a task for this long after its successor has taken over, to
+/// report the alerts that both raised.
 const OVERLAP: Duration = Duration::from_secs(2);
 /// After a start, a member that has not been heard for this long is probably down.
 const FIRST_CONTACT: Duration = Duration::from_secs(2);
@@ -36,7 +36,7 @@ pub struct Placement<'a> {
     member: &'a Member,
     /// The members that tasks are assigned to.
     eligible: Vec<MemberId>,
-    /// Those of them that are up, and not about to leave.
+    /// The eligible members that are up, and not about to leave.
     available: BTreeSet<MemberId>,
     zones: Zones,
 }
@@ -46,9 +46,10 @@ impl Placement<'_> {
     pub fn runs_here(&self, task: &str) -> bool {
         let me = self.member.id;
         let (assigned, others) = self.assign(task);
-        if self.member.events.is_running(task) {
+        if self.member.events.tasks().is_running(task) {
             let is_replaced = |id: &MemberId| self.has_taken_over(*id, task, OVERLAP);
-            // Only the task can tell if its events from the time without contact are false.
+            // A task with unconfirmed events keeps running, because only it can find out whether
+            // they are false.
             return assigned.is_empty()
                 || !assigned.iter().all(is_replaced)
                 || self.member.events.is_unconfirmed(task);
@@ -60,13 +61,14 @@ impl Placement<'_> {
 
     /// True if a member has said that it is leaving, or is down and has had time to be heard.
     fn is_away(&self, id: MemberId) -> bool {
-        self.member.events.is_leaving(id)
+        self.member.events.availability().is_leaving(id)
             || (!self.available.contains(&id) && self.member.is_in_cluster_for(SETTLING))
     }
 
     /// True if the task is assigned to that member.
     pub fn is_assigned(&self, task: &str, member: MemberId) -> bool {
-        self.assign(task).0.contains(&member)
+        let (assigned, _) = self.assign(task);
+        assigned.contains(&member)
     }
 
     /// True while a shared task runs only here, although another member could take it over.
@@ -75,16 +77,16 @@ impl Placement<'_> {
         let is_needed = |task: &Str| {
             let mut others = self.available.iter().filter(|id| *id != me);
             specs.value(&rpc::SpecKey::task(task)).is_some()
-                && others.clone().any(|id| !events.has_failed(*id, task))
+                && others.clone().any(|id| !events.availability().has_failed(*id, task))
                 && !others.any(|id| self.has_taken_over(*id, task, Duration::ZERO))
         };
-        config.task_members > 0 && events.running_tasks().any(is_needed)
+        config.task_members > 0 && events.tasks().running().any(is_needed)
     }
 
     /// Splits the hash order of a task into its assigned members and the others.
     fn assign(&self, task: &str) -> (Vec<MemberId>, Vec<MemberId>) {
         let Member { config, events, .. } = self.member;
-        let able = self.eligible.iter().filter(|id| !events.has_failed(**id, task));
+        let able = self.eligible.iter().filter(|id| !events.availability().has_failed(**id, task));
         let count = if config.task_members == 0 { usize::MAX } else { config.task_members };
         self.zones.split(order(task, able.copied()), count)
     }
@@ -92,10 +94,8 @@ impl Placement<'_> {
     /// True if another member has run the task for this long, with no less state than this one has.
     fn has_taken_over(&self, id: MemberId, task: &str, time: Duration) -> bool {
         let Member { events, now, id: me, .. } = self.member;
-        let (Some(own), Some(theirs)) = (events.order.task(*me, task), events.order.task(id, task))
-        else {
-            return false;
-        };
+        let Some(own) = events.order().task(*me, task) else { return false };
+        let Some(theirs) = events.order().task(id, task) else { return false };
         self.available.contains(&id)
             && self.member.knows_tasks_of(id)
             && !(theirs.progress.is_taking_over || theirs.progress.is_stopped)
@@ -112,16 +112,21 @@ impl Member {
         members.retain(|seen| is_up(seen.id) || self.now.elapsed < seen.since.max(entered) + GRACE);
         let eligible: Vec<_> = members.iter().map(|seen| seen.id).collect();
         let zones = Zones::new(members.into_iter().map(|seen| (seen.id, seen.entry.location)));
-        let available = eligible.iter().filter(|id| is_up(**id) && !self.events.is_leaving(**id));
+        let available = eligible
+            .iter()
+            .filter(|id| is_up(**id) && !self.events.availability().is_leaving(**id));
         Placement { member: self, available: available.copied().collect(), eligible, zones }
     }
 
     /// The other members that are up and run a task, the best source of its state first: the one
     /// that has come furthest, then the one that has been up longest.
     pub fn others_running(&self, task: &str) -> Vec<Callee> {
-        let progress = |other: &Callee| Some(self.events.order.task(other.member, task)?.progress);
+        let progress =
+            |other: &Callee| Some(self.events.order().task(other.member, task)?.progress);
         let mut others = self.others();
-        others.retain(|other| other.is_up && progress(other).is_some_and(|it| !it.is_stopped));
+        others.retain(|other| {
+            other.is_up && progress(other).is_some_and(|theirs| !theirs.is_stopped)
+        });
         others.sort_by_key(|other| {
             let rank = progress(other).map(rpc::TaskProgress::rank);
             (rank, self.gossip.boot_of(&other.member))
@@ -149,7 +154,7 @@ impl Member {
 
     /// The topics whose events reach an `aggregate` handler, directly or through `publish`.
     pub fn aggregated_topics(&self) -> BTreeSet<Str> {
-        self.events.handlers.aggregated_topics()
+        self.events.handlers().aggregated_topics()
     }
 
     /// True if the task list of a peer is from its current process.

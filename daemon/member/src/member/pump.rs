@@ -15,12 +15,14 @@ use crate::persist::{Write, peer_digests};
 impl Member {
     pub(super) fn pump(&mut self) {
         let mut busy = true;
-        while std::mem::take(&mut busy) {
+        while busy {
+            busy = false;
             while let Some(output) = self.gossip.poll_output() {
                 busy = true;
                 self.handle_gossip_output(output);
             }
-            if std::mem::take(&mut self.view_changed) {
+            if self.view_changed {
+                self.view_changed = false;
                 self.update_delivery_order();
             }
             busy |= self.events.pump();
@@ -30,10 +32,13 @@ impl Member {
             }
             self.complete_edits();
             self.outputs.extend(std::iter::from_fn(|| self.gate.release()));
-            busy = busy || self.advance_leaving();
+            if !busy {
+                busy = self.advance_leaving();
+            }
         }
         let digests = self.digests();
-        if std::mem::replace(&mut self.gossip_digests, digests) != digests {
+        if self.gossip_digests != digests {
+            self.gossip_digests = digests;
             self.gossip.set_digests(encode(&digests));
         }
     }
@@ -99,7 +104,7 @@ impl Member {
             GossipEvent::Added(id) => self.log_member(Info, "member was added", id),
             GossipEvent::Removed(id, _) => self.log_member(Info, "member was removed", id),
             GossipEvent::OwnRemoval { by: None, .. } => self.become_removed(Vec::new()),
-            // Only the response to a call is proof.
+            // A gossip notice does not prove the removal. The response to a call does.
             GossipEvent::OwnRemoval { by: Some(peer), .. } => self.ping(peer),
             GossipEvent::Renewed => {
                 self.log(Info, "refuted a report that this member is down", &[]);

@@ -29,12 +29,16 @@ impl Member {
     ) -> Result<Self, Damaged> {
         let Identity { member: id, cluster: NewCluster { id: cluster, key }, next_cluster, boot } =
             identity;
-        let state = ClusterState::Uninitialized;
-        let highest = 0;
-        let epoch = 0;
-        let has_begun = false;
-        let fresh =
-            IdentityRow { member: id, cluster, state, highest, boot, epoch, has_begun, key };
+        let fresh = IdentityRow {
+            member: id,
+            cluster,
+            state: ClusterState::Uninitialized,
+            highest: 0,
+            boot,
+            epoch: 0,
+            has_begun: false,
+            key,
+        };
         let identity = IdentityRow { member: id, boot, ..stored.identity()?.unwrap_or(fresh) };
         let roster = stored.rows_of(ROSTER).next().map_or(Ok(Roster::new()), Roster::from_bytes);
         let roster = roster.map_err(|e| Damaged { what: "the roster", why: e.to_string() })?;

@@ -23,11 +23,11 @@ use tables::{TABLES, difference};
 /// The size at which a pull response or a push is full. The last row may exceed it.
 const PAGE_BYTES: usize = 1 << 20;
 /// After a sync with a peer, differing digests do not trigger another one for this long.
-const PAUSE: Duration = Duration::from_secs(5);
+const MIN_SYNC_INTERVAL: Duration = Duration::from_secs(5);
 /// The wait after a failed sync.
 const RETRY: Duration = Duration::from_secs(2);
-/// The wait while this member is not ready. A new member may call before its roster entry has
-/// spread.
+/// The wait after a failed sync while this member is not ready. A new member may call before its
+/// roster entry has spread.
 const FIRST_RETRY: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Default)]
@@ -43,7 +43,9 @@ pub(super) struct Syncs {
 struct Job {
     peer: MemberId,
     pull_back: bool,
+    /// True if this sync tells the peer that messages for it were dropped.
     has_dropped: bool,
+    /// The peer's digests, once it has sent them.
     theirs: Digests,
     /// The difference between the digests at the start.
     difference: [u64; 4],
@@ -96,7 +98,9 @@ impl Member {
     pub(super) fn sync_if_different(&mut self, peer: MemberId, theirs: Digests) {
         self.note_digests(peer, theirs);
         let ended = self.peers.get(&peer).and_then(|peer| peer.sync.ended);
-        if ended.is_none_or(|at| at + PAUSE <= self.now.elapsed) && self.needs_any(peer, &theirs) {
+        if ended.is_none_or(|at| at + MIN_SYNC_INTERVAL <= self.now.elapsed)
+            && self.needs_any(peer, &theirs)
+        {
             self.queue_sync(peer, false);
         }
     }
@@ -120,13 +124,18 @@ impl Member {
             && let Some((peer, pull_back)) = self.syncs.queue.pop_front()
         {
             if peer != self.id && self.gossip.roster().live(&peer).is_some() {
-                let has_dropped = self
-                    .peers
-                    .get_mut(&peer)
-                    .is_some_and(|peer| std::mem::take(&mut peer.lacks_messages));
-                let (theirs, difference) = Default::default();
-                self.syncs.current =
-                    Some(Job { peer, pull_back, has_dropped, theirs, difference, tables: TABLES });
+                let has_dropped = match self.peers.get_mut(&peer) {
+                    Some(peer) => std::mem::take(&mut peer.lacks_messages),
+                    None => false,
+                };
+                self.syncs.current = Some(Job {
+                    peer,
+                    pull_back,
+                    has_dropped,
+                    theirs: Digests::default(),
+                    difference: [0; 4],
+                    tables: TABLES,
+                });
                 let request = Request::Sync { digests: self.digests(), pull_back, has_dropped };
                 self.call(peer, request, Purpose::Sync);
             }
@@ -207,7 +216,8 @@ mod tests {
         for (own, theirs, healthy) in
             [(1, 1, true), (1, 2, true), (3, 4, true), (3, 4, false), (5, 5, true), (3, 4, true)]
         {
-            let (own, theirs) = (digests(own), digests(theirs));
+            let own = digests(own);
+            let theirs = digests(theirs);
             status.succeeded(Duration::ZERO, difference(&own, &theirs));
             assert_eq!(status.is_healthy(&own, &theirs), healthy, "{own:?} {theirs:?}");
         }

@@ -14,7 +14,7 @@ impl Member {
     }
 
     /// The task's pending events are still delivered.
-    pub(super) fn task_stopped(&mut self, id: &str, deleted: bool) {
+    pub(super) fn task_stopped(&mut self, id: &Str, deleted: bool) {
         self.retire_task(id);
         if deleted {
             self.delete_topics_of(id);
@@ -26,9 +26,13 @@ impl Member {
         match confirmation {
             Confirmation::Pending => self.events.begin_unconfirmed(id),
             Confirmation::Confirmed => self.events.confirm(&id),
-            // The other members have the states that the withdrawn events had overridden.
-            Confirmation::Replaced if self.events.withdraw(&id) => self.sync_with_all(),
-            Confirmation::Replaced => {}
+            Confirmation::Replaced => {
+                let had_events = self.events.withdraw(&id);
+                if had_events {
+                    // The other members have the states that the withdrawn events had overridden.
+                    self.sync_with_all();
+                }
+            }
         }
     }
 
@@ -36,9 +40,8 @@ impl Member {
     /// the correction may not know of the wrong level.
     pub(super) fn handle_correction(&mut self, correction: Correction) {
         let deleted = self.specs.deleted_at(&correction.topic);
-        let had_corrections = self.events.corrections.is_some();
-        self.events.hold_correction(correction, deleted);
-        if self.events.corrections.is_some() && !had_corrections {
+        let needs_sync = self.events.hold_correction(correction, deleted);
+        if needs_sync {
             for peer in self.peer_ids() {
                 if self.is_up(peer) {
                     self.queue_sync(peer, true);
@@ -47,7 +50,7 @@ impl Member {
         }
     }
 
-    fn retire_task(&mut self, id: &str) {
+    fn retire_task(&mut self, id: &Str) {
         self.events.confirm(id);
         for topic in self.events.stop_task(id) {
             // Users may have added topic handlers to the anonymous topic. Those stay active.
@@ -64,10 +67,13 @@ impl Member {
         let runs_elsewhere =
             peers.iter().any(|peer| self.is_active(*peer) && self.runs_on(id, *peer));
         for topic in self.events.topics_of(id) {
-            let deletion = SpecKey::Deletion { topic: topic.clone() };
-            // If the table of specs is full, the states are only deleted here.
-            if peers.is_empty() || runs_elsewhere || self.write_spec(deletion, None, None).is_err()
-            {
+            if peers.is_empty() || runs_elsewhere {
+                self.events.drop_topic(&topic);
+                continue;
+            }
+            let shared = self.write_spec(SpecKey::Deletion { topic: topic.clone() }, None, None);
+            if shared.is_err() {
+                // The table of specs is full, so the states are only deleted here.
                 self.events.drop_topic(&topic);
             }
         }

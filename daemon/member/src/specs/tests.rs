@@ -147,7 +147,7 @@ proptest! {
     #[test]
     fn equal_tables_have_equal_digests_and_row_hashes(steps in prop::collection::vec(step(), 0..60)) {
         let mut m = run(&steps);
-        let (first, second) = (m[0].clone(), m[1].clone());
+        let first = m[0].clone(); let second = m[1].clone();
         prop_assert_eq!(all(&first) == all(&second), first.digest() == second.digest());
         sync(&first, &mut m[1]);
         sync(&second, &mut m[0]);
@@ -159,8 +159,10 @@ proptest! {
 
 #[test]
 fn concurrent_edits_converge_and_every_member_names_the_loser() {
-    let (mut a, mut b) = (empty(1), empty(2));
-    let (mut late, mut apart) = (empty(3), empty(4));
+    let mut a = empty(1);
+    let mut b = empty(2);
+    let mut late = empty(3);
+    let mut apart = empty(4);
     write(&mut a, "h", Some("base"), None);
     assert!(conflicts(&a, &mut b).is_empty());
     sync(&a, &mut apart);
@@ -193,7 +195,8 @@ fn a_conflict_has_the_losing_value() {
         (Some("same"), Some("same"), None),
         (None, None, None),
     ] {
-        let (mut a, mut b) = (empty(1), empty(2));
+        let mut a = empty(1);
+        let mut b = empty(2);
         write(&mut a, "h", left, None);
         write(&mut b, "h", right, None);
         let found = conflicts(&b, &mut a).into_iter().next().map(|conflict| conflict.lost);
@@ -203,7 +206,8 @@ fn a_conflict_has_the_losing_value() {
 
 #[test]
 fn an_edit_made_after_the_other_was_seen_is_not_a_conflict() {
-    let (mut a, mut b) = (empty(1), empty(2));
+    let mut a = empty(1);
+    let mut b = empty(2);
     let mut far = empty(3);
     write(&mut a, "h", Some("one"), None);
     sync(&a, &mut far);
@@ -257,7 +261,8 @@ fn a_file_is_loaded_once_and_never_over_what_replaced_it() {
 
 #[test]
 fn a_file_that_lost_a_concurrent_edit_is_not_loaded_again() {
-    let (mut a, mut b) = (empty(1), empty(2));
+    let mut a = empty(1);
+    let mut b = empty(2);
     write(&mut a, "h", Some("a"), Some(1));
     write(&mut b, "h", Some("b"), Some(2));
     sync(&b, &mut a);
@@ -270,7 +275,8 @@ fn a_file_that_lost_a_concurrent_edit_is_not_loaded_again() {
 
 #[test]
 fn a_tombstone_waits_for_its_age_and_for_every_roster_member() {
-    let (mut a, mut b) = (empty(1), empty(2));
+    let mut a = empty(1);
+    let mut b = empty(2);
     write(&mut a, "h", Some("x"), None);
     sync(&a, &mut b);
     write(&mut a, "h", None, None);
@@ -290,7 +296,8 @@ fn a_tombstone_waits_for_its_age_and_for_every_roster_member() {
 
 #[test]
 fn members_that_forget_a_tombstone_one_after_the_other_do_not_bring_it_back() {
-    let (mut a, mut b) = (empty(1), empty(2));
+    let mut a = empty(1);
+    let mut b = empty(2);
     write(&mut a, "h", None, None);
     sync(&a, &mut b);
     let roster = [member(1), member(2)];

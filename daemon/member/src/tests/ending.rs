@@ -35,7 +35,7 @@ fn inline(nodes: &[&str], version: u64) -> BTreeMap<Str, Vec<HandlerSpec>> {
             vec![HandlerSpec::from_json(spec.to_string().as_bytes()).expect("valid")],
         )
     };
-    nodes.iter().map(|it| node(it)).filter(|it| it.is_anonymous).map(handler).collect()
+    nodes.iter().map(|text| node(text)).filter(|topics| topics.is_anonymous).map(handler).collect()
 }
 
 fn start(world: &mut World, n: usize, nodes: &[&str], version: u64) {
@@ -79,7 +79,7 @@ type Nodes<'a> = &'a [(&'a str, &'a str)];
 
 fn edit(world: &mut World, n: usize, nodes: Nodes) {
     let (old, mut new): (Vec<_>, Vec<_>) = nodes.iter().copied().unzip();
-    new.retain(|it| !it.is_empty());
+    new.retain(|text| !text.is_empty());
     let pair = |(old, new): &(&str, &str)| (node(old), (!new.is_empty()).then(|| node(new)));
     let inline = inline(&old, 1);
     let alerts = nodes.iter().map(pair).collect();
@@ -105,7 +105,9 @@ fn sent(world: &World) -> String {
 fn on(world: &World, n: usize) -> String {
     let topics = world.member(n).topics();
     let alerts = topics.alerts_on();
-    sorted(alerts.map(|it| format!("{} {} {}", it.topic, it.id, it.origin.source.node())))
+    sorted(
+        alerts.map(|alert| format!("{} {} {}", alert.topic, alert.id, alert.origin.source.node())),
+    )
 }
 
 fn sorted(lines: impl Iterator<Item = String>) -> String {

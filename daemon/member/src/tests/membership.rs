@@ -303,7 +303,8 @@ fn an_event_raised_between_drain_and_removal_is_sent_by_the_others() {
 #[test]
 fn an_event_raised_during_a_stuck_drain_is_sent_by_the_others() {
     for target in 0..3 {
-        let (by, hangs) = ((target + 1) % 3, (target + 2) % 3);
+        let by = (target + 1) % 3;
+        let hangs = (target + 2) % 3;
         let mut world = World::cluster(3);
         world.put_handler(0, "cpu", "h", "post");
         // This member acknowledges nothing, so the drain waits for it.

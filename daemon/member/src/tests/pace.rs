@@ -19,7 +19,8 @@ fn pace_of_a_cluster_of_one() {
         std::option_env!("PACE_EVENTS").and_then(|n| n.parse().ok()).unwrap_or(200_000);
     let addresses =
         Addresses { gossip: "a:9090".into(), rpc: "a:9091".into(), api: "a:9092".into() };
-    let (cluster, next_cluster) = (new_cluster(1), new_cluster(2));
+    let cluster = new_cluster(1);
+    let next_cluster = new_cluster(2);
     let identity =
         Identity { member: member_id(0), cluster, next_cluster, boot: BootGeneration(1) };
     let mut now = Now { elapsed: Duration::from_secs(1), wall: Time(1) };
@@ -30,7 +31,8 @@ fn pace_of_a_cluster_of_one() {
     let spec = Arc::new(HandlerSpec::from_json(spec).expect("valid"));
     let command = Command::PutHandler { spec, create: true, file: None };
     member.handle(now, Input::Command { ticket: Ticket(1), command });
-    let (mut sent, mut bytes) = (0u64, 0usize);
+    let mut sent = 0u64;
+    let mut bytes = 0usize;
     let mut inputs = Vec::new();
     for at in 0..events {
         now.elapsed += Duration::from_micros(20);

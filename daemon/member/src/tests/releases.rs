@@ -9,11 +9,11 @@ use expect_test::expect_file;
 use model::wire::{Recording, encode};
 use model::{BootGeneration, Str, Time};
 use notify::{Selector, Silence};
-use rpc::{ClusterState, PastWrite, SpecKey, SpecState, Stamp, TopicState};
+use rpc::{ClusterState, PastWrite, SpecKey, SpecState, Stamp, StateVersion, TopicState};
 
 use super::world::{World, event, member_id, new_cluster};
 use crate::Command;
-use crate::events::states::{self, States};
+use crate::events::state_index::{self, StateIndex};
 use crate::persist::{IdentityRow, Record, StoreKey};
 use crate::specs::{self, Specs};
 
@@ -111,9 +111,13 @@ fn check_hashes(recording: &mut Recording) {
     specs.restore(key, state);
     recording.check_hash("digest of specs", specs.digest());
 
-    recording.check_hash("row key of a state", states::row_key("cpu", "a"));
-    let mut states = States::default();
-    states.put(&"cpu".into(), &"a".into(), (POSITION, Level::Critical));
+    recording.check_hash("row key of a state", state_index::row_key("cpu", "a"));
+    let mut states = StateIndex::default();
+    states.put(
+        &"cpu".into(),
+        &"a".into(),
+        StateVersion { position: POSITION, level: Level::Critical },
+    );
     recording.check_hash("digest of states", states.digest());
 
     recording.check_hash("queue id", QueueId::of(&event("cpu", "a", 1), "h").0);

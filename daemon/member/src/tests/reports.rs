@@ -47,7 +47,8 @@ fn history(world: &World) -> Vec<(Level, Vec<DeliveryState>)> {
     let query = HistoryQuery { until: Time(i64::MAX), limit: 10, ..HistoryQuery::default() };
     let records = world.nodes.iter().flat_map(|node| &node.history).map(AlertUpdate::record);
     let rows = History::collect(&query, records).history.into_iter();
-    rows.map(|row| (row.level, row.deliveries.iter().map(|it| it.state).collect())).collect()
+    rows.map(|row| (row.level, row.deliveries.iter().map(|delivery| delivery.state).collect()))
+        .collect()
 }
 
 #[test]

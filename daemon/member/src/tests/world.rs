@@ -412,14 +412,16 @@ impl World {
                         CallError::Unreachable("connection refused".into())
                     };
                     let input = Input::Answer { id, result: Err(error) };
-                    return self.schedule(self.latency, Happening::Input(n, life, input));
+                    self.schedule(self.latency, Happening::Input(n, life, input));
+                    return;
                 };
                 // A joining member already has the key from its invitation.
                 let open = matches!(call, rpc::Call::Hello | rpc::Call::Join);
                 if !open && self.member(n).key() != self.member(target).key() {
                     let result = Ok(Err(rpc::Refusal::Unauthenticated));
                     let input = Input::Answer { id, result };
-                    return self.schedule(self.latency, Happening::Input(n, life, input));
+                    self.schedule(self.latency, Happening::Input(n, life, input));
+                    return;
                 }
                 let number = self.number_for(n);
                 self.inbound.insert(number, (n, life, Back::Call(id, call)));

@@ -31,13 +31,17 @@ impl Member {
         };
         let Some(to) = self.gossip.destination(&member) else { return };
         let purpose = Purpose::DirectProbe(boot);
-        let was_refused = self.peers.get(&member).is_some_and(|p| p.refused_probe == Some(boot));
+        let was_refused =
+            self.peers.get(&member).is_some_and(|peer| peer.refused_probe == Some(boot));
         if !was_refused && !self.calls.any(|to, open| to == Some(member) && open == purpose) {
             let id = self.calls.open(Some(member), purpose);
-            let service = Service::Gossip;
-            let address = to.address;
-            let deadline = TIMEOUT;
-            self.outputs.push_back(Output::Probe { id, service, address, member, deadline });
+            self.outputs.push_back(Output::Probe {
+                id,
+                service: Service::Gossip,
+                address: to.address,
+                member,
+                deadline: TIMEOUT,
+            });
         }
     }
 

@@ -56,10 +56,12 @@ impl Member {
         let error = match (result, add.admission.take()) {
             (Ok(Ok(Reply::Hello(hello))), None) => {
                 add.hello = Some(*hello);
-                return self.next_add_step(add);
+                self.next_add_step(add);
+                return;
             }
             (Ok(Ok(Reply::Joined(specs))), Some(admission)) => {
-                return self.admit(*add, &admission, specs);
+                self.admit(*add, &admission, specs);
+                return;
             }
             (Ok(Err(Refusal::Unauthenticated)), _) => {
                 let remedy = if self.config.keys.all().is_empty() { INVITE } else { SAME_KEYS };
@@ -80,7 +82,9 @@ impl Member {
 
     pub(in crate::member) fn add_probe_ended(&mut self, result: Result<(), String>) {
         let Some(mut add) = self.current_add() else { return };
-        add.dialled.extend(add.dialling.take().map(|service| (service, result)));
+        if let Some(service) = add.dialling.take() {
+            add.dialled.insert(service, result);
+        }
         self.next_add_step(add);
     }
 
@@ -90,10 +94,11 @@ impl Member {
         match plan_add(self.gossip.roster(), self.id, self.cluster(), &hello, &add.dialled) {
             Ok(AddStep::AlreadyMember) => {
                 if !self.is_active(member) {
-                    // Each may have only the other's old address.
+                    // Each of the two members may have only the other's old address.
                     self.send_own_entry_to_address(add.address);
                 }
-                return self.finish_change(Ok(Done::Unchanged));
+                self.finish_change(Ok(Done::Unchanged));
+                return;
             }
             Ok(AddStep::Dial(service, address)) => {
                 add.dialling = Some(service);
@@ -111,8 +116,8 @@ impl Member {
                 if let AddError::NotYetReset { member } = why {
                     self.notify_removed(member, true);
                 }
-                return self
-                    .finish_change(Err(CommandError::CannotAdd { address: add.address, why }));
+                self.finish_change(Err(CommandError::CannotAdd { address: add.address, why }));
+                return;
             }
         }
         self.membership.set_step(Change::Add(add));

@@ -20,7 +20,7 @@ const READY_WAIT: Duration = Duration::from_secs(10);
 /// After a start or a pause, a member sends no alerts until it has synced positions, but waits no
 /// longer than this.
 const POSITIONS_WAIT: Duration = Duration::from_secs(2);
-/// Gossip takes no member for down that has stalled for less than this.
+/// A stall that is shorter than this cannot make gossip declare the member down.
 const HARMLESS_STALL: Duration = Duration::from_secs(3);
 /// A drained member resumes work if it is not removed within this time.
 pub(super) const RESUME_AFTER: Duration = Duration::from_mins(1);
@@ -96,7 +96,8 @@ impl Member {
         self.sync_with_all();
     }
 
-    /// After a long stall, other members may have sent the alerts that this one is about to send.
+    /// Syncs after a long stall, because other members may have sent the alerts that this one is
+    /// about to send.
     pub(in crate::member) fn sync_if_stalled(&mut self) {
         let now = Instant::from(self.now);
         // Finding the next timeout is too slow to do it for every input.
@@ -110,16 +111,19 @@ impl Member {
         }
     }
 
-    /// The same holds when this member is no longer cut off.
+    /// Syncs when this member is no longer cut off, because other members may have sent its alerts.
     pub(in crate::member) fn set_cut_off(&mut self, is_cut_off: bool) {
-        if self.events.set_cut_off(is_cut_off) && !is_cut_off && self.membership.is_ready() {
+        let has_changed = self.events.set_cut_off(is_cut_off);
+        if has_changed && !is_cut_off && self.membership.is_ready() {
             self.sync_after_absence();
         }
     }
 
     fn sync_after_absence(&mut self) {
         self.events.send_not_before(self.now.elapsed + POSITIONS_WAIT);
-        self.peers.values_mut().for_each(|peer| peer.positions_synced = false);
+        for peer in self.peers.values_mut() {
+            peer.positions_synced = false;
+        }
         // Responses from before the absence are outdated.
         self.calls.cancel(|_, purpose| purpose == Purpose::Sync);
         self.syncs = Syncs::default();
@@ -140,7 +144,10 @@ impl Member {
     /// Ends the wait for the first sync. `synced` is false if it timed out.
     pub(in crate::member) fn become_ready(&mut self, synced: bool) {
         match &mut self.membership.phase {
-            Phase::Ready { synced: before } => return *before |= synced,
+            Phase::Ready { synced: before } => {
+                *before |= synced;
+                return;
+            }
             Phase::Syncing { .. } if synced => self.log(Info, "ready", &[]),
             Phase::Syncing { .. } => {
                 self.log(Warn, "ready, although no sync finished in time", &[]);
@@ -153,7 +160,7 @@ impl Member {
     /// Announces that this member is ready, and holds back alerts until the others know.
     fn announce_ready(&mut self, synced: bool) {
         self.membership.phase = Phase::Ready { synced };
-        self.events.send_not_before(self.events.spread_at());
+        self.events.send_not_before(self.events.order().spread_at());
         self.view_changed = true;
         self.broadcast_ready();
         self.periodic.repeat_ready = true;
@@ -181,7 +188,8 @@ impl Member {
     pub(super) fn drain(&mut self, caller: Option<InboundId>) {
         self.membership.extend_handover();
         if let Phase::Draining { callers, .. } = &mut self.membership.phase {
-            return callers.extend(caller);
+            callers.extend(caller);
+            return;
         }
         let wait = if caller.is_some() { RESUME_AFTER } else { Call::Drain.deadline() };
         let until = self.now.elapsed + wait;
@@ -204,7 +212,7 @@ impl Member {
             return;
         }
         let tombstone =
-            entries.extract_if(.., |(id, _)| *id == self.id).map(|(_, e)| e.epoch).max();
+            entries.extract_if(.., |(id, _)| *id == self.id).map(|(_, entry)| entry.epoch).max();
         let epoch = tombstone.unwrap_or(0).max(self.own_epoch().saturating_add(1));
         self.membership.identity.epoch = self.membership.identity.epoch.max(epoch);
         self.gossip.merge_roster(self.now.elapsed, entries);
@@ -235,9 +243,9 @@ impl Member {
         }
         // The others refuse the pushes of a removed member.
         let is_removed = matches!(phase, Phase::Removed { .. });
-        let now = Cutoff { time: self.now.elapsed, write: self.gate.written };
+        let now = Cutoff { time: self.now.elapsed, write: self.gate.last_write() };
         let Cutoff { time, write } = *self.membership.cutoff.get_or_insert(now);
-        write <= self.gate.committed
+        self.gate.is_durable(write)
             && self.peers.values().all(|peer| {
                 peer.outbox.has_sent_until(time)
                     && (is_removed || peer.changes.has_sent_until(time))
@@ -284,7 +292,7 @@ impl Member {
         let Some(next) = self.membership.next_cluster.take() else { return false };
         self.outputs.push_back(Output::NeedCluster);
         self.forget_specs();
-        let cutoff = self.membership.cutoff.take().map_or(self.now.elapsed, |it| it.time);
+        let cutoff = self.membership.cutoff.take().map_or(self.now.elapsed, |cutoff| cutoff.time);
         self.events.leave_cluster(&self.config, cutoff);
         self.calls.cancel(|_, _| true);
         self.syncs = Syncs::default();
@@ -296,7 +304,7 @@ impl Member {
         };
         self.membership.phase = Phase::Ready { synced: true };
         if self.config.has_seeds {
-            // It may still get points, and would repeat the alerts of its former cluster.
+            // This member may still get points, and would repeat the alerts of its former cluster.
             self.membership.phase = Phase::Joining;
             self.events.send_not_before(Duration::MAX);
         }

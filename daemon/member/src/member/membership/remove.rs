@@ -94,16 +94,16 @@ impl Member {
             // one stays in the cluster, and the other one resets and joins it.
             Ok(Err(Removed { epoch })) if readd => {
                 self.add_self_again(*epoch);
-                return self.notify_removed(member, false);
+                self.notify_removed(member, false);
+                return;
             }
-            // With another cluster, key or address, it has already left.
+            // The removed member knows now. If it has another cluster, key or address, it has
+            // already left.
             Ok(
                 Ok(_)
                 | Err(OtherCluster { .. } | OtherMember { .. } | Removed { .. } | Unauthenticated),
-            ) => {
-                self.membership
-                    .notified
-                    .extend(self.gossip.roster().removed(&member).map(|_| member));
+            ) if self.gossip.roster().removed(&member).is_some() => {
+                self.membership.notified.insert(member);
             }
             _ => {}
         }
@@ -111,7 +111,8 @@ impl Member {
             && target == member
         {
             self.finish_change(match result {
-                // It was added again while this member was away. Its newer entry is on the way.
+                // The target was added again while this member was away. Its newer entry is on the
+                // way.
                 Ok(Err(AddedAgain)) => Err(CommandError::ChangeUnderWay),
                 _ => Ok(Done::Removed { handed_over: drained }),
             });
@@ -133,7 +134,8 @@ impl Member {
     /// time for that.
     pub(super) fn announce_removal(&mut self) {
         let Ok(Some(tombstone)) = plan_remove(self.gossip.roster(), self.id, self.id) else {
-            return self.removal_announced(false);
+            self.removal_announced(false);
+            return;
         };
         self.membership.set_step(Change::AnnounceSelf);
         if let Phase::Draining { until, .. } = &mut self.membership.phase {

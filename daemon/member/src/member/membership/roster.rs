@@ -57,7 +57,8 @@ impl Member {
         let mut unknown = self.peer_ids();
         unknown.retain(|id| {
             let epoch = self.gossip.roster().get(id).map_or(0, |entry| entry.epoch);
-            self.is_active(*id) && !entries.iter().any(|(other, e)| other == id && e.epoch >= epoch)
+            self.is_active(*id)
+                && !entries.iter().any(|(other, entry)| other == id && entry.epoch >= epoch)
         });
         for id in &unknown {
             self.call(*id, Request::Roster(entries.clone()), Purpose::Roster);
@@ -161,7 +162,7 @@ impl Member {
     pub(in crate::member) fn adopt_boot(&mut self, boot: BootGeneration) {
         self.membership.identity.boot = boot;
         self.persist_identity();
-        self.membership.adopting = Some((self.gate.written, boot));
+        self.membership.adopting = Some((self.gate.last_write(), boot));
     }
 
     pub(in crate::member) fn persist_identity(&mut self) {

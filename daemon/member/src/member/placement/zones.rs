@@ -97,7 +97,10 @@ mod tests {
                     *share += usize::from(before.contains(&gone));
                 }
             }
-            assert!(shares.iter().all(|it| (300 * count..500 * count).contains(it)), "{shares:?}");
+            assert!(
+                shares.iter().all(|share| (300 * count..500 * count).contains(share)),
+                "{shares:?}"
+            );
         }
     }
 }

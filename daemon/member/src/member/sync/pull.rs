@@ -22,7 +22,7 @@ impl Member {
         if pull.table == SharedTable::Positions && pull.from == 0 {
             // The caller may have just started, and must not repeat the deliveries that are in
             // progress here.
-            self.events.dedup.report_deliveries(caller);
+            self.events.report_deliveries(caller);
         }
         let mut page = PullPage::default();
         let mut bytes = 0;
@@ -60,10 +60,14 @@ fn differing(
         // A range with more rows than the caller's certainly differs, so there is no need to hash
         // all of it.
         let head: Vec<_> = in_range.by_ref().take(RANGE_ROWS + 1).collect();
-        if (head.len() > RANGE_ROWS || digest(&head) != range.digest)
-            && let Some((key, _)) = head.into_iter().chain(in_range).find(|(key, _)| !add(*key))
-        {
-            return key.checked_add(1);
+        if head.len() <= RANGE_ROWS && digest(&head) == range.digest {
+            continue;
+        }
+        for (key, _) in head.into_iter().chain(in_range) {
+            let has_room = add(key);
+            if !has_room {
+                return key.checked_add(1);
+            }
         }
     }
     ranges.last()?.last.checked_add(1)

@@ -15,7 +15,7 @@ use crate::member::calls::Purpose;
 
 /// Minimum time between pushes to one peer, and the wait after a failure. Specs skip it, because a
 /// user is waiting.
-const GAP: Duration = Duration::from_millis(200);
+const PUSH_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum number of keys queued for one peer. Further changes of event states are left to the next
 /// sync.
 const MAX_QUEUED: usize = 100_000;
@@ -85,7 +85,7 @@ impl Member {
             changes.in_flight.insert((table, key), changed_at);
         }
         if changes.queued.is_empty() {
-            changes.not_before = self.now.elapsed + GAP;
+            changes.not_before = self.now.elapsed + PUSH_INTERVAL;
         }
         self.peers.entry(to).or_default().changes = changes;
         self.call(to, Request::Push(Box::new(rows)), Purpose::Push);
@@ -101,7 +101,7 @@ impl Member {
             changes.queued.clear();
         } else if !arrived && !sent.is_empty() {
             changes.queued.append(&mut sent);
-            changes.not_before = self.now.elapsed + GAP;
+            changes.not_before = self.now.elapsed + PUSH_INTERVAL;
         }
     }
 }

@@ -12,11 +12,12 @@ use rpc::SharedTable::{self, OkStates, Positions, Reports, Specs, States, Tasks}
 use rpc::{Digests, RowKey, SharedRows, TaskList, TopicState};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::events::states::{position_hash, row_key};
+use crate::events::state_index::{position_hash, row_key};
 use crate::member::Member;
 
 /// Positions come first, because alerts wait for them. Specs come before states, which a topic
-/// deletion invalidates. So do reports, or the states would look like news.
+/// deletion invalidates. Reports come before states, too, or an alert that was reported would seem
+/// to need a message.
 pub(super) const TABLES: &[SharedTable] = &[Positions, Specs, Reports, Tasks, States, OkStates];
 
 /// XOR of the digests of specs, states, OK states and reports: all zero if two members agree.
@@ -30,11 +31,11 @@ impl Member {
         Digests {
             boot: self.boot(),
             specs: self.specs.digest(),
-            events: self.events.states.digest(),
-            ok: self.events.states.ok_digest(),
+            events: self.events.states().index().digest(),
+            ok: self.events.states().index().ok_digest(),
             tasks: self.tasks_version,
             ready: self.membership.takes_part(),
-            reports: Some(self.events.reporter.digest()),
+            reports: Some(self.events.group_messages().reporter().digest()),
         }
     }
 
@@ -63,7 +64,7 @@ impl Member {
     ) -> Box<dyn Iterator<Item = (RowKey, u64)> + '_> {
         match table {
             Positions => {
-                let positions = self.events.dedup.done_from(QueueId(from));
+                let positions = self.events.dedup().done_from(QueueId(from));
                 Box::new(positions.map(|(QueueId(key), at)| (key, position_hash(key as u64, at))))
             }
             Specs => Box::new(self.specs.hashes_from(from)),
@@ -72,9 +73,11 @@ impl Member {
                 let version = self.peers.get(&source).map_or(own, |peer| peer.tasks_version);
                 Box::new((from == 0).then(|| (0, xxh3_64(&encode(&version)))).into_iter())
             }
-            States | OkStates => Box::new(self.events.states.hashes_from(from, table == OkStates)),
+            States | OkStates => {
+                Box::new(self.events.states().index().hashes_from(from, table == OkStates))
+            }
             Reports => {
-                let reports = self.events.reporter.reports_from(GroupKey(from));
+                let reports = self.events.group_messages().reporter().reports_from(GroupKey(from));
                 Box::new(reports.map(|(GroupKey(key), report)| (key, report.hash())))
             }
         }
@@ -84,20 +87,20 @@ impl Member {
     pub(super) fn read_row(&self, table: SharedTable, key: RowKey, rows: &mut SharedRows) -> usize {
         match table {
             Positions => {
-                rows.positions.push((QueueId(key), self.events.dedup.done(QueueId(key))));
+                rows.positions.push((QueueId(key), self.events.dedup().done(QueueId(key))));
                 32
             }
             Specs => self.specs.row(key).map_or(0, |spec| encode(rows.specs.push_mut(spec)).len()),
             Tasks => {
                 let version = (self.boot(), self.tasks_version);
-                encode(rows.tasks.insert(TaskList { version, ..self.events.local_tasks() })).len()
+                encode(rows.tasks.insert(TaskList { version, ..self.events.task_list() })).len()
             }
             States | OkStates => self.events.state_row(key).map_or(0, |state| {
                 let after_deletion = self.specs.deletion(&state.topic);
                 encode(rows.states.push_mut(TopicState { after_deletion, ..state })).len()
             }),
             Reports => {
-                let report = self.events.reporter.report(GroupKey(key));
+                let report = self.events.group_messages().reporter().report(GroupKey(key));
                 report.map_or(0, |report| encode(rows.reports.push_mut(report.clone())).len())
             }
         }
@@ -110,7 +113,8 @@ impl Member {
         for (key, state) in rows.specs {
             self.merge_spec(&key, state);
         }
-        if let (Some(list), Some(peer)) = (rows.tasks, self.peers.get_mut(&from))
+        if let Some(list) = rows.tasks
+            && let Some(peer) = self.peers.get_mut(&from)
             && peer.tasks_version < Some(list.version)
         {
             peer.tasks_version = Some(list.version);
@@ -119,7 +123,8 @@ impl Member {
         for report in rows.reports {
             self.events.merge_report(report);
         }
-        let is_current = |it: &TopicState| it.after_deletion >= self.specs.deletion(&it.topic);
+        let is_current =
+            |state: &TopicState| state.after_deletion >= self.specs.deletion(&state.topic);
         for state in rows.states.into_iter().filter(is_current) {
             self.events.merge_peer_state(state);
         }
@@ -134,10 +139,10 @@ impl Member {
         is_last: bool,
     ) {
         for state in &rows.states {
-            // The peer cannot always pull an OK state (see `events::states`), so it is pushed if
-            // the peer's is outdated.
-            let own = self.events.states.version(&state.topic, &state.id);
-            if own.is_some_and(|own| own > state.version() && own.1 == Level::Ok) {
+            // The peer cannot always pull an OK state (see `events::state_index`), so it is pushed
+            // if the peer's is outdated.
+            let own = self.events.states().version(&state.topic, &state.id);
+            if own.is_some_and(|own| own > state.version() && own.level == Level::Ok) {
                 self.push_row(from, OkStates, row_key(&state.topic, &state.id));
             }
         }

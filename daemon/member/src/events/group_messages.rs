@@ -1,0 +1,340 @@
+//! The messages of the handlers with `notify`: what makes them due, and which are under way.
+//!
+//! Invariants: the [`Reporter`] learns of every change of an inhibition or an acknowledgement. A
+//! group whose message it has called due stays queued until a report of the group arrives, or until
+//! the reporter is told when to consider the group again. So no due message is forgotten.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use alert::{Event, GroupKey, HandlerName, Report, Topics};
+use dedup::QueueId;
+use model::{Duration, MemberId, Str, Time};
+use notify::{
+    Acknowledgement, Acknowledgements, End, Facts, Finished, Handlers, Inhibitions, Message,
+    Reporter, ReporterOutput, SavedAlert, Silences, WaitReason,
+};
+
+use super::states::States;
+
+/// An acknowledgement whose alert no topic has is deleted after this time.
+const ORPHAN_AGE: Duration = Duration::from_secs(24 * 3600);
+/// A message that the receiver has refused is sent again after this time, or when its handler is
+/// edited.
+const REFUSAL_BACK_OFF: Duration = Duration::from_secs(60);
+
+pub(crate) struct GroupMessages {
+    reporter: Reporter,
+    inhibitions: Inhibitions,
+    acknowledgements: Acknowledgements,
+    /// The groups whose placeholders are queued.
+    queued: BTreeMap<QueueId, GroupKey>,
+    /// The message of the last attempt from each queue, until its delivery ends.
+    attempted: BTreeMap<QueueId, Message>,
+    /// The queues whose last message was refused.
+    refused: BTreeSet<QueueId>,
+    /// How long a group waits for the report of a message that another member has sent.
+    report_wait: Duration,
+}
+
+/// The [`Facts`] that belong to other parts of the member.
+#[derive(Clone, Copy)]
+pub(super) struct Context<'a> {
+    now: Time,
+    handlers: &'a Handlers,
+    states: &'a States,
+    silences: &'a Silences,
+}
+
+impl<'a> Context<'a> {
+    pub(super) fn new(
+        now: Time,
+        handlers: &'a Handlers,
+        states: &'a States,
+        silences: &'a Silences,
+    ) -> Self {
+        Self { now, handlers, states, silences }
+    }
+
+    fn with_facts<T>(
+        self,
+        inhibitions: &Inhibitions,
+        acknowledgements: &Acknowledgements,
+        read: impl FnOnce(&Facts<'_>) -> T,
+    ) -> T {
+        read(&Facts {
+            handlers: self.handlers,
+            inhibitions,
+            now: self.now,
+            silences: self.silences,
+            acknowledgements,
+            state: &|topic, id| self.states.last_event(topic, id),
+        })
+    }
+}
+
+/// A message whose delivery by this member has ended.
+pub(super) struct EndedMessage {
+    pub(super) message: Message,
+    /// True if the receiver has refused both this message and an earlier one since the last report.
+    pub(super) is_refused_again: bool,
+    /// Set if the message was delivered. The caller must merge it.
+    pub(super) report: Option<Report>,
+}
+
+impl GroupMessages {
+    pub(super) fn new(report_wait: std::time::Duration) -> Self {
+        Self {
+            reporter: Reporter::default(),
+            inhibitions: Inhibitions::default(),
+            acknowledgements: Acknowledgements::default(),
+            queued: BTreeMap::new(),
+            attempted: BTreeMap::new(),
+            refused: BTreeSet::new(),
+            report_wait: Duration(report_wait.as_nanos() as i64),
+        }
+    }
+
+    pub(crate) fn reporter(&self) -> &Reporter {
+        &self.reporter
+    }
+
+    pub(crate) fn acknowledgements(&self) -> &Acknowledgements {
+        &self.acknowledgements
+    }
+
+    pub(super) fn wait_reason(
+        &self,
+        context: Context<'_>,
+        handler: &HandlerName,
+        id: &Str,
+    ) -> Option<WaitReason> {
+        context.with_facts(&self.inhibitions, &self.acknowledgements, |facts| {
+            self.reporter.wait_reason(facts, handler, id)
+        })
+    }
+
+    /// See [`Reporter::is_for`].
+    pub(super) fn is_for(
+        &self,
+        context: Context<'_>,
+        handler: &HandlerName,
+        event: &Event,
+    ) -> bool {
+        context.with_facts(&self.inhibitions, &self.acknowledgements, |facts| {
+            self.reporter.is_for(facts, handler, event)
+        })
+    }
+
+    /// The ids of the acknowledged alerts that have ended or got worse.
+    pub(super) fn void_acknowledgements(&self, now: Time, topics: &Topics) -> Vec<Str> {
+        let is_void = |ack: &&Acknowledgement| {
+            let states: Vec<_> =
+                topics.names().filter_map(|topic| topics.alert(topic, &ack.alert)).collect();
+            let has_moved_on = states.iter().any(|state| state.time > ack.event_time.min(ack.at));
+            let is_covered = states.iter().any(|state| ack.covers(state));
+            !is_covered && (has_moved_on || now.since(ack.at) > ORPHAN_AGE)
+        };
+        self.acknowledgements.iter().filter(is_void).map(|ack| ack.alert.clone()).collect()
+    }
+
+    // Changes that can make a message due.
+
+    /// Notes which alerts the new `state` of an id inhibits.
+    pub(super) fn update_inhibitions(
+        &mut self,
+        now: Time,
+        topic: &Str,
+        id: &Str,
+        state: Option<&Event>,
+    ) {
+        let has_changed = self.inhibitions.observe(topic, id, state);
+        if has_changed {
+            self.reporter.inhibitions_changed(now);
+        }
+    }
+
+    /// Passes the new `state` of an id to the handlers of its topic.
+    pub(super) fn observe(
+        &mut self,
+        context: Context<'_>,
+        topic: &Str,
+        id: &Str,
+        state: Option<&Arc<Event>>,
+    ) {
+        match state {
+            Some(event) => context.with_facts(&self.inhibitions, &self.acknowledgements, |facts| {
+                self.reporter.observe(facts, event);
+            }),
+            None => self.reporter.forget(context.now, topic, id),
+        }
+    }
+
+    pub(super) fn set_acknowledgement(
+        &mut self,
+        now: Time,
+        alert: &Str,
+        acknowledgement: Option<Acknowledgement>,
+    ) {
+        self.acknowledgements.set(alert, acknowledgement);
+        self.reporter.reconsider(now);
+    }
+
+    pub(super) fn silences_changed(&mut self, now: Time) {
+        self.reporter.reconsider(now);
+    }
+
+    pub(super) fn topic_deleted(&mut self, now: Time, topic: &Str) {
+        self.reporter.topic_deleted(now, topic);
+    }
+
+    /// See [`Reporter::set_handlers`].
+    pub(super) fn set_handlers(&mut self, now: Time, handlers: &Handlers, topic: &Str) -> bool {
+        self.reporter.set_handlers(now, handlers, topic)
+    }
+
+    /// Lets a handler that is being deleted resolve the alerts that it has reported.
+    pub(super) fn resolve_all(&mut self, now: Time, handler: &HandlerName) {
+        self.reporter.resolve_all(now, handler);
+    }
+
+    /// See [`Reporter::expire_deleted`].
+    pub(super) fn expire_deleted(&mut self, now: Time) -> Vec<HandlerName> {
+        self.reporter.expire_deleted(now)
+    }
+
+    /// Notes that a handler could not deliver an alert, so that a fallback can take it.
+    pub(super) fn handle_failure(&mut self, now: Time, handler: &HandlerName, id: &Str) {
+        self.reporter.handle_failure(now, handler, id);
+    }
+
+    /// Restores the inhibitions from the states, and the reports from the journal.
+    pub(super) fn restore(&mut self, now: Time, states: &States, reports: Vec<Report>) {
+        for cause in states.alerts_on(|alert| !alert.origin.inhibits.is_empty()) {
+            let state = states.last_event(&cause.topic, &cause.id);
+            self.inhibitions.observe(&cause.topic, &cause.id, state.as_deref());
+        }
+        for report in reports {
+            self.reporter.merge(now, report);
+        }
+    }
+
+    pub(super) fn restore_unreported(&mut self, now: Time, saved: SavedAlert) {
+        self.reporter.restore(now, saved);
+    }
+
+    pub(super) fn handle_timeout(&mut self, context: Context<'_>) {
+        context.with_facts(&self.inhibitions, &self.acknowledgements, |facts| {
+            self.reporter.handle_timeout(facts);
+        });
+    }
+
+    /// Answer each [`ReporterOutput::Due`] with [`GroupMessages::note_queued`].
+    pub(super) fn poll_output(&mut self) -> Option<ReporterOutput> {
+        self.reporter.poll_output()
+    }
+
+    // The way of a message that is due.
+
+    pub(super) fn note_queued(&mut self, queue: QueueId, key: GroupKey) {
+        self.queued.insert(queue, key);
+    }
+
+    pub(super) fn is_queued(&self, queue: QueueId) -> bool {
+        self.queued.contains_key(&queue)
+    }
+
+    /// Composes the message for an attempt. Returns `None` if there is nothing to say any more.
+    pub(super) fn compose(&mut self, context: Context<'_>, queue: QueueId) -> Option<Arc<Event>> {
+        // A placeholder that was queued while the previous message was under way has no group
+        // here, because the report of that message has settled it.
+        let key = *self.queued.get(&queue)?;
+        let message = context.with_facts(&self.inhibitions, &self.acknowledgements, |facts| {
+            self.reporter.compose(facts, key)
+        });
+        let Some(message) = message else {
+            self.postpone(queue, context.now);
+            return None;
+        };
+        let event = Arc::new(message.event.clone());
+        self.attempted.insert(queue, message);
+        Some(event)
+    }
+
+    /// Ends the delivery of a placeholder by `me`. Returns `None` if no attempt was made.
+    pub(super) fn finish(
+        &mut self,
+        now: Time,
+        me: MemberId,
+        finished: &Finished,
+    ) -> Option<EndedMessage> {
+        let Finished { handler, end, .. } = finished;
+        let queue = QueueId(finished.key);
+        let message = self.attempted.remove(&queue)?;
+        if matches!(end, End::Refused(_) | End::GivenUp(_)) {
+            for event in &message.news {
+                self.handle_failure(now, handler, &event.body.id);
+            }
+        }
+        let mut ended = EndedMessage { message, is_refused_again: false, report: None };
+        match end {
+            End::Refused(_) => {
+                ended.is_refused_again = self.refused.contains(&queue);
+                self.refused.insert(queue);
+                // Someone may repair the key or the address, so the message is tried again.
+                self.postpone(queue, now.plus(REFUSAL_BACK_OFF));
+            }
+            End::Delivered => {
+                let key =
+                    GroupKey::of(&handler.topic, &handler.handler, &ended.message.event.body.id);
+                let after_last = self.reporter.report(key).map(|last| last.at.plus(Duration(1)));
+                let mut report = ended.message.report(after_last.unwrap_or_default().max(now));
+                report.add_sender(me, report.at);
+                ended.report = Some(report);
+                self.queued.remove(&queue);
+            }
+            End::GivenUp(_) | End::Cancelled => {}
+        }
+        Some(ended)
+    }
+
+    /// Merges a report of the group with this queue. If the report is news, it settles the queued
+    /// message, and the result of the merge is returned.
+    pub(super) fn merge_report(
+        &mut self,
+        now: Time,
+        queue: QueueId,
+        report: Report,
+    ) -> Option<Report> {
+        let key = report.group_key();
+        let is_news = self.reporter.merge(now, report);
+        if !is_news {
+            return None;
+        }
+        self.refused.remove(&queue);
+        self.queued.remove(&queue);
+        Some(self.reporter.report(key).expect("it was just merged").clone())
+    }
+
+    /// Call this when the placeholder in a queue is gone. If another member has sent the message,
+    /// its report is on the way.
+    pub(super) fn await_report(&mut self, now: Time, queue: QueueId) {
+        self.postpone(queue, now.plus(self.report_wait));
+    }
+
+    /// Call this when all queues have been dropped.
+    pub(super) fn forget_queues(&mut self, now: Time) {
+        self.attempted.clear();
+        self.refused.clear();
+        for key in std::mem::take(&mut self.queued).into_values() {
+            self.reporter.postpone(key, now);
+        }
+    }
+
+    /// Gives a queued group back to the reporter, which considers it again at that time.
+    fn postpone(&mut self, queue: QueueId, until: Time) {
+        if let Some(key) = self.queued.remove(&queue) {
+            self.reporter.postpone(key, until);
+        }
+    }
+}
