@@ -44,9 +44,12 @@ impl Positions {
         if self.entries.len() > self.limit {
             let mut updated: Vec<u32> = self.entries.values().map(|entry| entry.updated).collect();
             let half = updated.len() / 2;
-            let median = *updated.select_nth_unstable(half).1;
+            let (_, &mut median, _) = updated.select_nth_unstable(half);
             // Many entries can share the median, hence the `take`.
-            self.entries.extract_if(.., |_, e| e.updated <= median).take(half).for_each(drop);
+            self.entries
+                .extract_if(.., |_, entry| entry.updated <= median)
+                .take(half)
+                .for_each(drop);
         }
         true
     }

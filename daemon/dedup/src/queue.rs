@@ -58,7 +58,7 @@ pub struct Waiting {
 /// The event of a queue that is due next. When it is done, so are all earlier ones.
 #[derive(Debug)]
 pub struct Next {
-    /// One of the waiting events. Only its position must be unchanged.
+    /// One of the waiting events, or an edited copy of one with the same position.
     pub event: Arc<Event>,
     /// The wait for this member's turn starts no earlier than this.
     pub not_before: Duration,

@@ -61,7 +61,7 @@ impl Cluster for Up {
         };
         let mut earlier: Vec<&Waiting> = waiting.collect();
         let event = Arc::clone(&earlier.pop()?.event);
-        let superseded = earlier.iter().map(|it| it.event.body.position).collect();
+        let superseded = earlier.iter().map(|waiting| waiting.event.body.position).collect();
         Some(Next { event, not_before: until, is_skipped, superseded })
     }
 }
@@ -182,7 +182,8 @@ impl World {
             }
             Happening::Message(n, Message::Progress(progress)) => {
                 self.members[n].handle_progress(self.now, progress, &self.up);
-                return self.carry_out(n);
+                self.carry_out(n);
+                return;
             }
             Happening::Message(n, Message::Offer(Offer { event, handler, is_sending })) => {
                 // The sender does not matter here, because the response goes to all.
@@ -194,7 +195,8 @@ impl World {
                     Some(Offerer { member: member(from), is_sending }),
                     &self.up,
                 );
-                return self.carry_out(n);
+                self.carry_out(n);
+                return;
             }
             Happening::Ended(n, queue, event, taken) => (n, queue, event, taken),
             Happening::Message(_, Message::Unknown) => unreachable!("no member sends it"),
@@ -276,7 +278,7 @@ fn a_member_that_cannot_hear_the_sender_learns_from_the_one_that_made_the_offer(
 }
 
 #[test]
-fn a_member_that_becomes_the_first_leaves_a_backlog_to_the_one_that_is_sending_it() {
+fn a_member_that_becomes_the_first_leaves_a_long_queue_to_the_one_that_is_sending_it() {
     let mut world = World::new(3);
     world.receiver = |_| (Duration::from_millis(200), true);
     world.kill(0);

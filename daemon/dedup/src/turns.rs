@@ -3,6 +3,7 @@
 //!
 //! After every change, [`Dedup::decide`] applies the rule in [`Queue::turn`].
 
+mod decide;
 mod offers;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -14,12 +15,9 @@ use model::{MemberId, Str};
 
 use crate::message::{Message, Offerer, Progress};
 use crate::positions::{MAX_DONE, Positions};
-use crate::queue::{Next, Queue, QueueId, Sending, Waiting};
+use crate::queue::{Next, Queue, QueueId, Waiting};
 pub use offers::OFFER_AFTER;
 
-/// A delivery that takes longer than this is reported to the others, and again every quarter of
-/// `delay-per-member`.
-const REPORT_AFTER: Duration = Duration::from_millis(100);
 /// Maximum number of waiting events. Further events are dropped and counted.
 pub const MAX_WAITING: usize = 200_000;
 
@@ -97,7 +95,7 @@ pub struct Dedup {
     queues: BTreeMap<QueueId, Queue>,
     timers: BTreeSet<(Duration, QueueId)>,
     done: Positions,
-    backlog: Backlog,
+    total_size: TotalSize,
     max_bytes: usize,
     leaving: bool,
     outputs: VecDeque<Output>,
@@ -106,12 +104,12 @@ pub struct Dedup {
 
 /// The size of all queues together.
 #[derive(Debug, Default)]
-struct Backlog {
+struct TotalSize {
     events: usize,
     bytes: usize,
 }
 
-impl Backlog {
+impl TotalSize {
     fn subtract(&mut self, removed: impl IntoIterator<Item = Waiting>) {
         for waiting in removed {
             self.events -= 1;
@@ -128,7 +126,7 @@ impl Dedup {
             queues: BTreeMap::new(),
             timers: BTreeSet::new(),
             done: Positions::new(MAX_DONE),
-            backlog: Backlog::default(),
+            total_size: TotalSize::default(),
             max_bytes: usize::MAX,
             leaving: false,
             outputs: VecDeque::new(),
@@ -158,7 +156,7 @@ impl Dedup {
         cluster: &impl Cluster,
     ) -> bool {
         self.now = now;
-        let from = offerer.map(|it| it.member);
+        let from = offerer.map(|offerer| offerer.member);
         let id = QueueId::of(event, handler);
         let position = event.body.position;
         if position <= self.done.position(id) {
@@ -171,18 +169,18 @@ impl Dedup {
         if known.is_some_and(|queue| queue.sending.is_some()) {
             self.report(id, from.as_slice());
         } else if is_new {
-            if self.backlog.events >= MAX_WAITING || self.backlog.bytes >= self.max_bytes {
+            if self.total_size.events >= MAX_WAITING || self.total_size.bytes >= self.max_bytes {
                 self.counters.overflowed += 1;
                 return false;
             }
-            self.backlog.events += 1;
-            self.backlog.bytes += event.weight();
+            self.total_size.events += 1;
+            self.total_size.bytes += event.weight();
             let new = || Queue::new(event.topic.clone(), handler.clone(), now);
             let queue = self.queues.entry(id).or_insert_with(new);
             queue.events.insert(position, Waiting { event: Arc::clone(event), since: now });
         }
         if let Some(queue) = self.queues.get_mut(&id)
-            && offerer.is_some_and(|it| it.is_sending)
+            && offerer.is_some_and(|offerer| offerer.is_sending)
             && queue.sending.is_none()
             && (is_new || queue.worker.is_none())
         {
@@ -215,7 +213,10 @@ impl Dedup {
             let is_done = sending.position <= position;
             self.counters.notification_dropped += u64::from(is_done && !sending.is_stopping);
             // If two members are sending, the one that comes first in the order continues.
-            let first = queue.order(cluster).into_iter().find(|m| *m == me || Some(*m) == worker);
+            let first = queue
+                .order(cluster)
+                .into_iter()
+                .find(|member| *member == me || Some(*member) == worker);
             if is_done || first.is_some_and(|first| first != me) {
                 queue.worker = worker;
                 self.stop(id);
@@ -267,13 +268,15 @@ impl Dedup {
             self.counters.handed_on += 1;
             let order = queue.order(cluster);
             let after_me = order.iter().skip_while(|member| **member != me);
-            queue.worker = after_me.chain(&order).copied().find(|m| *m != me).or(Some(me));
+            queue.worker =
+                after_me.chain(&order).copied().find(|member| *member != me).or(Some(me));
             self.report(id, &order);
         }
         self.decide(id, cluster);
     }
 
-    /// Call this when events may be due earlier than [`Cluster::next`] has said. Waits go on.
+    /// Call this when events may be due earlier than [`Cluster::next`] has said. The waits for a
+    /// turn do not begin again.
     pub fn reschedule(&mut self, now: Duration, cluster: &impl Cluster) {
         self.now = now;
         for id in self.queues_where(|_| true) {
@@ -297,7 +300,9 @@ impl Dedup {
         cluster: &impl Cluster,
     ) {
         self.now = now;
-        for id in self.queues_where(|queue| queue.events.values().any(|it| matches(&it.event))) {
+        for id in
+            self.queues_where(|queue| queue.events.values().any(|waiting| matches(&waiting.event)))
+        {
             let Some(queue) = self.queues.get_mut(&id) else { continue };
             queue.forget_offers(&may_lack);
             queue.handed_over = Position::FIRST;
@@ -336,7 +341,9 @@ impl Dedup {
 
     /// Drops the queues of a deleted handler.
     pub fn forget_handler(&mut self, name: &HandlerName) {
-        for id in self.queues_where(|q| q.topic == name.topic && q.handler == name.handler) {
+        for id in
+            self.queues_where(|queue| queue.topic == name.topic && queue.handler == name.handler)
+        {
             self.remove_queue(id);
         }
     }
@@ -360,12 +367,14 @@ impl Dedup {
     ) -> Vec<PendingEvent> {
         self.now = now;
         let mut withdrawn = Vec::new();
-        for id in self.queues_where(|queue| queue.events.values().any(|it| matches(&it.event))) {
+        for id in
+            self.queues_where(|queue| queue.events.values().any(|waiting| matches(&waiting.event)))
+        {
             self.stop(id);
             let Some(queue) = self.queues.get_mut(&id) else { continue };
-            withdrawn.extend(pending_events(queue).filter(|it| matches(&it.event)));
-            let removed = queue.events.extract_if(.., |_, it| matches(&it.event));
-            self.backlog.subtract(removed.map(|(_, waiting)| waiting));
+            withdrawn.extend(pending_events(queue).filter(|pending| matches(&pending.event)));
+            let removed = queue.events.extract_if(.., |_, waiting| matches(&waiting.event));
+            self.total_size.subtract(removed.map(|(_, waiting)| waiting));
             self.decide(id, cluster);
         }
         withdrawn
@@ -376,7 +385,7 @@ impl Dedup {
         self.now = now;
         self.stop(id);
         let Some(queue) = self.queues.get_mut(&id) else { return };
-        self.backlog.subtract(std::mem::take(&mut queue.events).into_values());
+        self.total_size.subtract(std::mem::take(&mut queue.events).into_values());
         self.decide(id, cluster);
     }
 
@@ -425,7 +434,7 @@ impl Dedup {
     }
 
     pub fn waiting_count(&self) -> usize {
-        self.backlog.events
+        self.total_size.events
     }
 
     /// True if any event of the topic is waiting.
@@ -442,88 +451,11 @@ impl Dedup {
         &self.counters
     }
 
-    /// Takes the next step for a queue, and sets its timer.
-    fn decide(&mut self, id: QueueId, cluster: &impl Cluster) {
-        let now = self.now;
-        let delay = self.config.delay_per_member;
-        let me = self.config.me;
-        let Some(queue) = self.queues.get_mut(&id) else { return };
-        let Some(next) = cluster.next(queue.events.values()) else {
-            if queue.sending.is_none() {
-                self.remove_queue(id);
-            }
-            return;
-        };
-        if queue.sending.is_none() {
-            self.backlog.subtract(next.superseded.iter().filter_map(|at| queue.events.remove(at)));
-        }
-        let order = cluster.order(&next.event);
-        let is_alone = order.iter().all(|member| *member == me);
-        let wake_at = if queue.sending.is_some() {
-            // Without another member to pass the queue to, keep retrying.
-            if is_alone { None } else { self.keep_sending(id, &order) }
-        } else if self.leaving {
-            self.hand_over(id, &order);
-            None
-        } else {
-            let turn = queue.turn(me, &order, delay, next.not_before);
-            if turn.is_some() && next.is_skipped && next.not_before <= now {
-                self.advance(id, next.event.body.position);
-                self.report(id, &cluster.audience(&next.event));
-                return self.decide(id, cluster);
-            }
-            if turn.is_some_and(|at| at <= now) {
-                self.start(id, next);
-                (!is_alone).then_some(now + REPORT_AFTER)
-            } else {
-                turn
-            }
-        };
-        let offer_at = if is_alone { None } else { self.offer(id, &order) };
-        self.set_timer(id, wake_at.into_iter().chain(offer_at).min());
-    }
-
-    /// Reports that the delivery is still in progress, and stops it after one delay. Returns the
-    /// next time to check.
-    fn keep_sending(&mut self, id: QueueId, order: &[MemberId]) -> Option<Duration> {
-        let now = self.now;
-        let delay = self.config.delay_per_member;
-        let sending = self.queues.get_mut(&id)?.sending.as_mut()?;
-        let stop_at = sending.since + delay;
-        let mut report_at = sending.report_at;
-        if report_at <= now {
-            report_at = now + (delay / 4).max(REPORT_AFTER);
-            sending.report_at = report_at;
-            self.report(id, order);
-        }
-        if stop_at <= now {
-            self.stop(id);
-            return Some(report_at);
-        }
-        Some(report_at.min(stop_at))
-    }
-
-    fn start(&mut self, id: QueueId, next: Next) {
-        let Some(queue) = self.queues.get_mut(&id) else { return };
-        let Next { event, not_before, .. } = next;
-        let position = event.body.position;
-        queue.sending = Some(Sending {
-            position,
-            since: self.now,
-            report_at: self.now + REPORT_AFTER,
-            is_stopping: false,
-            keeps_turn: false,
-        });
-        queue.worker = Some(self.config.me);
-        // The time before the event was due does not count towards the delivery timeout.
-        let since = queue.events[&position].since.max(not_before);
-        let handler = handler_name(queue);
-        self.outputs.push_back(Output::Start { queue: id, handler, event, since });
-    }
-
     fn stop(&mut self, id: QueueId) {
         let Some(queue) = self.queues.get_mut(&id) else { return };
-        let Some(sending) = queue.sending.as_mut().filter(|s| !s.is_stopping) else { return };
+        let Some(sending) = queue.sending.as_mut().filter(|sending| !sending.is_stopping) else {
+            return;
+        };
         sending.is_stopping = true;
         self.outputs.push_back(Output::Stop { queue: id, handler: handler_name(queue) });
     }
@@ -531,8 +463,10 @@ impl Dedup {
     /// Sends the position and the worker of a queue to the other members among `to`.
     fn report(&mut self, id: QueueId, to: &[MemberId]) {
         for member in to.iter().filter(|member| **member != self.config.me) {
-            let worker =
-                self.queues.get(&id).and_then(|q| q.worker.filter(|_| !q.events.is_empty()));
+            let worker = self
+                .queues
+                .get(&id)
+                .and_then(|queue| queue.worker.filter(|_| !queue.events.is_empty()));
             let position = self.done.position(id);
             let progress = Progress { queue: id, position, worker, is_passed_on: false };
             self.outputs.push_back(Output::Send(*member, Message::Progress(progress)));
@@ -541,10 +475,11 @@ impl Dedup {
 
     /// Marks a queue as done up to a position, and drops the events up to there.
     fn advance(&mut self, id: QueueId, to: Position) {
-        if self.done.advance(self.now, id, to) {
+        let has_moved = self.done.advance(self.now, id, to);
+        if has_moved {
             self.outputs.push_back(Output::Done(id, to));
             let Some(queue) = self.queues.get_mut(&id) else { return };
-            self.backlog
+            self.total_size
                 .subtract(queue.events.extract_if(..=to, |_, _| true).map(|(_, done)| done));
         }
     }
@@ -556,12 +491,14 @@ impl Dedup {
     fn remove_queue(&mut self, id: QueueId) {
         self.set_timer(id, None);
         if let Some(queue) = self.queues.remove(&id) {
-            self.backlog.subtract(queue.events.into_values());
+            self.total_size.subtract(queue.events.into_values());
         }
     }
 
     fn set_timer(&mut self, id: QueueId, at: Option<Duration>) {
-        let Some(queue) = self.queues.get_mut(&id).filter(|q| q.timer != at) else { return };
+        let Some(queue) = self.queues.get_mut(&id).filter(|queue| queue.timer != at) else {
+            return;
+        };
         if let Some(old) = std::mem::replace(&mut queue.timer, at) {
             self.timers.remove(&(old, id));
         }

@@ -141,7 +141,8 @@ pub fn plan_add(
         return Err(AddError::NotYetReset { member });
     }
     let theirs = hello.protocols;
-    if let Some((id, entry)) = roster.live_members().find(|(_, it)| !it.protocols.overlaps(theirs))
+    if let Some((id, entry)) =
+        roster.live_members().find(|(_, entry)| !entry.protocols.overlaps(theirs))
     {
         return Err(AddError::NoCommonProtocol { theirs, member: *id, ours: entry.protocols });
     }
@@ -193,7 +194,9 @@ fn admission(roster: &Roster, own: MemberId, hello: &Hello) -> Admission {
         location: hello.location.clone(),
     };
     let shares_address = |other: &Entry| {
-        Service::ALL.iter().any(|s| s.address(&other.addresses) == s.address(&hello.addresses))
+        Service::ALL
+            .iter()
+            .any(|service| service.address(&other.addresses) == service.address(&hello.addresses))
     };
     let replaced = roster
         .live_members()

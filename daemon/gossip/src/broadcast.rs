@@ -15,7 +15,7 @@ use crate::roster::MAX_MEMBERS;
 /// Longest payload, in bytes (Serf's limit for a user event).
 pub const BROADCAST_LIMIT: usize = 512;
 /// Most broadcasts that may wait for retransmission. Further ones are refused or not forwarded.
-pub const BROADCAST_BACKLOG: usize = 1024;
+pub const MAX_QUEUED_BROADCASTS: usize = 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BroadcastError {
@@ -23,7 +23,7 @@ pub enum BroadcastError {
     #[error("longer than {BROADCAST_LIMIT} bytes")]
     TooLong,
     /// A later sync repairs the loss.
-    #[error("{BROADCAST_BACKLOG} broadcasts are already waiting to be sent")]
+    #[error("{MAX_QUEUED_BROADCASTS} broadcasts are already waiting to be sent")]
     Full,
 }
 
@@ -59,13 +59,14 @@ impl foca::Invalidates for ItemKey {
 struct Inbox {
     seen: BTreeMap<MemberId, (BootGeneration, Window)>,
     arrived: Vec<Item>,
-    /// Backlog of the detector before the current packet.
-    backlog: usize,
+    /// The number of broadcasts that wait in the detector, including those of the current packet.
+    queued: usize,
     dropped: u64,
 }
 
 impl Inbox {
-    fn is_new(&mut self, item: &Item) -> bool {
+    /// Returns true if the broadcast is new.
+    fn note_seen(&mut self, item: &Item) -> bool {
         if !self.seen.contains_key(&item.origin) && self.seen.len() >= MAX_MEMBERS {
             self.dropped += 1;
             return false;
@@ -93,9 +94,9 @@ impl Broadcasts {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Call this before each packet, so that the backlog stays bounded.
-    pub(crate) fn note_backlog(&self, backlog: usize) {
-        self.inbox().backlog = backlog;
+    /// Call this before each packet, so that the detector's queue stays bounded.
+    pub(crate) fn note_queued(&self, queued: usize) {
+        self.inbox().queued = queued;
     }
 
     /// Returns the broadcasts that arrived and the number that were dropped since the last call.
@@ -124,15 +125,16 @@ impl foca::BroadcastHandler<Identity> for Broadcasts {
             inbox.dropped += 1;
             return Ok(None);
         };
-        if !inbox.is_new(&item) {
+        let is_new = inbox.note_seen(&item);
+        if !is_new {
             return Ok(None);
         }
         let key = ItemKey(item.origin, item.boot, item.number);
         let is_ours = sender.is_none();
         if !is_ours {
             inbox.arrived.push(item);
-            inbox.backlog += 1;
-            if inbox.backlog > BROADCAST_BACKLOG {
+            inbox.queued += 1;
+            if inbox.queued > MAX_QUEUED_BROADCASTS {
                 inbox.dropped += 1;
                 return Ok(None);
             }
@@ -196,9 +198,9 @@ mod tests {
     }
 
     #[test]
-    fn broadcasts_beyond_the_backlog_are_read_but_not_forwarded() {
+    fn broadcasts_beyond_the_limit_are_read_but_not_forwarded() {
         let mut broadcasts = Broadcasts::default();
-        broadcasts.note_backlog(BROADCAST_BACKLOG - 2);
+        broadcasts.note_queued(MAX_QUEUED_BROADCASTS - 2);
         let passed_on: Vec<_> =
             (1..=4).map(|number| receive(&mut broadcasts, 1, 1, number)).collect();
         assert_eq!(passed_on, [true, true, false, false]);
@@ -211,7 +213,7 @@ mod tests {
     fn no_more_origins_are_remembered_than_there_can_be_members() {
         let mut broadcasts = Broadcasts::default();
         for origin in 0..=MAX_MEMBERS {
-            broadcasts.note_backlog(0);
+            broadcasts.note_queued(0);
             assert_eq!(receive(&mut broadcasts, origin, 1, 1), origin < MAX_MEMBERS);
         }
         assert!(receive(&mut broadcasts, 0, 1, 2), "known origins are still accepted");

@@ -31,7 +31,7 @@ pub struct Counters {
     pub dropped_own: u64,
     /// Addressed to another member.
     pub dropped_not_for_us: u64,
-    /// Broadcasts that were not forwarded because the backlog was full.
+    /// Broadcasts that were not forwarded because too many were waiting.
     pub dropped_broadcast: u64,
     /// Roster entries that exceeded a limit.
     pub dropped_entries: u64,

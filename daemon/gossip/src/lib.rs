@@ -30,7 +30,7 @@ mod tests;
 pub use add_and_remove::{
     AddError, AddStep, Admission, Dialled, Hello, RemoveError, Service, plan_add, plan_remove,
 };
-pub use broadcast::{BROADCAST_BACKLOG, BROADCAST_LIMIT, BroadcastError};
+pub use broadcast::{BROADCAST_LIMIT, BroadcastError, MAX_QUEUED_BROADCASTS};
 pub use config::Config;
 pub use counters::Counters;
 pub use log_rate_limit::LogRateLimit;

@@ -18,7 +18,7 @@ use rand::rngs::StdRng;
 
 use crate::add_and_remove::Admission;
 use crate::broadcast::{
-    BROADCAST_BACKLOG, BROADCAST_LIMIT, BroadcastError, Broadcasts, Item, Message,
+    BROADCAST_LIMIT, BroadcastError, Broadcasts, Item, MAX_QUEUED_BROADCASTS, Message,
 };
 use crate::config::Config;
 use crate::counters::Counters;
@@ -43,10 +43,9 @@ type Detector = Foca<Identity, PostcardCodec, StdRng, Broadcasts>;
 ///
 /// Time is a [`Duration`] since an arbitrary origin and must not go backwards. The driver loops:
 /// 1. Pass in all inputs: [`Gossip::handle_datagram`] for each waiting datagram,
-///    [`Gossip::handle_sync`],
-///    [`Gossip::handle_sync_reply`], [`Gossip::boot_persisted`], and commands.
-///    Call [`Gossip::handle_timeout`] last, so that a member that was paused reads the responses to
-///    its probes before it suspects others.
+///    [`Gossip::handle_sync`], [`Gossip::handle_sync_reply`], [`Gossip::boot_persisted`], and
+///    commands. Call [`Gossip::handle_timeout`] last, so that a member that was paused reads the
+///    responses to its probes before it suspects others.
 /// 2. Drain [`Gossip::poll_output`]: persist first, then send, then notify.
 /// 3. Wait for input or until [`Gossip::poll_timeout`], whichever comes first.
 ///
@@ -59,7 +58,7 @@ pub struct Gossip {
     broadcasts: Broadcasts,
     broadcast_number: u64,
     timers: Timers,
-    /// The detector has a separate generator.
+    /// Picks peers and varies the timers. The detector has a generator of its own.
     rng: StdRng,
     presence: BTreeMap<MemberId, Presence>,
     started: Duration,
@@ -242,7 +241,7 @@ impl Gossip {
     }
 
     fn spread(&mut self, message: Message) -> Result<(), BroadcastError> {
-        if self.detector.custom_broadcast_backlog() >= BROADCAST_BACKLOG {
+        if self.detector.custom_broadcast_backlog() >= MAX_QUEUED_BROADCASTS {
             self.counters.dropped_broadcast += 1;
             return Err(BroadcastError::Full);
         }
@@ -267,7 +266,7 @@ impl Gossip {
             return;
         }
         self.phase = Phase::Leaving { since: now };
-        // If the backlog is full, others notice the stop later.
+        // If too many broadcasts are waiting, others notice the stop later.
         let _ = self.spread(Message::Leaving);
         self.detect(now, |detector, effects| detector.gossip(effects));
     }
@@ -302,8 +301,10 @@ impl Gossip {
         self.roster = roster;
         self.correct_own_entry();
         self.tuned_for = self.roster.size();
-        (self.detector, self.broadcasts) =
+        let (detector, broadcasts) =
             new_detector(&self.config, renewals, self.tuned_for, &mut self.rng);
+        self.detector = detector;
+        self.broadcasts = broadcasts;
         self.timers = Timers::default();
         self.presence.clear();
         self.noticed.clear();

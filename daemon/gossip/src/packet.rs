@@ -2,12 +2,13 @@
 //! body.
 //!
 //! ```text
-//! version 1 | flags 1 | sender 16 | boot ≤ 10 | counter ≤ 10 | sealed: random 8, ciphertext, tag 16
-//!                                                            | plain:  cluster id 16, body
+//! header       version 1 | flags 1 | sender 16 | boot ≤ 10 | counter ≤ 10
+//! then sealed  random 8 | ciphertext | tag 16
+//! or plain     cluster id 16 | body
 //! ```
-//! The header is postcard. Boot generation, counter and random bytes form the nonce. The header and
-//! the cluster id are associated data, so a packet for another cluster fails to decrypt. One
-//! counter numbers all packets since the start.
+//! The numbers are sizes in bytes. The header is postcard. Boot generation, counter and random
+//! bytes form the nonce. The header and the cluster id are associated data, so a packet for another
+//! cluster fails to decrypt. One counter numbers all packets since the start.
 
 mod keys;
 mod replay;

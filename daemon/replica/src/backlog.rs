@@ -16,27 +16,28 @@ const BEGINS: Range<Duration> = Duration::from_mins(15)..Duration::from_hours(7 
 /// A backlog continues with points of at least this age.
 const CONTINUES: Duration = Duration::from_mins(1);
 
-/// A backlog is over after this long without a part of it.
-const PAUSE: Duration = Duration::from_secs(10);
+/// A backlog is over after this long in which none of its points has come.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub(crate) struct Backlog {
+    /// The current backlog is over at this time, unless more of its points come.
     ends: Instant,
 }
 
 impl Backlog {
-    /// Tells if the first point belongs to a backlog, and counts the points at the start for which
-    /// that is the same.
+    /// Returns true if the first point belongs to a backlog, and the number of leading points with
+    /// the same answer.
     pub(crate) fn first_run(&mut self, now: Now, points: &[Arc<Point>]) -> (bool, usize) {
         let is_late = points.first().is_some_and(|first| self.includes(now, first.time));
         let times = self.times(now);
-        (is_late, points.iter().take_while(|it| times.contains(&it.time) == is_late).count())
+        (is_late, points.iter().take_while(|point| times.contains(&point.time) == is_late).count())
     }
 
     fn includes(&mut self, now: Now, time: Time) -> bool {
         let includes = self.times(now).contains(&time);
         if includes {
-            self.ends = Instant::from(now) + PAUSE;
+            self.ends = Instant::from(now) + IDLE_TIMEOUT;
         }
         includes
     }

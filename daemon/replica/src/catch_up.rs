@@ -16,10 +16,11 @@ use crate::state::{Missed, State, TaskSpec};
 /// Points whose times are this close to each other are handled at the same virtual time.
 const SAME_MOMENT: Duration = Duration(100_000_000);
 
-/// The points of a fast clock may be this much further ahead than its last one was.
+/// The points of a host with a fast clock may be this much further ahead than its last point was.
 const SKEW_MARGIN: Duration = Duration::from_secs(30);
 
-/// The most points that wait for later slices, which have those of fast clocks.
+/// Maximum number of points that wait for later slices. Those slices may have points that arrived
+/// earlier, from hosts with fast clocks.
 const MAX_WAITING: usize = 50_000;
 
 /// A request for the points of the task between two times, in order of time. Each is answered by a
@@ -33,14 +34,15 @@ pub struct Read {
 /// The next part of a [`Read`].
 #[derive(Clone, Debug)]
 pub enum Slice {
-    /// A history has too many points, so it begins only at this time. It is the first slice.
+    /// A history has too many points, so it begins only at this time. Only the first slice can say
+    /// so.
     Begins(Time),
     Points(Arc<[Arc<Point>]>),
     End,
     Failed(String),
 }
 
-/// A time whose points the task has not got.
+/// A span of time whose points the task has not got.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gap {
     pub from: Time,
@@ -56,8 +58,8 @@ enum Stage {
         /// The points that those nodes have had.
         had: Seen,
         has_points: bool,
-        /// True unless the task is new and reads all that it needs. Then nobody expects it to
-        /// alert before its series are old enough.
+        /// True if users are told that the task lacks history. False for a new task that reads all
+        /// that it needs, because nobody expects it to alert before its series are old enough.
         reports_wait: bool,
     },
     Gap(Missed),
@@ -79,7 +81,7 @@ struct Lacking {
     series: SeriesKey,
     /// The virtual time at which the task gets it: its own time, corrected for its host's clock.
     arrival: Time,
-    /// It has also arrived live.
+    /// True if the point has also arrived live, and waits in the inbox.
     is_live: bool,
 }
 
@@ -94,11 +96,13 @@ pub(crate) struct CatchUp {
     /// The virtual time.
     clock: Time,
     sending: Sending,
-    /// The next one is last.
+    /// The points that were read but not yet handled, latest arrival first.
     points: Vec<Lacking>,
+    /// True while a request for a slice is open.
     is_reading: bool,
+    /// True if no more slices will come.
     has_all: bool,
-    /// It has ended early, for this reason.
+    /// The reason why the stage ends early, if it does.
     failure: Option<String>,
 }
 
@@ -134,7 +138,8 @@ impl CatchUp {
                 gaps.push(Gap { from: missed.since, until: earliest, why });
             }
             state.task.skip(missed.origin, missed.clock, earliest);
-            (missed.since, missed.clock) = (earliest, missed.clock.max(earliest));
+            missed.since = earliest;
+            missed.clock = missed.clock.max(earliest);
         }
         let from = missed.from.max(earliest.minus(READ_OVERLAP));
         let until = match state.task.seen.max_skew() {
@@ -176,7 +181,7 @@ impl CatchUp {
         }
     }
 
-    /// The task that gets the history, in that stage.
+    /// The second task of [`Stage::History`].
     pub(crate) fn past(&self) -> Option<&Task> {
         match &self.stage {
             Stage::History { past, .. } => Some(past),
@@ -207,8 +212,14 @@ impl CatchUp {
         self.is_reading = false;
         let points = match slice {
             Slice::Points(points) => points,
-            Slice::Begins(time) => return self.begin_later(time),
-            Slice::Failed(why) => return self.fail(&why),
+            Slice::Begins(time) => {
+                self.begin_later(time);
+                return;
+            }
+            Slice::Failed(why) => {
+                self.fail(&why);
+                return;
+            }
             Slice::End => {
                 self.has_all = true;
                 return;
@@ -229,8 +240,8 @@ impl CatchUp {
             let live = live.get(&(series, point.time)).copied();
             let point = live.unwrap_or(point);
             let is_live = live.is_some();
-            // The history ends where the nodes with state are, so that all go on from the same
-            // point.
+            // The history ends at the last point that the nodes with state have had, so that all
+            // nodes go on from the same point.
             let is_wanted = match &self.stage {
                 Stage::History { had, .. } => {
                     !is_live && had.last(series).is_none_or(|last| point.time <= last)
@@ -258,7 +269,8 @@ impl CatchUp {
     pub(crate) fn handle_answer(
         &mut self,
         state: &mut State,
-        (token, answer): (Token, Answer),
+        token: Token,
+        answer: Answer,
         is_batch: bool,
         world: &dyn World,
     ) {
@@ -286,8 +298,11 @@ impl CatchUp {
         let next = self.points.last().map(|next| (next.arrival, next.is_live));
         let may_have_earlier = next.is_none_or(|(arrival, _)| arrival > self.known_until);
         if may_have_earlier && !self.has_all && self.points.len() < MAX_WAITING {
-            let has_asked = std::mem::replace(&mut self.is_reading, true);
-            return if has_asked { Progress::Waiting } else { Progress::Needs(self.read) };
+            if self.is_reading {
+                return Progress::Waiting;
+            }
+            self.is_reading = true;
+            return Progress::Needs(self.read);
         }
         if limit == 0 || self.task(state).is_waiting() {
             return Progress::Waiting;
@@ -333,7 +348,8 @@ impl CatchUp {
             }
         };
         let clock = self.clock;
-        if std::mem::replace(&mut self.sending, sending) != sending {
+        if self.sending != sending {
+            self.sending = sending;
             self.task(state).set_sending(sending, clock, world);
         }
         clock

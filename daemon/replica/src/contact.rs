@@ -15,7 +15,7 @@ use rpc::{Call, CompareRequest, LogPage, LogPosition};
 use crate::Instant;
 use crate::timing::{CALM, COMPARE_INTERVAL, GRACE, HELD_UP, MAX_WAIT, NO_ANSWER, RETENTION};
 
-/// So many late ticks mean that the member is short of CPU, and was not just paused.
+/// This many late ticks mean that the member is short of CPU, and was not just paused.
 const SLOW_TICKS: u32 = 3;
 
 /// Another member of the cluster.
@@ -51,7 +51,7 @@ struct PeerContact {
     failed: Option<Instant>,
     /// The end of the last comparison that succeeded, or of a stall right after it.
     answered: Option<Instant>,
-    /// When the peer made the page of that comparison, and its uptime then.
+    /// When the peer made its last page, by this member's clock, and the peer's uptime then.
     made: Option<(Instant, Duration)>,
     /// The next comparison begins no earlier than this.
     rests_until: Instant,
@@ -70,7 +70,7 @@ enum CutOff {
     HasNetwork,
 }
 
-/// The last time in which the process did not run.
+/// A time in which the write log was not updated, because the process was paused or got no CPU.
 #[derive(Clone, Debug)]
 pub(crate) struct Stall {
     pub(crate) times: Range<Instant>,
@@ -95,21 +95,26 @@ pub struct Contact {
     /// The number of recent ticks that were late, and the time of the last of them.
     late_ticks: u32,
     last_late_tick: Instant,
-    /// Until then, this member asks the others to compare, too.
+    /// Until this time, this member compares because it has got shared writes, and asks the others
+    /// to compare, too.
     writing_until: Instant,
+    /// Until this time, this member compares even if it gets no writes.
     requested_until: Instant,
     /// The start of the latest comparison that succeeded. While there is nothing to compare, the
     /// last tick.
     compared: Instant,
-    /// A comparison that begins before this time clears only what came before it.
+    /// A comparison that begins before this time clears only the inputs that came before its start,
+    /// and not those of the following [`GRACE`].
     strict_until: Instant,
     cut_off: Option<CutOff>,
     /// The last time at which a peer answered that this member was removed.
     refused: Option<Instant>,
+    /// The latest stall.
     pub(crate) stall: Option<Stall>,
     /// The last time at which the member ceased to be cut off.
     reconnected: Option<Instant>,
-    /// The same, unless it was its only peer that was away, for a restart.
+    /// Like `reconnected`, but not updated if the only peer has restarted meanwhile: then that peer
+    /// was away, and not this member.
     pub(crate) returned: Option<Instant>,
 }
 
@@ -151,7 +156,8 @@ impl Contact {
         let Some(Range { start: ran, .. }) = self.stalls.handle_run(now, Instant::START) else {
             return;
         };
-        // Tasks have had no time to deal with a long stall that has only just ended.
+        // A long stall that has only just ended is joined with this one, because tasks have had no
+        // time to deal with it.
         let continues = |last: &Stall| last.length() >= NO_ANSWER && ran < last.times.end + HELD_UP;
         let start = self.stall.take().filter(continues).map_or(ran, |last| last.times.start);
         self.stall =
@@ -174,7 +180,8 @@ impl Contact {
 
     pub(crate) fn tick(&mut self, now: Instant) -> Vec<(MemberId, CompareRequest)> {
         self.note_running(now);
-        if self.last_tick.replace(now).is_some_and(|last| last + 2 * COMPARE_INTERVAL < now) {
+        let previous_tick = self.last_tick.replace(now);
+        if previous_tick.is_some_and(|last| last + 2 * COMPARE_INTERVAL < now) {
             self.late_ticks += 1;
             self.last_late_tick = now;
         } else if self.last_late_tick + CALM < now {
@@ -223,7 +230,8 @@ impl Contact {
         slowness
     }
 
-    /// When a peer made a page. That follows from its last one, however long this one has taken.
+    /// When a peer made a page, by this member's clock. It is computed from the peer's uptime in
+    /// this page and in the previous one, so a slow response does not distort it.
     pub(crate) fn made(&self, now: Instant, id: MemberId, page: &LogPage) -> Instant {
         let is_same_process = self.read(id).is_some_and(|read| read.log == page.last.log);
         let last = self.peers.get(&id).and_then(|peer| peer.made).filter(|_| is_same_process);
@@ -272,9 +280,10 @@ impl Contact {
             stall.is_witnessed |=
                 made - page.running_for <= stall.times.start && stall.times.end <= made;
         }
-        if self.cut_off.take().is_none() {
+        if self.cut_off.is_none() {
             return;
         }
+        self.cut_off = None;
         self.reconnected = Some(now);
         let has_restarted = peer.read.is_some_and(|read| read.log != page.last.log);
         if !has_restarted || !is_only_peer {
@@ -284,7 +293,7 @@ impl Contact {
 
     pub(crate) fn failed(&mut self, now: Instant, id: MemberId, began: Instant) {
         if began < self.resumed() {
-            // The stall of this member may have caused it.
+            // The stall of this member may have caused the failure.
             return;
         }
         if let Some(peer) = self.peers.get_mut(&id) {

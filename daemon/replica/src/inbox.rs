@@ -14,26 +14,33 @@ use crate::{Instant, Logged, WriteLog};
 pub struct Points {
     pub write: Logged,
     pub points: Arc<[Arc<Point>]>,
-    /// Their size, which [`crate::Replica::take_freed`] reports when they are done.
+    /// The size of the points, which [`crate::Replica::take_freed`] reports when they are done.
     pub bytes: usize,
 }
 
 /// The place of writes that did not fit into the queue.
 #[derive(Clone, Copy)]
 pub(crate) struct Overflow {
-    /// The number of the last write before them.
+    /// The number of the last write that was queued before the first dropped one.
     after: u64,
-    /// The number of the last of them, and when it was dropped.
+    /// The number of the last write that was dropped.
     pub(crate) last: u64,
+    /// When that write was dropped.
     pub(crate) until: Instant,
+}
+
+struct Queued {
+    /// When the first member got the write, as far as this one knows.
+    first_seen: Instant,
+    points: Points,
 }
 
 #[derive(Default)]
 pub(crate) struct Inbox {
-    /// Each write with the time at which the first member got it.
-    queue: VecDeque<(Instant, Points)>,
-    /// So many writes at the front are sorted, by this revision of the log.
+    queue: VecDeque<Queued>,
+    /// The number of writes at the front of the queue that are sorted.
     sorted: usize,
+    /// The revision of the log by whose times they were sorted.
     revision: u64,
     pub(crate) overflow: Option<Overflow>,
     /// The number of points of the first write that are done.
@@ -58,7 +65,7 @@ impl Inbox {
         if self.queue.capacity() == 0 {
             self.queue.reserve_exact(1);
         }
-        self.queue.push_back((write.arrived, points));
+        self.queue.push_back(Queued { first_seen: write.arrived, points });
     }
 
     /// Moves late writes to their places. A write that has begun stays first.
@@ -69,9 +76,9 @@ impl Inbox {
             self.sorted = fixed;
         }
         for mut place in self.sorted..self.queue.len() {
-            let (time, points) = &mut self.queue[place];
-            *time = log.known.first_seen(points.write).min(*time);
-            while place > fixed && self.queue[place].0 < self.queue[place - 1].0 {
+            let Queued { first_seen, points } = &mut self.queue[place];
+            *first_seen = log.known.first_seen(points.write).min(*first_seen);
+            while place > fixed && self.queue[place].first_seen < self.queue[place - 1].first_seen {
                 self.queue.swap(place, place - 1);
                 place -= 1;
             }
@@ -100,19 +107,19 @@ impl Inbox {
 
     /// When the first member got the first write.
     pub(crate) fn first_time(&self) -> Option<Instant> {
-        self.queue.front().map(|(time, _)| *time)
+        self.queue.front().map(|queued| queued.first_seen)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         self.queue.is_empty()
     }
 
-    /// True if it has had writes, and all of them were meant for this member only.
+    /// True if the task has had writes, and all of them were meant for this member only.
     pub(crate) fn is_fed_locally(&self) -> bool {
         self.is_local == Some(true)
     }
 
-    /// True if it has had a write that was meant for all members.
+    /// True if the task has had a write that was meant for all members.
     pub(crate) fn has_had_shared(&self) -> bool {
         self.is_local == Some(false)
     }
@@ -132,20 +139,23 @@ impl Inbox {
     }
 
     pub(crate) fn writes(&self) -> impl Iterator<Item = Logged> {
-        self.queue.iter().map(|(_, points)| points.write)
+        self.queue.iter().map(|queued| queued.points.write)
     }
 
     /// The points of the first write that are not done.
     pub(crate) fn rest(&self) -> &[Arc<Point>] {
-        self.queue.front().map_or(&[], |(_, first)| &first.points[self.done..])
+        self.queue.front().map_or(&[], |Queued { points: first, .. }| &first.points[self.done..])
     }
 
     /// All points that are not done.
     pub(crate) fn points(&self) -> impl Iterator<Item = &Arc<Point>> {
-        self.queue.iter().flat_map(|(_, write)| write.points.iter()).skip(self.done)
+        self.queue
+            .iter()
+            .flat_map(|Queued { points: write, .. }| write.points.iter())
+            .skip(self.done)
     }
 
-    /// Marks so many points of the first write as done.
+    /// Marks this many points of the first write as done.
     pub(crate) fn advance(&mut self, count: usize) {
         self.done += count;
         if self.rest().is_empty() {
@@ -155,18 +165,20 @@ impl Inbox {
 
     /// Removes the first write.
     pub(crate) fn pop(&mut self) {
-        let (_, points) = self.queue.pop_front().expect("only a queued write can be done");
+        let Queued { points, .. } =
+            self.queue.pop_front().expect("only a queued write can be done");
         self.freed += points.bytes;
         self.last_done = self.last_done.max(points.write.number);
         self.sorted = self.sorted.saturating_sub(1);
         self.done = 0;
     }
 
-    /// Removes the writes that another state does not need. The others count as untouched.
+    /// Prepares for a new state of the task: removes the writes that it does not need, and begins
+    /// the first remaining write anew.
     pub(crate) fn reset(&mut self, is_needed: impl Fn(Logged) -> bool) {
         self.done = 0;
         self.sorted = 0;
-        self.queue.retain(|(_, points)| {
+        self.queue.retain(|Queued { points, .. }| {
             let is_needed = is_needed(points.write);
             if !is_needed {
                 self.freed += points.bytes;
@@ -177,10 +189,10 @@ impl Inbox {
 
     /// Returns what is not done, in the order of the log.
     pub(crate) fn into_writes(mut self) -> VecDeque<Points> {
-        if let Some((_, first)) = self.queue.front_mut() {
+        if let Some(Queued { points: first, .. }) = self.queue.front_mut() {
             first.points = first.points[self.done..].into();
         }
-        self.queue.make_contiguous().sort_by_key(|(_, points)| points.write.number);
-        self.queue.into_iter().map(|(_, points)| points).collect()
+        self.queue.make_contiguous().sort_by_key(|queued| queued.points.write.number);
+        self.queue.into_iter().map(|queued| queued.points).collect()
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use model::Str;
 
 use crate::Instant;
-use crate::timing::{GRACE, MAX_COPY_PAUSE};
+use crate::timing::{GRACE, MAX_COPY_BACK_OFF};
 
 /// A task that falls behind again within this time has never really caught up.
 const SAME_EPISODE: Duration = Duration::from_mins(1);
@@ -55,9 +55,10 @@ impl fmt::Display for Cause {
 /// The recent times at which a task fell behind.
 #[derive(Clone, Debug, Default)]
 pub struct Lag {
-    /// `None` if it has never fallen behind.
+    /// `None` if the task has never fallen behind.
     falls: Option<Box<Falls>>,
-    copy_pause: Duration,
+    /// The wait after the last copy. It doubles with each copy in one episode.
+    copy_back_off: Duration,
     /// The next copy starts no earlier than this.
     pub(crate) copy_after: Instant,
 }
@@ -75,7 +76,7 @@ impl Lag {
         let is_new = self.falls.as_ref().is_none_or(|falls| falls.last + SAME_EPISODE < now);
         let mut episodes = self.falls.take().map(|falls| falls.episodes).unwrap_or_default();
         if is_new {
-            self.copy_pause = Duration::ZERO;
+            self.copy_back_off = Duration::ZERO;
             if episodes.len() == TOO_OFTEN {
                 episodes.pop_front();
             }
@@ -85,8 +86,8 @@ impl Lag {
     }
 
     pub(crate) fn copied(&mut self, now: Instant) {
-        self.copy_pause = (2 * self.copy_pause).clamp(GRACE, MAX_COPY_PAUSE);
-        self.copy_after = now + self.copy_pause;
+        self.copy_back_off = (2 * self.copy_back_off).clamp(GRACE, MAX_COPY_BACK_OFF);
+        self.copy_after = now + self.copy_back_off;
     }
 
     /// The latest cause, if the task has kept falling behind for over a minute, or does so again

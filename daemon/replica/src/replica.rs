@@ -32,13 +32,13 @@ use crate::{Instant, WriteLog};
 /// How a task stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
-    /// It handles its queued points, and its nodes emit their buffered data.
+    /// The task handles its queued points, and its nodes emit their buffered data.
     Remove,
-    /// It handles its queued points, and its nodes keep their buffered data. For a move, or a
+    /// The task handles its queued points, and its nodes keep their buffered data. For a move, or a
     /// restart of the member.
     Suspend,
-    /// Its state and its queued points are left for the next start, which may be that of another
-    /// version.
+    /// The task's state and its queued points are left for the next start, which may be that of
+    /// another version.
     Restart,
 }
 
@@ -73,22 +73,25 @@ pub struct Replica {
     state: State,
     phase: Phase,
     inbox: Inbox,
+    /// The responses to requests of nodes, each with the time of its arrival.
     answers: VecDeque<(Instant, Token, Answer)>,
     /// Writes that were missed before this time need no repair, or cannot get one.
     settled: Instant,
     /// Only points, timeouts and responses from before this time may be handled.
     cleared_until: Instant,
     trust: Trust,
-    /// The [`Trust::deadman`] for which it has last asked for a probe.
+    /// The [`Trust::deadman`] for which the task has last asked for a probe.
     probe_requested: Instant,
     /// The task's own time. It has handled the writes and timers until then, and none after.
     clock: Now,
-    /// A stall after `clock`, in which nobody knows when writes came.
+    /// A stall that `clock` has yet to pass, and for which no member knows when the writes came.
     blind: Option<Stall>,
-    /// When it went on without a copy at its start.
+    /// When the task went on without a copy at its start.
     loaded: Option<Instant>,
-    /// It has run while its member was cut off, and has not compared its writes since.
+    /// True if the task has run while its member was cut off, and has not compared its writes
+    /// since.
     is_unconfirmed: bool,
+    /// The progress that the member was last told.
     reported: TaskProgress,
     lag: Lag,
     backlog: Backlog,
@@ -102,7 +105,7 @@ impl Replica {
         let state = stored.unwrap_or_else(|| State::empty(task, now.wall));
         let mut replica = Self::new(spec, state, Phase::Loading, now);
         replica.transition(Event::Loaded(now));
-        // Nobody knows of the task yet.
+        // The member does not know of the task yet, so it needs no report of its progress.
         replica.outputs = VecDeque::new();
         replica
     }
@@ -171,7 +174,7 @@ impl Replica {
         matches!(self.phase, Phase::Behind { .. })
     }
 
-    /// True while the task computes nothing, because it is starting or behind, or only its past.
+    /// True while the task handles no live points, because it is starting, behind or catching up.
     pub fn is_quiet(&self) -> bool {
         !self.has_state() || self.is_behind() || self.is_catching_up()
     }
@@ -180,7 +183,7 @@ impl Replica {
         matches!(self.phase, Phase::CatchingUp(_))
     }
 
-    /// True if the task has to wait for something other than itself for longer than is usual.
+    /// True if the task is quiet, or has waited unusually long for a write or a comparison.
     pub fn is_held(&self, now: Instant) -> bool {
         self.is_quiet() || self.cleared_until + NO_ANSWER <= now
     }
@@ -261,22 +264,29 @@ impl Replica {
     }
 
     /// Handles the outcome of an [`Output::Ask`]. Merge the page of a copy into the log first.
-    pub fn handle_response(&mut self, both: Now, response: Response, log: &WriteLog) {
-        let now = Instant::from(both);
+    pub fn handle_response(&mut self, clocks: Now, response: Response, log: &WriteLog) {
+        let now = Instant::from(clocks);
         let is_copied = matches!(response, Response::Copied(_));
         let own = self.standing(now, log);
         let Some(search) = self.phase.search() else { return };
         let answering = log.contact.answering();
-        if search.goes_on(now, &response, own, &answering, self.spec.patience, self.lag.copy_after)
-        {
+        let goes_on = search.handle_response(
+            now,
+            &response,
+            own,
+            &answering,
+            self.spec.patience,
+            self.lag.copy_after,
+        );
+        if goes_on {
             return;
         }
         if is_copied && self.is_behind() {
             self.lag.copied(now);
         }
         self.transition(match response {
-            Response::Copied(state) => Event::Copied(both, state, log),
-            _ => Event::NoCopy(both, log),
+            Response::Copied(state) => Event::Copied(clocks, state, log),
+            _ => Event::NoCopy(clocks, log),
         });
     }
 
@@ -319,7 +329,7 @@ impl Replica {
         }
     }
 
-    /// The member learns of a change of progress before it gets the events that follow it.
+    /// Returns the next effect. A change of progress comes before the events that follow from it.
     pub fn poll_output(&mut self) -> Option<Output> {
         let stage = match &mut self.phase {
             Phase::CatchingUp(phase) => phase.stage.as_mut(),
@@ -345,7 +355,8 @@ impl Replica {
 
     fn report_progress(&mut self) {
         let progress = self.progress();
-        if std::mem::replace(&mut self.reported, progress) != progress {
+        if self.reported != progress {
+            self.reported = progress;
             self.tell(|id| Input::TaskProgressed(id, progress));
         }
     }

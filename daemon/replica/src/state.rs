@@ -16,8 +16,8 @@ const TOGETHER: model::Duration = model::Duration::from_secs(300);
 /// Members that stop within this time of each other have about the same state.
 const ABOUT_EQUAL: model::Duration = model::Duration::from_secs(60);
 
-/// Points from longer before a task was enabled are not read, because it must not report what was
-/// over by then.
+/// A read begins at most this long before the task was enabled, because the task must not report
+/// incidents that were over by then.
 const USUAL_LATENESS: model::Duration = model::Duration::from_secs(60);
 
 /// A task as it is to run on this member.
@@ -32,17 +32,26 @@ pub struct TaskSpec {
     pub patience: Duration,
     /// `[task] catch-up`, or zero if InfluxDB does not have the input of the task.
     pub catch_up: model::Duration,
-    /// It reads what another task writes to InfluxDB, so that one has to catch up first.
+    /// True if the task reads what another task writes to InfluxDB. That other task has to catch up
+    /// first.
     pub reads_results: bool,
-    /// When it was last enabled. It sends nothing about earlier times.
+    /// When the task was last enabled. It sends nothing about earlier times.
     pub enabled: Time,
 }
 
 impl TaskSpec {
     /// A task that waits for no other member, and reads nothing from InfluxDB.
     pub fn new(plan: Plan, settings: Settings, member: MemberId) -> Self {
-        let (key, patience, catch_up, reads_results, enabled) = Default::default();
-        Self { plan, settings, key, member, patience, catch_up, reads_results, enabled }
+        Self {
+            plan,
+            settings,
+            key: 0,
+            member,
+            patience: Duration::ZERO,
+            catch_up: model::Duration(0),
+            reads_results: false,
+            enabled: Time::default(),
+        }
     }
 
     /// Starts the task without state.
@@ -74,7 +83,7 @@ pub struct State {
     pub(crate) gap: (Time, Time),
     /// See [`TaskState::includes`].
     pub(crate) includes: Vec<LogPosition>,
-    /// When it began to get live points. Its history ends there, unless it has missed some.
+    /// When the task began to get live points. Its history ends there, unless it has missed some.
     pub(crate) began: Time,
     /// Set if InfluxDB has points that the task should have got.
     pub(crate) missed: Option<Missed>,
@@ -83,13 +92,13 @@ pub struct State {
 /// Where a task stands that has missed points.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Missed {
-    /// It has all points that were written until then.
+    /// The task has all points that were written until this time.
     pub(crate) since: Time,
-    /// The time of the oldest point that it may lack.
+    /// The time of the oldest point that the task may lack.
     pub(crate) from: Time,
-    /// Its timers have run until then.
+    /// The task's timers have run until this time.
     pub(crate) clock: Time,
-    /// [`SnapshotOrigin::Peer`] if it has been running.
+    /// Why the task has missed the points: [`SnapshotOrigin::Peer`] if it was running meanwhile.
     pub(crate) origin: SnapshotOrigin,
     /// See [`TaskSpec::enabled`].
     pub(crate) enabled: Time,
@@ -121,7 +130,8 @@ impl State {
         let taken = stored.times.taken;
         let task = task.restore(&stored.bytes, SnapshotOrigin::Peer, taken.min(now))?;
         let mut state = Self::new(task, (taken, now), now);
-        if !state.miss(spec, taken.min(now), taken.min(now), stored.origin) {
+        let will_read = state.miss(spec, taken.min(now), taken.min(now), stored.origin);
+        if !will_read {
             state.task.skip(stored.origin, taken, now);
         }
         Ok(state)
@@ -141,6 +151,12 @@ impl State {
     pub fn inherit(mut task: Task, old: &Self, now: Time) -> Self {
         task.inherit(&old.task, old.missed.map_or(now, |missed| missed.clock));
         Self { task, includes: old.includes.clone(), began: now, ..*old }
+    }
+
+    /// The time since which some member has kept this state up to date.
+    pub(crate) fn unbroken_since(&self) -> Time {
+        let (_, gap_end) = self.gap;
+        gap_end
     }
 
     /// Notes that the task has missed points. Returns false if InfluxDB does not have them.
@@ -179,7 +195,8 @@ impl State {
         taken: Option<Time>,
         now: Time,
     ) -> Result<Option<Self>, SnapshotError> {
-        let gap @ (from, to) = SnapshotTimes::of(&copy.snapshot)?.gap;
+        let gap = SnapshotTimes::of(&copy.snapshot)?.gap;
+        let (from, to) = gap;
         let lacks =
             |taken| from.plus(ABOUT_EQUAL) < taken && taken < to && now.since(to) < TOGETHER;
         if taken.is_some_and(lacks) {

@@ -10,7 +10,7 @@ use rpc::{LogPosition, Standing, StateRequest};
 
 use crate::Instant;
 use crate::state::State;
-use crate::timing::{COMPARE_INTERVAL, GRACE, MAX_WAIT, MIN_ROUND_PAUSE, NO_ANSWER};
+use crate::timing::{COMPARE_INTERVAL, GRACE, MAX_WAIT, MIN_ROUND_BACK_OFF, NO_ANSWER};
 use crate::write_log::Logged;
 
 /// Send `request` to the member that [`member::Member::next_source`] names, and pass the outcome to
@@ -20,7 +20,7 @@ pub struct Ask {
     pub request: StateRequest,
     /// The members that were already asked in this round.
     pub asked: Vec<MemberId>,
-    /// The search has spent its budget then. An ask that is still open may end as
+    /// The time at which the search has spent its budget. An ask that is still open then may end as
     /// [`Response::Unknown`].
     pub deadline: Instant,
 }
@@ -53,12 +53,13 @@ pub(crate) struct Search {
     pub(crate) next: Option<Instant>,
     pub(crate) asked_at: Instant,
     asked: Vec<MemberId>,
-    /// In this round, a member may have a better state.
+    /// True if this round has found a member that may have a better state later.
     has_hope: bool,
-    pause: Duration,
-    /// Since then, members have kept this one waiting for their state.
+    /// The shortest wait before the next round.
+    back_off: Duration,
+    /// The start of the wait for a state, from which the deadline counts.
     waiting_since: Option<Instant>,
-    /// Since then, none of them has answered.
+    /// The time since which no member that may have a better state has answered.
     failing_since: Option<Instant>,
 }
 
@@ -70,14 +71,14 @@ impl Search {
             asked_at: begin,
             asked: Vec::new(),
             has_hope: false,
-            pause: Duration::ZERO,
+            back_off: Duration::ZERO,
             waiting_since: None,
             failing_since: None,
         }
     }
 
-    /// For a task that has a state to go on with. Its budget also covers the first round, and is
-    /// longer by `extra`.
+    /// The search of a task that is behind, and so has a state to go on with. Its budget also
+    /// covers the first round, and is longer by `extra`.
     pub(crate) fn repairing(begin: Instant, extra: Duration, needs: LogPosition) -> Self {
         Self { waiting_since: Some(begin + extra), ..Self::new(begin, needs) }
     }
@@ -86,7 +87,7 @@ impl Search {
         self.waiting_since.map_or(Instant::NEVER, |since| since + MAX_WAIT)
     }
 
-    /// A copy must also include the backlog that arrives before the first ask.
+    /// Makes the copy include a write that was held up, and arrives before the first ask.
     pub(crate) fn note_write(&mut self, write: Logged) {
         if write.is_shared() && self.next.is_some() && write.arrived < self.asked_at {
             self.needs.number = self.needs.number.max(write.number);
@@ -108,7 +109,7 @@ impl Search {
     /// Returns false if the search is over, and the task should go on with what it has. It waits
     /// for `patience` for members that are not `answering` comparisons, and takes no copy before
     /// `copy_after`.
-    pub(crate) fn goes_on(
+    pub(crate) fn handle_response(
         &mut self,
         now: Instant,
         response: &Response,
@@ -125,9 +126,9 @@ impl Search {
                 self.failing_since = None;
                 theirs.member
             }
-            // A call that began during an outage fails only after it.
+            // The member answers comparisons again, so the call probably began during an outage.
             Response::Failed(member) if answering.contains(&member) => {
-                self.pause = Duration::ZERO;
+                self.back_off = Duration::ZERO;
                 self.has_hope = true;
                 self.failing_since = None;
                 member
@@ -158,13 +159,13 @@ impl Search {
     }
 
     fn next_round(&mut self, now: Instant, patience: Duration) -> bool {
-        let are_busy = !self.pause.is_zero() && self.failing_since.is_none();
-        self.pause = (2 * self.pause).clamp(MIN_ROUND_PAUSE, COMPARE_INTERVAL);
+        let are_busy = !self.back_off.is_zero() && self.failing_since.is_none();
+        self.back_off = (2 * self.back_off).clamp(MIN_ROUND_BACK_OFF, COMPARE_INTERVAL);
         let waited = now.since(*self.waiting_since.get_or_insert(now));
         // Members that answer and still have no state are busy, and each question costs them CPU.
         let rest = are_busy.then(|| waited.saturating_sub(GRACE) / 2);
-        let pause = rest.unwrap_or_default().clamp(self.pause, NO_ANSWER);
-        self.next = Some(self.deadline().min(now + pause));
+        let wait = rest.unwrap_or_default().clamp(self.back_off, NO_ANSWER);
+        self.next = Some(self.deadline().min(now + wait));
         self.has_hope = false;
         self.asked.clear();
         waited < MAX_WAIT && self.failing_since.is_none_or(|since| now < since + patience)

@@ -50,9 +50,16 @@ impl Host {
         let log = WriteLog::new(n as u64);
         let spec = spec(n);
         let replica = Replica::starting(spec.clone(), spec.start().expect("valid"), at(now), &log);
-        let (is_paused, is_dead, is_returning, holds_asks, copies, confirmations) =
-            Default::default();
-        Self { log, replica, is_paused, is_dead, is_returning, holds_asks, copies, confirmations }
+        Self {
+            log,
+            replica,
+            is_paused: false,
+            is_dead: false,
+            is_returning: false,
+            holds_asks: false,
+            copies: 0,
+            confirmations: Vec::new(),
+        }
     }
 }
 
@@ -187,7 +194,8 @@ impl Cluster {
 
     fn compare(&mut self, n: usize) {
         let peer = |other: usize| Peer { id: id(other), is_up: self.is_up(other) };
-        let (now, peers): (_, Vec<Peer>) = (self.now, self.others(n).map(peer).collect());
+        let now = self.now;
+        let peers: Vec<Peer> = self.others(n).map(peer).collect();
         self.hosts[n].log.contact.set_peers(now, &peers);
         for (member, request) in self.hosts[n].log.tick(now) {
             let other = self.others(n).find(|other| id(*other) == member).expect("a peer");
@@ -235,7 +243,7 @@ impl Cluster {
         }
         let now = at(self.now);
         let Host { replica, log, .. } = &mut self.hosts[other];
-        let served = replica.serve(now, (id(n), request), log.last(), log);
+        let served = replica.serve(now, id(n), request, log.last(), log);
         match served.map_or_else(|reply| reply, |offer| offer.encode(Vec::new(), Vec::new())) {
             StateReply::Absent => Response::Absent(id(other)),
             StateReply::Quiet(standing) => Response::Quiet(standing),
@@ -391,10 +399,10 @@ fn a_copy_waits_for_a_write_that_its_source_has_logged_but_not_yet_queued() {
     let Host { replica, log, .. } = &mut cluster.hosts[1];
     let last = log.last();
     log.add(now, &dbrp(), WriteKind::Cluster, fingerprint(&dbrp(), 0, body(4).as_bytes()));
-    let served = replica.serve(at(now), (id(0), &request), last, log);
+    let served = replica.serve(at(now), id(0), &request, last, log);
     assert!(matches!(served, Err(StateReply::Running)));
     // The write has been passed on, and had no points for this task.
-    assert!(replica.serve(at(now), (id(0), &request), log.last(), log).is_ok());
+    assert!(replica.serve(at(now), id(0), &request, log.last(), log).is_ok());
 }
 
 #[test]
@@ -505,7 +513,7 @@ fn after_an_outage_the_member_that_got_the_writes_goes_on_however_old_they_are()
 }
 
 #[test]
-fn a_task_that_stops_right_after_a_stall_does_not_compute_on_its_backlog() {
+fn a_task_that_stops_right_after_a_stall_does_not_compute_on_its_queued_writes() {
     let mut cluster = Cluster::start(2);
     cluster.hosts[0].is_paused = true;
     cluster.write(3, &[1]);

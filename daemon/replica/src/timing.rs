@@ -10,7 +10,7 @@ pub const COMPARE_INTERVAL: Duration = Duration::from_millis(250);
 /// A comparison is good for this long, and a write is under way for no longer among healthy
 /// members.
 pub(crate) const GRACE: Duration = Duration::from_secs(1);
-/// The patience with silence: a write is missed if neither it nor another late one comes for this
+/// A write is missed if neither it nor another late one comes for this
 /// long, and a member is cut off if no other one answers for this long.
 pub(crate) const NO_ANSWER: Duration = Duration::from_secs(3);
 /// A member forgets its late ticks when none has been late for this long.
@@ -25,11 +25,12 @@ pub(crate) const HELD_UP: Duration = Duration::from_millis(500);
 
 // Copying
 
-/// The pause between two rounds of a search doubles from this to [`COMPARE_INTERVAL`].
+/// The back-off between two rounds of a search doubles from this to [`COMPARE_INTERVAL`].
 /// While members keep the search waiting, it grows further, to [`NO_ANSWER`].
-pub(crate) const MIN_ROUND_PAUSE: Duration = Duration::from_millis(10);
-/// While a task keeps falling behind, the pause between its copies doubles from [`GRACE`] to this.
-pub(crate) const MAX_COPY_PAUSE: Duration = Duration::from_secs(16);
+pub(crate) const MIN_ROUND_BACK_OFF: Duration = Duration::from_millis(10);
+/// While a task keeps falling behind, the back-off between its copies doubles from [`GRACE`] to
+/// this.
+pub(crate) const MAX_COPY_BACK_OFF: Duration = Duration::from_secs(16);
 /// A task that has stalled waits this much longer for a state. The others may have forgotten the
 /// writes that were held up, so they wait for them, and only then choose the best of themselves.
 pub(crate) const STALL_PATIENCE: Duration = NO_ANSWER.saturating_mul(3);
@@ -37,13 +38,15 @@ pub(crate) const STALL_PATIENCE: Duration = NO_ANSWER.saturating_mul(3);
 // Reading from InfluxDB
 
 /// The bounds of the time between a write or a probe and the next probe.
-pub(crate) const MIN_PROBE_PAUSE: Duration = Duration::from_millis(1500);
-pub(crate) const MAX_PROBE_PAUSE: Duration = Duration::from_mins(1);
+pub(crate) const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(1500);
+pub(crate) const MAX_PROBE_INTERVAL: Duration = Duration::from_mins(1);
 /// Live points wait no longer than this for the points of a gap.
 pub(crate) const GAP_BUDGET: Duration = Duration::from_secs(20);
-/// The same for the history of new nodes, which cannot alert without it.
+/// Live points wait no longer than this for the history of new nodes, which cannot alert without
+/// it.
 pub(crate) const HISTORY_BUDGET: Duration = Duration::from_mins(2);
-/// After a restart, a task that reads the results of another one lets that catch up for this long.
+/// After a restart, a task that reads the results of another one lets that task catch up for this
+/// long.
 pub(crate) const HEAD_START: Duration = Duration::from_secs(10);
 
 const _: () = {
@@ -54,7 +57,7 @@ const _: () = {
         "one lost call must not cut a member off"
     );
     assert!(
-        MAX_COPY_PAUSE.as_millis() + MAX_WAIT.as_millis() + STALL_PATIENCE.as_millis()
+        MAX_COPY_BACK_OFF.as_millis() + MAX_WAIT.as_millis() + STALL_PATIENCE.as_millis()
             < RETENTION.as_millis(),
         "the log must still know the writes that have waited for a copy"
     );

@@ -51,8 +51,9 @@ struct Database {
     is_subscribed: bool,
     /// The number of the last write here that was meant for all members.
     last_shared: u64,
-    /// How many such writes came since the last comparison, and while the member was last cut off.
+    /// The number of shared writes that came here since the last comparison.
     uncompared: u64,
+    /// The number of shared writes that came here while the member was last cut off.
     while_cut_off: u64,
     /// `None` unless InfluxDB has the writes that tasks get, and gaps are filled.
     watch: Option<Watch>,
@@ -121,9 +122,13 @@ impl WriteLog {
         if kind == WriteKind::Subscription {
             self.note_subscribed(now, index);
         }
-        let watch = self.databases[index].watch.as_mut();
-        if is_stored && watch.is_some_and(|watch| watch.handle_write(now)) {
-            // Each member notices this by itself, so those that have lost nothing go on.
+        let ends_gap = match &mut self.databases[index].watch {
+            Some(watch) if is_stored => watch.handle_write(now),
+            _ => false,
+        };
+        if ends_gap {
+            // This gap is not shown to the other members. Each notices its own, so those that have
+            // lost nothing go on.
             self.add_lost(now, index, WriteKind::Gap);
         }
         write
@@ -205,7 +210,10 @@ impl WriteLog {
         subscribes: impl Fn(&Dbrp) -> bool,
     ) {
         let Some(began) = self.contact.end_comparison(now, from) else { return };
-        let Some(page) = page else { return self.contact.failed(now, from, began) };
+        let Some(page) = page else {
+            self.contact.failed(now, from, began);
+            return;
+        };
         for database in &mut self.databases {
             let count = std::mem::take(&mut database.uncompared);
             if self.contact.is_cut_off() {
@@ -268,7 +276,9 @@ impl WriteLog {
             if way != watch.as_ref().map(|watch| watch.way) {
                 *watch = way.map(|way| Watch::new(now, way));
             }
-            if watch.as_mut().is_some_and(|watch| watch.poll_probe(now, has_contact)) {
+            let Some(watch) = watch else { continue };
+            let is_due = watch.poll_probe(now, has_contact);
+            if is_due {
                 due.push(dbrp.clone());
             }
         }

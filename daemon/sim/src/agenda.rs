@@ -21,7 +21,11 @@ impl<T> Agenda<T> {
 
     /// Removes the first item if it is due by `until`.
     pub(crate) fn pop(&mut self, until: Duration) -> Option<(Duration, T)> {
-        let first = self.items.first_entry().filter(|first| first.key().0 <= until)?;
-        Some((first.key().0, *first.remove()))
+        let first = self.items.first_entry()?;
+        let (at, _) = *first.key();
+        if until < at {
+            return None;
+        }
+        Some((at, *first.remove()))
     }
 }

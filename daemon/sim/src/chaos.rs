@@ -180,7 +180,8 @@ impl<'a> ChaosRun<'a> {
         self.world.set_pace(Some(Duration::from_millis(self.plan.every)));
         self.schedule(Duration::from_secs(1), Action::Check);
         if self.plan.kinds.is_empty() {
-            return self.run_for(self.end.saturating_sub(self.world.now));
+            self.run_for(self.end.saturating_sub(self.world.now));
+            return;
         }
         self.schedule(Duration::from_secs(40), Action::Edit);
         self.run_for(FIRST_FAULT);
@@ -245,7 +246,7 @@ impl<'a> ChaosRun<'a> {
             Action::Check => {
                 self.world.check_limits();
                 self.world.check_specs();
-                self.world.check_news();
+                self.world.check_readiness();
                 if self.chance(0.1)
                     && let Some(n) = self.pick(World::is_in_cluster)
                 {

@@ -1,20 +1,22 @@
 //! The invariants of a simulated cluster. With several faults at once, only the first two are
 //! required. `check/excuses.rs` has all exceptions to those about alerts.
 //!
-//! | invariant | meaning |
-//! |---|---|
-//! | `lost` | a true event that a member has stored is delivered, unless a newer event with its id was |
-//! | `level` | a minute after the last fault, each handler has the level that follows from the data |
-//! | `false`, `missed` | exactly those levels arrive that follow from the data |
-//! | `twice`, `order` | each event arrives once, and events with the same id arrive in order |
-//! | `late` | an event arrives within 3 s, or within 35 s in a fault |
-//! | `quiet`, `total` | a minute after each fault, all tasks run, and have handled each point exactly once |
-//! | `agree` | after the calm period all members have the same roster, handlers, deletions and event states, and no pending events |
-//! | `deleted` | deleted handlers and topics do not come back |
-//! | `removed` | no member lists a removed member, and a removed member sends nothing for the cluster |
-//! | `ready` | all members learn within seconds that a member is ready |
-//! | `limits` | all queues and tables stay within their limits |
-//! | `seed` | the same seed gives the same trace |
+//! - `lost`: a true event that a member has stored is delivered, unless a newer event with its id
+//!   was.
+//! - `level`: a minute after the last fault, each handler has the level that follows from the data.
+//! - `false`, `missed`: exactly those levels arrive that follow from the data.
+//! - `twice`, `order`: each event arrives once, and events with the same id arrive in order.
+//! - `late`: an event arrives within 3 s, or within 35 s in a fault.
+//! - `quiet`, `total`: a minute after each fault, all tasks run, and have handled each point
+//!   exactly once.
+//! - `agree`: after the calm period all members have the same roster, handlers, deletions and event
+//!   states, and no pending events.
+//! - `deleted`: deleted handlers and topics do not come back.
+//! - `removed`: no member lists a removed member, and a removed member sends nothing for the
+//!   cluster.
+//! - `ready`: all members learn within seconds that a member is ready.
+//! - `limits`: all queues and tables stay within their limits.
+//! - `seed`: the same seed gives the same trace.
 
 mod agree;
 mod alerts;

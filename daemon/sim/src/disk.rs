@@ -29,8 +29,12 @@ impl Disk {
     pub(crate) fn sync(&mut self, number: WriteNumber) {
         while let Some((_, write)) = self.tail.pop_front_if(|(at, _)| *at <= number) {
             match write {
-                Write::Put(row, value) => _ = self.rows.insert(row, value),
-                Write::Delete(row) => _ = self.rows.remove(&row),
+                Write::Put(row, value) => {
+                    self.rows.insert(row, value);
+                }
+                Write::Delete(row) => {
+                    self.rows.remove(&row);
+                }
                 Write::Journal(record) => self.journal.push(record),
             }
         }

@@ -22,7 +22,7 @@ use crate::network::random_below;
 use crate::node::true_time;
 use crate::rules::DBRP;
 
-/// Telegraf's `flush_interval`, and the same with all of its `flush_jitter`.
+/// The time between two flushes: Telegraf's `flush_interval`, plus up to its `flush_jitter`.
 pub(crate) const FLUSH_INTERVAL: Range<Duration> = Duration::from_secs(5)..Duration::from_secs(7);
 /// Telegraf's `metric_batch_size`, in collections.
 const BATCH_SIZE: usize = 2;
@@ -68,7 +68,7 @@ pub(crate) enum Fate {
 }
 
 struct Writer {
-    /// By task.
+    /// The monitored host, as each task sees it.
     hosts: BTreeMap<Str, Host>,
     next_collection: Duration,
     buffer: VecDeque<Arc<Collection>>,
@@ -118,6 +118,7 @@ impl Fleet {
         let changes = self.every.map_or(0.0, |every| COLLECT_INTERVAL.div_duration_f64(every));
         let chance = (changes / (CHANGES * HOSTS * writer.hosts.len()) as f64).min(1.0);
         let mut collection = Collection { time, samples: BTreeMap::new(), points: BTreeMap::new() };
+        let (database, policy) = &*DBRP;
         for (task, monitored) in &mut writer.hosts {
             let sample = monitored.sample(chance, &mut self.rng);
             let points = line_protocol::parse(
@@ -125,8 +126,8 @@ impl Fleet {
                 true_time(time),
                 Precision::default(),
                 &mut self.interner,
-                &DBRP.0,
-                &DBRP.1,
+                database,
+                policy,
             );
             collection.samples.insert(task.clone(), sample);
             collection.points.insert(task.clone(), points.expect("the lines are valid"));

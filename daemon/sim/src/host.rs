@@ -11,7 +11,7 @@ pub(crate) const HOSTS: usize = 20;
 pub(crate) const RACKS: usize = 4;
 /// Telegraf's `interval`. All hosts collect at its multiples.
 pub(crate) const COLLECT_INTERVAL: Duration = Duration::from_secs(5);
-/// Four troubles and the errors of a host can change.
+/// The number of things that can change in a sample: the four troubles of a host, and its errors.
 pub(crate) const CHANGES: usize = 5;
 
 pub(crate) fn rack_of(host: usize) -> usize {

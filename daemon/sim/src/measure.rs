@@ -64,7 +64,10 @@ fn for_seeds<T: Send>(count: u64, run: impl Fn(u64) -> T + Sync) -> Vec<T> {
     thread::scope(|scope| {
         let parts = seeds.chunks(seeds.len().div_ceil(cores));
         let threads: Vec<_> = parts.map(|part| scope.spawn(|| run_all(part))).collect();
-        threads.into_iter().flat_map(|it| it.join().expect("a simulation panicked")).collect()
+        threads
+            .into_iter()
+            .flat_map(|thread| thread.join().expect("a simulation panicked"))
+            .collect()
     })
 }
 

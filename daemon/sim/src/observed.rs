@@ -31,7 +31,8 @@ impl EventName {
     /// The message ends with the occurrence, unless that is always 0.
     pub(crate) fn new(topic: &Str, body: &Body) -> Self {
         let occurrence = body.message.rsplit('#').next().and_then(|n| n.parse().ok()).unwrap_or(0);
-        let (topic, id) = (topic.clone(), body.id.clone());
+        let topic = topic.clone();
+        let id = body.id.clone();
         Self { topic, id, at: body.time.0, occurrence, level: body.level }
     }
 

@@ -22,7 +22,7 @@ pub(crate) struct Runner {
     pub(crate) was_in_doubt: bool,
     /// A [`Job::Check`] is scheduled.
     pub(crate) is_check_due: bool,
-    /// It has an open connection to the receiver.
+    /// True if the process has an open connection to the receiver.
     pub(crate) is_connected: bool,
     /// Points in InfluxDB up to this time are no sign of a gap.
     pub(crate) newest: Duration,
@@ -69,15 +69,17 @@ pub(crate) enum Job {
     Probed(Option<Duration>),
     /// Let the tasks act on what the comparisons have found.
     Check,
-    /// Check which tasks should run here. If true, it repeats.
-    Place(bool),
+    /// Check which tasks should run here.
+    Place {
+        repeats: bool,
+    },
     /// Stop the tasks of the cluster that this member has left.
     StopShared,
     /// Write the snapshots of all tasks. It repeats.
     Save,
     /// The timeout of a task is due.
     Wake(Str),
-    /// A need of the task with this [`SimulatedTask::start`] is met.
+    /// The task with this id and [`SimulatedTask::start`] gets what it has asked for.
     Supply(Str, u64, Supply),
     /// Go on with an attempt that has been waiting since then, by the clock of its process.
     Send(Box<Attempt>, Stage, Instant),
@@ -133,7 +135,7 @@ pub(crate) struct SimulatedTask {
     pub(crate) wake: Option<Duration>,
     /// The ids of its inline handlers.
     pub(crate) handlers: Vec<Str>,
-    /// It has started with its process.
+    /// True if the task has started with its process.
     pub(crate) is_boot: bool,
     /// The read that is under way, and the points that it has yet to bring.
     pub(crate) reading: Option<(Read, Vec<Arc<Point>>)>,

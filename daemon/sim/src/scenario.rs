@@ -6,7 +6,7 @@
 //! | command | effect |
 //! |---|---|
 //! | `members N [redundancy R]` | starts the hosts m0, m1, … as one cluster |
-//! | `handler mN TOPIC/ID [to TOPIC]` | defines a handler that posts, or publishes to another topic |
+//! | `handler mN TOPIC/ID [to TOPIC]` | defines a handler that posts, or one that publishes |
 //! | `raise mA,mB TOPIC/EVENT TIME` | raises an event on these members, or on `all` |
 //! | `run TIME` | lets time pass |
 //! | `owners TOPIC` | prints the delivery order of a topic |
@@ -98,8 +98,12 @@ fn execute(world: &mut World, words: &[&str]) -> Result<String> {
             let (one, other) = sides.split_once('|').ok_or("expected mA,mB|mC")?;
             world.network.partition(&hosts(world, one)?, &hosts(world, other)?);
         }
-        ["cut-udp", pair] => _ = world.network.udp_cut.insert(link(world, pair)?),
-        ["cut-tcp", pair] => _ = world.network.tcp_cut.insert(link(world, pair)?),
+        ["cut-udp", pair] => {
+            world.network.udp_cut.insert(link(world, pair)?);
+        }
+        ["cut-tcp", pair] => {
+            world.network.tcp_cut.insert(link(world, pair)?);
+        }
         ["heal"] => world.network.heal(),
         ["loss", percent] => world.network.quality.loss = percent.parse::<f64>()? / 100.0,
         ["add", by, n] => return Ok(outcome(world.add(host(world, by)?, host(world, n)?))),

@@ -164,7 +164,11 @@ impl ChaosOptions {
             }
         };
         let cores = thread::available_parallelism().map_or(1, NonZero::get);
-        thread::scope(|scope| (0..cores).for_each(|_| _ = scope.spawn(work)));
+        thread::scope(|scope| {
+            for _ in 0..cores {
+                scope.spawn(work);
+            }
+        });
         std::mem::take(&mut lock())
     }
 

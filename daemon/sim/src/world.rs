@@ -44,7 +44,7 @@ use crate::write::{Destination, SPREADS, Write};
 pub(crate) use operate::{COMES_AND_GOES, handler};
 use takeover::DaemonCall;
 use tasks::Data;
-pub(crate) use tasks::{PAUSE, SNAPSHOT_INTERVAL};
+pub(crate) use tasks::{PLACEMENT_DELAY, SNAPSHOT_INTERVAL};
 
 /// Once the journal has this many records, its older half is rewritten.
 const SEGMENT: usize = 20_000;
@@ -122,9 +122,26 @@ pub(crate) enum Happening {
     Message(usize, Box<notify::Attempt>),
 }
 
+/// A request that waits for its response.
+#[derive(Clone, Debug)]
+struct OpenRequest {
+    caller: usize,
+    /// The [`Node::life`] of the caller.
+    life: u64,
+    kind: RequestKind,
+}
+
+/// An event that a process has raised, and that becomes durable with `write`.
+struct UnsavedEvent {
+    host: usize,
+    life: u64,
+    write: WriteNumber,
+    name: EventName,
+}
+
 /// The kind of request that waits for a response.
 #[derive(Clone, Debug)]
-pub(crate) enum Back {
+pub(crate) enum RequestKind {
     Call(CallId, rpc::Call),
     Sync,
 }
@@ -159,12 +176,12 @@ pub struct World {
     pub(crate) settings: Settings,
     agenda: Agenda<Happening>,
     rng: StdRng,
+    /// The last number that was used as a ticket or as an id of any kind.
     number: u64,
-    inbound: BTreeMap<u64, (usize, u64, Back)>,
+    inbound: BTreeMap<u64, OpenRequest>,
     /// Open connections (caller, callee): a call was made, and both processes are still running.
     links: BTreeSet<(usize, usize)>,
-    /// Raised events that are not durable yet: (host, life, write number, event).
-    waiting: Vec<(usize, u64, WriteNumber, EventName)>,
+    unsaved: Vec<UnsavedEvent>,
     /// A hash of everything that happened. The same seed and commands give the same hash.
     pub(crate) trace: u64,
     /// Decisions of processes that have exited.
@@ -245,7 +262,7 @@ impl World {
             number: 1000,
             inbound: BTreeMap::new(),
             links: BTreeSet::new(),
-            waiting: Vec::new(),
+            unsaved: Vec::new(),
             trace: seed,
             decided: Counts::default(),
             bytes: 0,
@@ -266,6 +283,7 @@ impl World {
         world
     }
 
+    /// Adds these bytes and the time to the hash of the run.
     pub(crate) fn note(&mut self, what: &[u8]) {
         let at = self.now.as_nanos() as u64;
         self.trace = xxh3_64_with_seed(what, self.trace ^ at);
@@ -378,7 +396,9 @@ impl World {
             }
             Happening::Call(call) => self.serve_daemon(call),
             Happening::Flush(host) => self.flush(host),
-            Happening::Abandoned(batch) => _ = self.post(&batch),
+            Happening::Abandoned(batch) => {
+                self.post(&batch);
+            }
             Happening::CountBeats => self.count_beats(),
             Happening::Write(n, write) => {
                 if !self.network.offline.contains(&n) {
@@ -387,13 +407,13 @@ impl World {
             }
             Happening::Commit(n, life, number) => self.commit(n, life, number),
             Happening::Lost(id) => {
-                if let Some((n, life, back)) = self.inbound.remove(&id) {
-                    let input = match back {
-                        Back::Call(id, ..) => {
+                if let Some(OpenRequest { caller: n, life, kind }) = self.inbound.remove(&id) {
+                    let input = match kind {
+                        RequestKind::Call(id, ..) => {
                             let result = Err(member::CallError::Lost("no answer".into()));
                             Input::Answer { id, result }
                         }
-                        Back::Sync => Input::GossipSyncReply(None),
+                        RequestKind::Sync => Input::GossipSyncReply(None),
                     };
                     self.schedule(Duration::ZERO, Happening::Input(n, life, input));
                 }
@@ -425,20 +445,15 @@ impl World {
             return;
         }
         if node.disk.full {
-            return self.schedule(TRY_AGAIN, Happening::Commit(n, life, number));
+            self.schedule(TRY_AGAIN, Happening::Commit(n, life, number));
+            return;
         }
         node.disk.sync(number);
-        let now = self.now;
-        let mut accepted = Vec::new();
-        self.waiting.retain(|(at, of, upto, name)| {
-            let done = *at == n && *of == life && *upto <= number;
-            if done {
-                accepted.push(name.clone());
-            }
-            !done
-        });
-        for name in accepted {
-            self.observed.event(&name).accepted.get_or_insert((now, n));
+        let is_saved = |event: &mut UnsavedEvent| {
+            event.host == n && event.life == life && event.write <= number
+        };
+        for event in self.unsaved.extract_if(.., is_saved) {
+            self.observed.event(&event.name).accepted.get_or_insert((self.now, n));
         }
         self.note(&[b'c', n as u8]);
         self.input(n, Input::Committed(number));
@@ -491,8 +506,10 @@ impl World {
     fn logged(&mut self, n: usize, line: &LogLine) {
         if self.settings.narrate && line.severity >= Severity::Info {
             let host = |id: &str| id.parse().ok().and_then(|id| self.host_of(id));
-            let named = |v: &String| host(v).map_or_else(|| v.clone(), |n| format!("m{n}"));
-            let fields = line.fields.iter().map(|(k, v)| format!(" {k}={}", named(v)));
+            let named =
+                |value: &String| host(value).map_or_else(|| value.clone(), |n| format!("m{n}"));
+            let fields =
+                line.fields.iter().map(|(name, value)| format!(" {name}={}", named(value)));
             let fields: String = fields.collect();
             self.say(|| format!("m{n}: {}{fields}", line.message));
         }
@@ -519,12 +536,12 @@ impl World {
 
     /// Runs until a command has ended, for at most two minutes.
     pub(crate) fn wait_for(&mut self, ticket: u64) {
-        self.run_until(Duration::from_mins(2), |w| w.results.contains_key(&ticket));
+        self.run_until(Duration::from_mins(2), |world| world.results.contains_key(&ticket));
     }
 
-    pub(crate) fn inbound_id(&mut self, n: usize, life: u64, back: Back) -> InboundId {
+    pub(crate) fn inbound_id(&mut self, n: usize, life: u64, kind: RequestKind) -> InboundId {
         self.number += 1;
-        self.inbound.insert(self.number, (n, life, back));
+        self.inbound.insert(self.number, OpenRequest { caller: n, life, kind });
         InboundId(self.number)
     }
 }

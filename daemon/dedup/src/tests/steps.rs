@@ -116,7 +116,9 @@ impl Subject {
         let now = self.now;
         let Self { dedup, up, .. } = self;
         match step {
-            Raise(at) => _ = self.add(&event("a", at), None),
+            Raise(at) => {
+                self.add(&event("a", at), None);
+            }
             Offered(at, by) | OfferedBySender(at, by) => {
                 let is_sending = matches!(step, OfferedBySender(..));
                 self.add(&event("a", at), Some(Offerer { member: member(by), is_sending }));
@@ -141,7 +143,12 @@ impl Subject {
                 dedup.cluster_changed(now, up);
             }
             Reordered(id, n) => {
-                dedup.order_changed(now, |event| *event.body.id == *id, |it| it == member(n), up);
+                dedup.order_changed(
+                    now,
+                    |event| *event.body.id == *id,
+                    |other| other == member(n),
+                    up,
+                );
             }
             Started(n) => dedup.report_deliveries(member(n)),
             Leave => dedup.leave(now, up),
@@ -149,7 +156,8 @@ impl Subject {
             StopAll => dedup.stop_all(),
             Withdraw(at) => {
                 let withdrawn = dedup.withdraw(now, |event| event.body.time.0 == at, up);
-                let times: Vec<_> = withdrawn.iter().map(|it| it.event.body.time.0).collect();
+                let times: Vec<_> =
+                    withdrawn.iter().map(|pending| pending.event.body.time.0).collect();
                 assert_eq!(times, [at]);
             }
             WithdrawAll => dedup.withdraw_queue(now, queue(), up),
@@ -448,7 +456,8 @@ fn a_member_tells_what_is_done_and_what_waits() {
     assert_eq!(dedup.done_from(queue()).collect::<Vec<_>>(), [(queue(), position(1))]);
     assert_eq!([1, 2].map(|at| dedup.is_waiting(&event("a", at), HANDLER)), [false, true]);
     assert_eq!(["cpu", "disk"].map(|topic| dedup.is_busy(topic)), [true, false]);
-    let waiting = dedup.waiting_in(queue()).map(|it| (it.event.body.time.0, it.worker));
+    let waiting =
+        dedup.waiting_in(queue()).map(|pending| (pending.event.body.time.0, pending.worker));
     assert_eq!(waiting.collect::<Vec<_>>(), [(2, Some(member(0)))]);
 }
 

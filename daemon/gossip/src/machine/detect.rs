@@ -31,7 +31,7 @@ const REMEMBER_DOWN: Duration = Duration::from_hours(24);
 const ANNOUNCE_TO_DOWN: Duration = Duration::from_secs(10);
 const ANNOUNCE_TO_DOWN_MEMBERS: usize = 2;
 /// Minimum time between two reconnects that are caused by a member coming up.
-const RECONNECT_PAUSE: Duration = Duration::from_millis(500);
+const MIN_RECONNECT_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Status changes during a call of the detector, which are acted on after the call.
 #[derive(Debug, Default)]
@@ -92,7 +92,7 @@ impl Gossip {
     ) {
         let mut effects = AccumulatingRuntime::new();
         let before = *self.detector.identity();
-        self.broadcasts.note_backlog(self.detector.custom_broadcast_backlog());
+        self.broadcasts.note_queued(self.detector.custom_broadcast_backlog());
         let mut result = call(&mut self.detector, &mut effects);
         if *self.detector.identity() != before {
             // A renewal stops the detector's timers until it hears from another member. Without
@@ -124,13 +124,15 @@ impl Gossip {
     }
 
     fn run_follow_up(&mut self, now: Duration) {
-        if std::mem::take(&mut self.follow_up.went_down) {
+        if self.follow_up.went_down {
+            self.follow_up.went_down = false;
             // Do not wait up to 200 ms for the next gossip round.
             self.detect(now, |detector, effects| detector.gossip(effects));
         }
         let FollowUp { came_up, was_apart, reconnected, .. } = &mut self.follow_up;
         let was_apart = was_apart.take();
-        if std::mem::take(came_up) && *reconnected + RECONNECT_PAUSE <= now {
+        let came_up = std::mem::take(came_up);
+        if came_up && *reconnected + MIN_RECONNECT_INTERVAL <= now {
             // If a partition has healed, other members are reachable again too.
             *reconnected = now;
             self.reconnect(now, RECONNECTS);

@@ -113,8 +113,9 @@ impl Gossip {
         }
         if let Refusal::Version(version) = refusal
             && self.unknown_versions.len() < MAX_UNKNOWN_VERSIONS
-            && self.unknown_versions.insert(from.ip())
+            && !self.unknown_versions.contains(&from.ip())
         {
+            self.unknown_versions.insert(from.ip());
             self.event(Event::UnknownVersion { from: from.ip(), version });
         }
     }

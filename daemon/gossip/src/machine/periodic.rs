@@ -88,7 +88,8 @@ impl Gossip {
         self.scan_suspects();
         self.declare_removed_down(now);
         self.retune();
-        if self.roster.collect_tombstones() {
+        let has_dropped_any = self.roster.collect_tombstones();
+        if has_dropped_any {
             self.outputs.push_back(Output::RosterChanged);
         }
         self.noticed.retain(|_, at| now < *at + NOTICE_INTERVAL);

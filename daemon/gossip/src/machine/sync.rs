@@ -27,7 +27,13 @@ impl Gossip {
         from: SocketAddr,
         bytes: &[u8],
     ) -> Option<Vec<u8>> {
-        self.read_request(now, from, bytes).map_err(|refusal| self.refuse(now, from, refusal)).ok()
+        match self.read_request(now, from, bytes) {
+            Ok(reply) => Some(reply),
+            Err(refusal) => {
+                self.refuse(now, from, refusal);
+                None
+            }
+        }
     }
 
     fn read_request(
@@ -110,7 +116,8 @@ impl Gossip {
     /// Encodes the body of a request or a reply.
     fn push_pull(&self, to: MemberId, entries: Vec<(MemberId, Entry)>) -> Vec<u8> {
         let others = self.detector.iter_membership_state().cloned();
-        let mut members: Vec<_> = others.filter(|m| m.id().id != self.config.member).collect();
+        let mut members: Vec<_> =
+            others.filter(|member| member.id().id != self.config.member).collect();
         members.push(Member::alive(*self.detector.identity()));
         members.sort_by_key(|member| *member.id());
         let roster_digest = self.roster.digest();
@@ -134,7 +141,8 @@ impl Gossip {
     ) {
         let own = members.iter().map(Member::id).filter(|own| own.id == self.config.member);
         self.adopt_boot_above(own.map(|own| own.boot).max().unwrap_or_default());
-        let updates: Vec<_> = members.into_iter().filter_map(|m| self.local_update(m)).collect();
+        let updates: Vec<_> =
+            members.into_iter().filter_map(|member| self.local_update(member)).collect();
         self.detect(now, |detector, effects| {
             detector.apply_many(updates.into_iter(), true, effects)
         });

@@ -19,7 +19,8 @@ impl Window {
             return false;
         }
         if counter > self.highest {
-            let (from, to) = (self.highest / 64, counter / 64);
+            let from = self.highest / 64;
+            let to = counter / 64;
             for word in (from + 1..=to).take(WORDS as usize) {
                 self.seen[(word % WORDS) as usize] = 0;
             }

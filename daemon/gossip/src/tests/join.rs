@@ -6,8 +6,8 @@ use crate::{AddError, Dialled, Event, Key, KeyRing, Roster, Status};
 #[test]
 fn added_member_and_adder_see_each_other_alive_in_one_cluster() {
     let mut world = World::new(1);
-    let (a, b) =
-        (world.boot_up(cluster(1), &Roster::new()), world.boot_up(cluster(2), &Roster::new()));
+    let a = world.boot_up(cluster(1), &Roster::new());
+    let b = world.boot_up(cluster(2), &Roster::new());
     world.run(secs(5));
     assert_eq!(world.gossip(a).members().len(), 1);
     world.add(a, b).unwrap();
@@ -54,8 +54,8 @@ fn ten_members_added_one_after_the_other_all_know_each_other() {
 #[test]
 fn joiner_of_another_cluster_is_refused_by_name() {
     let mut world = World::new(4);
-    let (a, b) =
-        (world.boot_up(cluster(1), &Roster::new()), world.boot_up(cluster(2), &Roster::new()));
+    let a = world.boot_up(cluster(1), &Roster::new());
+    let b = world.boot_up(cluster(2), &Roster::new());
     let hello = world.hello(b, true);
     let refused =
         crate::plan_add(world.gossip(a).roster(), id(a), cluster(1), &hello, &Dialled::new());

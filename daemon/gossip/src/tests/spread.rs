@@ -26,7 +26,7 @@ fn broadcast_over_its_limits_is_refused() {
     while world.gossip(0).broadcast(&[0]).is_ok() {
         taken += 1;
     }
-    assert_eq!(taken, crate::BROADCAST_BACKLOG);
+    assert_eq!(taken, crate::MAX_QUEUED_BROADCASTS);
     assert_eq!(world.gossip(0).broadcast(&[0]), Err(BroadcastError::Full));
     assert_eq!(world.gossip(0).counters().dropped_broadcast, 2);
 }

@@ -101,7 +101,8 @@ fn what_earlier_releases_wrote_means_the_same() {
     recording.check("broadcast data", &item(Message::Data(vec![7, 8])));
     recording.check_bytes("foca", &foca_messages());
     let located = located_roster();
-    let (entries, locations_digest) = (located.to_records(), Some(located.locations_digest()));
+    let entries = located.to_records();
+    let locations_digest = Some(located.locations_digest());
     recording.check(
         "push/pull with locations",
         &PushPull { entries, locations_digest, ..push_pull().1 },

@@ -244,7 +244,8 @@ impl World {
         within: Duration,
         mut done: impl FnMut(&mut Self) -> bool,
     ) -> Option<Duration> {
-        let (start, end) = (self.now, self.now + within);
+        let start = self.now;
+        let end = self.now + within;
         loop {
             if done(self) {
                 return Some(self.now.saturating_sub(start));
@@ -348,7 +349,9 @@ impl World {
                     self.sent += 1;
                     self.overheard.insert(index, bytes.clone());
                     let lost = self.rng.random_range(0..100) < self.loss_percent;
-                    if let (false, Some(to)) = (lost, self.resolve(&to.address)) {
+                    if let Some(to) = self.resolve(&to.address)
+                        && !lost
+                    {
                         self.post(now, index, to, Wire::Datagram(bytes));
                     }
                 }

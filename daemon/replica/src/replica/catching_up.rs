@@ -19,7 +19,7 @@ pub(super) struct CatchingUp {
 }
 
 impl Replica {
-    /// Lets the task go on with its own state, after reading what that lacks.
+    /// Lets the task go on with its own state, after reading what that state lacks.
     pub(super) fn go_on(&mut self, now: Now) -> Phase {
         if self.blind.is_none() {
             self.move_clock_to_inbox(now);
@@ -27,7 +27,8 @@ impl Replica {
         let now = Instant::from(now);
         let lacks_past = self.state.missed.is_some() || self.state.task.lookback().0 > 0;
         if self.spec.catch_up.0 > 0 && lacks_past {
-            let was_down = self.state.missed.is_some_and(|it| it.origin != SnapshotOrigin::Peer);
+            let was_down =
+                self.state.missed.is_some_and(|missed| missed.origin != SnapshotOrigin::Peer);
             let deadline = if was_down && self.spec.reads_results { now + HEAD_START } else { now };
             Phase::CatchingUp(Box::new(CatchingUp { deadline, stage: None, settled: now }))
         } else {
@@ -52,8 +53,12 @@ impl Replica {
         // InfluxDB.
         let is_too_slow = self.inbox.reached_overflow().is_some()
             && Instant::from(self.clock) + MAX_WAIT < Instant::from(now);
-        if is_too_slow || !self.state.miss(&self.spec, since, self.clock.wall, SnapshotOrigin::Peer)
-        {
+        if is_too_slow {
+            self.skip_overflow(now);
+            return;
+        }
+        let will_read = self.state.miss(&self.spec, since, self.clock.wall, SnapshotOrigin::Peer);
+        if !will_read {
             self.skip_overflow(now);
         }
     }
@@ -79,7 +84,7 @@ impl Replica {
     /// Calls [`Task::shed`] on the [`Replica::growing_task`].
     pub fn shed(&mut self, now: Now, shed: Shed, world: &dyn World) -> bool {
         let past = match &mut self.phase {
-            // Its groups only seem idle, because it has not reached the present.
+            // The task's groups only seem idle, because it has not reached the present.
             Phase::CatchingUp(_) if shed == Shed::Idle => return false,
             Phase::CatchingUp(phase) => phase.stage.as_mut().and_then(CatchUp::past_mut),
             _ => None,
@@ -96,7 +101,7 @@ impl Replica {
         }
     }
 
-    /// Returns false if it has to wait.
+    /// Takes one step of catching up. Returns false if the task has to wait.
     pub(super) fn catch_up(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
         let Phase::CatchingUp(phase) = &mut self.phase else { return false };
         let instant = Instant::from(now);
@@ -124,7 +129,7 @@ impl Replica {
             stage.fail("InfluxDB or the task was too slow");
         }
         if let Some((_, token, answer)) = self.answers.pop_front() {
-            stage.handle_answer(&mut self.state, (token, answer), self.spec.is_batch(), world);
+            stage.handle_answer(&mut self.state, token, answer, self.spec.is_batch(), world);
             return true;
         }
         match stage.step(&mut self.state, limit, world) {
@@ -133,8 +138,10 @@ impl Replica {
             Progress::Needs(read) => self.outputs.push_back(Output::Read(read)),
             Progress::Done => {
                 phase.deadline = instant;
-                let gap =
-                    phase.stage.take().and_then(|it| it.end(&mut self.state, now.wall, world));
+                let gap = phase
+                    .stage
+                    .take()
+                    .and_then(|stage| stage.end(&mut self.state, now.wall, world));
                 self.outputs.extend(gap.map(Output::Gap));
             }
         }

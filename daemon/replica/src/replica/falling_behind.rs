@@ -53,15 +53,17 @@ impl Replica {
         }
         if self.is_quiet() {
             self.cleared_until = Instant::START;
-            return self.ask(now, log);
+            self.ask(now, log);
+            return;
         }
         if !log.contact.is_cut_off() {
             self.confirm(Confirmation::Confirmed);
         }
     }
 
-    /// For a driver that logs writes on another thread. Call it after [`Replica::check`], with the
-    /// number of the last write that has certainly been passed on.
+    /// Holds the task before the writes that are logged but have not reached its inbox, which
+    /// happens if the driver logs them on another thread. Call it after [`Replica::check`], with
+    /// the number of the last write that has certainly been passed on.
     pub fn wait_for_writes_after(&mut self, number: u64, log: &WriteLog) {
         for (write, _) in log.own.after(number.max(self.inbox.last_write)) {
             if write.kind != WriteKind::Gap {
@@ -70,6 +72,7 @@ impl Replica {
         }
     }
 
+    /// The value of [`Replica::blind`].
     fn blind_time(&self, log: &WriteLog) -> Option<Stall> {
         let stall = log.contact.stall.as_ref()?;
         let is_blind = Instant::from(self.clock) < stall.times.end
@@ -85,6 +88,7 @@ impl Replica {
         recent.is_some_and(|stall| self.spec.is_batch() || stall.length() > MAX_WAIT)
     }
 
+    /// True if the task has reached the writes that its queue dropped, and InfluxDB has them.
     fn reads_overflow(&self) -> bool {
         self.inbox.reached_overflow().is_some() && self.fills_gaps()
     }
@@ -113,7 +117,7 @@ impl Replica {
         self.dbrps().iter().flat_map(|dbrp| self.lacking_of(dbrp, log))
     }
 
-    /// The same for one database, oldest first.
+    /// The writes to one database that this task lacks, oldest first.
     fn lacking_of(&self, dbrp: &Dbrp, log: &WriteLog) -> impl Iterator<Item = Overdue> {
         // Writes that were under way when the task settled count: other members will handle them.
         log.overdue(dbrp, self.settled - GRACE).filter(|write| {
@@ -140,7 +144,8 @@ impl Replica {
             self.lacking_of(dbrp, log).next().filter(|write| log.is_missed(now, *write))?;
         let cause =
             if log.known.is_gap(oldest.fingerprint) { Cause::Gap } else { Cause::MissedWrite };
-        Some(cause(dbrp.0.clone()))
+        let (database, _) = dbrp;
+        Some(cause(database.clone()))
     }
 
     pub(super) fn fall_behind(&mut self, now: Instant, cause: Cause, log: &WriteLog) -> Phase {
@@ -164,7 +169,7 @@ impl Replica {
     /// Holds whatever came after a write that is overdue, or after the last comparison has expired.
     fn wait_for_comparison(&mut self, log: &WriteLog) {
         if self.has_gap(log) {
-            // The write that has ended a gap may seem older than it, if another member got it
+            // The write that has ended a gap may seem older than the gap, if another member got it
             // first.
             self.cleared_until = Instant::START;
             return;
@@ -186,7 +191,8 @@ impl Replica {
     }
 
     pub(super) fn confirm(&mut self, confirmation: Confirmation) {
-        if std::mem::take(&mut self.is_unconfirmed) {
+        if self.is_unconfirmed {
+            self.is_unconfirmed = false;
             self.tell(|id| Input::TaskConfirmed(id, confirmation));
         }
     }
@@ -224,7 +230,7 @@ impl Replica {
             has_stalled: self.is_behind() && self.has_stalled(log),
             got_apart: Reverse(if was_cut_off { log.got_while_cut_off(self.dbrps()) } else { 0 }),
             since: if self.has_state() || self.phase.has_inherited() {
-                self.state.gap.1
+                self.state.unbroken_since()
             } else {
                 Time(i64::MAX)
             },

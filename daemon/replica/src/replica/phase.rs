@@ -22,7 +22,7 @@ pub(super) enum Phase {
     /// The task looks for a member that has its state.
     Starting {
         search: Box<Search>,
-        /// Meanwhile it has the state of its previous version.
+        /// True if the task meanwhile has the state of its previous version.
         has_inherited: bool,
     },
     /// No member has a state, so the task waits for the one from the disk.
@@ -33,7 +33,7 @@ pub(super) enum Phase {
     /// The state may be wrong, and the task looks for a member that has a better one.
     Behind {
         search: Box<Search>,
-        /// When the gap began, if the task has fallen behind for one.
+        /// When the gap began, if the task has fallen behind because of a gap.
         gap_began: Option<Instant>,
     },
     Stopping(Stop),
@@ -112,9 +112,9 @@ impl Replica {
 
     /// Takes the state that another member had after it was `asked`.
     ///
-    /// The writes that its source has gone on without are dropped, because they are older than the
-    /// copy. A source that has restarted may also include writes that its log lacks, but it has
-    /// settled all those that the search `needs`.
+    /// Queued writes are dropped if the copy includes them. So are old writes that the source's log
+    /// lacks: the source has gone on without them, or has handled them before a restart. All writes
+    /// that the search `needs` count as old, because the source has waited for them.
     fn adopt(&mut self, mut state: State, asked: Now, needs: LogPosition, log: &WriteLog) -> Phase {
         let asked_at = Instant::from(asked);
         state.task.keep_dropped(&mut self.state.task);
@@ -141,8 +141,9 @@ impl Replica {
         Phase::Running
     }
 
-    /// A task that stops gets no better state. So nothing will confirm the events from the time
-    /// when its member was cut off, and its points would meet a state that is wrong or missing.
+    /// Ends the repair of a task that stops. It gets no better state, so nothing will confirm the
+    /// events from the time when its member was cut off, and its points would meet a state that is
+    /// wrong or missing.
     fn give_up(&mut self, how: Stop) {
         self.confirm(Confirmation::Replaced);
         if matches!(self.phase, Phase::Behind { .. } | Phase::Stopping(_)) {

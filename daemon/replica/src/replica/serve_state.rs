@@ -41,11 +41,12 @@ impl Replica {
     pub fn serve(
         &self,
         now: Now,
-        (from, request): (MemberId, &StateRequest),
+        from: MemberId,
+        request: &StateRequest,
         last: LogPosition,
         log: &WriteLog,
     ) -> Result<StateOffer, StateReply> {
-        let is_too_young = request.since.is_some_and(|since| since < self.state.gap.1);
+        let is_too_young = request.since.is_some_and(|since| since < self.state.unbroken_since());
         match self.phase {
             _ if request.key != self.spec.key => return Err(StateReply::Absent),
             Phase::Stopping(_) | Phase::Cancelled { .. } => return Err(StateReply::Absent),
@@ -81,7 +82,7 @@ impl Replica {
         under_way
             .map(|write| write.fingerprint)
             .chain(self.unhandled(last, log))
-            .any(|it| log.known.is_before(it, &self.state.includes))
+            .any(|fingerprint| log.known.is_before(fingerprint, &self.state.includes))
     }
 
     /// True if the state includes all writes that another member had logged by `needs`.
@@ -108,12 +109,13 @@ impl Replica {
         self.inbox.writes().chain(under_way).map(|write| write.fingerprint)
     }
 
+    /// The value of [`TaskState::includes`].
     fn includes(&self, last: LogPosition) -> Vec<LogPosition> {
         let number = match self.inbox.writes().min_by_key(|write| write.number) {
             Some(next) => next.number.saturating_sub(1),
             None => last.number.max(self.inbox.last_write),
         };
-        let inherited = self.state.includes.iter().filter(|it| it.log != last.log);
+        let inherited = self.state.includes.iter().filter(|position| position.log != last.log);
         let inherited = inherited.take(MAX_INHERITED).copied();
         std::iter::once(LogPosition { number, ..last }).chain(inherited).collect()
     }

@@ -31,9 +31,7 @@ impl Replica {
         if self.cleared_until > Instant::START {
             self.advance_clock(now);
         }
-        let has_stepped = self.answer(world)
-            || self.time_out(now, world)
-            || (self.state.task.wants_points() && self.take_points(limit, world));
+        let has_stepped = self.handle_next_input(now, limit, world);
         match self.phase {
             Phase::Cancelled { .. } => {}
             Phase::Stopping(Stop::Restart) => self.state.task.suspend(now.wall, world),
@@ -48,6 +46,13 @@ impl Replica {
         }
         self.report_warm();
         has_stepped
+    }
+
+    /// Handles a response, or else a timeout, or else points. Returns false if none is ready.
+    fn handle_next_input(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
+        self.answer(world)
+            || self.time_out(now, world)
+            || (self.state.task.wants_points() && self.take_points(limit, world))
     }
 
     /// Moves the clock up to the next input, or as far as it is known that there is none.
@@ -69,7 +74,8 @@ impl Replica {
             } else {
                 self.cleared_until = blind.times.start;
             }
-            return self.advance_clock(now);
+            self.advance_clock(now);
+            return;
         }
         self.move_clock(next, now);
     }
@@ -91,7 +97,8 @@ impl Replica {
         self.state.task.skip(origin, from, self.clock.wall);
     }
 
-    /// One stall only delays a `deadman`. Many can keep it from ever completing a count.
+    /// Moves the clock over a stall. One stall only delays a `deadman`. But the many stalls of an
+    /// overloaded member can keep it from ever completing a count, so they are reported as gaps.
     fn skip_stall(&mut self, stall: &Stall, now: Now) {
         let from = self.clock.wall;
         let timer = self.state.task.poll_timeout();
@@ -177,13 +184,13 @@ impl Replica {
         let rest = self.inbox.rest();
         let task = &mut self.state.task;
         let points = &rest[..rest.len().min(limit)];
-        let (is_late, alike) = self.backlog.first_run(now, points);
+        let (is_backlog, alike) = self.backlog.first_run(now, points);
         let points = &points[..alike];
         if !self.inbox.has_begun() {
             task.begin_write();
         }
         task.seen.is_fed_directly = !write.is_stored;
-        if is_late {
+        if is_backlog {
             task.set_sending(Sending::Late, now.wall, world);
         }
         let done = if self.spec.catch_up.0 == 0 || !write.is_shared() {
@@ -191,7 +198,7 @@ impl Replica {
         } else {
             handle_unread(task, now.wall, points, world)
         };
-        if is_late {
+        if is_backlog {
             task.set_sending(Sending::All, now.wall, world);
         }
         self.inbox.advance(done);

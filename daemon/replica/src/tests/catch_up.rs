@@ -212,7 +212,7 @@ impl Lab {
 
     fn snapshot(&self, origin: SnapshotOrigin) -> StoredSnapshot {
         let now = self.now().wall.plus(model::Duration(900_000_000));
-        let snapshot = self.replica.as_ref().and_then(|it| it.snapshot(now));
+        let snapshot = self.replica.as_ref().and_then(|replica| replica.snapshot(now));
         let bytes = snapshot.expect("it has a state").encode();
         let times = SnapshotTimes::of(&bytes).expect("valid");
         StoredSnapshot { bytes: bytes.into(), times, origin }
@@ -221,7 +221,8 @@ impl Lab {
     fn restart(&mut self, stored: &StoredSnapshot) {
         let task = self.spec.start().expect("valid");
         let state = State::restore(task, &self.spec, stored, self.now().wall);
-        (self.log, self.known) = (WriteLog::new(1), self.stored.len());
+        self.log = WriteLog::new(1);
+        self.known = self.stored.len();
         self.start(Some(state.expect("valid")));
     }
 
@@ -328,7 +329,10 @@ fn a_new_task_sends_the_alerts_that_are_on_and_then_goes_on_like_an_old_one() {
         let is_of_a = |event: &String| event.starts_with("host=a");
         assert_eq!(lab.sent.drain(..).filter(is_of_a).collect::<Vec<_>>(), on, "{rule}");
         let later = |events: Vec<String>| -> Vec<_> {
-            events.into_iter().filter(|it| is_of_a(it) && it.as_str() > "host=a 133").collect()
+            events
+                .into_iter()
+                .filter(|event| is_of_a(event) && event.as_str() > "host=a 133")
+                .collect()
         };
         assert_eq!(later(lab.finish()), later(undisturbed(rule)), "{rule}");
     }
@@ -366,7 +370,7 @@ fn an_edit_keeps_the_old_nodes_and_gives_the_new_ones_their_history() {
     let task = lab.spec.start().expect("valid");
     lab.start(Some(State::inherit(task, &old.expect("it has a state"), lab.now().wall)));
     let later = |events: Vec<String>| -> Vec<_> {
-        events.into_iter().filter(|it| it.split(' ').nth(1) > Some("110")).collect()
+        events.into_iter().filter(|event| event.split(' ').nth(1) > Some("110")).collect()
     };
     let expected = later(undisturbed(&rule(50)));
     assert!(expected.len() > 4);

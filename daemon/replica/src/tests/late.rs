@@ -153,7 +153,7 @@ fn stalls_that_keep_a_deadman_from_counting_are_reported_as_a_gap() {
 }
 
 #[test]
-fn a_task_whose_queue_overflows_handles_its_backlog_unless_that_is_old() {
+fn a_task_whose_queue_overflows_handles_the_queued_writes_unless_they_are_old() {
     for (seconds, sum) in [(20, 5), (40, 4)] {
         let mut cluster = Cluster::start(1);
         cluster.deliver(0, 4, WriteKind::Cluster);

@@ -89,8 +89,8 @@ fn the_events_from_the_history_of_a_stand_in_can_be_withdrawn() {
 }
 
 #[test]
-fn a_backlog_from_before_the_restart_of_the_source_is_not_handled_again() {
-    for (is_paused, backlog_after) in [(true, 0), (true, 2), (false, 0), (false, 2)] {
+fn held_up_writes_from_before_the_restart_of_the_source_are_not_handled_again() {
+    for (is_paused, writes_after) in [(true, 0), (true, 2), (false, 0), (false, 2)] {
         let mut cluster = Cluster::start(3);
         cluster.hosts[0].is_paused = is_paused;
         cluster.cut = vec![(0, 1), (0, 2)];
@@ -102,12 +102,12 @@ fn a_backlog_from_before_the_restart_of_the_source_is_not_handled_again() {
         cluster.hosts[0].is_paused = false;
         cluster.cut.clear();
         cluster.raised.clear();
-        cluster.run(backlog_after * STEP);
+        cluster.run(writes_after * STEP);
         for number in 4..=cluster.written {
             cluster.deliver(0, number, WriteKind::Cluster);
         }
         cluster.write(5, &[0, 2]);
-        let case = format!("paused: {is_paused}, backlog after {backlog_after} steps");
+        let case = format!("paused: {is_paused}, writes after {writes_after} steps");
         assert_eq!(cluster.sums(), [cluster.written; 2], "{case}");
         assert_eq!(cluster.raised, [], "{case}");
     }

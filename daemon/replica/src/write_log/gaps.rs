@@ -10,7 +10,7 @@ use std::time::Duration;
 use rpc::WriteKind;
 
 use crate::Instant;
-use crate::timing::{COMPARE_INTERVAL, GRACE, MAX_PROBE_PAUSE, MAX_WAIT, MIN_PROBE_PAUSE};
+use crate::timing::{COMPARE_INTERVAL, GRACE, MAX_PROBE_INTERVAL, MAX_WAIT, MIN_PROBE_INTERVAL};
 
 /// The outcome of a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,26 +18,27 @@ pub enum Probe {
     /// InfluxDB has no points that this member lacks, or would not say.
     Nothing,
     Unreachable,
-    /// It has points that have not arrived.
+    /// InfluxDB has points that have not arrived.
     Gap,
 }
 
 /// What is known about the writes to a database that tasks read.
 #[derive(Debug)]
 pub(super) struct Watch {
-    /// How the writes that InfluxDB has come here.
+    /// The way by which this member gets the writes that InfluxDB stores.
     pub(super) way: WriteKind,
     rhythm: Rhythm,
     /// The last write to any member, or the last probe that found something wrong.
     silent_since: Instant,
-    /// A task wants the next probe without regard to the pace.
+    /// True if a task waits for the next probe, which then comes as soon as possible.
     pub(super) is_urgent: bool,
     /// The last write to any member, or the last probe.
     checked: Instant,
-    /// The last write to this member, and to any other one.
+    /// The last write to this member.
     heard: Instant,
+    /// The last write to any other member.
     heard_elsewhere: Instant,
-    /// Until then, nothing is missing that was not logged as a gap.
+    /// All writes before this time have arrived, or belong to a gap that was logged.
     complete: Instant,
     /// Writes may be getting lost. The next one that arrives ends a gap.
     pub(super) is_broken: bool,
@@ -64,7 +65,8 @@ impl Watch {
     /// Returns true if the database should be probed now.
     pub(super) fn poll_probe(&mut self, now: Instant, has_contact: bool) -> bool {
         if has_contact && self.heard + GRACE < self.heard_elsewhere {
-            // This member would take the writes that only it has missed for a gap.
+            // Other members still get writes, so there is no gap. A probe would mistake the writes
+            // that only this member has missed for one.
             self.checked = now;
             self.complete = now;
         }
@@ -74,9 +76,9 @@ impl Watch {
     /// Probes begin when a silence is half as long again as usual, and get rarer while it lasts.
     fn next_probe(&self) -> Instant {
         let unusual = self.silent_since + self.rhythm.usual * 3 / 2;
-        let pause = unusual.since(self.checked).max(self.checked.since(self.silent_since) / 2);
-        let longest = if self.is_urgent { MIN_PROBE_PAUSE } else { MAX_PROBE_PAUSE };
-        self.checked + pause.clamp(MIN_PROBE_PAUSE, longest)
+        let interval = unusual.since(self.checked).max(self.checked.since(self.silent_since) / 2);
+        let longest = if self.is_urgent { MIN_PROBE_INTERVAL } else { MAX_PROBE_INTERVAL };
+        self.checked + interval.clamp(MIN_PROBE_INTERVAL, longest)
     }
 
     pub(super) fn handle_probe(&mut self, now: Instant, probe: Probe) {
@@ -135,21 +137,23 @@ impl Watch {
         self.complete = end;
     }
 
-    /// A probe that is answered at once holds up no timer.
+    /// The times up to which timers may fire. They include a margin, so that a probe that is
+    /// answered at once holds up no timer.
     pub(super) fn trust(&self) -> Trust {
         let margin = 2 * COMPARE_INTERVAL;
         Trust {
             timers: self.next_probe() + margin,
-            deadman: self.checked + MIN_PROBE_PAUSE + margin,
+            deadman: self.checked + MIN_PROBE_INTERVAL + margin,
         }
     }
 }
 
-/// The times from which timers wait for a write or a probe, lest they take a gap for silence.
+/// The times from which timers wait for a write or a probe, so that they do not take a gap for
+/// silence.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Trust {
     pub(crate) timers: Instant,
-    /// For a `deadman` that may be about to fire.
+    /// The earlier time that applies to a `deadman` that may be about to fire.
     pub(crate) deadman: Instant,
 }
 
@@ -164,9 +168,9 @@ impl Trust {
 /// Learns how long the silences between the writes to a database are.
 #[derive(Debug, Default)]
 struct Rhythm {
-    /// The longest silences that are recent for their length, longest first.
+    /// The longest recent silences, longest first. Each is kept for eight times its length.
     silences: Vec<Range<Instant>>,
-    /// The second longest, because one outage is no habit.
+    /// The length of the second longest silence. The longest may have been an outage.
     usual: Duration,
 }
 

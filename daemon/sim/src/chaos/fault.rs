@@ -79,7 +79,7 @@ pub(crate) enum FaultKind {
     RepeatedData,
     /// The tasks of a member drop points from their queues.
     DroppedData,
-    /// The tasks of all members do so.
+    /// The tasks of all members drop points from their queues.
     Overflow,
     /// InfluxDB stores writes, but sends them to no member.
     Subscriptions,
@@ -213,7 +213,9 @@ impl ChaosRun<'_> {
                 self.throttle(n);
             }
             FaultKind::Pause => world.pause(n),
-            FaultKind::Offline => _ = world.network.offline.insert(n),
+            FaultKind::Offline => {
+                world.network.offline.insert(n);
+            }
             FaultKind::Partition => {
                 let (one, other): (Vec<_>, Vec<_>) =
                     (0..world.nodes.len()).partition(|_| rng.random());
@@ -222,9 +224,13 @@ impl ChaosRun<'_> {
             FaultKind::Udp => {
                 let other = (n + 1) % world.nodes.len();
                 world.network.udp_cut.insert((n, other));
-                world.network.udp_cut.extend(rng.random::<bool>().then_some((other, n)));
+                if rng.random::<bool>() {
+                    world.network.udp_cut.insert((other, n));
+                }
             }
-            FaultKind::Tcp => _ = world.network.tcp_cut.insert((n, (n + 1) % world.nodes.len())),
+            FaultKind::Tcp => {
+                world.network.tcp_cut.insert((n, (n + 1) % world.nodes.len()));
+            }
             FaultKind::Loss => {
                 world.network.quality.loss = 0.2;
                 world.network.quality.duplicate = 0.1;
@@ -301,7 +307,8 @@ impl ChaosRun<'_> {
                 world.start(n);
                 // A removal that is not possible now is left to `replace_lost_members`.
                 for (host, id) in std::mem::take(&mut self.lost) {
-                    match (host == n).then(|| self.remove_by_another(n, id)).flatten() {
+                    let removal = if host == n { self.remove_by_another(n, id) } else { None };
+                    match removal {
                         Some(done) => self.undo_later(Duration::from_secs(10), Undo::Add(done)),
                         None => self.lost.push((host, id)),
                     }
@@ -342,12 +349,15 @@ impl ChaosRun<'_> {
             }
             FaultKind::SlowDisk | FaultKind::FullDisk => {
                 world.nodes[n].fsync = FSYNC;
-                if std::mem::take(&mut world.nodes[n].disk.full) {
+                if world.nodes[n].disk.full {
+                    world.nodes[n].disk.full = false;
                     world.input(n, Input::Disk(None));
                 }
             }
             FaultKind::Clock | FaultKind::ClockFarBehind => world.set_skew(n, 0),
-            FaultKind::Offline => _ = world.network.offline.remove(&n),
+            FaultKind::Offline => {
+                world.network.offline.remove(&n);
+            }
             FaultKind::LateData
             | FaultKind::LostData
             | FaultKind::RepeatedData
@@ -489,7 +499,7 @@ fn set_inflows(world: &mut World, inflow: Inflow) {
 fn sees_most(world: &World, n: usize) -> bool {
     let Some(member) = &world.nodes[n].member else { return false };
     let members = member.cluster_view().members;
-    2 * members.iter().filter(|m| m.status.is_active()).count() > members.len()
+    2 * members.iter().filter(|member| member.status.is_active()).count() > members.len()
 }
 
 #[cfg(test)]

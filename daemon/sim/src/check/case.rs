@@ -11,7 +11,7 @@ pub(super) enum Deviation {
     Lost,
     /// A minute after the last fault, a handler does not have this level.
     Level,
-    /// The same for a handler with `notify`.
+    /// A minute after the last fault, a handler with `notify` has not reported this level.
     Report,
     /// A level arrived that the data does not give at that time.
     False,

@@ -16,12 +16,12 @@ use crate::host::{COLLECT_INTERVAL, rack_of};
 use crate::node::true_time;
 use crate::observed::{EventName, Fault};
 use crate::rules::{DEADMAN_INTERVAL, DEADMAN_TOPIC, EDITED_TOPIC, RACK_TOPIC};
-use crate::world::{PAUSE, SNAPSHOT_INTERVAL, World};
+use crate::world::{PLACEMENT_DELAY, SNAPSHOT_INTERVAL, World};
 
 /// An event is delivered and reported to the other members within this time after it is due.
 const IN_FLIGHT: Duration = Duration::from_secs(2);
 /// A fault affects events up to this long after its end, by their own time: writers retry for 20 s,
-/// and rules remember as much.
+/// and the windows of the rules cover another 20 s.
 const AFTERMATH: Duration = Duration::from_secs(40);
 
 /// An excuse for what happens in a single fault.
@@ -38,16 +38,16 @@ const EXCUSES: &[Excuse] = &[
         faults: &[Partition, Tcp, Offline, Throttle],
         applies: |case, _, _| matches!(case.deviation, Twice | Order),
     },
-    // A member fails after the receiver has an event, and before the others know (faults.md).
+    // A member fails after the receiver has an event, and before the others know (rare-cases.md).
     Excuse {
         name: "in-flight",
         faults: &[Kill, Power, OldDisk, LostDisk, Pause, Offline],
         applies: |case, fault, _| {
             matches!(case.deviation, Twice | Order)
-                && case.arrivals[0].0.abs_diff(fault.from) < IN_FLIGHT
+                && case.arrivals.first().is_some_and(|(at, _)| at.abs_diff(fault.from) < IN_FLIGHT)
         },
     },
-    // The old and the new version of a task both raise an event (faults.md).
+    // The old and the new version of a task both raise an event (rare-cases.md).
     Excuse {
         name: "both-versions-send",
         faults: &[Edit],
@@ -66,7 +66,7 @@ const EXCUSES: &[Excuse] = &[
         applies: is_false_at_faulty_host,
     },
     // A `deadman` counts points when they arrive, by the clock of its member. InfluxDB does not
-    // know that time (changes-and-gaps.md, limits.md).
+    // know that time (rare-cases.md).
     Excuse {
         name: "deadman-by-arrival",
         faults: &[Power, Subscriptions, Influxdb, Overflow, Upgrade, RepeatedData, Clock],
@@ -103,7 +103,7 @@ const EXCUSES: &[Excuse] = &[
             &*case.name.topic == EDITED_TOPIC && !world.settings.has_influxdb()
         },
     },
-    // A gap shows only if the writers collect newer points during it (changes-and-gaps.md).
+    // A gap shows only if the writers collect newer points during it (rare-cases.md).
     Excuse {
         name: "brief-gap",
         faults: &[Subscriptions],
@@ -113,16 +113,17 @@ const EXCUSES: &[Excuse] = &[
         },
     },
     // A task that reads from InfluxDB assumes that it has all points before the newest of a series
-    // (changes-and-gaps.md).
+    // (rare-cases.md).
     Excuse { name: "overtaken", faults: &[Power, Overflow, Edit], applies: begins_within_burst },
-    // A side of a partition that has no member of a task starts it from its history (faults.md).
+    // A side of a partition that has no member of a task starts it from its history
+    // (rare-cases.md).
     Excuse {
         name: "stand-in",
         faults: &[Partition, Tcp],
         applies: |case, _, world| case.deviation == False && world.settings.task_members > 0,
     },
     // A task that can read no state starts its totals over. Without InfluxDB, it also sends the
-    // levels again that began while its windows were filling (faults.md).
+    // levels again that began while its windows were filling (rare-cases.md).
     Excuse {
         name: "no-state",
         faults: &[Upgrade],
@@ -131,7 +132,7 @@ const EXCUSES: &[Excuse] = &[
         },
     },
     // Points that are over ten minutes ahead of the clock are not ordered, and windows drop them
-    // (limits.md).
+    // (rare-cases.md).
     Excuse {
         name: "points-ahead",
         faults: &[ClockFarBehind],
@@ -150,7 +151,7 @@ pub(super) fn excuse(world: &World, case: &Case) -> Option<&'static str> {
         // After a copy or a read, a task skips a write that its state includes (REPLICA.md).
         _ if counts_only_repeats(world, case) => Some("deadman-by-repeat"),
         // The same alert has come from a clock that was ahead, and that time has yet to come
-        // (limits.md).
+        // (rare-cases.md).
         Twice if follows_the_future(world, case) => Some("time-ahead"),
         _ => {
             let mut faults =
@@ -189,7 +190,7 @@ fn begins_within_burst(case: &Case, fault: &Fault, world: &World) -> bool {
     let is_last = |saved: &Duration| (*saved..*saved + SNAPSHOT_INTERVAL).contains(&fault.from);
     let starts = match fault.kind {
         Power => world.observed.saved.iter().copied().filter(is_last).collect(),
-        Edit => vec![fault.from + PAUSE],
+        Edit => vec![fault.from + PLACEMENT_DELAY],
         _ => vec![fault.from],
     };
     world.observed.bursts.iter().any(|&(sent, host)| {
@@ -238,10 +239,10 @@ fn counts_only_repeats(world: &World, case: &Case) -> bool {
 fn excuse_loss(world: &World, case: &Case) -> Option<&'static str> {
     let event = &world.observed.events[&case.name];
     if event.is_lost_with_disk {
-        // The only disk that held the event is gone (faults.md).
+        // The only disk that held the event is gone (rare-cases.md).
         return Some("disk-lost");
     }
-    // A member that was cut off drops its events for the state of another one (faults.md).
+    // A member that was cut off drops its events for the state of another one (rare-cases.md).
     event.is_withdrawn.then_some("withdrawn")
 }
 

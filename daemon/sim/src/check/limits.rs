@@ -36,7 +36,9 @@ impl World {
     pub(crate) fn check_specs(&mut self) {
         for n in self.hosts(Self::is_in_cluster) {
             let node = &self.nodes[n];
-            let Some(member) = node.member.as_ref().filter(|m| m.is_settled()) else { continue };
+            let Some(member) = node.member.as_ref().filter(|member| member.is_settled()) else {
+                continue;
+            };
             let specs = member.specs().iter();
             let now = specs.map(|(key, state)| (key.clone(), state.stamp)).collect();
             if let Some(before) = self.checks.held.insert((n, node.life), now) {

@@ -18,24 +18,27 @@ const APART: Duration = Duration::from_secs(20);
 
 impl World {
     /// Checks that members that have been ready for a while see each other as ready.
-    pub(crate) fn check_news(&mut self) {
+    pub(crate) fn check_readiness(&mut self) {
         // A member that is not listed counts as removed, not as a missed broadcast.
-        self.check_news_by(|member, id| {
+        self.check_readiness_by(|member, id| {
             member.cluster_view().members.iter().all(|seen| seen.id != id || seen.ready)
         });
     }
 
     /// Tests pass a different `sees_ready` to provoke a violation.
-    pub(super) fn check_news_by(&mut self, sees_ready: fn(&Member, MemberId) -> bool) {
+    pub(super) fn check_readiness_by(&mut self, sees_ready: fn(&Member, MemberId) -> bool) {
         let before = std::mem::take(&mut self.checks.ready);
         let mut settled = Vec::new();
         for (n, member) in running(&self.nodes) {
             let node = &self.nodes[n];
             if node.is_up() && member.readiness() == Readiness::Ready {
-                let key = (n, node.life, member.roster().live(&node.id).map_or(0, |e| e.epoch));
+                let key =
+                    (n, node.life, member.roster().live(&node.id).map_or(0, |entry| entry.epoch));
                 let since = before.get(&key).copied().unwrap_or(self.now);
                 self.checks.ready.insert(key, since);
-                settled.extend((since + SPREAD < self.now).then_some((n, member)));
+                if since + SPREAD < self.now {
+                    settled.push((n, member));
+                }
             }
         }
         let recent =
@@ -44,7 +47,9 @@ impl World {
             return;
         }
         for (n, member) in &settled {
-            let peers = settled.iter().filter(|(at, m)| at != n && m.cluster() == member.cluster());
+            let peers = settled
+                .iter()
+                .filter(|(host, peer)| host != n && peer.cluster() == member.cluster());
             for (other, peer) in peers {
                 self.checks.require("ready", self.now, sees_ready(peer, member.id()), || {
                     format!("m{n} is ready, but m{other} has not heard of it")

@@ -13,13 +13,13 @@ use super::case::{Case, Deviation};
 use crate::observed::EventName;
 use crate::world::World;
 
-/// The id of these handlers. No other one has `notify`.
+/// The id of every handler with `notify`.
 const REPORTING: &str = "notify";
 
-/// They report a change within this time, by their `wait` and `interval`.
+/// The handlers report a change within this time, by their `wait` and `interval`.
 const REPORT_TIME: Duration = Duration::from_secs(35);
 
-/// The topic of each, and its `notify` block.
+/// The topic of each handler, and its `notify` block.
 const HANDLERS: [(&str, &str); 3] = [
     ("cpu", r#"{"group-by": [], "wait": "4s", "interval": "20s"}"#),
     ("disk", "{}"),
@@ -69,8 +69,8 @@ impl World {
         last.named.extend(on.clone());
         last.arrival = (self.now, n);
         let before = std::mem::replace(&mut last.on, on);
-        let is_repeat =
-            before == last.on && (!has_ended_alert || !group.alerts.iter().any(|it| it.was_missed));
+        let is_repeat = before == last.on
+            && (!has_ended_alert || !group.alerts.iter().any(|alert| alert.was_missed));
         if self.observed.faults.is_empty() {
             self.checks.require("twice", self.now, !is_repeat, || {
                 format!("m{n} repeats the message {id}")

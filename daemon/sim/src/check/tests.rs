@@ -117,11 +117,11 @@ fn a_member_above_its_limits_and_a_missed_broadcast_are_reported() {
     assert_eq!(world.checks.violations[0].invariant, "limits");
     world.checks.violations.clear();
     world.run(30 * SECOND);
-    world.check_news_by(|_, _| false);
+    world.check_readiness_by(|_, _| false);
     world.run(10 * SECOND);
-    world.check_news();
+    world.check_readiness();
     assert!(world.checks.violations.is_empty());
-    world.check_news_by(|_, _| false);
+    world.check_readiness_by(|_, _| false);
     assert_eq!(world.checks.violations[0].invariant, "ready");
 }
 
@@ -208,9 +208,13 @@ fn a_member_that_was_removed_while_it_had_no_network_leaves_and_returns_without_
         assert!(!world.is_in_cluster(2), "seed {seed}: it has not left");
         assert!(matches!(world.add(0, 2), Some(Ok(_))));
         world.run(60 * SECOND);
-        let alerts = || world.observed.events.iter().filter(|it| &*it.0.topic == DEADMAN_TOPIC);
+        let alerts =
+            || world.observed.events.iter().filter(|(name, _)| &*name.topic == DEADMAN_TOPIC);
         assert!(alerts().count() > 0, "seed {seed}: without a network, all hosts seem silent");
-        let sent: Vec<_> = alerts().filter(|it| !it.1.arrivals.is_empty()).map(|it| it.0).collect();
+        let sent: Vec<_> = alerts()
+            .filter(|(_, event)| !event.arrivals.is_empty())
+            .map(|(name, _)| name)
+            .collect();
         assert!(sent.is_empty(), "seed {seed}: {sent:?}");
     }
 }

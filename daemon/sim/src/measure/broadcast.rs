@@ -97,7 +97,7 @@ pub(super) fn measure(members: usize, seeds: u64) -> [Measurement; 3] {
         let mut mesh = Mesh::new(seed, members);
         mesh.run(Duration::from_mins(2), usize::MAX);
         for round in 0..BROADCASTS_PER_SEED {
-            mesh.machines[round % members].broadcast(&PAYLOAD).expect("the backlog is short");
+            mesh.machines[round % members].broadcast(&PAYLOAD).expect("few are waiting");
             times.push(mesh.run(TIMEOUT, members - 1));
             mesh.run(Duration::from_secs(1), usize::MAX);
         }

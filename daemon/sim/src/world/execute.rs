@@ -10,7 +10,7 @@ use rpc::{
     encode_request,
 };
 
-use super::{Back, Happening, World, new_cluster, node_of, source};
+use super::{Happening, OpenRequest, RequestKind, World, new_cluster, node_of, source};
 use crate::observed::EventName;
 use crate::runner::Job;
 
@@ -66,31 +66,33 @@ impl World {
             }
             Output::GossipSync { to, bytes } => self.gossip_sync(n, to, bytes),
             Output::GossipSyncReply { id, bytes } => {
-                if let Some((back, life, Back::Sync)) = self.inbound.get(&id.0).cloned()
-                    && self.network.connects(n, back)
+                if let Some(OpenRequest { caller, life, kind: RequestKind::Sync }) =
+                    self.inbound.get(&id.0).cloned()
+                    && self.network.connects(n, caller)
                 {
                     self.inbound.remove(&id.0);
                     self.bytes += bytes.len() as u64;
                     let delay = self.network.delay(&mut self.rng);
                     let input = Input::GossipSyncReply(Some((source(n), bytes)));
-                    self.schedule(delay, Happening::Input(back, life, input));
+                    self.schedule(delay, Happening::Input(caller, life, input));
                 }
             }
             Output::Call { id, to, header, request, deadline } => {
-                self.call(n, id, &to, (&header, &request), deadline);
+                self.call(n, id, &to, &header, &request, deadline);
             }
             Output::Answer { id, answer } => {
-                let Some((back, life, Back::Call(call, kind))) = self.inbound.get(&id.0).cloned()
+                let Some(OpenRequest { caller, life, kind: RequestKind::Call(call, kind) }) =
+                    self.inbound.get(&id.0).cloned()
                 else {
                     return;
                 };
                 // If the return path is cut, the call times out.
-                if self.network.connects(n, back) {
+                if self.network.connects(n, caller) {
                     self.inbound.remove(&id.0);
                     let result = self.answer(kind, &answer);
                     let delay = self.network.delay(&mut self.rng);
                     let input = Input::Answer { id: call, result };
-                    self.schedule(delay, Happening::Input(back, life, input));
+                    self.schedule(delay, Happening::Input(caller, life, input));
                 }
             }
             Output::Probe { id, address, deadline, .. } => {
@@ -113,7 +115,7 @@ impl World {
             }
             Output::ClusterChanged { cluster, state } => {
                 self.say(|| format!("m{n} is in cluster {cluster}, {state}"));
-                // Writes from before it learned of its removal no longer count.
+                // Writes from before the member learned of its removal no longer count.
                 self.checks.held.remove(&(n, life));
             }
             Output::Stopped => {
@@ -122,12 +124,12 @@ impl World {
                 self.end(n);
             }
             Output::PlacementChanged | Output::DefinitionChanged(SpecKey::Task { .. }) => {
-                self.later(n, super::tasks::PAUSE, Job::Place(false));
+                self.later(n, super::tasks::PLACEMENT_DELAY, Job::Place { repeats: false });
             }
             Output::CompareLevels(levels) => {
                 self.later(n, Duration::ZERO, Job::CompareLevels(levels));
             }
-            Output::SaveSpecs(_) => self.later(n, super::tasks::PAUSE, Job::StopShared),
+            Output::SaveSpecs(_) => self.later(n, super::tasks::PLACEMENT_DELAY, Job::StopShared),
             Output::ClusterKey(_) | Output::DefinitionChanged(_) => {}
             Output::Record(update) => self.recorded(n, &update),
             Output::Log(line) => self.logged(n, &line),
@@ -137,7 +139,9 @@ impl World {
     /// Notes withdrawn alerts, and adds lost ones to the story.
     fn recorded(&mut self, n: usize, update: &AlertUpdate) {
         // No handler has a `match`, so nothing else is filtered.
-        for delivery in update.deliveries.iter().filter(|it| it.state == DeliveryState::Filtered) {
+        for delivery in
+            update.deliveries.iter().filter(|delivery| delivery.state == DeliveryState::Filtered)
+        {
             let name = EventName::new(&delivery.topic, &update.body);
             self.say(|| format!("m{n} withdraws {name}"));
             self.observed.event(&name).is_withdrawn = true;
@@ -168,14 +172,15 @@ impl World {
         let delay = self.network.delay(&mut self.rng);
         let target = node_of(&to.address)
             .map(|(target, _)| target)
-            .filter(|t| self.is_listening(*t) && self.network.connects(n, *t));
+            .filter(|target| self.is_listening(*target) && self.network.connects(n, *target));
         let Some(target) = target else {
             let input = Input::GossipSyncReply(None);
-            return self.schedule(delay, Happening::Input(n, life, input));
+            self.schedule(delay, Happening::Input(n, life, input));
+            return;
         };
         self.bytes += bytes.len() as u64;
         self.note(&bytes);
-        let id = self.inbound_id(n, life, Back::Sync);
+        let id = self.inbound_id(n, life, RequestKind::Sync);
         self.schedule(Duration::from_secs(10), Happening::Lost(id.0));
         let input = Input::GossipSync { id, from: source(n), bytes };
         let life = self.nodes[target].life;
@@ -207,7 +212,8 @@ impl World {
         n: usize,
         id: member::CallId,
         to: &str,
-        (header, request): (&Header, &Request),
+        header: &Header,
+        request: &Request,
         deadline: Duration,
     ) {
         let call = request.call();
@@ -218,30 +224,36 @@ impl World {
             let input = Input::Answer { id, result: Err(error) };
             world.schedule(after, Happening::Input(n, life, input));
         };
-        let Some((target, port)) = node_of(to).filter(|(t, _)| *t < self.nodes.len()) else {
-            return failed(self, delay, CallError::Unreachable("no such host".into()));
+        let Some((target, port)) = node_of(to).filter(|(target, _)| *target < self.nodes.len())
+        else {
+            failed(self, delay, CallError::Unreachable("no such host".into()));
+            return;
         };
         if !self.network.connects(n, target) {
             // Packets are dropped silently, so the call times out.
-            return failed(self, deadline, CallError::Lost("no answer".into()));
+            failed(self, deadline, CallError::Lost("no answer".into()));
+            return;
         }
         if !self.is_listening(target) {
-            return failed(self, delay, CallError::Unreachable("connection refused".into()));
+            failed(self, delay, CallError::Unreachable("connection refused".into()));
+            return;
         }
         if port != 9091 {
-            return failed(self, delay, CallError::NotRpc("HTTP 404".into()));
+            failed(self, delay, CallError::NotRpc("HTTP 404".into()));
+            return;
         }
         // A joining member already has the key from its invitation.
         let key = |n: usize| self.nodes[n].member.as_ref().map(Member::key);
         if !matches!(call, Call::Hello | Call::Join) && key(n) != key(target) {
             let input = Input::Answer { id, result: Ok(Err(Refusal::Unauthenticated)) };
-            return self.schedule(2 * delay, Happening::Input(n, life, input));
+            self.schedule(2 * delay, Happening::Input(n, life, input));
+            return;
         }
         self.links.insert((n, target));
         self.bytes += body.len() as u64;
         self.note(body);
         let (header, request) = decode_request(call.path(), body).expect("our own");
-        let inbound = self.inbound_id(n, life, Back::Call(id, call));
+        let inbound = self.inbound_id(n, life, RequestKind::Call(id, call));
         self.schedule(deadline, Happening::Lost(inbound.0));
         let life = self.nodes[target].life;
         let input = Input::Request { id: inbound, header, request };

@@ -1,7 +1,7 @@
 //! The requests of writers, and their way to all members: through the subscriptions of InfluxDB, or
 //! through `/cluster` on one member.
 //!
-//! This does what `api/write.rs` and `cluster/forward.rs` do in the daemon.
+//! This does what `api/write.rs` and `cluster/forward_writes.rs` do in the daemon.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,14 +35,20 @@ impl World {
             }
             is_first = false;
             let batch = Arc::new(batch);
-            match fate {
-                Fate::Arrives if self.post(&batch) => self.data_mut().fleet.handle_accepted(&batch),
-                Fate::Arrives | Fate::Lost => return self.network.counts.add("request-lost", 1),
+            let is_accepted = match fate {
+                Fate::Arrives => self.post(&batch),
+                Fate::Lost => false,
                 Fate::Abandoned(delay) => {
                     self.network.counts.add("request-abandoned", 1);
-                    return self.schedule(delay, Happening::Abandoned(batch));
+                    self.schedule(delay, Happening::Abandoned(batch));
+                    return;
                 }
+            };
+            if !is_accepted {
+                self.network.counts.add("request-lost", 1);
+                return;
             }
+            self.data_mut().fleet.handle_accepted(&batch);
         }
     }
 
@@ -122,7 +128,8 @@ impl World {
         let mut count = |name| self.network.counts.add(name, 1);
         match self.nodes[n].inflow {
             Inflow::Lost(percent) if self.rng.random_ratio(percent, 100) => {
-                return count("data-missing");
+                count("data-missing");
+                return;
             }
             Inflow::Repeated if self.rng.random() => {
                 count("data-twice");

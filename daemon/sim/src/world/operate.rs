@@ -12,7 +12,7 @@ use rand::seq::SliceRandom as _;
 use rpc::{ClusterState, Frame, Header, Request};
 
 use super::tasks::{FIRST_VERSION, HAND_OVER_TIMEOUT};
-use super::{Happening, World, addresses, member_id, new_cluster};
+use super::{Happening, UnsavedEvent, World, addresses, member_id, new_cluster};
 use crate::node::Backup;
 use crate::observed::EventName;
 use crate::runner::Runner;
@@ -49,12 +49,8 @@ impl World {
         node.hands_over_until = None;
         // Inputs that are on their way to it are dropped.
         node.life += 1;
-        self.waiting.retain(|(at, ..)| *at != n);
-        let lost: Vec<u64> =
-            self.inbound.iter().filter(|(_, (back, ..))| *back == n).map(|(id, _)| *id).collect();
-        for id in lost {
-            self.inbound.remove(&id);
-        }
+        self.unsaved.retain(|event| event.host != n);
+        self.inbound.retain(|_, request| request.caller != n);
         self.hang_up(n);
     }
 
@@ -81,7 +77,8 @@ impl World {
             let overdue = Happening::Overdue(n, self.nodes[n].life);
             self.schedule(SHUTDOWN_TIMEOUT, overdue);
             if self.data.is_none() {
-                return self.input(n, Input::Stop);
+                self.input(n, Input::Stop);
+                return;
             }
             self.nodes[n].hands_over_until = Some(self.now + HAND_OVER_TIMEOUT);
             self.input(n, Input::HandOverTasks);
@@ -193,7 +190,12 @@ impl World {
         if seen.handlers.is_empty() {
             seen.handlers = handlers;
         }
-        self.waiting.push((n, node.life, member.last_write(), name));
+        self.unsaved.push(UnsavedEvent {
+            host: n,
+            life: node.life,
+            write: member.last_write(),
+            name,
+        });
     }
 
     /// A correction need not arrive, but is judged like any event if it does.
@@ -219,7 +221,10 @@ impl World {
 
     /// True if the host's member has joined a cluster or has added another member.
     pub(crate) fn is_in_cluster(&self, n: usize) -> bool {
-        self.nodes[n].member.as_ref().is_some_and(|m| m.state() == ClusterState::Initialized)
+        self.nodes[n]
+            .member
+            .as_ref()
+            .is_some_and(|member| member.state() == ClusterState::Initialized)
     }
 
     /// True if the host's member is in a cluster, or is the only one of the run.
@@ -272,7 +277,7 @@ impl World {
         let process = self.process(n, new_cluster(0), 0);
         process
             .pending()
-            .filter(|it| it.event.group.is_none())
+            .filter(|pending| pending.event.group.is_none())
             .map(|status| EventName::from(&*status.event))
             .collect()
     }

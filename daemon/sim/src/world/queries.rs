@@ -1,6 +1,6 @@
 //! The queries of a process to InfluxDB: reads for tasks that catch up, and probes for gaps.
 //!
-//! This does what `input/catch_up.rs` and `input/catch_up/probe.rs` do in the daemon.
+//! This does what `input/catch_up.rs` and `input/catch_up/gap_probe.rs` do in the daemon.
 
 use std::time::Duration;
 
@@ -45,7 +45,8 @@ impl World {
     pub(super) fn supply_slice(&mut self, n: usize, id: &Str, read: Read) {
         let open = self.task_mut(n, id).reading.take().map(|(_, rest)| rest);
         if open.is_none() {
-            let [from, until] = [read.from, read.until].map(|time| since_start(time.0));
+            let from = since_start(read.from.0);
+            let until = since_start(read.until.0);
             self.say(|| format!("m{n} reads for task {id} from {from:.3?} to {until:.3?}"));
             self.decided.add("read", 1);
         }

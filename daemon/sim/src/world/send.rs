@@ -21,7 +21,8 @@ const UNACKNOWLEDGED: Duration = Duration::from_secs(5);
 
 impl World {
     pub(super) fn attempt(&mut self, n: usize, attempt: Attempt) {
-        if self.springs(n, Trap::Attempt) {
+        let was_killed = self.kill_if_trapped(n, Trap::Attempt);
+        if was_killed {
             return;
         }
         let name = EventName::from(&*attempt.event);
@@ -33,9 +34,11 @@ impl World {
 
     fn take_connection(&mut self, n: usize) -> Stage {
         let runner = &mut self.nodes[n].runner;
-        let is_open =
-            !runner.log.contact.may_be_offline() && std::mem::take(&mut runner.is_connected);
-        if is_open { Stage::Sending } else { Stage::Connecting }
+        if runner.log.contact.may_be_offline() || !runner.is_connected {
+            return Stage::Connecting;
+        }
+        runner.is_connected = false;
+        Stage::Sending
     }
 
     pub(super) fn go_on_sending(
@@ -51,27 +54,37 @@ impl World {
         let clearance = match stage {
             // The time limit of an attempt does not include this wait.
             Stage::Retrying => log.contact.clear_retry(began),
-            _ if began + TIMEOUT <= now => return self.fail(n, &attempt, "no response"),
+            _ if began + TIMEOUT <= now => {
+                self.fail(n, &attempt, "no response");
+                return;
+            }
             Stage::Sending if began + UNACKNOWLEDGED <= now => {
-                return self.fail(n, &attempt, "the connection was closed");
+                self.fail(n, &attempt, "the connection was closed");
+                return;
             }
             Stage::Connecting | Stage::Sending if is_offline => Clearance::Wait,
             Stage::Connecting | Stage::Sending => Clearance::Send,
             Stage::Connected(at) => log.contact.clear_connection(began, at),
         };
         let next = match (clearance, stage) {
-            (Clearance::Abort, _) => return self.fail(n, &attempt, "this member was cut off"),
+            (Clearance::Abort, _) => {
+                self.fail(n, &attempt, "this member was cut off");
+                return;
+            }
             (Clearance::Wait, _) => {
-                return self.later(n, POLL_INTERVAL, Job::Send(attempt, stage, began));
+                self.later(n, POLL_INTERVAL, Job::Send(attempt, stage, began));
+                return;
             }
             (Clearance::Send, Stage::Retrying) => {
                 let stage = self.take_connection(n);
-                return self.go_on_sending(n, attempt, stage, now);
+                self.go_on_sending(n, attempt, stage, now);
+                return;
             }
             (Clearance::Send, Stage::Connecting) => Stage::Connected(now),
             (Clearance::Send, Stage::Connected(_)) if is_offline => Stage::Sending,
             (Clearance::Send, Stage::Connected(_) | Stage::Sending) => {
-                return self.send(n, &attempt);
+                self.send(n, &attempt);
+                return;
             }
         };
         self.go_on_sending(n, attempt, next, began);
@@ -112,7 +125,7 @@ impl World {
         let copies = arrivals.len();
         self.note(&[b'a', n as u8, copies as u8]);
         self.say(|| format!("receiver gets {name} for {handler} from m{n}, copy {copies}"));
-        self.springs(n, Trap::Arrival);
+        self.kill_if_trapped(n, Trap::Arrival);
     }
 
     pub(crate) fn refuse(&mut self, n: usize, name: &EventName, handler: Str) {
@@ -123,7 +136,7 @@ impl World {
     }
 
     /// Kills the process and returns true if this trap is set.
-    fn springs(&mut self, n: usize, trap: Trap) -> bool {
+    fn kill_if_trapped(&mut self, n: usize, trap: Trap) -> bool {
         if self.trap != Some(trap) {
             return false;
         }

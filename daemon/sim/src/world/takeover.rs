@@ -1,6 +1,6 @@
 //! The calls that a process answers without its member, and the way in which a task gets its state.
 //!
-//! This does what `rpc_port.rs` and `tasks/runner/takeover.rs` do in the daemon.
+//! This does what `rpc_port.rs` and `runner/copy_state.rs` do in the daemon.
 
 use std::time::Duration;
 
@@ -51,13 +51,16 @@ impl World {
     pub(super) fn serve_daemon(&mut self, call: DaemonCall) {
         let DaemonCall { caller, life, callee, header, request, deadline, failure } = call;
         if !self.network.connects(caller, callee) || self.nodes[callee].paused.is_some() {
-            return self.agenda.add(deadline, Happening::Job(caller, life, failure));
+            self.agenda.add(deadline, Happening::Job(caller, life, failure));
+            return;
         }
         let member = self.nodes[callee].member.as_ref();
-        let member =
-            member.filter(|it| header.to == Some(it.id()) && header.cluster == it.cluster());
-        let is_authorized = member.is_some_and(|it| it.roster().live(&header.from).is_some());
-        let is_removed = member.is_some_and(|it| it.roster().removed(&header.from).is_some());
+        let member = member
+            .filter(|member| header.to == Some(member.id()) && header.cluster == member.cluster());
+        let is_authorized =
+            member.is_some_and(|member| member.roster().live(&header.from).is_some());
+        let is_removed =
+            member.is_some_and(|member| member.roster().removed(&header.from).is_some());
         let id = self.nodes[callee].id;
         let now = Instant::from(self.moment(callee));
         let job = match (request, failure) {
@@ -79,15 +82,15 @@ impl World {
         self.run_task(n, &request.task);
         let now = self.moment(n);
         let node = &mut self.nodes[n];
-        let (Some(member), Some(task)) = (&node.member, node.runner.tasks.get_mut(&request.task))
-        else {
+        let Some(member) = &node.member else { return StateReply::Absent };
+        let Some(task) = node.runner.tasks.get_mut(&request.task) else {
             return StateReply::Absent;
         };
         let log = &node.runner.log;
-        let offer = task.replica.serve(now, (from, request), log.last(), log);
+        let offer = task.replica.serve(now, from, request, log.last(), log);
         let encode = |offer: StateOffer| {
             let waiting = member.waiting_offers(&request.task);
-            offer.encode(Vec::new(), waiting.map(|it| wire::encode(&it).into()).collect())
+            offer.encode(Vec::new(), waiting.map(|offer| wire::encode(&offer).into()).collect())
         };
         offer.map_or_else(|reply| reply, encode)
     }
@@ -107,14 +110,17 @@ impl World {
                 (source, POSSIBLE_DEADLINE, failure)
             }
             NextSource::Unknown => {
-                return self.later(n, Duration::ZERO, unanswered(Unanswered::Unknown));
+                self.later(n, Duration::ZERO, unanswered(Unanswered::Unknown));
+                return;
             }
             NextSource::Nobody => {
-                return self.later(n, Duration::ZERO, unanswered(Unanswered::Nobody));
+                self.later(n, Duration::ZERO, unanswered(Unanswered::Nobody));
+                return;
             }
         };
         if node.runner.log.contact.is_silent(source.member) {
-            return self.later(n, Duration::ZERO, failure);
+            self.later(n, Duration::ZERO, failure);
+            return;
         }
         request.read = node.runner.log.contact.read(source.member);
         self.call_daemon(n, &source, Request::State(request), deadline, failure);
@@ -126,8 +132,14 @@ impl World {
         }
         let now = Instant::from(self.moment(n));
         let response = match supply {
-            Supply::Load => return self.load(n, id),
-            Supply::Slice(read) => return self.supply_slice(n, id, read),
+            Supply::Load => {
+                self.load(n, id);
+                return;
+            }
+            Supply::Slice(read) => {
+                self.supply_slice(n, id, read);
+                return;
+            }
             Supply::Response(unanswered) => {
                 if matches!(unanswered, Unanswered::Absent(_) | Unanswered::Failed(_)) {
                     self.nodes[n].runner.log.contact.compare_soon(now);
@@ -161,10 +173,12 @@ impl World {
         }
         let stored = node.disk.snapshots.get(id);
         let stored = stored.filter(|(_, key)| is_starting && *key == task.replica.spec().key);
-        let taken = stored.and_then(|(bytes, _)| SnapshotTimes::of(bytes).ok()).map(|it| it.taken);
+        let taken =
+            stored.and_then(|(bytes, _)| SnapshotTimes::of(bytes).ok()).map(|times| times.taken);
         let state = State::adopt(task.replica.spec().start().ok()?, copy, taken, now.wall);
         let state = state.expect("a member wrote this snapshot")?;
-        let offers = copy.offers.iter().map(|it| wire::decode(it).expect("a member wrote this"));
+        let offers =
+            copy.offers.iter().map(|bytes| wire::decode(bytes).expect("a member wrote this"));
         self.input(n, Input::Offers(from, offers.collect()));
         let from = self.host_of(from).unwrap_or_default();
         self.say(|| format!("m{n} copies task {id} from m{from}"));

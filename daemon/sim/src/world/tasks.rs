@@ -1,6 +1,6 @@
 //! Starts, runs and stops the tasks of a process. [`Replica`] decides what each of them does.
 //!
-//! This does what `workers.rs`, `tasks/runner.rs` and `tasks/spread.rs` do in the daemon.
+//! This does what `workers.rs`, `runner.rs` and `tasks/placement.rs` do in the daemon.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,8 +23,8 @@ use crate::rules;
 use crate::runner::{Job, SimulatedTask, Supply};
 use crate::truth::Truth;
 
-/// The daemon's pause before it follows a change of the placement.
-pub(crate) const PAUSE: Duration = Duration::from_millis(100);
+/// The daemon waits this long before it follows a change of the placement.
+pub(crate) const PLACEMENT_DELAY: Duration = Duration::from_millis(100);
 /// The daemon checks the placement at least this often.
 const PLACEMENT_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a stopping daemon waits for others to take over its tasks.
@@ -101,7 +101,7 @@ impl World {
             self.later(n, phase, Job::Compare);
             self.later(n, SNAPSHOT_INTERVAL, Job::Save);
             self.probe(n);
-            self.work(n, Job::Place(true));
+            self.work(n, Job::Place { repeats: true });
         }
     }
 
@@ -113,7 +113,8 @@ impl World {
     pub(super) fn work(&mut self, n: usize, job: Job) {
         let node = &mut self.nodes[n];
         if node.paused.is_some() {
-            return node.runner.waiting.push(job);
+            node.runner.waiting.push(job);
+            return;
         }
         match job {
             _ if node.member.is_none() => {}
@@ -128,7 +129,7 @@ impl World {
             Job::Page(from, page) => self.handle_page(n, from, page),
             Job::Removal(from) => self.handle_removal(n, from),
             Job::Probed(found) => self.handle_probed(n, found),
-            Job::Place(repeats) => {
+            Job::Place { repeats } => {
                 if repeats {
                     self.later(n, PLACEMENT_INTERVAL, job);
                 }
@@ -143,8 +144,10 @@ impl World {
                 self.task_ids(n).iter().for_each(|id| self.save(n, id));
             }
             Job::Wake(id) => {
-                let task = node.runner.tasks.get_mut(&id);
-                if task.is_some_and(|task| task.wake.take_if(|at| *at <= self.now).is_some()) {
+                if let Some(task) = node.runner.tasks.get_mut(&id)
+                    && task.wake.is_some_and(|at| at <= self.now)
+                {
+                    task.wake = None;
                     self.run_task(n, &id);
                 }
             }
@@ -164,7 +167,8 @@ impl World {
     /// Starts and stops tasks as the member decides. Ends the handover of a host that stops.
     pub(super) fn place_tasks(&mut self, n: usize) {
         let node = &self.nodes[n];
-        let (Some(member), Some(data)) = (&node.member, &self.data) else { return };
+        let Some(member) = &node.member else { return };
+        let Some(data) = &self.data else { return };
         if node.stopping && node.hands_over_until.is_none() {
             return;
         }
@@ -294,9 +298,8 @@ impl World {
         let now = self.moment(n);
         loop {
             let node = &mut self.nodes[n];
-            let (Some(member), Some(task)) = (&node.member, node.runner.tasks.get_mut(id)) else {
-                return;
-            };
+            let Some(member) = &node.member else { return };
+            let Some(task) = node.runner.tasks.get_mut(id) else { return };
             task.replica.check(now.into(), &node.runner.log);
             let has_stepped = task.replica.step(now, usize::MAX, &Topics(member));
             let outputs: Vec<_> = std::iter::from_fn(|| task.replica.poll_output()).collect();
@@ -343,7 +346,8 @@ impl World {
                 self.nodes[n].runner.log.request_probe(std::slice::from_ref(&rules::DBRP));
             }
             Output::Gap(gap) => {
-                let [from, until] = [gap.from, gap.until].map(|time| since_start(time.0));
+                let from = since_start(gap.from.0);
+                let until = since_start(gap.until.0);
                 self.say(|| {
                     format!("task {task} on m{n} lacks {from:.3?} to {until:.3?}: {}", gap.why)
                 });

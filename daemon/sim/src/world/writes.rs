@@ -1,6 +1,6 @@
 //! Writes that arrive at a member, and the comparison of writes between members.
 //!
-//! This does what `ingest.rs` and `input/compare.rs` do in the daemon.
+//! This does what `ingest.rs` and `input/compare_writes.rs` do in the daemon.
 
 use std::time::Duration;
 
@@ -85,7 +85,8 @@ impl World {
         let is_cut_off = runner.log.contact.is_cut_off();
         let is_in_doubt = runner.log.is_in_doubt(now);
         let was_in_doubt = std::mem::replace(&mut runner.was_in_doubt, is_in_doubt);
-        if std::mem::replace(&mut runner.was_cut_off, is_cut_off) != is_cut_off {
+        if runner.was_cut_off != is_cut_off {
+            runner.was_cut_off = is_cut_off;
             self.say(|| format!("m{n} is {}cut off", if is_cut_off { "" } else { "no longer " }));
             self.decided.add("cut-off", u64::from(is_cut_off));
             self.input(n, Input::CutOff(is_cut_off));
