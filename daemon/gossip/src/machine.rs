@@ -1,6 +1,6 @@
 //! The gossip state machine of one member, which combines failure detector, roster and envelope.
 
-mod detect;
+mod failure_detection;
 mod inbound;
 mod periodic;
 mod sync;
@@ -30,7 +30,7 @@ use crate::presence::{MemberView, Presence, Status};
 use crate::roster::{Entry, Roster};
 use crate::timers::Timers;
 use crate::timing_by_size::silence_limit;
-use detect::{FollowUp, PROBE_PERIOD, new_detector};
+use failure_detection::{FollowUp, PROBE_PERIOD, new_detector};
 
 /// Longest push/pull body, in bytes.
 pub const SYNC_LIMIT: usize = 20 << 20;

@@ -11,7 +11,7 @@
 //! cluster fails to decrypt. One counter numbers all packets since the start.
 
 mod keys;
-mod replay;
+mod replay_window;
 
 #[cfg(test)]
 mod tests;
@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 pub use keys::{Key, KeyRing, NonceSource, RANDOM_LEN, SeededNonces};
-pub(crate) use replay::Window;
+pub(crate) use replay_window::Window;
 
 /// Longest datagram, in bytes. It fits the usual MTU with IP and UDP headers.
 pub const PACKET_LIMIT: usize = 1400;

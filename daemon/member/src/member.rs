@@ -3,8 +3,8 @@
 mod apply_specs;
 mod calls;
 mod commands;
+mod dedup_frames;
 mod durability_gate;
-mod frames;
 mod getters;
 mod inbound;
 mod membership;

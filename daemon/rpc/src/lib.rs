@@ -5,7 +5,7 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod call;
-mod compare;
+mod compare_writes;
 mod membership;
 mod message;
 mod refusal;
@@ -19,7 +19,7 @@ mod write;
 mod tests;
 
 pub use call::{Call, MAX_INBOUND_CALLS};
-pub use compare::{CompareRequest, LogPage, LogPosition, LoggedWrite, WriteKind};
+pub use compare_writes::{CompareRequest, LogPage, LogPosition, LoggedWrite, WriteKind};
 pub use membership::{ClusterState, HelloReply, Join, RosterEntries};
 pub use message::{Answer, Frame, Header, Question, Reply, Request};
 pub use refusal::Refusal;

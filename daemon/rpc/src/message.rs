@@ -10,7 +10,7 @@ use model::{BootGeneration, ClusterId, MemberId, Str};
 use serde::{Deserialize, Serialize};
 
 use crate::call::Call;
-use crate::compare::{CompareRequest, LogPage};
+use crate::compare_writes::{CompareRequest, LogPage};
 use crate::membership::{HelloReply, Join, RosterEntries};
 use crate::refusal::Refusal;
 use crate::spec::{SpecKey, SpecState};

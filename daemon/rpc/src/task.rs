@@ -6,7 +6,7 @@ use bytes::Bytes;
 use model::{BootGeneration, MemberId, Str, Time};
 use serde::{Deserialize, Serialize};
 
-use crate::compare::{LogPage, LogPosition};
+use crate::compare_writes::{LogPage, LogPosition};
 
 /// All tasks that run on a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -149,7 +149,7 @@ mod window {
 
     use proptest::prelude::*;
 
-    use super::super::replay::{WINDOW, Window};
+    use super::super::replay_window::{WINDOW, Window};
 
     proptest! {
         #[test]

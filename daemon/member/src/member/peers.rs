@@ -11,7 +11,7 @@ use rpc::{Digests, Request, SharedTable, TaskList};
 
 use super::Member;
 use super::calls::Purpose;
-use super::frames::Outbox;
+use super::dedup_frames::Outbox;
 use super::sync::{Changes, SyncStatus};
 use crate::Slowness;
 
