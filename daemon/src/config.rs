@@ -1,8 +1,8 @@
 //! The configuration: from `kapacitor.conf`, environment and flags to a validated [`Config`].
 //!
-//! `schema` declares all options. `read` and `environment` fill in a `Draft` according to it, and
-//! `build` turns that into the typed [`Config`]. Flags take precedence over the environment, and
-//! the environment over the file. All errors are reported together, each with its location.
+//! `schema` declares all options. `toml_file` and `environment` fill in a `Draft` according to it,
+//! and `build` turns that into the typed [`Config`]. Flags take precedence over the environment,
+//! and the environment over the file. All errors are reported together, each with its location.
 
 pub mod address;
 mod alert_link;

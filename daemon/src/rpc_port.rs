@@ -175,9 +175,7 @@ impl Port {
                 json!(null)
             }
             LOG => json!(self.followers.poll(&app.log, parse(&json)?)),
-            _ => {
-                return Err(Refusal::Unsupported(format!("unknown query {about:?}").into()));
-            }
+            _ => return Err(Refusal::Unsupported(format!("unknown query {about:?}").into())),
         };
         Ok(Reply::Text(answer.to_string().into()))
     }

@@ -99,9 +99,7 @@ impl Auth {
         password: Secret,
         from: IpAddr,
     ) -> Result<Option<Arc<User>>, Busy> {
-        let Some(users) = &self.users else {
-            return Ok(None);
-        };
+        let Some(users) = &self.users else { return Ok(None) };
         let user = users.find(name);
         let checked = self.passwords.check(name, user.as_deref(), password, from).await;
         if checked != Ok(true) {
@@ -134,9 +132,7 @@ impl Auth {
     }
 
     fn reload_if_changed(&self, users: &Users) {
-        let Some(path) = self.file.lock().changed() else {
-            return;
-        };
+        let Some(path) = self.file.lock().changed() else { return };
         let read = crate::config::users_file::read_users(&path);
         match &read {
             Ok(read) if users.set_file(read) => {

@@ -111,9 +111,7 @@ impl ClientCertificates {
 
 /// TLS of the HTTP API; `None` when `https-enabled` is off.
 pub(crate) fn http_server(config: &Config) -> anyhow::Result<Option<Acceptor>> {
-    let Some(https) = &config.http.https else {
-        return Ok(None);
-    };
+    let Some(https) = &config.http.https else { return Ok(None) };
     let key = https.private_key.as_deref().unwrap_or(&https.certificate);
     let certificate =
         Certificate::read(&https.certificate, key).context("[http] https-certificate")?;

@@ -57,24 +57,13 @@ pub(super) async fn list(app: AppState) -> ApiResult {
 
 /// `POST /acknowledgements`
 pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
-    let NewAcknowledgement {
-        selector,
-        author,
-        comment,
-    } = read(&body)?;
+    let NewAcknowledgement { selector, author, comment } = read(&body)?;
     if author.len().max(comment.len()) > MAX_TEXT {
         return Err(ApiError::bad(format!(
             "the author and the comment may have at most {MAX_TEXT} bytes each"
         )));
     }
-    let added = add(
-        &app,
-        &caller,
-        select(&app, &selector).await?,
-        &author,
-        &comment,
-    )
-    .await?;
+    let added = add(&app, &caller, select(&app, &selector).await?, &author, &comment).await?;
     Ok(ok(&json!({"acknowledgements": added})))
 }
 
@@ -103,11 +92,7 @@ pub(crate) async fn add(
     claimed_author: &str,
     comment: &str,
 ) -> ApiResult<Vec<Acknowledgement>> {
-    let limit = if caller.has(Needs::Api) {
-        MAX_TOTAL_BYTES_WITH_API
-    } else {
-        MAX_TOTAL_BYTES
-    };
+    let limit = if caller.has(Needs::Api) { MAX_TOTAL_BYTES_WITH_API } else { MAX_TOTAL_BYTES };
     let too_many = || {
         ApiError::bad("too many alerts would be acknowledged in one day: use a silence for a flood")
     };
@@ -118,9 +103,7 @@ pub(crate) async fn add(
     let look = move |member: &Member| {
         let topics = member.topics();
         let now = clock::now();
-        let found = ids
-            .iter()
-            .filter_map(|id| Acknowledgement::of(&topics, id, now));
+        let found = ids.iter().filter_map(|id| Acknowledgement::of(&topics, id, now));
         (found.collect::<Vec<_>>(), total_bytes(member))
     };
     let (mut added, mut total) = app.member.look(look).await?;
@@ -153,17 +136,10 @@ fn total_bytes(member: &Member) -> usize {
 /// Withdraws the acknowledgements of these alerts. Returns the ids of those that had one.
 pub(crate) async fn remove(app: &App, ids: BTreeSet<Str>) -> ApiResult<Vec<Str>> {
     let look = |member: &Member| {
-        ids.into_iter()
-            .filter(|id| member.acknowledgements().get(id).is_some())
-            .collect()
+        ids.into_iter().filter(|id| member.acknowledgements().get(id).is_some()).collect()
     };
     let ids: Vec<Str> = app.member.look(look).await?;
-    let deletions = ids
-        .iter()
-        .cloned()
-        .map(|alert| (SpecKey::Acknowledgement { alert }, None));
-    app.member
-        .command(Command::Share(deletions.collect()))
-        .await?;
+    let deletions = ids.iter().cloned().map(|alert| (SpecKey::Acknowledgement { alert }, None));
+    app.member.command(Command::Share(deletions.collect())).await?;
     Ok(ids)
 }

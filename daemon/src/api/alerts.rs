@@ -38,10 +38,7 @@ async fn list(app: AppState, params: Params) -> ApiResult {
         let listed = snapshot.listed(&selection);
         let wanted = listed.iter().filter(|alert| is_wanted(alert.state()));
         let alerts = wanted.map(|alert| describe(alert, &snapshot)).collect();
-        Ok(ok(&AlertList {
-            alerts,
-            incomplete: snapshot.is_incomplete,
-        }))
+        Ok(ok(&AlertList { alerts, incomplete: snapshot.is_incomplete }))
     })
 }
 
@@ -54,19 +51,8 @@ pub(crate) fn parse_state(params: &Params) -> ApiResult<Option<AlertState>> {
 }
 
 fn describe(listed: &ListedAlert<'_>, snapshot: &AlertSnapshot) -> Alert {
-    let CurrentAlert {
-        topic,
-        id,
-        level,
-        message,
-        since,
-        origin,
-        ..
-    } = listed.alert;
-    let tags = origin
-        .alert_tags()
-        .iter()
-        .map(|(name, value)| (name.clone(), value.clone()));
+    let CurrentAlert { topic, id, level, message, since, origin, .. } = listed.alert;
+    let tags = origin.alert_tags().iter().map(|(name, value)| (name.clone(), value.clone()));
     Alert {
         id: id.clone(),
         state: listed.state(),
@@ -79,9 +65,7 @@ fn describe(listed: &ListedAlert<'_>, snapshot: &AlertSnapshot) -> Alert {
         due: listed.due().map(|due| due.to_string()),
         silenced_until: listed.silenced_until.map(|end| end.to_string()),
         acknowledged_by: listed.acknowledged_by.cloned(),
-        no_data_since: snapshot
-            .no_data_since(listed.alert)
-            .map(|since| since.to_string()),
+        no_data_since: snapshot.no_data_since(listed.alert).map(|since| since.to_string()),
     }
 }
 
@@ -108,9 +92,7 @@ pub(crate) async fn end_one(app: &App, caller: &Caller, topic: Str, id: Str) -> 
     let level = {
         let topic = topic.clone();
         let id = id.clone();
-        app.member
-            .look(move |member| member.topics().level_of(&topic, &id))
-            .await?
+        app.member.look(move |member| member.topics().level_of(&topic, &id)).await?
     };
     if level.is_none() {
         return Err(unknown);

@@ -59,19 +59,11 @@ pub(super) async fn get(app: AppState, caller: Extension<permissions::Caller>) -
         })
     });
     let topic = |view: &member::TopicView| {
-        let member::TopicView {
-            topic,
-            owners,
-            pending,
-            ..
-        } = view;
+        let member::TopicView { topic, owners, pending, .. } = view;
         json!({"topic": topic, "owners": owners, "pending": pending})
     };
     let task = |task: &member::TaskView| {
-        let runs = task
-            .runs
-            .iter()
-            .map(|run| json!({"member": run.member, "warm": run.ready}));
+        let runs = task.runs.iter().map(|run| json!({"member": run.member, "warm": run.ready}));
         json!({"id": task.id, "runs": runs.collect::<Json>()})
     };
     let conflict = |conflict| conflict_json(conflict, caller.has(Needs::Api));
@@ -113,17 +105,13 @@ fn conflict_json(conflict: &member::specs::Conflict, shows_lost: bool) -> Json {
         rpc::SpecKey::Unknown { kind, name } => (&**kind, "", name.last().map(|id| &**id)),
     };
     // Settings, managed handlers and the kinds of a later release may contain secrets.
-    let is_secret = matches!(
-        conflict.key,
-        rpc::SpecKey::Override { .. } | rpc::SpecKey::Unknown { .. }
-    );
+    let is_secret =
+        matches!(conflict.key, rpc::SpecKey::Override { .. } | rpc::SpecKey::Unknown { .. });
     let has_secrets = |json: &str| {
         alert::HandlerSpec::from_json(json.as_bytes()).is_ok_and(|spec| spec.has_secrets())
     };
-    let lost = conflict
-        .lost
-        .as_deref()
-        .filter(|json| shows_lost && !is_secret && !has_secrets(json));
+    let lost =
+        conflict.lost.as_deref().filter(|json| shows_lost && !is_secret && !has_secrets(json));
     let winner = conflict.winner.member;
     let loser = conflict.loser.member;
     json!({"kind": kind, "topic": topic, "id": id, "winner": winner, "loser": loser, "lost": lost})
@@ -140,20 +128,14 @@ struct AddRequest {
 /// `POST /cluster/members {"rpc-address": "host:port", "code": "…"}`
 pub(super) async fn add(app: AppState, body: Bytes) -> ApiResult {
     let AddRequest { rpc_address, code } = serde_json::from_slice(&body).map_err(|e| {
-        ApiError::bad(format!(
-            r#"invalid JSON: expected {{"rpc-address": "host:port"}}: {e}"#
-        ))
+        ApiError::bad(format!(r#"invalid JSON: expected {{"rpc-address": "host:port"}}: {e}"#))
     })?;
     if let Some(code) = code {
         let text = "the code is incomplete: copy the whole command that `kapacitorctl member invite` prints";
         let code = ClusterKey::parse(&code).map_err(|_| ApiError::bad(text))?;
         send_key(&app, &rpc_address, Key::new(*code.expose())).await?;
     }
-    app.member
-        .command(Command::AddMember {
-            rpc_address: rpc_address.into(),
-        })
-        .await?;
+    app.member.command(Command::AddMember { rpc_address: rpc_address.into() }).await?;
     Ok(no_content())
 }
 
@@ -161,17 +143,11 @@ pub(super) async fn add(app: AppState, body: Bytes) -> ApiResult {
 async fn send_key(app: &App, address: &str, code: Key) -> ApiResult<()> {
     // The code is the only key that both members have so far.
     let credentials = Arc::new(Credentials::new(Vec::new(), code).map_err(ApiError::failed)?);
-    let caller = Caller {
-        credentials,
-        rejections: app.rpc_rejections.clone(),
-    };
+    let caller = Caller { credentials, rejections: app.rpc_rejections.clone() };
     audit::record("send", format_args!("cluster key to {address}"));
     let request = Request::TakeKey(app.credentials.own());
     let deadline = Call::TakeKey.deadline();
-    match caller
-        .call(address, &app.dialer.header, &request, deadline)
-        .await
-    {
+    match caller.call(address, &app.dialer.header, &request, deadline).await {
         // The member may already have the key. If not, adding it fails with a helpful error.
         Ok(Ok(_) | Err(rpc::Refusal::Unauthenticated)) | Err(_) => Ok(()),
         Ok(Err(refusal)) => {
@@ -189,10 +165,8 @@ pub(super) async fn invite(app: AppState) -> ApiResult {
                     `kapacitorctl member add` on a member with the same keys";
         return Err(ApiError::new(StatusCode::CONFLICT, text));
     }
-    let (state, address) = app
-        .member
-        .look(|member| (member.state(), member.rpc_address().clone()))
-        .await?;
+    let (state, address) =
+        app.member.look(|member| (member.state(), member.rpc_address().clone())).await?;
     if state == rpc::ClusterState::Initialized {
         let text = "this member is in a cluster already: run `kapacitorctl member invite` on the new member, or \
                     remove this one first";

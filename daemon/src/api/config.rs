@@ -40,9 +40,7 @@ pub(crate) async fn sections(State(app): State<Arc<App>>) -> ApiResult {
     check_enabled(&app)?;
     let sections = overridable().map(|section| (section.name, show_section(&app, section)));
     let sections: Json = sections.collect();
-    Ok(compact(
-        &json!({"link": Link::to("/config"), "sections": sections}),
-    ))
+    Ok(compact(&json!({"link": Link::to("/config"), "sections": sections})))
 }
 
 /// `GET /config/SECTION` and `GET /config/SECTION/ELEMENT`
@@ -51,19 +49,11 @@ pub(crate) async fn section(State(app): State<Arc<App>>, Path(path): Path<String
     let find = |name: &str| overridable().find(|section| section.name == name);
     let Some((name, id)) = path.split_once('/') else {
         let unknown = || ApiError::missing(format!("unknown section: {path}"));
-        return Ok(compact(&show_section(
-            &app,
-            find(&path).ok_or_else(unknown)?,
-        )));
+        return Ok(compact(&show_section(&app, find(&path).ok_or_else(unknown)?)));
     };
-    let elements = find(name)
-        .map(|section| elements(&app, section))
-        .unwrap_or_default();
+    let elements = find(name).map(|section| elements(&app, section)).unwrap_or_default();
     let unknown = || ApiError::missing(format!("unknown section/element: {path}"));
-    let (_, element) = elements
-        .into_iter()
-        .find(|(other, _)| other == id)
-        .ok_or_else(unknown)?;
+    let (_, element) = elements.into_iter().find(|(other, _)| other == id).ok_or_else(unknown)?;
     Ok(compact(&element))
 }
 
@@ -80,11 +70,7 @@ pub(crate) async fn update(
 ) -> ApiResult {
     check_enabled(&app)?;
     let undecoded = |error: serde_json::Error| {
-        let why = if error.is_eof() {
-            "unexpected EOF".to_owned()
-        } else {
-            error.to_string()
-        };
+        let why = if error.is_eof() { "unexpected EOF".to_owned() } else { error.to_string() };
         ApiError::bad(format!("failed to decode JSON:{why}"))
     };
     // Parse a map first, because serde would also accept a list for a struct.
@@ -99,10 +85,7 @@ pub(crate) async fn update(
         };
         panics::catch_async(app.overrides.change(&app.member, &path, update, prepare)).await
     }));
-    change
-        .await
-        .map_err(|e| ApiError::failed(e.to_string()))?
-        .map_err(ApiError::failed)??;
+    change.await.map_err(|e| ApiError::failed(e.to_string()))?.map_err(ApiError::failed)??;
     Ok(no_content())
 }
 
@@ -110,10 +93,7 @@ fn check_enabled(app: &App) -> Result<(), ApiError> {
     if app.config.config_override {
         return Ok(());
     }
-    Err(ApiError::new(
-        StatusCode::FORBIDDEN,
-        "config override service is not enabled",
-    ))
+    Err(ApiError::new(StatusCode::FORBIDDEN, "config override service is not enabled"))
 }
 
 fn overridable() -> impl Iterator<Item = &'static ConfigSection> {
@@ -121,37 +101,22 @@ fn overridable() -> impl Iterator<Item = &'static ConfigSection> {
 }
 
 fn show_section(app: &App, section: &ConfigSection) -> Json {
-    let elements: Json = elements(app, section)
-        .into_iter()
-        .map(|(_, shown)| shown)
-        .collect();
+    let elements: Json = elements(app, section).into_iter().map(|(_, shown)| shown).collect();
     json!({"link": Link::to(format_args!("/config/{}", section.name)), "elements": elements})
 }
 
 /// The elements of a section as the API shows them, sorted by their ids.
 fn elements(app: &App, section: &ConfigSection) -> Vec<(String, Json)> {
-    let secrets = section
-        .keys
-        .iter()
-        .filter(|key| key.is_secret())
-        .map(|key| key.name);
+    let secrets = section.keys.iter().filter(|key| key.is_secret()).map(|key| key.name);
     let redacted = Some(secrets.collect::<Vec<_>>()).filter(|names| !names.is_empty());
     let show = |element: &Options| {
         let id = section.id_key.map_or("", |key| element.text(key));
         let link = Link::to(format_args!("/config/{}/{id}", section.name));
         let options = show_options(section.keys, &element.0);
-        (
-            id.to_owned(),
-            json!({"link": link, "options": options, "redacted": redacted}),
-        )
+        (id.to_owned(), json!({"link": link, "options": options, "redacted": redacted}))
     };
     let config = app.overrides.shown();
-    let mut all: Vec<_> = config
-        .settings
-        .elements(section.name)
-        .iter()
-        .map(show)
-        .collect();
+    let mut all: Vec<_> = config.settings.elements(section.name).iter().map(show).collect();
     all.sort_by(|a, b| a.0.cmp(&b.0));
     all
 }

@@ -32,10 +32,7 @@ pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
 /// Queries all members.
 pub(crate) async fn read(app: &App, query: HistoryQuery) -> ApiResult<History> {
     let json = serde_json::to_string(&query).expect("plain data").into();
-    let question = Question {
-        about: HISTORY.into(),
-        json,
-    };
+    let question = Question { about: HISTORY.into(), json };
     let me = app.member_id.to_string();
     let (own, others) = tokio::join!(
         app.services.history.read(query.clone(), &me),
@@ -50,34 +47,22 @@ pub(crate) async fn read(app: &App, query: HistoryQuery) -> ApiResult<History> {
             Err(error) => tracing::warn!(service = "http", %member, error, "failed to get history"),
         }
     }
-    let members = app
-        .member
-        .look(Member::cluster_view)
-        .await?
-        .members
-        .into_iter();
-    let addresses = members
-        .map(|member| (member.id.to_string().into(), member.addresses.api))
-        .collect();
+    let members = app.member.look(Member::cluster_view).await?.members.into_iter();
+    let addresses =
+        members.map(|member| (member.id.to_string().into(), member.addresses.api)).collect();
     let history = merge(&query, responses, &addresses);
-    Ok(app
-        .member
-        .look(|member| with_current_reasons(member, history))
-        .await?)
+    Ok(app.member.look(|member| with_current_reasons(member, history)).await?)
 }
 
 /// Updates the reasons of waiting messages. A record has the first reason, but someone may have
 /// acknowledged or silenced the alert since.
 fn with_current_reasons(member: &Member, mut history: History) -> History {
     for AlertRecord { id, deliveries, .. } in &mut history.history {
-        for delivery in deliveries
-            .iter_mut()
-            .filter(|delivery| delivery.state == DeliveryState::Waiting)
+        for delivery in
+            deliveries.iter_mut().filter(|delivery| delivery.state == DeliveryState::Waiting)
         {
-            let name = HandlerName {
-                topic: delivery.topic.clone(),
-                handler: delivery.handler.clone(),
-            };
+            let name =
+                HandlerName { topic: delivery.topic.clone(), handler: delivery.handler.clone() };
             if let Some(reason) = member.wait_reason(&name, id) {
                 delivery.reason = reason.to_string();
             }
@@ -92,49 +77,26 @@ fn merge(
     responses: BTreeMap<String, History>,
     addresses: &BTreeMap<Str, Str>,
 ) -> History {
-    let unanswered = addresses
-        .iter()
-        .filter(|(id, _)| !responses.contains_key(&***id));
+    let unanswered = addresses.iter().filter(|(id, _)| !responses.contains_key(&***id));
     let unanswered = unanswered.map(|(_, address)| address.to_string()).collect();
     let more = responses.values().any(|response| response.more);
-    let records = responses
-        .into_values()
-        .flat_map(|response| response.history);
+    let records = responses.into_values().flat_map(|response| response.history);
     // Changes are relative to one member's records, which are not interleaved here.
-    let mut merged = History::collect(
-        &HistoryQuery {
-            changes_only: false,
-            ..query.clone()
-        },
-        records,
-    );
-    for delivery in merged
-        .history
-        .iter_mut()
-        .flat_map(|alert| &mut alert.deliveries)
-    {
+    let mut merged =
+        History::collect(&HistoryQuery { changes_only: false, ..query.clone() }, records);
+    for delivery in merged.history.iter_mut().flat_map(|alert| &mut alert.deliveries) {
         if let Some(address) = addresses.get(&delivery.member) {
             delivery.member = address.clone();
         }
     }
-    History {
-        more: more || merged.more,
-        unanswered,
-        ..merged
-    }
+    History { more: more || merged.more, unanswered, ..merged }
 }
 
 fn parse(params: &Params, now: Time) -> ApiResult<HistoryQuery> {
     let selector = params.selector(&["since", "until", "limit"])?;
     let since = now.minus(DEFAULT_SINCE);
     let limit = DEFAULT_LIMIT;
-    let mut query = HistoryQuery {
-        since,
-        until: now,
-        selector,
-        limit,
-        changes_only: false,
-    };
+    let mut query = HistoryQuery { since, until: now, selector, limit, changes_only: false };
     for (name, value) in params.pairs() {
         let invalid = |noun, expected: &str| {
             ApiError::bad(format!("invalid {noun} {value:?}: expected {expected}"))
@@ -147,10 +109,7 @@ fn parse(params: &Params, now: Time) -> ApiResult<HistoryQuery> {
             "since" => query.since = time()?,
             "until" => query.until = time()?,
             "limit" => {
-                let limit = value
-                    .parse()
-                    .ok()
-                    .filter(|limit| (1..=MAX_LIMIT).contains(limit));
+                let limit = value.parse().ok().filter(|limit| (1..=MAX_LIMIT).contains(limit));
                 query.limit = limit.ok_or(invalid("limit", &format!("1 to {MAX_LIMIT}")))?;
             }
             _ => {}
@@ -162,9 +121,7 @@ fn parse(params: &Params, now: Time) -> ApiResult<HistoryQuery> {
 /// Parses a time, or a duration before `now`.
 pub(super) fn parse_time(text: &str, now: Time) -> Option<Time> {
     let ago = model::Duration::parse_influx(text).or_else(|| model::Duration::parse_go(text));
-    ago.filter(|ago| ago.0 >= 0)
-        .map(|ago| now.minus(ago))
-        .or_else(|| text.parse().ok())
+    ago.filter(|ago| ago.0 >= 0).map(|ago| now.minus(ago)).or_else(|| text.parse().ok())
 }
 
 #[cfg(test)]
@@ -190,10 +147,7 @@ mod tests {
             assert!(error.contains(expect), "{error}");
         }
         let hour = model::Duration::from_secs(3600);
-        assert_eq!(
-            parse("since", "1h").map(|query| query.since),
-            Ok(now.minus(hour))
-        );
+        assert_eq!(parse("since", "1h").map(|query| query.since), Ok(now.minus(hour)));
         assert_eq!(
             parse("until", "1970-01-01T00:00:01Z").map(|query| query.until),
             Ok(Time(1_000_000_000))

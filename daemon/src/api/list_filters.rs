@@ -17,9 +17,7 @@ impl Params {
     pub(super) fn page<T>(&self, all: Vec<T>, id: impl Fn(&T) -> &str) -> ApiResult<Vec<T>> {
         let offset = usize::try_from(self.number("offset", 0)?).unwrap_or(0);
         let limit = usize::try_from(self.number("limit", DEFAULT_LIMIT)?).unwrap_or(usize::MAX);
-        let Ok(pattern) = Glob::parse(self.get("pattern")) else {
-            return Ok(Vec::new());
-        };
+        let Ok(pattern) = Glob::parse(self.get("pattern")) else { return Ok(Vec::new()) };
         Ok(all
             .into_iter()
             .filter(|entry| pattern.matches(id(entry)))
@@ -30,11 +28,7 @@ impl Params {
 
     fn number(&self, name: &str, default: i64) -> ApiResult<i64> {
         let text = self.get(name);
-        let number = if text.is_empty() {
-            Ok(default)
-        } else {
-            text.parse()
-        };
+        let number = if text.is_empty() { Ok(default) } else { text.parse() };
         number.map_err(|_| {
             ApiError::bad(format!(
                 "invalid {name} parameter {text:?} must be an integer: strconv.ParseInt: parsing \
@@ -45,11 +39,7 @@ impl Params {
 
     /// Returns the requested fields. An empty list means all.
     pub(super) fn fields(&self) -> Vec<&str> {
-        self.0
-            .iter()
-            .filter(|(key, _)| key == "fields")
-            .map(|(_, field)| &**field)
-            .collect()
+        self.0.iter().filter(|(key, _)| key == "fields").map(|(_, field)| &**field).collect()
     }
 
     /// Reduces list entries to the requested fields, sorted by name as in the original.
@@ -59,9 +49,7 @@ impl Params {
     ) -> ApiResult<Vec<Map<String, Json>>> {
         let fields = self.fields();
         let select = |entry| {
-            let Json::Object(mut entry) = entry else {
-                unreachable!("list entries are objects")
-            };
+            let Json::Object(mut entry) = entry else { unreachable!("list entries are objects") };
             if let Some(field) = fields.iter().find(|field| !entry.contains_key(**field)) {
                 return Err(ApiError::bad(format!("unsupported field {field:?}")));
             }
@@ -110,10 +98,7 @@ mod tests {
     #[test]
     fn numbers_are_refused_in_the_words_of_the_original() {
         assert_eq!(
-            params("limit=x")
-                .page(vec![""], |id| id)
-                .expect_err("invalid")
-                .text,
+            params("limit=x").page(vec![""], |id| id).expect_err("invalid").text,
             "invalid limit parameter \"x\" must be an integer: strconv.ParseInt: parsing \"x\": \
              invalid syntax"
         );

@@ -23,16 +23,8 @@ pub(super) async fn follow(
     headers: HeaderMap,
     Params(mut fields): Params,
 ) -> ApiResult {
-    if fields
-        .iter()
-        .map(|(name, _)| name)
-        .collect::<BTreeSet<_>>()
-        .len()
-        < fields.len()
-    {
-        return Err(ApiError::bad(
-            "query params cannot contain duplicate params",
-        ));
+    if fields.iter().map(|(name, _)| name).collect::<BTreeSet<_>>().len() < fields.len() {
+        return Err(ApiError::bad("query params cannot contain duplicate params"));
     }
     // The parameters `u` and `p` are a login, not a filter.
     fields.retain(|(name, _)| name != "u" && name != "p");
@@ -41,15 +33,8 @@ pub(super) async fn follow(
         _ => (Format::Logfmt, "application/logfmt; charset=utf-8"),
     };
     let mut lines = app.log.follow(format, Filter::new(fields.clone()));
-    let task = fields
-        .iter()
-        .find(|(name, _)| name == "task")
-        .map(|(_, task)| task.clone());
-    let poll = LogPoll {
-        follower: uuid::Uuid::new_v4(),
-        is_json: format == Format::Json,
-        fields,
-    };
+    let task = fields.iter().find(|(name, _)| name == "task").map(|(_, task)| task.clone());
+    let poll = LogPoll { follower: uuid::Uuid::new_v4(), is_json: format == Format::Json, fields };
     let app = app.0;
     let poll = Arc::new(poll);
     let mut remote = stream::iter(task)
@@ -63,11 +48,7 @@ pub(super) async fn follow(
         _ => lines.poll_recv(cx),
     });
     let lines = lines.map(std::io::Result::Ok);
-    Ok((
-        Extension(Streamed),
-        text(content_type, Body::from_stream(lines)),
-    )
-        .into_response())
+    Ok((Extension(Streamed), text(content_type, Body::from_stream(lines))).into_response())
 }
 
 /// Fetches the next lines about a task from a member that runs it, unless this one does.

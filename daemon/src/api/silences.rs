@@ -31,10 +31,8 @@ const MAX_ANONYMOUS_MUTING: Duration = Duration::from_secs(24 * 3600 + 60);
 
 /// `GET /silences`
 pub(super) async fn list(app: AppState) -> ApiResult {
-    let silences: Vec<_> = app
-        .member
-        .look_durable(|member| member.silences().cloned().collect())
-        .await?;
+    let silences: Vec<_> =
+        app.member.look_durable(|member| member.silences().cloned().collect()).await?;
     Ok(ok(&json!({"silences": silences})))
 }
 
@@ -64,16 +62,10 @@ pub(crate) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> Api
     silence.validate().map_err(ApiError::bad)?;
     let is_long = silence.end > clock::now().plus(MAX_ANONYMOUS_MUTING);
     let selector = silence.selector.clone();
-    let mutes_all = app
-        .member
-        .look(move |member| selects_all(member, &selector))
-        .await?;
+    let mutes_all = app.member.look(move |member| selects_all(member, &selector)).await?;
     if mutes_all && is_long && caller.name().is_empty() {
         require(app, caller, Needs::Api).map_err(|denied| {
-            let text = format!(
-                "a silence of all alerts for more than a day: {}",
-                denied.text
-            );
+            let text = format!("a silence of all alerts for more than a day: {}", denied.text);
             ApiError::new(denied.status, text)
         })?;
     }
@@ -82,12 +74,8 @@ pub(crate) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> Api
             "the silence has more than {MAX_SILENCE_BYTES} bytes: use fewer tags"
         )));
     }
-    let total = |member: &Member| {
-        member
-            .silences()
-            .map(|silence| encode(silence).len())
-            .sum::<usize>()
-    };
+    let total =
+        |member: &Member| member.silences().map(|silence| encode(silence).len()).sum::<usize>();
     if !caller.has(Needs::Api) && app.member.look(total).await? > MAX_TOTAL_BYTES {
         return Err(ApiError::bad(
             "there are too many silences: log in with the permission \"api\" to add more",
@@ -103,26 +91,14 @@ pub(crate) async fn end_now(app: &App, id: String) -> ApiResult<()> {
     let look = move |member: &Member| member.silences().find(|silence| silence.id == id).cloned();
     let silence = app.member.look(look).await?.ok_or(unknown)?;
     if silence.end > now {
-        put(
-            app,
-            &Silence {
-                begin: silence.begin.min(now),
-                end: now,
-                ..silence
-            },
-        )
-        .await?;
+        put(app, &Silence { begin: silence.begin.min(now), end: now, ..silence }).await?;
     }
     Ok(())
 }
 
 async fn put(app: &App, silence: &Silence) -> ApiResult<()> {
-    let key = SpecKey::Silence {
-        id: silence.id.as_str().into(),
-    };
-    app.member
-        .command(Command::Share(vec![(key, Some(encode(silence).into()))]))
-        .await?;
+    let key = SpecKey::Silence { id: silence.id.as_str().into() };
+    app.member.command(Command::Share(vec![(key, Some(encode(silence).into()))])).await?;
     Ok(())
 }
 

@@ -97,22 +97,14 @@ impl Caller {
         let client = self.credentials.client(call);
         let body = rpc::encode_request(header, request);
         let url = format!("https://{to}{}", call.path());
-        let sent = client
-            .post(url)
-            .header("Content-Type", CONTENT_TYPE)
-            .body(body)
-            .send()
-            .await;
+        let sent = client.post(url).header("Content-Type", CONTENT_TYPE).body(body).send().await;
         let mut response = match sent {
             Ok(response) => response,
             Err(error) => return self.failure(to, error),
         };
         let got = response.headers().get("content-type");
         if got.is_none_or(|kind| kind != CONTENT_TYPE) {
-            return Err(CallError::NotRpc(format!(
-                "it returned HTTP {}",
-                response.status()
-            )));
+            return Err(CallError::NotRpc(format!("it returned HTTP {}", response.status())));
         }
         let mut body = Vec::new();
         loop {

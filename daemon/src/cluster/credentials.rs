@@ -32,29 +32,17 @@ struct KeysInUse {
 
 impl KeysInUse {
     fn ring(&self) -> Vec<Key> {
-        if self.configured.is_empty() {
-            vec![self.own.clone()]
-        } else {
-            self.configured.clone()
-        }
+        if self.configured.is_empty() { vec![self.own.clone()] } else { self.configured.clone() }
     }
 }
 
 impl Credentials {
     pub(crate) fn new(configured: Vec<Key>, own: Key) -> anyhow::Result<Self> {
-        let ring = if configured.is_empty() {
-            vec![own.clone()]
-        } else {
-            configured.clone()
-        };
+        let ring = if configured.is_empty() { vec![own.clone()] } else { configured.clone() };
         let tls = tls::keyed(&ring)?;
         let clients = Clients::new(tls.client)?;
         Ok(Self {
-            state: Mutex::new(KeysInUse {
-                configured,
-                own,
-                clients,
-            }),
+            state: Mutex::new(KeysInUse { configured, own, clients }),
             acceptor: watch::Sender::new(tls.acceptor),
         })
     }
@@ -106,8 +94,7 @@ impl Credentials {
     /// Accepts the cluster key, once, from a caller that has this code. Revokes any earlier code.
     pub(crate) fn invite(&self, code: Key) -> anyhow::Result<()> {
         let acceptor = tls::keyed(&[code])?.acceptor;
-        self.acceptor
-            .send_replace(acceptor.for_invitation(Instant::now() + INVITATION_LIFETIME));
+        self.acceptor.send_replace(acceptor.for_invitation(Instant::now() + INVITATION_LIFETIME));
         Ok(())
     }
 

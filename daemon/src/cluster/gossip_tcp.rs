@@ -43,18 +43,14 @@ pub(crate) async fn serve(
                 continue;
             }
         };
-        let Some(permit) = permits.take(from.ip()).await else {
-            continue;
-        };
+        let Some(permit) = permits.take(from.ip()).await else { continue };
         let member = member.clone();
         tokio::spawn(async move {
             let exchange = async {
                 let mut stream = stream;
                 let question = read(&mut stream).await?;
                 // Close the stream if the member does not respond.
-                let Ok(answer) = member.sync(from, question).await else {
-                    return Ok(());
-                };
+                let Ok(answer) = member.sync(from, question).await else { return Ok(()) };
                 write(&mut stream, &answer).await
             };
             tokio::select! {

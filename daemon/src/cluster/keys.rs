@@ -62,9 +62,7 @@ impl Keys {
     pub(crate) fn names(&self) -> BTreeSet<String> {
         let name = |key: &Key| {
             let digest = ring::digest::digest(&ring::digest::SHA256, key.expose());
-            let [a, b, c, d, ..] = digest.as_ref() else {
-                return String::new();
-            };
+            let [a, b, c, d, ..] = digest.as_ref() else { return String::new() };
             format!("{:08x}", u32::from_be_bytes([*a, *b, *c, *d]))
         };
         self.credentials.keys().iter().map(name).collect()

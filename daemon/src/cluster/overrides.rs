@@ -56,19 +56,13 @@ struct Applied {
 impl Applied {
     fn of(base: &Config, stored: rules::Overrides) -> Arc<Self> {
         let (config, invalid) = base.overridden(&stored);
-        Arc::new(Self {
-            stored,
-            config: Arc::new(config),
-            invalid,
-        })
+        Arc::new(Self { stored, config: Arc::new(config), invalid })
     }
 
     /// Logs the overrides that have become invalid.
     fn warn(&self, before: &BTreeMap<String, String>) {
-        for (element, why) in self
-            .invalid
-            .iter()
-            .filter(|(element, _)| !before.contains_key(*element))
+        for (element, why) in
+            self.invalid.iter().filter(|(element, _)| !before.contains_key(*element))
         {
             tracing::warn!(
                 service = "config",
@@ -119,9 +113,7 @@ impl Overrides {
 
     /// Replaces the shared overrides with those in the map.
     async fn load_shared(&self, member: &MemberHandle) {
-        let Ok(shared) = member.look(shared).await else {
-            return;
-        };
+        let Ok(shared) = member.look(shared).await else { return };
         let mut stored = self.applied().stored.clone();
         stored.retain(|path, _| !rules::is_shared(path));
         stored.extend(shared);
@@ -134,10 +126,7 @@ impl Overrides {
     }
 
     fn applied(&self) -> Arc<Applied> {
-        self.applied
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        self.applied.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// The configuration with all overrides, as the API shows it.
@@ -147,11 +136,7 @@ impl Overrides {
 
     /// The configuration that the services use.
     pub(crate) fn in_effect(&self) -> Arc<Config> {
-        if self.has_effect() {
-            self.shown()
-        } else {
-            self.unchanged.clone()
-        }
+        if self.has_effect() { self.shown() } else { self.unchanged.clone() }
     }
 
     /// The guard for a request with this element of a handler's section. `url` is `None` for
@@ -198,28 +183,15 @@ impl Overrides {
         let changes = difference(&old.stored, &new.stored);
         if rules::is_shared(path) {
             let changes = changes.map(|(path, entry)| {
-                (
-                    SpecKey::Override {
-                        path: path.as_str().into(),
-                    },
-                    entry.map(to_text),
-                )
+                (SpecKey::Override { path: path.as_str().into() }, entry.map(to_text))
             });
             let shared = member.command(Command::Share(changes.collect())).await;
             shared.map_err(|why| failed(why.to_string()))?;
             self.load_shared(member).await;
-            tracing::info!(
-                service = "config",
-                path,
-                "configuration changed over the API"
-            );
+            tracing::info!(service = "config", path, "configuration changed over the API");
             return Ok(());
         }
-        let followed = if self.has_effect() {
-            &new.config
-        } else {
-            &self.base
-        };
+        let followed = if self.has_effect() { &new.config } else { &self.base };
         let switch_influxdbs =
             prepare_influxdbs(&followed.influxdb).map_err(|_| failed(UNUSABLE.to_owned()))?;
         let changes = changes.map(|(path, entry)| match entry {
@@ -229,35 +201,25 @@ impl Overrides {
         let write = || self.store.write(&changes.collect::<Result<Vec<_>, _>>()?);
         tokio::task::block_in_place(write).map_err(|e| failed(e.to_string()))?;
         for (path, after) in difference(&old.stored, &new.stored) {
-            let key = SpecKey::Override {
-                path: path.as_str().into(),
-            };
+            let key = SpecKey::Override { path: path.as_str().into() };
             let before = old.stored.get(path).map(to_text);
             Actor::current().record_change(&key, before.as_deref(), after.map(to_text).as_deref());
         }
         *self.applied.write().unwrap_or_else(PoisonError::into_inner) = new;
-        tracing::info!(
-            service = "config",
-            path,
-            "configuration changed over the API"
-        );
+        tracing::info!(service = "config", path, "configuration changed over the API");
         switch_influxdbs.await;
         Ok(())
     }
 }
 
 fn to_text(change: &Override) -> model::Str {
-    serde_json::to_string(change)
-        .expect("an override has text keys")
-        .into()
+    serde_json::to_string(change).expect("an override has text keys").into()
 }
 
 /// The overrides that the members of a cluster share.
 fn shared(member: &Member) -> Vec<(String, Override)> {
     let read = |(key, state): (&SpecKey, &rpc::SpecState)| {
-        let SpecKey::Override { path } = key else {
-            return None;
-        };
+        let SpecKey::Override { path } = key else { return None };
         let change = serde_json::from_str(state.value.as_ref()?);
         let log = |error| tracing::error!(service = "config", %error, "failed to read the {key}");
         Some((path.to_string(), change.map_err(log).ok()?))
@@ -271,9 +233,6 @@ fn difference<'a>(
     new: &'a rules::Overrides,
 ) -> impl Iterator<Item = (&'a String, Option<&'a Override>)> {
     let gone = old.keys().filter(|path| !new.contains_key(*path));
-    let changed = new
-        .iter()
-        .filter(|(path, entry)| old.get(*path) != Some(entry));
-    gone.map(|path| (path, None))
-        .chain(changed.map(|(path, entry)| (path, Some(entry))))
+    let changed = new.iter().filter(|(path, entry)| old.get(*path) != Some(entry));
+    gone.map(|path| (path, None)).chain(changed.map(|(path, entry)| (path, Some(entry))))
 }

@@ -45,10 +45,9 @@ impl Dialer {
         let dial = async {
             match service {
                 Service::Gossip => gossip(address).await,
-                Service::Rpc => self
-                    .hello(address, member, deadline)
-                    .await
-                    .map_err(Unanswered::Failed),
+                Service::Rpc => {
+                    self.hello(address, member, deadline).await.map_err(Unanswered::Failed)
+                }
                 Service::Api => http(&self.api, address).await.map_err(Unanswered::Failed),
             }
         };
@@ -62,16 +61,11 @@ impl Dialer {
         member: MemberId,
         deadline: Duration,
     ) -> Result<(), String> {
-        match self
-            .caller
-            .call(address, &self.header, &Request::Hello, deadline)
-            .await
-        {
+        match self.caller.call(address, &self.header, &Request::Hello, deadline).await {
             Ok(Ok(Reply::Hello(reply))) if reply.hello.member == member => Ok(()),
-            Ok(Ok(Reply::Hello(reply))) => Err(format!(
-                "the address belongs to member {}",
-                reply.hello.member
-            )),
+            Ok(Ok(Reply::Hello(reply))) => {
+                Err(format!("the address belongs to member {}", reply.hello.member))
+            }
             Ok(Ok(_)) => Err("unexpected type of response".to_owned()),
             Ok(Err(refusal)) => Err(refusal.to_string()),
             Err(CallError::Unreachable(why) | CallError::Lost(why) | CallError::NotRpc(why)) => {
@@ -108,11 +102,7 @@ async fn gossip(address: &str) -> Result<(), Unanswered> {
 async fn http(api: &reqwest::Client, address: &str) -> Result<(), String> {
     let mut why = String::new();
     for scheme in ["http", "https"] {
-        match api
-            .get(format!("{scheme}://{address}/kapacitor/v1/ping"))
-            .send()
-            .await
-        {
+        match api.get(format!("{scheme}://{address}/kapacitor/v1/ping")).send().await {
             // 401 comes from a member that requires authentication.
             Ok(answer) if answer.status().is_success() || answer.status() == 401 => return Ok(()),
             Ok(answer) => why = format!("it returned HTTP {}", answer.status().as_u16()),

@@ -36,20 +36,9 @@ impl LogPoll {
     /// Returns the lines since the last poll of that member, or none if it does not respond.
     pub(crate) async fn send(&self, caller: &Caller, other: &Callee) -> Vec<String> {
         let json = serde_json::json!(self).to_string().into();
-        let lines = ask(
-            caller,
-            other,
-            Question {
-                about: LOG.into(),
-                json,
-            },
-            Call::Ask.deadline(),
-        )
-        .await;
-        lines
-            .ok()
-            .and_then(|json| serde_json::from_str(&json).ok())
-            .unwrap_or_default()
+        let lines =
+            ask(caller, other, Question { about: LOG.into(), json }, Call::Ask.deadline()).await;
+        lines.ok().and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default()
     }
 }
 
@@ -69,20 +58,11 @@ impl RemoteFollowers {
         let mut all = self.0.lock();
         let Follower { lines, has_polled } = all.entry(poll.follower).or_insert_with(|| {
             tokio::spawn(self.clone().expire(poll.follower));
-            let format = if poll.is_json {
-                Format::Json
-            } else {
-                Format::Logfmt
-            };
-            Follower {
-                lines: log.follow(format, Filter::new(poll.fields)),
-                has_polled: true,
-            }
+            let format = if poll.is_json { Format::Json } else { Format::Logfmt };
+            Follower { lines: log.follow(format, Filter::new(poll.fields)), has_polled: true }
         });
         *has_polled = true;
-        (0..lines.len())
-            .map_while(|_| lines.try_recv().ok())
-            .collect()
+        (0..lines.len()).map_while(|_| lines.try_recv().ok()).collect()
     }
 
     async fn expire(self: Arc<Self>, follower: uuid::Uuid) {
@@ -95,9 +75,7 @@ impl RemoteFollowers {
     /// True if the follower has polled since the last call.
     fn take_has_polled(&self, id: uuid::Uuid) -> bool {
         let mut all = self.0.lock();
-        let Some(follower) = all.get_mut(&id) else {
-            return false;
-        };
+        let Some(follower) = all.get_mut(&id) else { return false };
         std::mem::take(&mut follower.has_polled)
     }
 }

@@ -22,9 +22,7 @@ pub(crate) async fn join(member: MemberHandle, dialer: Dialer, own: Str, seeds: 
     let mut logged = BTreeMap::new();
     loop {
         let look = |m: &member::Member| (m.state(), m.was_removed(), m.readiness());
-        let Ok((state, was_removed, readiness)) = member.look(look).await else {
-            return;
-        };
+        let Ok((state, was_removed, readiness)) = member.look(look).await else { return };
         if seeds.is_empty() || state == ClusterState::Initialized {
             return;
         }

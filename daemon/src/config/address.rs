@@ -31,10 +31,7 @@ impl Listen {
     /// otherwise IPv4.
     pub fn candidates(&self) -> Vec<String> {
         match &self.host {
-            None => vec![
-                format!("[::]:{}", self.port),
-                format!("0.0.0.0:{}", self.port),
-            ],
+            None => vec![format!("[::]:{}", self.port), format!("0.0.0.0:{}", self.port)],
             Some(host) => vec![join(host, self.port)],
         }
     }
@@ -42,10 +39,7 @@ impl Listen {
     /// The address for peers. The host is that of `advertise`, or else the bound host unless it is
     /// a wildcard, or else `hostname`. The port is that of `advertise`, or else the bound port.
     pub fn advertised(&self, advertise: &Advertise, hostname: &str, bound_port: u16) -> String {
-        let own = self
-            .host
-            .as_deref()
-            .filter(|h| !matches!(*h, "0.0.0.0" | "::"));
+        let own = self.host.as_deref().filter(|h| !matches!(*h, "0.0.0.0" | "::"));
         let host = advertise.host.as_deref().or(own).unwrap_or(hostname);
         let port = advertise.port.filter(|p| *p != 0).unwrap_or(bound_port);
         join(host, port)
@@ -90,11 +84,7 @@ pub(super) fn parse_http_url(text: &str) -> Result<String, String> {
 
 /// `host:port`, with brackets around an IPv6 address.
 pub fn join(host: &str, port: u16) -> String {
-    if host.contains(':') {
-        format!("[{host}]:{port}")
-    } else {
-        format!("{host}:{port}")
-    }
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
 fn split(text: &str) -> Result<(Option<String>, Option<u16>), String> {
@@ -103,10 +93,7 @@ fn split(text: &str) -> Result<(Option<String>, Option<u16>), String> {
         Some((host, port)) if !text.ends_with(']') => (host, Some(port)),
         _ => (text, None),
     };
-    let host = match host
-        .strip_prefix('[')
-        .and_then(|host| host.strip_suffix(']'))
-    {
+    let host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
         Some(ipv6) => ipv6,
         None if host.contains([':', '[']) => {
             return Err(invalid("host:port, or [::1]:9090 for IPv6"));
@@ -116,10 +103,7 @@ fn split(text: &str) -> Result<(Option<String>, Option<u16>), String> {
     if host.contains(|c: char| c.is_whitespace() || c == '/') {
         return Err(invalid("host:port"));
     }
-    let port = port
-        .map(str::parse)
-        .transpose()
-        .map_err(|_| invalid("a port from 0 to 65535"))?;
+    let port = port.map(str::parse).transpose().map_err(|_| invalid("a port from 0 to 65535"))?;
     Ok(((!host.is_empty()).then(|| host.to_owned()), port))
 }
 
@@ -149,16 +133,7 @@ mod tests {
             assert_eq!((listen.host.as_deref(), listen.port), (host, port));
             assert_eq!(listen.to_string(), text);
         }
-        for text in [
-            "",
-            "host",
-            "host:",
-            "host:66000",
-            "::1:9090",
-            "http://a:1",
-            "[::1",
-            "a b:1",
-        ] {
+        for text in ["", "host", "host:", "host:66000", "::1:9090", "http://a:1", "[::1", "a b:1"] {
             assert!(Listen::parse(text).is_err(), "{text}");
         }
     }

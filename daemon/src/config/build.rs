@@ -40,15 +40,8 @@ pub(super) fn build(draft: &Draft, flags: &Flags) -> Config {
     }
     let guard = connect::Guard::parse(flags.blacklist_cidrs.as_deref().unwrap_or_default());
     let guard = guard.map_err(|e| ConfigError::new(Origin::Flag("blacklist-cidrs"), "", e));
-    let disabled = flags
-        .disable_handlers
-        .iter()
-        .flat_map(|kinds| kinds.split(','))
-        .map(str::trim);
-    let auth = build_auth(
-        &draft.table("auth"),
-        draft.table("http").get("auth-enabled"),
-    );
+    let disabled = flags.disable_handlers.iter().flat_map(|kinds| kinds.split(',')).map(str::trim);
+    let auth = build_auth(&draft.table("auth"), draft.table("http").get("auth-enabled"));
     let rpc = draft.table("rpc");
     Config {
         source: draft.source.clone(),
@@ -84,20 +77,13 @@ pub(super) fn build(draft: &Draft, flags: &Flags) -> Config {
         lateness: draft.table("task").duration("lateness"),
         memory_limit: Some(draft.table("task").get::<usize>("memory-limit") << 20)
             .filter(|bytes| *bytes > 0),
-        replay: Replay {
-            dir: resolve(&data_dir, draft.table("replay").text("dir")),
-        },
+        replay: Replay { dir: resolve(&data_dir, draft.table("replay").text("dir")) },
         tls: build_tls(&draft.table("tls")),
         auth,
         hostname,
         data_dir,
-        disabled_handlers: disabled
-            .filter(|kind| !kind.is_empty())
-            .map(str::to_owned)
-            .collect(),
-        guard: guard
-            .map_err(|error| draft.errors.borrow_mut().push(error))
-            .unwrap_or_default(),
+        disabled_handlers: disabled.filter(|kind| !kind.is_empty()).map(str::to_owned).collect(),
+        guard: guard.map_err(|error| draft.errors.borrow_mut().push(error)).unwrap_or_default(),
         settings: draft.settings.clone(),
         warnings: draft.warnings.clone(),
     }
@@ -109,14 +95,10 @@ fn resolve(base: &Path, path: &str) -> PathBuf {
 
 fn build_http(table: &Element<'_>, auth: &Auth) -> Http {
     let https = table.get::<bool>("https-enabled").then(|| {
-        let certificate = table
-            .path("https-certificate")
-            .ok_or("is required by https-enabled".into());
+        let certificate =
+            table.path("https-certificate").ok_or("is required by https-enabled".into());
         let certificate = table.or_report("https-certificate", certificate);
-        Https {
-            certificate,
-            private_key: table.path("https-private-key"),
-        }
+        Https { certificate, private_key: table.path("https-private-key") }
     });
     if table.get("auth-enabled") && !auth.enabled {
         table.invalid(
@@ -126,9 +108,7 @@ fn build_http(table: &Element<'_>, auth: &Auth) -> Http {
     }
     let external_url = table.parse("external-url", parse_url);
     // The origin of the external URL as browsers send it: without the default port, for example.
-    let own_origin = external_url
-        .as_deref()
-        .and_then(|url| reqwest::Url::parse(url).ok());
+    let own_origin = external_url.as_deref().and_then(|url| reqwest::Url::parse(url).ok());
     let own_origin = own_origin.map(|url| url.origin().ascii_serialization());
     Http {
         bind: table.parse("bind-address", Listen::parse),
@@ -163,10 +143,7 @@ fn build_cluster(table: &Element<'_>) -> Cluster {
         match read_cluster_keys(path) {
             // An empty file must not silently fall back to a generated key.
             Ok(more) if own_keys == 0 && more.is_empty() => {
-                table.invalid(
-                    "keys-file",
-                    format!("key file {} holds no key", path.display()),
-                );
+                table.invalid("keys-file", format!("key file {} holds no key", path.display()));
             }
             more => keys.extend(table.or_report("keys-file", more)),
         }
@@ -180,12 +157,8 @@ fn build_cluster(table: &Element<'_>) -> Cluster {
         bind: table.parse("bind-address", Listen::parse),
         advertise: table.parse("advertise-address", Advertise::parse),
         roles,
-        gossip_members: Some(table.get("gossip-members"))
-            .filter(|n| *n > 0)
-            .unwrap_or(3),
-        gossip_interval: table
-            .nonzero_duration("gossip-interval")
-            .unwrap_or(interval),
+        gossip_members: Some(table.get("gossip-members")).filter(|n| *n > 0).unwrap_or(3),
+        gossip_interval: table.nonzero_duration("gossip-interval").unwrap_or(interval),
         gossip_sync_interval: table
             .nonzero_duration("gossip-sync-interval")
             .unwrap_or(sync_interval),
@@ -210,10 +183,7 @@ fn build_cluster(table: &Element<'_>) -> Cluster {
 fn location_name(table: &Element<'_>, key: &str) -> model::Str {
     let name: String = table.get(key);
     if name.len() > gossip::MAX_TEXT {
-        table.invalid(
-            key,
-            format!("must be at most {} bytes long", gossip::MAX_TEXT),
-        );
+        table.invalid(key, format!("must be at most {} bytes long", gossip::MAX_TEXT));
     }
     name.as_str().into()
 }
@@ -237,19 +207,14 @@ fn build_alert(table: &Element<'_>) -> Alert {
 /// The sections of handlers, with the template files of `[[httppost]]` read in.
 pub(super) fn build_sections(draft: &Draft) -> Arc<Sections> {
     let elements = |name| (name, draft.settings.elements(name).to_vec());
-    let mut sections = Sections::new(
-        receiver::sections()
-            .map(|section| elements(section.name))
-            .collect(),
-    );
+    let mut sections =
+        Sections::new(receiver::sections().map(|section| elements(section.name)).collect());
     let mut errors = sections.errors();
     if errors.is_empty() {
         for (index, endpoint) in sections.endpoints_mut().enumerate() {
             for key in ["alert-template", "row-template"] {
                 let path = std::mem::take(&mut endpoint.0[&format!("{key}-file")]);
-                let Some(path) = path.as_str().filter(|path| !path.is_empty()) else {
-                    continue;
-                };
+                let Some(path) = path.as_str().filter(|path| !path.is_empty()) else { continue };
                 match text_file::read_text(Path::new(path)) {
                     Ok(text) => endpoint.0[key] = text.into(),
                     Err(e) => {
@@ -284,10 +249,7 @@ fn build_logging(table: &Element<'_>) -> Logging {
     let level = table.text("level").parse().unwrap_or_else(|_| {
         table.invalid(
             "level",
-            format!(
-                "must be DEBUG, INFO, WARN or ERROR, got {:?}",
-                table.text("level")
-            ),
+            format!("must be DEBUG, INFO, WARN or ERROR, got {:?}", table.text("level")),
         );
         Level::Info
     });
@@ -299,49 +261,25 @@ fn build_logging(table: &Element<'_>) -> Logging {
         "STDOUT" => Target::Stdout,
         path => Target::File(path.into()),
     };
-    let format = if table.text("format") == "json" {
-        Format::Json
-    } else {
-        Format::Logfmt
-    };
-    Logging {
-        target,
-        level,
-        format,
-    }
+    let format = if table.text("format") == "json" { Format::Json } else { Format::Logfmt };
+    Logging { target, level, format }
 }
 
 fn build_load(table: &Element<'_>) -> Load {
     let dir: Option<PathBuf> = table.get::<bool>("enabled").then(|| table.get("dir"));
     if dir.as_ref().is_some_and(|dir| !dir.is_absolute()) {
-        table.invalid(
-            "dir",
-            format!("must be an absolute path, got {:?}", table.text("dir")),
-        );
+        table.invalid("dir", format!("must be an absolute path, got {:?}", table.text("dir")));
     }
-    Load {
-        dir,
-        watch: table.get("watch"),
-    }
+    Load { dir, watch: table.get("watch") }
 }
 
 fn build_deadman(table: &Element<'_>) -> Deadman {
     for key in ["id", "message"] {
-        table.or_report(
-            key,
-            Template::parse(key, table.text(key), Mode::Text).map(drop),
-        );
+        table.or_report(key, Template::parse(key, table.text(key), Mode::Text).map(drop));
     }
-    let global = (
-        table.get("threshold"),
-        model::Duration(table.get("interval")),
-    );
+    let global = (table.get("threshold"), model::Duration(table.get("interval")));
     let global = table.get::<bool>("global").then_some(global);
-    Deadman {
-        id: table.text("id").into(),
-        message: table.text("message").into(),
-        global,
-    }
+    Deadman { id: table.text("id").into(), message: table.text("message").into(), global }
 }
 
 fn build_stats(table: &Element<'_>) -> Stats {
@@ -358,10 +296,7 @@ fn build_stats(table: &Element<'_>) -> Stats {
 fn build_storage(table: &Element<'_>, data_dir: &Path) -> Storage {
     table.require("boltdb", "storage: must specify storage 'boltdb' path");
     let boltdb = resolve(data_dir, table.text("boltdb"));
-    Storage {
-        database: boltdb.with_extension("redb"),
-        boltdb,
-    }
+    Storage { database: boltdb.with_extension("redb"), boltdb }
 }
 
 fn build_functions(udf: &Element<'_>) -> BTreeMap<String, Function> {
@@ -369,31 +304,18 @@ fn build_functions(udf: &Element<'_>) -> BTreeMap<String, Function> {
     let functions = tables.filter_map(|(name, table)| {
         let path = format!("udf.0.functions.{name}");
         let header = format!("[udf.functions.{name}]");
-        let table = Element {
-            draft: udf.draft,
-            values: table.as_object()?,
-            path,
-            header,
-        };
+        let table = Element { draft: udf.draft, values: table.as_object()?, path, header };
         if table.text("prog").is_empty() == table.text("socket").is_empty() {
             table.invalid("prog", "exactly one of prog and socket must be set");
         }
-        let timeout = table
-            .nonzero_duration("timeout")
-            .ok_or("must be between 2ms and 24h".into());
+        let timeout = table.nonzero_duration("timeout").ok_or("must be between 2ms and 24h".into());
         let program = Agent::Program {
             program: table.get("prog"),
             args: table.get("args"),
             env: table.get("env"),
         };
         let agent = table.path("socket").map_or(program, Agent::Socket);
-        Some((
-            name.clone(),
-            Function {
-                timeout: table.or_report("timeout", timeout),
-                agent,
-            },
-        ))
+        Some((name.clone(), Function { timeout: table.or_report("timeout", timeout), agent }))
     });
     functions.collect()
 }
@@ -403,23 +325,14 @@ fn build_tls(table: &Element<'_>) -> Tls {
         "" => Ok(None),
         "tls1.2" | "1.2" => Ok(Some(TlsVersion::V1_2)),
         "tls1.3" | "1.3" => Ok(Some(TlsVersion::V1_3)),
-        _ => Err(format!(
-            "unsupported TLS version {text:?}: expected tls1.2 or tls1.3"
-        )),
+        _ => Err(format!("unsupported TLS version {text:?}: expected tls1.2 or tls1.3")),
     };
-    let min_version = table
-        .parse("min-version", parse)
-        .unwrap_or(TlsVersion::V1_2);
-    let max_version = table
-        .parse("max-version", parse)
-        .unwrap_or(TlsVersion::V1_3);
+    let min_version = table.parse("min-version", parse).unwrap_or(TlsVersion::V1_2);
+    let max_version = table.parse("max-version", parse).unwrap_or(TlsVersion::V1_3);
     if min_version > max_version {
         table.invalid("min-version", "is newer than max-version");
     }
-    Tls {
-        min_version,
-        max_version,
-    }
+    Tls { min_version, max_version }
 }
 
 fn build_auth(table: &Element<'_>, requires_login: bool) -> Auth {
@@ -427,43 +340,27 @@ fn build_auth(table: &Element<'_>, requires_login: bool) -> Auth {
     let cost: i64 = table.get("bcrypt-cost");
     // The original writes a cost of 0 into files where the section is disabled.
     if enabled && !(4..=31).contains(&cost) {
-        table.invalid(
-            "bcrypt-cost",
-            format!("must be between 4 and 31, got {cost}"),
-        );
+        table.invalid("bcrypt-cost", format!("must be between 4 and 31, got {cost}"));
     }
     let users_file = table.path("users-file").filter(|_| enabled);
-    let users = table.or_report(
-        "users-file",
-        users_file.as_deref().map_or(Ok(Vec::new()), read_users),
-    );
+    let users =
+        table.or_report("users-file", users_file.as_deref().map_or(Ok(Vec::new()), read_users));
     let cache_expiration = table.duration("cache-expiration");
-    let anonymous = table
-        .parse_each("anonymous", parse_anonymous)
-        .into_iter()
-        .flat_map(|given| match given {
+    let anonymous =
+        table.parse_each("anonymous", parse_anonymous).into_iter().flat_map(|given| match given {
             Some(permission) => vec![permission],
             None if requires_login => Vec::new(),
-            None => vec![
-                Permission::Read,
-                Permission::WritePoints,
-                Permission::Silence,
-            ],
+            None => vec![Permission::Read, Permission::WritePoints, Permission::Silence],
         });
     let user_header = Some(table.text("user-header").to_owned()).filter(|name| !name.is_empty());
     let trusted_proxies = table.parse_each("trusted-proxies", parse_network);
     match &user_header {
         Some(name) if name.parse::<axum::http::HeaderName>().is_err() => {
-            table.invalid(
-                "user-header",
-                format!("{name:?} is not the name of an HTTP header"),
-            );
+            table.invalid("user-header", format!("{name:?} is not the name of an HTTP header"));
         }
         Some(_) if table.is_empty("trusted-proxies") => {
-            table.invalid(
-                "user-header",
-                "requires trusted-proxies, the addresses that may send it",
-            );
+            table
+                .invalid("user-header", "requires trusted-proxies, the addresses that may send it");
         }
         _ => {}
     }
@@ -491,9 +388,7 @@ fn parse_anonymous(text: &str) -> Result<Option<Permission>, String> {
 }
 
 fn parse_network(text: &str) -> Result<IpNet, String> {
-    let network = text
-        .parse()
-        .or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
+    let network = text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
     network.map_err(|_| {
         format!(
             "invalid address {text:?}: expected an IP address, or a network such as 10.0.0.0/24"

@@ -14,19 +14,8 @@ use super::values::{convert, from_text, in_range};
 const PREFIX: &str = "KAPACITOR";
 
 pub(super) fn apply(draft: &mut Draft, vars: &BTreeMap<String, String>) {
-    let Draft {
-        settings,
-        origins,
-        errors,
-        warnings,
-        ..
-    } = draft;
-    let mut reader = Reader {
-        vars,
-        origins,
-        errors: errors.get_mut(),
-        known: BTreeSet::new(),
-    };
+    let Draft { settings, origins, errors, warnings, .. } = draft;
+    let mut reader = Reader { vars, origins, errors: errors.get_mut(), known: BTreeSet::new() };
     for section in sections() {
         let name = join(PREFIX, section.name);
         let elements = settings.elements_mut(section.name);
@@ -37,12 +26,7 @@ pub(super) fn apply(draft: &mut Draft, vars: &BTreeMap<String, String>) {
                 reader.element(section.keys, &name, &path, &mut element.0);
             }
             if section.id_key.is_some() {
-                reader.element(
-                    section.keys,
-                    &format!("{name}_{index}"),
-                    &path,
-                    &mut element.0,
-                );
+                reader.element(section.keys, &format!("{name}_{index}"), &path, &mut element.0);
             }
         }
     }
@@ -52,10 +36,7 @@ pub(super) fn apply(draft: &mut Draft, vars: &BTreeMap<String, String>) {
 
 fn join(prefix: &str, name: &str) -> String {
     let separator = if name.is_empty() { "" } else { "_" };
-    format!(
-        "{prefix}{separator}{}",
-        name.to_uppercase().replace('-', "_")
-    )
+    format!("{prefix}{separator}{}", name.to_uppercase().replace('-', "_"))
 }
 
 struct Reader<'a> {
@@ -71,16 +52,14 @@ impl<'a> Reader<'a> {
     fn get(&mut self, name: &str, path: &str) -> Option<&'a str> {
         self.known.insert(name.to_owned());
         let text = self.vars.get(name).filter(|text| !text.is_empty())?;
-        self.origins
-            .insert(path.to_owned(), Origin::Environment(name.to_owned()));
+        self.origins.insert(path.to_owned(), Origin::Environment(name.to_owned()));
         Some(text)
     }
 
     /// The remaining names of all variables that start with `prefix_`.
     fn suffixes(&self, prefix: &str) -> Vec<&'a str> {
         let set = self.vars.iter().filter(|(_, text)| !text.is_empty());
-        set.filter_map(|(name, _)| name.strip_prefix(prefix)?.strip_prefix('_'))
-            .collect()
+        set.filter_map(|(name, _)| name.strip_prefix(prefix)?.strip_prefix('_')).collect()
     }
 
     fn element(
@@ -108,10 +87,8 @@ impl<'a> Reader<'a> {
                 }
             }
             (KeyType::Lists(_), Json::Object(lists)) => {
-                let items = self
-                    .suffixes(name)
-                    .into_iter()
-                    .filter_map(|suffix| suffix.rsplit_once('_'));
+                let items =
+                    self.suffixes(name).into_iter().filter_map(|suffix| suffix.rsplit_once('_'));
                 for (entry, _) in items.filter(|(_, index)| index.parse::<usize>().is_ok()) {
                     if let Json::Array(list) = lists.entry(entry).or_insert(json!([])) {
                         self.list(&format!("{name}_{entry}"), path, list, true);
@@ -120,24 +97,15 @@ impl<'a> Reader<'a> {
             }
             (KeyType::Table(keys), Json::Object(table)) => self.element(keys, name, path, table),
             (KeyType::Tables(keys), Json::Object(tables)) => {
-                let table = ConfigKey {
-                    kind: KeyType::Table(keys),
-                    ..*key
-                };
+                let table = ConfigKey { kind: KeyType::Table(keys), ..*key };
                 for (entry, value) in tables {
-                    self.value(
-                        &table,
-                        &join(name, entry),
-                        &format!("{path}.{entry}"),
-                        value,
-                    );
+                    self.value(&table, &join(name, entry), &format!("{path}.{entry}"), value);
                 }
             }
             (_, value) => match self.get(name, path).map(|text| parse(key, name, text)) {
                 Some(Ok(parsed)) => *value = parsed,
                 Some(Err(text)) => {
-                    self.errors
-                        .push(ConfigError::new(Origin::Environment(name.into()), "", text));
+                    self.errors.push(ConfigError::new(Origin::Environment(name.into()), "", text));
                 }
                 None => {}
             },
@@ -147,10 +115,7 @@ impl<'a> Reader<'a> {
     fn list(&mut self, name: &str, path: &str, list: &mut Vec<Json>, may_grow: bool) {
         let mut index = 0;
         while index < list.len() + usize::from(may_grow) {
-            match (
-                self.get(&format!("{name}_{index}"), path),
-                list.get_mut(index),
-            ) {
+            match (self.get(&format!("{name}_{index}"), path), list.get_mut(index)) {
                 (Some(text), Some(item)) => *item = text.into(),
                 (Some(text), None) => list.push(text.into()),
                 (None, _) => {}
@@ -161,20 +126,13 @@ impl<'a> Reader<'a> {
 
     /// Returns a warning if the variable has the prefix of a section but does not set an option.
     fn warn_if_unknown(&self, name: &str) -> Option<String> {
-        let prefixes = sections()
-            .skip(1)
-            .map(|section| join(PREFIX, section.name) + "_");
-        let prefix = prefixes
-            .filter(|prefix| name.starts_with(prefix))
-            .max_by_key(String::len)?;
+        let prefixes = sections().skip(1).map(|section| join(PREFIX, section.name) + "_");
+        let prefix = prefixes.filter(|prefix| name.starts_with(prefix)).max_by_key(String::len)?;
         if self.known.contains(name) || is_service_variable(&name[prefix.len() - 1..]) {
             return None;
         }
-        let known = self
-            .known
-            .iter()
-            .map(String::as_str)
-            .filter(|known| known.starts_with(&prefix));
+        let known =
+            self.known.iter().map(String::as_str).filter(|known| known.starts_with(&prefix));
         Some(match model::nearest(name, known) {
             Some(near) => format!("{name} matches no option; did you mean {near}?"),
             None => format!("{name} matches no option; variables cannot add items to a list"),
@@ -198,10 +156,7 @@ fn parse(key: &ConfigKey, name: &str, text: &str) -> Result<Json, String> {
         _ => "string",
     };
     let value = convert(key.kind, &from_text(key.kind, text), "").map_err(|_| {
-        let cause = format!(
-            "{name} to {} using type {go_type} and value '{text}'",
-            key.name
-        );
+        let cause = format!("{name} to {} using type {go_type} and value '{text}'", key.name);
         format!("apply env config: failed to apply {cause}")
     })?;
     in_range(key, value)

@@ -11,20 +11,13 @@ use super::typed::{Config, InfluxDb, Mode, Protocol};
 
 /// The default of `subscription-protocol`: the protocol of the HTTP API.
 pub(super) fn default_protocol(settings: &Settings) -> Json {
-    if settings.elements("http")[0].flag("https-enabled") {
-        "https"
-    } else {
-        "http"
-    }
-    .into()
+    if settings.elements("http")[0].flag("https-enabled") { "https" } else { "http" }.into()
 }
 
 /// True if an element explicitly sets `subscription-mode = "cluster"`.
 pub(super) fn names_cluster_mode(draft: &Draft) -> bool {
     let is_set = |element: &Element<'_>| {
-        draft
-            .origins
-            .contains_key(&(element.path.clone() + ".subscription-mode"))
+        draft.origins.contains_key(&(element.path.clone() + ".subscription-mode"))
     };
     draft
         .elements("influxdb")
@@ -47,11 +40,7 @@ pub(super) fn check_udp(config: &Config) -> Option<String> {
 /// serve.
 pub(crate) fn check_protocols(config: &Config) -> Vec<String> {
     let https = config.http.https.is_some();
-    let wrong = if https {
-        Protocol::Http
-    } else {
-        Protocol::Https
-    };
+    let wrong = if https { Protocol::Http } else { Protocol::Https };
     let is_mismatched = |influxdb: &&InfluxDb| {
         let is_direct =
             influxdb.kapacitor_hostname == config.hostname && influxdb.http_port.is_none();
@@ -67,21 +56,14 @@ pub(crate) fn check_protocols(config: &Config) -> Vec<String> {
              [http] https-enabled is {https}; remove subscription-protocol from [[influxdb]]"
         )
     };
-    config
-        .influxdb
-        .iter()
-        .filter(is_mismatched)
-        .map(warning)
-        .collect()
+    config.influxdb.iter().filter(is_mismatched).map(warning).collect()
 }
 
 /// Builds all elements. If only one is enabled, it is the default.
 pub(super) fn build_influxdb(draft: &Draft, hostname: &str) -> Vec<InfluxDb> {
     let elements = draft.elements("influxdb");
-    let mut all: Vec<InfluxDb> = elements
-        .iter()
-        .map(|element| build_one(element, hostname))
-        .collect();
+    let mut all: Vec<InfluxDb> =
+        elements.iter().map(|element| build_one(element, hostname)).collect();
     for (at, InfluxDb { name, .. }) in all.iter().enumerate() {
         if all[..at].iter().any(|other| other.name == *name) {
             elements[at].report(
@@ -92,11 +74,7 @@ pub(super) fn build_influxdb(draft: &Draft, hostname: &str) -> Vec<InfluxDb> {
         }
     }
     let enabled: Vec<usize> = (0..all.len()).filter(|at| all[*at].enabled).collect();
-    let defaults: Vec<usize> = enabled
-        .iter()
-        .copied()
-        .filter(|at| all[*at].default)
-        .collect();
+    let defaults: Vec<usize> = enabled.iter().copied().filter(|at| all[*at].default).collect();
     match (&*enabled, &*defaults) {
         (&[only], _) => all[only].default = true,
         ([], _) | (_, [_]) => {}
@@ -123,10 +101,8 @@ fn build_one(element: &Element<'_>, hostname: &str) -> InfluxDb {
     let name = element.text("name");
     let protocol = element.text("subscription-protocol");
     let protocols = [Protocol::Http, Protocol::Https, Protocol::Udp];
-    let protocol = protocols
-        .into_iter()
-        .find(|known| known.as_str() == protocol)
-        .unwrap_or_else(|| {
+    let protocol =
+        protocols.into_iter().find(|known| known.as_str() == protocol).unwrap_or_else(|| {
             let text = "invalid subscription protocol, must be one of 'udp', 'http' or 'https'";
             element.report(
                 "subscription-protocol",

@@ -17,9 +17,8 @@ pub const KEY_BYTES: usize = 32;
 const FILE_LIMIT: u64 = 64 * 1024;
 
 /// The prefix of the 32 bytes in the DER form of an Ed25519 public key (RFC 8410).
-const ED25519_DER_PREFIX: [u8; 12] = [
-    0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00,
-];
+const ED25519_DER_PREFIX: [u8; 12] =
+    [0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00];
 
 /// A symmetric key of the cluster. It is never printed.
 #[derive(Clone, PartialEq, Eq)]
@@ -49,11 +48,8 @@ pub struct AdminKey(pub [u8; KEY_BYTES]);
 impl AdminKey {
     /// Parses the raw key or its DER form in base64, or a PEM block.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let body: String = text
-            .lines()
-            .filter(|l| !l.starts_with("-----"))
-            .map(str::trim)
-            .collect();
+        let body: String =
+            text.lines().filter(|l| !l.starts_with("-----")).map(str::trim).collect();
         if let Ok(der) = STANDARD.decode(&body)
             && let Some(key) = der.strip_prefix(&ED25519_DER_PREFIX)
             && let Ok(key) = key.try_into()
@@ -78,12 +74,7 @@ fn decode(text: &str) -> Result<[u8; KEY_BYTES], String> {
     // The key is secret, so errors must not contain it.
     let not_base64 = "invalid key: expected base64, as `kapacitorctl keys generate` prints it";
     let bytes = STANDARD.decode(text.trim()).map_err(|_| not_base64)?;
-    let wrong_size = |_| {
-        format!(
-            "invalid key: expected {KEY_BYTES} bytes, got {}",
-            bytes.len()
-        )
-    };
+    let wrong_size = |_| format!("invalid key: expected {KEY_BYTES} bytes, got {}", bytes.len());
     bytes.as_slice().try_into().map_err(wrong_size)
 }
 
@@ -99,12 +90,7 @@ fn each_key<K>(path: &Path, parse: impl Fn(&str) -> Result<K, String>) -> Result
         let about = |e: &str| about(&format!("line {number}: {e}"));
         let mut key = vec![line];
         while line.starts_with("-----BEGIN") && !key[key.len() - 1].starts_with("-----END") {
-            key.push(
-                lines
-                    .next()
-                    .ok_or_else(|| about("the PEM block has no end"))?
-                    .0,
-            );
+            key.push(lines.next().ok_or_else(|| about("the PEM block has no end"))?.0);
         }
         keys.push(parse(&key.join("\n")).map_err(|e| about(&e))?);
     }
@@ -126,10 +112,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("temp dir");
         let path = dir.path().join("keys");
         std::fs::write(&path, format!("# ours\n\n{plain}\n{pem}")).expect("written");
-        assert_eq!(
-            read_admin_keys(&path),
-            Ok(vec![AdminKey(raw), AdminKey(raw)])
-        );
+        assert_eq!(read_admin_keys(&path), Ok(vec![AdminKey(raw), AdminKey(raw)]));
         std::fs::write(&path, format!("{plain}\n{}\n", STANDARD.encode([8u8; 32])))
             .expect("written");
         assert_eq!(read_cluster_keys(&path).expect("two").len(), 2);
@@ -141,15 +124,8 @@ mod tests {
         let path = dir.path().join("keys");
         std::fs::write(&path, "\nc2hvcnQ=\n").expect("written");
         let error = read_cluster_keys(&path).expect_err("too short");
-        assert!(
-            error.contains("line 2: invalid key: expected 32 bytes, got 5"),
-            "{error}"
-        );
+        assert!(error.contains("line 2: invalid key: expected 32 bytes, got 5"), "{error}");
         std::fs::write(&path, "hunter2!\n").expect("written");
-        assert!(
-            !read_cluster_keys(&path)
-                .expect_err("no base64")
-                .contains("hunter2")
-        );
+        assert!(!read_cluster_keys(&path).expect_err("no base64").contains("hunter2"));
     }
 }

@@ -23,18 +23,11 @@ pub enum Account {
     /// The service account of the pod that this member runs in.
     Pod,
     /// Without `ca`, the system's CA certificates are trusted.
-    Token {
-        servers: Vec<String>,
-        token: Secret,
-        ca: Option<PathBuf>,
-    },
+    Token { servers: Vec<String>, token: Secret, ca: Option<PathBuf> },
 }
 
 pub(super) fn build_kubernetes(draft: &Draft) -> Vec<Kubernetes> {
-    let enabled = draft
-        .elements("kubernetes")
-        .into_iter()
-        .filter(|element| element.get("enabled"));
+    let enabled = draft.elements("kubernetes").into_iter().filter(|element| element.get("enabled"));
     enabled
         .map(|element| Kubernetes {
             id: element.get("id"),
@@ -46,26 +39,15 @@ pub(super) fn build_kubernetes(draft: &Draft) -> Vec<Kubernetes> {
 
 fn build_account(element: &Element<'_>) -> Account {
     if element.get("in-cluster") {
-        for key in ["api-servers", "token", "ca-path"]
-            .into_iter()
-            .filter(|key| !element.is_empty(key))
+        for key in
+            ["api-servers", "token", "ca-path"].into_iter().filter(|key| !element.is_empty(key))
         {
-            element.report(
-                key,
-                "",
-                format!("in-cluster specified, cannot also specify {key}"),
-            );
+            element.report(key, "", format!("in-cluster specified, cannot also specify {key}"));
         }
         return Account::Pod;
     }
-    element.require(
-        "api-servers",
-        "no api-servers specified, must provide at least one server URL",
-    );
+    element
+        .require("api-servers", "no api-servers specified, must provide at least one server URL");
     let servers = element.parse_each("api-servers", parse_http_url);
-    Account::Token {
-        servers,
-        token: element.secret("token"),
-        ca: element.path("ca-path"),
-    }
+    Account::Token { servers, token: element.secret("token"), ca: element.path("ca-path") }
 }

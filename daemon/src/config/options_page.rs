@@ -25,25 +25,19 @@ These sections of `kapacitor.conf` hold the addresses and logins that [handlers]
 
 #[test]
 fn generated_lists_of_options_are_fresh() {
-    for (name, head, is_about_receivers) in [
-        ("options.md", MEMBER_HEAD, false),
-        ("receiver-options.md", RECEIVER_HEAD, true),
-    ] {
+    for (name, head, is_about_receivers) in
+        [("options.md", MEMBER_HEAD, false), ("receiver-options.md", RECEIVER_HEAD, true)]
+    {
         let chosen =
             sections().filter(|section| is_handler_section(section.name) == is_about_receivers);
         let tables: String = chosen.map(render_section).collect();
         let page = format!("{head}{tables}");
-        let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-            .join("../docs")
-            .join(name);
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(name);
         if std::env::var_os("UPDATE").is_some() {
             std::fs::write(&path, &page).expect("written");
         }
         let committed = std::fs::read_to_string(&path).unwrap_or_default();
-        assert!(
-            committed == page,
-            "docs/{name} is out of date: run `make generated`"
-        );
+        assert!(committed == page, "docs/{name} is out of date: run `make generated`");
     }
 }
 
@@ -86,8 +80,5 @@ fn render_default(kind: KeyType, value: &Json) -> String {
 
 /// A doc comment as one line of Markdown.
 fn prose(doc: &str) -> String {
-    doc.split_whitespace()
-        .collect::<Vec<_>>()
-        .join(" ")
-        .replace('|', "\\|")
+    doc.split_whitespace().collect::<Vec<_>>().join(" ").replace('|', "\\|")
 }

@@ -71,18 +71,12 @@ pub fn update(
         Some((name, element)) => (name, Some(element)),
         None => (path, None),
     };
-    if !name
-        .chars()
-        .all(|c| c.is_alphanumeric() || "-_+".contains(c))
-    {
+    if !name.chars().all(|c| c.is_alphanumeric() || "-_+".contains(c)) {
         return invalid(&format!("invalid section name {name:?}"));
     }
     let mut stored = stored.clone();
     if makes_default(&set) || makes_default(&add) {
-        for (_, other) in stored
-            .iter_mut()
-            .filter(|(key, _)| key.split('/').next() == Some(name))
-        {
+        for (_, other) in stored.iter_mut().filter(|(key, _)| key.split('/').next() == Some(name)) {
             other.options.remove(DEFAULT);
         }
     }
@@ -131,23 +125,13 @@ fn add_element(
     let section = overridable(name).ok_or_else(|| format!("unknown section {name:?}"))?;
     let not_a_list = || format!("section {name:?} is not a list, cannot add new element");
     let key = section.id_key.ok_or_else(not_a_list)?;
-    let id = options
-        .remove(key)
-        .ok_or_else(|| format!("missing key {key:?} in \"add\" map"))?;
+    let id = options.remove(key).ok_or_else(|| format!("missing key {key:?} in \"add\" map"))?;
     let wrong_type = || format!("expected {key:?} key to be a string, got {}", go_kind(&id));
     let id = id.as_str().ok_or_else(wrong_type)?;
     if position(section, base, id).is_some() {
-        return Err(format!(
-            "{name}/{id} already exists in the configuration file; use \"set\""
-        ));
+        return Err(format!("{name}/{id} already exists in the configuration file; use \"set\""));
     }
-    Ok((
-        format!("{name}/{id}"),
-        Override {
-            added: true,
-            options,
-        },
-    ))
+    Ok((format!("{name}/{id}"), Override { added: true, options }))
 }
 
 /// The index of an element. The only element of a `[table]` has the empty id.
@@ -185,10 +169,7 @@ impl Override {
         let names = self.options.keys().map(String::as_str);
         let unknown: Vec<&str> = names.filter(|name| !is_known(name)).collect();
         if !exists || !unknown.is_empty() {
-            return Err(format!(
-                "unknown options [{}] in section {name}",
-                unknown.join(" ")
-            ));
+            return Err(format!("unknown options [{}] in section {name}", unknown.join(" ")));
         }
         let mut changed = settings.clone();
         let elements = changed.elements_mut(section.name);
@@ -210,17 +191,13 @@ impl Override {
         }
         for key in section.keys {
             let name = api_name(key);
-            let Some(given) = self.options.get(name) else {
-                continue;
-            };
+            let Some(given) = self.options.get(name) else { continue };
             if section.id_key == Some(name) {
                 return Err(format!("cannot override element key {name}"));
             }
             // Otherwise the caller could send any file of this host to a server of their choice.
             if let Some(kind) = name.strip_suffix("-template-file").filter(|_| given != "") {
-                return Err(format!(
-                    "cannot set option {name}: set {kind}-template instead"
-                ));
+                return Err(format!("cannot set option {name}: set {kind}-template instead"));
             }
             let stored = &mut elements[index].0[key.name];
             set(stored, key, given).map_err(|why| format!("cannot set option {name}: {why}"))?;
@@ -256,10 +233,7 @@ impl Config {
         // it.
         let mut config = self.clone();
         for (path, entry) in stored {
-            match entry
-                .apply(path, &config.settings)
-                .and_then(|changed| config.with(changed))
-            {
+            match entry.apply(path, &config.settings).and_then(|changed| config.with(changed)) {
                 Ok(changed) => config = changed,
                 Err(why) => {
                     invalid.entry(path.clone()).or_insert(why);
@@ -271,32 +245,16 @@ impl Config {
 
     /// Rebuilds the parts that the API can change.
     fn with(&self, settings: Settings) -> Result<Self, String> {
-        let draft = Draft {
-            settings,
-            ..Draft::default()
-        };
+        let draft = Draft { settings, ..Draft::default() };
         let influxdb = build_influxdb(&draft, &self.hostname);
         let kubernetes = build_kubernetes(&draft);
         let sections = build_sections(&draft);
         if let Some(error) = draft.errors.into_inner().first() {
             // The errors of handler sections are the original's, and name no key.
-            let key = error
-                .subject
-                .starts_with('[')
-                .then(|| format!("{}: ", error.subject));
-            return Err(format!(
-                "failed validation: {}{}",
-                key.unwrap_or_default(),
-                error.text
-            ));
+            let key = error.subject.starts_with('[').then(|| format!("{}: ", error.subject));
+            return Err(format!("failed validation: {}{}", key.unwrap_or_default(), error.text));
         }
-        Ok(Self {
-            influxdb,
-            sections,
-            kubernetes,
-            settings: draft.settings,
-            ..self.clone()
-        })
+        Ok(Self { influxdb, sections, kubernetes, settings: draft.settings, ..self.clone() })
     }
 }
 
@@ -309,10 +267,7 @@ fn set(stored: &mut Json, key: &ConfigKey, given: &Json) -> Result<(), String> {
         KeyType::Table(_) => "struct",
         _ => go_kind(stored),
     };
-    let wrong = format!(
-        "wrong kind {}, expected value of kind {expected}: false",
-        go_kind(given)
-    );
+    let wrong = format!("wrong kind {}, expected value of kind {expected}: false", go_kind(given));
     let given = match (key.kind, given) {
         (KeyType::Table(keys), Json::Object(options)) => {
             return options.iter().try_for_each(|(name, given)| {

@@ -23,9 +23,7 @@ pub fn render(settings: &Settings) -> String {
         lines.extend(comment(section.doc, ""));
         let render = |element: &Map<String, Json>, with_docs| {
             let header = Some(section.to_string()).filter(|header| !header.is_empty());
-            header
-                .into_iter()
-                .chain(render_keys(section.keys, element, section.name, with_docs))
+            header.into_iter().chain(render_keys(section.keys, element, section.name, with_docs))
         };
         let elements = settings.elements(section.name);
         if elements.is_empty() {
@@ -48,10 +46,7 @@ fn render_keys(
     // In TOML, nested tables must follow the plain keys of a section.
     let mut keys = keys.to_vec();
     keys.sort_by_key(|key| values[key.name].is_object());
-    for ConfigKey {
-        name, kind, doc, ..
-    } in keys
-    {
+    for ConfigKey { name, kind, doc, .. } in keys {
         lines.extend(comment(if docs { doc } else { "" }, "  "));
         let path = format!("{path}.{name}");
         match (kind, &values[name]) {
@@ -68,10 +63,7 @@ fn render_keys(
             }
             (_, Json::Object(map)) => {
                 lines.push(format!("  [{path}]"));
-                lines.extend(
-                    map.iter()
-                        .map(|(k, v)| format!("    {} = {}", toml_key(k), toml(v))),
-                );
+                lines.extend(map.iter().map(|(k, v)| format!("    {} = {}", toml_key(k), toml(v))));
             }
             (KeyType::Duration(_), value) => {
                 lines.push(format!("  {name} = {:?}", show_duration(value)));
@@ -89,11 +81,7 @@ fn toml(value: &Json) -> String {
 
 fn toml_key(name: &str) -> String {
     let is_bare = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
-    if !name.is_empty() && name.chars().all(is_bare) {
-        name.to_owned()
-    } else {
-        toml(&name.into())
-    }
+    if !name.is_empty() && name.chars().all(is_bare) { name.to_owned() } else { toml(&name.into()) }
 }
 
 /// Wraps a text into comment lines.

@@ -65,10 +65,7 @@ impl Settings {
             "" => "the top-level options".to_owned(),
             _ => section.to_string(),
         };
-        sections()
-            .filter(|s| old.elements(s.name) != new.elements(s.name))
-            .map(header)
-            .collect()
+        sections().filter(|s| old.elements(s.name) != new.elements(s.name)).map(header).collect()
     }
 }
 

@@ -113,9 +113,7 @@ impl Reader<'_> {
         for item in items(value) {
             let path = format!("{}.{}", section.name, elements.len());
             let scope = Scope { header: section.to_string(), path, keys: section.keys };
-            let Some(table) = self.table(&scope, item) else {
-                continue;
-            };
+            let Some(table) = self.table(&scope, item) else { continue };
             let mut element = if is_list { new_element(section).0 } else { defaults(section.keys) };
             let mut without_effect = BTreeSet::new();
             for (key, value) in table {

@@ -57,11 +57,7 @@ impl From<Vec<Permission>> for Permissions {
         let mut all: BTreeSet<Permission> = given.into_iter().collect();
         all.remove(&Permission::None);
         let exec = all.take(&Permission::Exec);
-        let parts = [
-            Permission::Api,
-            Permission::ConfigApi,
-            Permission::WritePoints,
-        ];
+        let parts = [Permission::Api, Permission::ConfigApi, Permission::WritePoints];
         if parts.iter().all(|part| all.contains(part)) || all.contains(&Permission::All) {
             all = BTreeSet::from([Permission::All]);
         }
@@ -108,15 +104,9 @@ mod tests {
             (r#"["none"]"#, "[]"),
             (r#"["write_points","api"]"#, r#"["api","write_points"]"#),
             (r#"["api","config_api","write_points"]"#, r#"["all"]"#),
-            (
-                r#"["silence","write_points","read"]"#,
-                r#"["read","silence","write_points"]"#,
-            ),
+            (r#"["silence","write_points","read"]"#, r#"["read","silence","write_points"]"#),
             (r#"["all","api"]"#, r#"["all"]"#),
-            (
-                r#"["exec","write_points","api"]"#,
-                r#"["api","write_points","exec"]"#,
-            ),
+            (r#"["exec","write_points","api"]"#, r#"["api","write_points","exec"]"#),
             (r#"["all","exec"]"#, r#"["exec","all"]"#),
         ] {
             let permissions: Permissions = serde_json::from_str(given).expect(given);

@@ -36,27 +36,20 @@ fn parse(text: &str) -> Result<Vec<User>, String> {
         Ok(Value::Null) => Vec::new(),
         Ok(_) => return Err("expected a list of users, each starting with `- name: …`".to_owned()),
         Err(error) => {
-            let place = error
-                .location()
-                .map_or(String::new(), |at| format!(" at line {}", at.line()));
+            let place =
+                error.location().map_or(String::new(), |at| format!(" at line {}", at.line()));
             return Err(format!("invalid YAML{place}"));
         }
     };
     let mut names = BTreeSet::new();
     let mut users = Vec::with_capacity(entries.len());
     for (index, entry) in entries.iter().enumerate() {
-        let named = entry
-            .get("name")
-            .and_then(Value::as_str)
-            .filter(|name| check_name(name).is_ok());
+        let named =
+            entry.get("name").and_then(Value::as_str).filter(|name| check_name(name).is_ok());
         let named = named.map_or(String::new(), |name| format!(" ({name})"));
         let user = user(entry).and_then(|user| {
             let is_new = names.insert(user.name.clone());
-            if is_new {
-                Ok(user)
-            } else {
-                Err("is listed twice".to_owned())
-            }
+            if is_new { Ok(user) } else { Err("is listed twice".to_owned()) }
         });
         users.push(user.map_err(|e| format!("user {}{named} {e}", index + 1))?);
     }
@@ -64,23 +57,15 @@ fn parse(text: &str) -> Result<Vec<User>, String> {
 }
 
 fn user(entry: &Value) -> Result<User, String> {
-    let entry = entry
-        .as_mapping()
-        .ok_or("is not a mapping: expected `- name: …`")?;
-    if entry
-        .keys()
-        .any(|key| !key.as_str().is_some_and(|key| KEYS.contains(&key)))
-    {
+    let entry = entry.as_mapping().ok_or("is not a mapping: expected `- name: …`")?;
+    if entry.keys().any(|key| !key.as_str().is_some_and(|key| KEYS.contains(&key))) {
         return Err(format!("has an unknown key: expected {}", KEYS.join(", ")));
     }
     let name = text(entry, "name")?.ok_or("has no name")?;
     let wrong = "has an invalid name: expected letters, numbers, '-', '.', '@' and '_'";
     if name != EVERYONE {
         check_name(name).map_err(|_| wrong)?;
-    } else if entry
-        .keys()
-        .any(|key| !matches!(key.as_str(), Some("name" | "permissions")))
-    {
+    } else if entry.keys().any(|key| !matches!(key.as_str(), Some("name" | "permissions"))) {
         return Err("stands for everyone who has signed on, and can only have permissions".into());
     }
     let password = match (text(entry, "password")?, text(entry, "password-hash")?) {
@@ -108,9 +93,7 @@ fn text<'a>(entry: &'a Mapping, key: &str) -> Result<Option<&'a str>, String> {
     match entry.get(key) {
         None => Ok(None),
         Some(Value::String(text)) => Ok(Some(text)),
-        Some(_) => Err(format!(
-            "has a {key} that is not a string: put it in quotes"
-        )),
+        Some(_) => Err(format!("has a {key} that is not a string: put it in quotes")),
     }
 }
 
@@ -119,9 +102,7 @@ fn word<T: Default + DeserializeOwned>(
     key: &str,
     allowed: &str,
 ) -> Result<T, String> {
-    let Some(value) = entry.get(key) else {
-        return Ok(T::default());
-    };
+    let Some(value) = entry.get(key) else { return Ok(T::default()) };
     serde_yaml::from_value(value.clone())
         .map_err(|_| format!("has an invalid value for {key}: expected {allowed}"))
 }
@@ -155,15 +136,9 @@ mod tests {
         for (text, expect) in [
             ("hunter2", "expected a list of users"),
             ("- hunter2", "user 1 is not a mapping"),
-            (
-                "- {hunter2: x}",
-                "user 1 has an unknown key: expected name, password",
-            ),
+            ("- {hunter2: x}", "user 1 has an unknown key: expected name, password"),
             ("- {name: ann, password: 'hunter2'", "invalid YAML at line "),
-            (
-                "- {name: '*', password: hunter2}",
-                "user 1 stands for everyone",
-            ),
+            ("- {name: '*', password: hunter2}", "user 1 stands for everyone"),
             ("- {name: '*', type: admin}", "can only have permissions"),
             ("- {password: hunter2}", "user 1 has no name"),
             (
@@ -175,10 +150,7 @@ mod tests {
                 "(ann) has a password that is not a string: put it in quotes",
             ),
             ("- {name: ann, password: ''}", "(ann) has an empty password"),
-            (
-                "- {name: ann, password-hash: hunter2}",
-                "password-hash that is not a bcrypt hash",
-            ),
+            ("- {name: ann, password-hash: hunter2}", "password-hash that is not a bcrypt hash"),
             (
                 "- {name: ann, password: a, type: root}",
                 "invalid value for type: expected normal or admin",
@@ -187,20 +159,14 @@ mod tests {
                 "- {name: ann, password: a, permissions: [hunter2]}",
                 "invalid value for permissions: expected a list of",
             ),
-            (
-                "- {name: 'a b', password: a}",
-                "user 1 has an invalid name: expected letters",
-            ),
+            ("- {name: 'a b', password: a}", "user 1 has an invalid name: expected letters"),
             (
                 "- {name: ann, password: a}\n- {name: ann, password: b}",
                 "user 2 (ann) is listed twice",
             ),
         ] {
             let error = parse(text).expect_err(text);
-            assert!(
-                error.contains(expect) && !error.contains("hunter2"),
-                "{text}: {error}"
-            );
+            assert!(error.contains(expect) && !error.contains("hunter2"), "{text}: {error}");
         }
     }
 }

@@ -50,12 +50,8 @@ pub(crate) struct ClusterWriter {
 impl ClusterWriter {
     pub(crate) fn new(member: MemberHandle, writer: Arc<Writer>) -> Self {
         let (messages, inbox) = mpsc::unbounded_channel();
-        let gate = WriteGate {
-            member,
-            writer: Arc::clone(&writer),
-            buffered: BTreeMap::new(),
-            bytes: 0,
-        };
+        let gate =
+            WriteGate { member, writer: Arc::clone(&writer), buffered: BTreeMap::new(), bytes: 0 };
         tokio::spawn(gate.run(inbox));
         Self { messages, writer }
     }
@@ -98,10 +94,7 @@ impl ClusterWriter {
 /// True if this member performs the task's side effects on behalf of the cluster.
 pub(crate) async fn is_writer_of(member: &MemberHandle, task: &Str) -> bool {
     let task = task.clone();
-    member
-        .look(move |member| member.writes_points_of(&task))
-        .await
-        .unwrap_or(true)
+    member.look(move |member| member.writes_points_of(&task)).await.unwrap_or(true)
 }
 
 struct WriteGate {
@@ -138,10 +131,7 @@ impl WriteGate {
         }
         write.counters.note_accepted();
         self.bytes += write.lines.len();
-        self.buffered
-            .entry(task)
-            .or_default()
-            .push_back((Instant::now(), write));
+        self.buffered.entry(task).or_default().push_back((Instant::now(), write));
         self.expire();
     }
 
@@ -164,19 +154,14 @@ impl WriteGate {
 
     fn take_buffered(&mut self, task: &Str) -> VecDeque<(Instant, Write)> {
         let writes = self.buffered.remove(task).unwrap_or_default();
-        self.bytes -= writes
-            .iter()
-            .map(|(_, write)| write.lines.len())
-            .sum::<usize>();
+        self.bytes -= writes.iter().map(|(_, write)| write.lines.len()).sum::<usize>();
         writes
     }
 
     /// Drops expired points, and the oldest ones while the buffer is over its limit.
     fn expire(&mut self) {
         let now = Instant::now();
-        let Self {
-            buffered, bytes, ..
-        } = self;
+        let Self { buffered, bytes, .. } = self;
         for writes in buffered.values_mut() {
             while let Some((_, write)) =
                 writes.pop_front_if(|(at, _)| *bytes > max_buffered() || now - *at > BUFFER_TIME)

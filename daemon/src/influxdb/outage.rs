@@ -26,10 +26,7 @@ impl InfluxDbs {
 
     /// An outage of any InfluxDB that was still going on after `after`.
     pub(crate) fn outage(&self, after: Time) -> Option<Outage> {
-        self.outages()
-            .values()
-            .find(|outage| lasts(outage, after))
-            .cloned()
+        self.outages().values().find(|outage| lasts(outage, after)).cloned()
     }
 
     /// Like [`Self::outage`], for the InfluxDBs with these names. An empty name means the default
@@ -37,9 +34,7 @@ impl InfluxDbs {
     pub(crate) fn outage_of(&self, names: &[Str], after: Time) -> Option<Outage> {
         let clients = self.now();
         let outages = self.outages();
-        let mut found = names
-            .iter()
-            .filter_map(|name| outages.get(clients.get(name)?.0));
+        let mut found = names.iter().filter_map(|name| outages.get(clients.get(name)?.0));
         found.find(|outage| lasts(outage, after)).cloned()
     }
 
@@ -51,43 +46,25 @@ impl InfluxDbs {
     /// The InfluxDBs that have a subscription for these points, or have not been reached yet. If
     /// there is none, the points may come from the replication of the one that has their database.
     pub(crate) fn senders_of(&self, (database, policy): &(Str, Str)) -> Vec<Str> {
-        let source = Source {
-            database: database.to_string(),
-            policy: policy.to_string(),
-        };
+        let source = Source { database: database.to_string(), policy: policy.to_string() };
         let clients = self.now();
         let subscribed = self.subscribed.lock();
-        let sends = |name: &&Str| {
-            subscribed
-                .get(*name)
-                .is_none_or(|all| all.contains(&source))
-        };
+        let sends = |name: &&Str| subscribed.get(*name).is_none_or(|all| all.contains(&source));
         let names: Vec<Str> = clients.by_name.keys().filter(sends).cloned().collect();
-        if names.is_empty() {
-            Vec::from_iter(self.likeliest_for(database))
-        } else {
-            names
-        }
+        if names.is_empty() { Vec::from_iter(self.likeliest_for(database)) } else { names }
     }
 
     /// True if this member has a subscription for these points, over any protocol.
     pub(crate) fn is_subscribed(&self, (database, policy): &(Str, Str)) -> bool {
-        let source = Source {
-            database: database.to_string(),
-            policy: policy.to_string(),
-        };
-        self.subscribed
-            .lock()
-            .values()
-            .any(|sources| sources.contains(&source))
+        let source = Source { database: database.to_string(), policy: policy.to_string() };
+        self.subscribed.lock().values().any(|sources| sources.contains(&source))
     }
 
     /// The name and error of each InfluxDB that is currently unreachable.
     pub(crate) fn away(&self) -> Vec<(String, String)> {
         let outages = self.outages();
         let away = outages.iter().filter(|(_, outage)| outage.end.is_none());
-        away.map(|(name, outage)| (name.to_string(), outage.why.to_string()))
-            .collect()
+        away.map(|(name, outage)| (name.to_string(), outage.why.to_string())).collect()
     }
 
     /// For how long all InfluxDBs have been reachable. Zero if there are none.
@@ -97,10 +74,7 @@ impl InfluxDbs {
         }
         let now = clock::now();
         let up_for = |outage: &Outage| now.since(outage.end.unwrap_or(now)).to_std();
-        self.outages()
-            .values()
-            .map(up_for)
-            .fold(clock::elapsed(), Duration::min)
+        self.outages().values().map(up_for).fold(clock::elapsed(), Duration::min)
     }
 
     /// Records the [`InfluxDbs::up_for`] of another member.
@@ -124,12 +98,8 @@ impl InfluxDbs {
                     service = "influxdb", cluster = %name, error = why,
                     "InfluxDB is unreachable: deadman alerts are suspended until it is back"
                 );
-                let outage = Outage {
-                    since: now,
-                    reached_elsewhere: now,
-                    end: None,
-                    why: why.into(),
-                };
+                let outage =
+                    Outage { since: now, reached_elsewhere: now, end: None, why: why.into() };
                 outages.insert(name.clone(), outage);
             }
             (Some(outage), None) => {
@@ -157,17 +127,14 @@ impl InfluxDbs {
 
 fn lasts(outage: &Outage, after: Time) -> bool {
     // An end in the future is from before the clock was set back.
-    outage
-        .end
-        .is_none_or(|end| after < end && end <= clock::now())
+    outage.end.is_none_or(|end| after < end && end <= clock::now())
 }
 
 /// Pings all InfluxDBs periodically.
 pub(crate) async fn watch(influxdbs: Weak<InfluxDbs>) {
     while let Some(all) = influxdbs.upgrade() {
         let clients = all.now();
-        all.outages()
-            .retain(|name, _| clients.by_name.contains_key(name));
+        all.outages().retain(|name, _| clients.by_name.contains_key(name));
         let mut checks = JoinSet::new();
         for (name, client) in clients.by_name.clone() {
             let all = all.clone();
@@ -188,9 +155,7 @@ mod tests {
         let influxdbs = InfluxDbs::default();
         let name = Str::from("a");
         let ask = |after| {
-            influxdbs
-                .outage(after)
-                .map(|outage| (outage.why.to_string(), outage.end.is_some()))
+            influxdbs.outage(after).map(|outage| (outage.why.to_string(), outage.end.is_some()))
         };
         let before = clock::now();
         influxdbs.note(&name, None);
@@ -212,16 +177,9 @@ mod tests {
         ] {
             let influxdbs = InfluxDbs::default();
             influxdbs.set_member_slow(is_slow);
-            let error = Error::Unreachable {
-                url: String::new(),
-                text: text.to_owned(),
-            };
+            let error = Error::Unreachable { url: String::new(), text: text.to_owned() };
             influxdbs.note_answer::<()>(&"a".into(), &Err(error));
-            assert_eq!(
-                influxdbs.outage(Time(0)).is_some(),
-                is_outage,
-                "{is_slow}, {text}"
-            );
+            assert_eq!(influxdbs.outage(Time(0)).is_some(), is_outage, "{is_slow}, {text}");
         }
     }
 
@@ -234,20 +192,10 @@ mod tests {
             let senders = influxdbs.senders_of(&(database.into(), "r".into()));
             influxdbs.outage_of(&senders, Time(0)).is_some()
         };
-        let only = |name: &str| {
-            [Source {
-                database: name.into(),
-                policy: "r".into(),
-            }]
-            .into()
-        };
+        let only = |name: &str| [Source { database: name.into(), policy: "r".into() }].into();
         influxdbs.note_subscribed("main", only("a"));
         influxdbs.note(&"far".into(), Some("refused"));
-        assert_eq!(
-            ["a", "b", "c"].map(is_suspended),
-            [true; 3],
-            "it may have any database"
-        );
+        assert_eq!(["a", "b", "c"].map(is_suspended), [true; 3], "it may have any database");
         influxdbs.note_subscribed("far", only("b"));
         assert_eq!(["a", "b", "c"].map(is_suspended), [false, true, false]);
         influxdbs.note(&"main".into(), Some("refused"));

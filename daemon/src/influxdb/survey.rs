@@ -24,13 +24,9 @@ impl InfluxDbs {
     /// have answered.
     pub(crate) async fn survey(&self, wanted: &BTreeSet<&str>) -> bool {
         let clients = self.now();
-        self.contents
-            .lock()
-            .retain(|name, _| clients.by_name.contains_key(name));
-        let surveys = clients
-            .by_name
-            .iter()
-            .map(|(name, client)| self.survey_one(name, client, wanted));
+        self.contents.lock().retain(|name, _| clients.by_name.contains_key(name));
+        let surveys =
+            clients.by_name.iter().map(|(name, client)| self.survey_one(name, client, wanted));
         !join_all(surveys).await.contains(&false)
     }
 
@@ -39,11 +35,9 @@ impl InfluxDbs {
         let result = list(client, wanted, &mut inventory).await;
         let refusal = match &result {
             // Once it has listed databases, the login only lacks a privilege for one of them.
-            Err(
-                error @ Error::Refused {
-                    status: 401 | 403, ..
-                },
-            ) if inventory.is_empty() => Some(error.to_string()),
+            Err(error @ Error::Refused { status: 401 | 403, .. }) if inventory.is_empty() => {
+                Some(error.to_string())
+            }
             _ => None,
         };
         let mut all = self.contents.lock();
@@ -71,14 +65,7 @@ impl InfluxDbs {
 
     /// Tells if an InfluxDB has a database. Returns `None` if it has never answered.
     pub(crate) fn has_database(&self, name: &str, database: &str) -> Option<bool> {
-        Some(
-            self.contents
-                .lock()
-                .get(name)?
-                .inventory
-                .as_ref()?
-                .contains_key(database),
-        )
+        Some(self.contents.lock().get(name)?.inventory.as_ref()?.contains_key(database))
     }
 
     /// The InfluxDB that has a database, or else one that may have it, or else any. Among equals,
@@ -99,9 +86,7 @@ impl InfluxDbs {
         let found = name.and_then(|name| all.get(&name)?.inventory.as_ref()?.get(&**database));
         found.is_some_and(|found| {
             found.policies.contains(&**policy)
-                && measurements
-                    .iter()
-                    .all(|name| found.measurements.contains(&**name))
+                && measurements.iter().all(|name| found.measurements.contains(&**name))
         })
     }
 }

@@ -53,11 +53,7 @@ pub(crate) struct Database {
 
 impl fmt::Display for Database {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "database {:?} of InfluxDB {:?}",
-            &*self.name, &*self.influxdb
-        )
+        write!(f, "database {:?} of InfluxDB {:?}", &*self.name, &*self.influxdb)
     }
 }
 
@@ -115,12 +111,7 @@ impl Writer {
     pub(crate) fn new(influxdbs: Arc<InfluxDbs>, runtime: Handle) -> Arc<Self> {
         let state = Mutex::default();
         let stopping = watch::channel(false).0;
-        Arc::new(Self {
-            influxdbs,
-            runtime,
-            state,
-            stopping,
-        })
+        Arc::new(Self { influxdbs, runtime, state, stopping })
     }
 
     fn state(&self) -> MutexGuard<'_, Queues> {
@@ -134,14 +125,7 @@ impl Writer {
 
     pub(crate) fn write(self: &Arc<Self>, task: &Str, write: Write) {
         let to = Arc::clone(&write.to);
-        self.add(
-            &to,
-            Item::Lines {
-                task: task.clone(),
-                write,
-                has_failed: false,
-            },
-        );
+        self.add(&to, Item::Lines { task: task.clone(), write, has_failed: false });
     }
 
     /// Creates a database before any later write to it.
@@ -152,13 +136,8 @@ impl Writer {
     fn add(self: &Arc<Self>, to: &Destination, item: Item) {
         // Resolve the default InfluxDB to its real name.
         let clients = self.influxdbs.now();
-        let influxdb = clients
-            .get(&to.influxdb)
-            .map_or(&to.influxdb, |(name, _)| name);
-        let database = Database {
-            influxdb: influxdb.clone(),
-            name: to.database.clone(),
-        };
+        let influxdb = clients.get(&to.influxdb).map_or(&to.influxdb, |(name, _)| name);
+        let database = Database { influxdb: influxdb.clone(), name: to.database.clone() };
         let mut state = self.state();
         let Queues { queues, bytes } = &mut *state;
         let queue = queues.entry(database.clone()).or_default();
@@ -170,16 +149,10 @@ impl Writer {
         }
         // Drop from the longest queue, so that an unreachable database does not affect the others.
         while *bytes > max_waiting() {
-            let waiting = queues
-                .iter_mut()
-                .filter(|(_, queue)| !queue.waiting.is_empty());
+            let waiting = queues.iter_mut().filter(|(_, queue)| !queue.waiting.is_empty());
             let longest = waiting.max_by_key(|(_, queue)| queue.status.waiting);
-            let Some((database, queue)) = longest else {
-                break;
-            };
-            let Some(oldest) = queue.waiting.pop_front() else {
-                break;
-            };
+            let Some((database, queue)) = longest else { break };
+            let Some(oldest) = queue.waiting.pop_front() else { break };
             *bytes -= oldest.bytes();
             queue.lose(database, &oldest, u64::MAX, "the write queue is full");
         }
@@ -238,11 +211,7 @@ impl Writer {
         let clients = self.influxdbs.now();
         let Some((_, client)) = clients.get(influxdb) else {
             let why = format!("[[influxdb]] {influxdb:?} is no longer configured");
-            return Err(Failure {
-                why,
-                is_transient: true,
-                dropped: None,
-            });
+            return Err(Failure { why, is_transient: true, dropped: None });
         };
         let mut lines = String::new();
         let mut to = None;
@@ -274,16 +243,9 @@ impl Writer {
     fn settle(&self, database: &Database, items: Vec<Item>, result: Result<(), Failure>) -> bool {
         let mut state = self.state();
         let Queues { queues, bytes } = &mut *state;
-        let Some(queue) = queues.get_mut(database) else {
-            return false;
-        };
+        let Some(queue) = queues.get_mut(database) else { return false };
         let Database { influxdb, name } = database;
-        if let Err(Failure {
-            why,
-            is_transient: true,
-            ..
-        }) = result
-        {
+        if let Err(Failure { why, is_transient: true, .. }) = result {
             if queue.status.trouble.as_ref() != Some(&why) {
                 tracing::warn!(
                     service = "influxdb", cluster = %influxdb, database = %name, error = %why,
@@ -292,9 +254,7 @@ impl Writer {
             }
             queue.status.trouble = Some(why);
             for mut item in items.into_iter().rev() {
-                if let Item::Lines {
-                    write, has_failed, ..
-                } = &mut item
+                if let Item::Lines { write, has_failed, .. } = &mut item
                     && !*has_failed
                 {
                     *has_failed = true;
@@ -338,11 +298,7 @@ impl Writer {
 
     pub(crate) fn status(&self) -> Vec<(Database, WriteStatus)> {
         let state = self.state();
-        state
-            .queues
-            .iter()
-            .map(|(of, queue)| (of.clone(), queue.status.clone()))
-            .collect()
+        state.queues.iter().map(|(of, queue)| (of.clone(), queue.status.clone())).collect()
     }
 
     /// Flushes the queues. An unreachable InfluxDB gets one more attempt, after which its points
@@ -350,12 +306,8 @@ impl Writer {
     pub(crate) async fn stop(&self, deadline: Instant) {
         // `send_replace` also reaches tasks that have not subscribed yet.
         self.stopping.send_replace(true);
-        let tasks: Vec<_> = self
-            .state()
-            .queues
-            .values_mut()
-            .filter_map(|queue| queue.task.take())
-            .collect();
+        let tasks: Vec<_> =
+            self.state().queues.values_mut().filter_map(|queue| queue.task.take()).collect();
         for task in tasks {
             let _ = timeout_at(deadline, task).await;
         }
@@ -385,10 +337,7 @@ impl Queue {
         self.status.waiting -= item.bytes();
         if let Item::Lines { write, .. } = item {
             self.status.written += write.points;
-            write
-                .counters
-                .written
-                .fetch_add(write.points, Ordering::Relaxed);
+            write.counters.written.fetch_add(write.points, Ordering::Relaxed);
         }
     }
 
@@ -401,12 +350,7 @@ impl Queue {
         why: &str,
     ) -> u64 {
         self.status.waiting -= item.bytes();
-        let Item::Lines {
-            task,
-            write,
-            has_failed,
-        } = item
-        else {
+        let Item::Lines { task, write, has_failed } = item else {
             tracing::error!(
                 service = "influxdb", cluster = %influxdb, database = %name, error = why,
                 "failed to create the database"
@@ -417,10 +361,7 @@ impl Queue {
         self.status.lost += lost;
         self.status.loss = Some(why.to_owned());
         self.status.written += write.points - lost;
-        write
-            .counters
-            .written
-            .fetch_add(write.points - lost, Ordering::Relaxed);
+        write.counters.written.fetch_add(write.points - lost, Ordering::Relaxed);
         if !has_failed {
             write.counters.errors.fetch_add(1, Ordering::Relaxed);
         }
@@ -439,11 +380,8 @@ impl Queue {
 async fn create(client: &Client, to: &Destination) -> Result<(), Failure> {
     let database = ident(&to.database);
     let policy = ident(&to.retention_policy);
-    let named = if to.retention_policy.is_empty() {
-        String::new()
-    } else {
-        format!(" WITH NAME {policy}")
-    };
+    let named =
+        if to.retention_policy.is_empty() { String::new() } else { format!(" WITH NAME {policy}") };
     let statement = format!("CREATE DATABASE {database}{named}");
     let mut created = client.query("", &statement).await;
     if let Err(Error::Refused { text, .. }) = &created
@@ -455,11 +393,7 @@ async fn create(client: &Client, to: &Destination) -> Result<(), Failure> {
     }
     created.map(drop).map_err(|error| {
         let is_transient = matches!(error, Error::Unreachable { .. });
-        Failure {
-            why: error.to_string(),
-            is_transient,
-            dropped: None,
-        }
+        Failure { why: error.to_string(), is_transient, dropped: None }
     })
 }
 
@@ -486,44 +420,24 @@ mod tests {
             ("partial write: field type conflict dropped=1", (3, 1)),
             ("database not found", (0, 4)),
         ] {
-            let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
-                .await
-                .expect("a port");
+            let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
             let url = format!("http://{}", listener.local_addr().expect("bound"));
-            let answer = async move || {
-                (
-                    StatusCode::BAD_REQUEST,
-                    format!(r#"{{"error": "{error}"}}"#),
-                )
-            };
+            let answer =
+                async move || (StatusCode::BAD_REQUEST, format!(r#"{{"error": "{error}"}}"#));
             let router = Router::new().fallback(answer);
             tokio::spawn(async move { axum::serve(listener, router).await });
             let writer = Writer::new(Arc::new(InfluxDbs::at(&url)), Handle::current());
             let counters = Arc::<engine::WriteCounters>::default();
             let to = place();
             let lines = "cpu value=1\n".repeat(4);
-            let write = Write {
-                node: "out".into(),
-                to,
-                lines,
-                points: 4,
-                counters: counters.clone(),
-            };
+            let write =
+                Write { node: "out".into(), to, lines, points: 4, counters: counters.clone() };
             writer.write(&"t".into(), write);
             writer.stop(Instant::now() + Duration::from_mins(1)).await;
-            let [(_, status)] = &writer.status()[..] else {
-                panic!("one place")
-            };
+            let [(_, status)] = &writer.status()[..] else { panic!("one place") };
             assert_eq!((status.written, status.lost), expect, "{error}");
-            assert_eq!(
-                counters.written.load(Ordering::Relaxed),
-                expect.0,
-                "{error}"
-            );
-            assert!(
-                status.loss.as_ref().is_some_and(|why| why.ends_with(error)),
-                "{status:?}"
-            );
+            assert_eq!(counters.written.load(Ordering::Relaxed), expect.0, "{error}");
+            assert!(status.loss.as_ref().is_some_and(|why| why.ends_with(error)), "{status:?}");
         }
     }
 
@@ -537,52 +451,24 @@ mod tests {
         for points in 1..=10 {
             let to = to.clone();
             let counters = counters.clone();
-            let write = Write {
-                node: "out".into(),
-                to,
-                lines: "x".repeat(size),
-                points,
-                counters,
-            };
+            let write = Write { node: "out".into(), to, lines: "x".repeat(size), points, counters };
             writer.write(&"t".into(), write);
         }
-        let [(database, status)] = &writer.status()[..] else {
-            panic!("one place")
-        };
+        let [(database, status)] = &writer.status()[..] else { panic!("one place") };
         assert_eq!(
             (&*database.influxdb, status.waiting, status.lost),
             ("default", 8 * size, 1 + 2)
         );
-        let to = Arc::new(Destination {
-            database: "e".into(),
-            ..Destination::clone(&to)
-        });
+        let to = Arc::new(Destination { database: "e".into(), ..Destination::clone(&to) });
         let lines = "x".to_owned();
         let unused = Arc::default();
-        let write = Write {
-            node: "out".into(),
-            to,
-            lines,
-            points: 1,
-            counters: unused,
-        };
+        let write = Write { node: "out".into(), to, lines, points: 1, counters: unused };
         writer.write(&"t".into(), write);
-        let lost: Vec<u64> = writer
-            .status()
-            .iter()
-            .map(|(_, status)| status.lost)
-            .collect();
-        assert_eq!(
-            lost,
-            [1 + 2 + 3, 0],
-            "one database takes no room from another"
-        );
+        let lost: Vec<u64> = writer.status().iter().map(|(_, status)| status.lost).collect();
+        assert_eq!(lost, [1 + 2 + 3, 0], "one database takes no room from another");
         let deadline = Instant::now() + Duration::from_mins(1);
         writer.stop(deadline).await;
-        assert!(
-            Instant::now() < deadline,
-            "an InfluxDB that is away does not hold up the end"
-        );
+        assert!(Instant::now() < deadline, "an InfluxDB that is away does not hold up the end");
         let why = writer.status()[0].1.trouble.clone();
         assert!(why.is_some_and(|why| why.contains("failed to reach")));
         assert_eq!(counters.written.load(Ordering::Relaxed), 0);

@@ -37,10 +37,7 @@ impl Sources {
             return self.subscriptions.sources(dbrp);
         }
         // A query would take an empty retention policy for the default one.
-        let name = self
-            .influxdbs
-            .likeliest_for(&dbrp.0)
-            .filter(|_| !dbrp.1.is_empty());
+        let name = self.influxdbs.likeliest_for(&dbrp.0).filter(|_| !dbrp.1.is_empty());
         name.iter().map(ToString::to_string).collect()
     }
 
@@ -68,11 +65,7 @@ impl Sources {
         let has = |name: &str| self.influxdbs.has_database(name, &dbrp.0);
         let is_elsewhere = || {
             names.iter().all(|name| has(name) == Some(false))
-                && self
-                    .influxdbs
-                    .likeliest_for(&dbrp.0)
-                    .and_then(|name| has(&name))
-                    == Some(true)
+                && self.influxdbs.likeliest_for(&dbrp.0).and_then(|name| has(&name)) == Some(true)
         };
         !names.is_empty() && !is_elsewhere()
     }
@@ -87,14 +80,8 @@ impl Sources {
 
     /// The [`Self::measurements`] of each database that tasks read without a subscription.
     fn needs(&self) -> BTreeMap<Dbrp, Vec<Str>> {
-        let dbrps = self
-            .ingest
-            .wanted_dbrps()
-            .into_iter()
-            .filter(|dbrp| !self.subscribes(dbrp));
-        dbrps
-            .map(|dbrp| (dbrp.clone(), self.measurements(&dbrp)))
-            .collect()
+        let dbrps = self.ingest.wanted_dbrps().into_iter().filter(|dbrp| !self.subscribes(dbrp));
+        dbrps.map(|dbrp| (dbrp.clone(), self.measurements(&dbrp))).collect()
     }
 
     /// Surveys the InfluxDBs once a minute, and when they or the needs of tasks change. Runs until
@@ -107,9 +94,7 @@ impl Sources {
             let databases = needs.keys().map(|(database, _)| &**database).collect();
             let have_all_answered = self.influxdbs.survey(&databases).await;
             if have_all_answered
-                && needs
-                    .iter()
-                    .all(|(dbrp, names)| self.influxdbs.has_all(dbrp, names))
+                && needs.iter().all(|(dbrp, names)| self.influxdbs.has_all(dbrp, names))
             {
                 interval = MAX_SURVEY_INTERVAL;
             }

@@ -192,9 +192,7 @@ impl Measurements {
         let name = intern(&series.name);
         let mut fields = Vec::new();
         for row in series.values {
-            let Some(time) = row.first().and_then(Json::as_i64) else {
-                continue;
-            };
+            let Some(time) = row.first().and_then(Json::as_i64) else { continue };
             let field = |((name, is_integer), json): (&(Str, bool), &Json)| {
                 Some((name.clone(), value(json, *is_integer)?))
             };

@@ -166,9 +166,7 @@ impl Subscriptions {
         let names: Vec<String> = self.requests().keys().cloned().collect();
         for name in names {
             let (answer, answered) = oneshot::channel();
-            let Some(ask) = self.requests().get(&name).cloned() else {
-                continue;
-            };
+            let Some(ask) = self.requests().get(&name).cloned() else { continue };
             // A sync that is ending will not respond, but its replacement starts with a pass.
             let asked = ask.send(SyncRequest::Pass(answer)).await;
             drop(ask);
@@ -240,9 +238,7 @@ impl Subscriptions {
     fn note(&self, name: &str, result: &Result<BTreeSet<Source>, SyncError>) {
         let mut all = self.health_mut();
         // A sync that is ending has no entry.
-        let Some(health) = all.get_mut(name) else {
-            return;
-        };
+        let Some(health) = all.get_mut(name) else { return };
         match result {
             Ok(linked) => {
                 if health.trouble.take().is_some() {

@@ -55,10 +55,7 @@ pub(crate) struct UdpListener {
 
 impl UdpInputs {
     pub(crate) fn new(ingest: Arc<Ingest>) -> Arc<Self> {
-        Arc::new(Self {
-            ingest,
-            open: Mutex::default(),
-        })
+        Arc::new(Self { ingest, open: Mutex::default() })
     }
 
     pub(crate) fn listen(self: &Arc<Self>, config: &Udp) -> io::Result<UdpListener> {
@@ -76,19 +73,12 @@ impl UdpInputs {
             tokio::spawn(receive(socket, queue, counts.clone())),
             tokio::spawn(take(self.ingest.clone(), config.clone(), waiting, counts)),
         ];
-        Ok(UdpListener {
-            address,
-            inputs: self.clone(),
-            running,
-        })
+        Ok(UdpListener { address, inputs: self.clone(), running })
     }
 
     /// The counters of each open socket, by address.
     pub(crate) fn counts(&self) -> Vec<(SocketAddr, Arc<UdpCounts>)> {
-        self.lock()
-            .iter()
-            .map(|(address, counts)| (*address, counts.clone()))
-            .collect()
+        self.lock().iter().map(|(address, counts)| (*address, counts.clone())).collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, Arc<UdpCounts>>> {
@@ -136,10 +126,7 @@ async fn receive(socket: UdpSocket, queue: mpsc::Sender<Bytes>, counts: Arc<UdpC
             Ok(n) => {
                 counts.packets.fetch_add(1, Ordering::Relaxed);
                 counts.bytes.fetch_add(n as u64, Ordering::Relaxed);
-                if queue
-                    .try_send(Bytes::copy_from_slice(&buffer[..n]))
-                    .is_err()
-                {
+                if queue.try_send(Bytes::copy_from_slice(&buffer[..n])).is_err() {
                     counts.dropped.fetch_add(1, Ordering::Relaxed);
                 }
             }
@@ -162,16 +149,8 @@ async fn take(
         let database = &config.database;
         let policy = &config.retention_policy;
         let precision = Precision::default();
-        let Written { points, errors } = ingest
-            .write(
-                WriteKind::Local,
-                database,
-                policy,
-                precision,
-                clock::now(),
-                packet,
-            )
-            .await;
+        let Written { points, errors } =
+            ingest.write(WriteKind::Local, database, policy, precision, clock::now(), packet).await;
         counts.points.fetch_add(points as u64, Ordering::Relaxed);
         if errors.count() > 0 {
             counts.refused.fetch_add(1, Ordering::Relaxed);
@@ -205,9 +184,7 @@ mod tests {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(limit, wait)
-            .await
-            .unwrap_or_else(|_| panic!("never: {what}"));
+        tokio::time::timeout(limit, wait).await.unwrap_or_else(|_| panic!("never: {what}"));
     }
 
     #[tokio::test]
@@ -215,19 +192,14 @@ mod tests {
         let ingest = Arc::new(Ingest::new("autogen", Arc::default()));
         let packets = UdpInputs::new(ingest.clone());
         let listener = packets.listen(&config(10)).expect("a free port");
-        let [(address, counts)] = &packets.counts()[..] else {
-            panic!("one socket")
-        };
+        let [(address, counts)] = &packets.counts()[..] else { panic!("one socket") };
         assert_eq!(address.port(), listener.port());
         let sender = Bound::bind("127.0.0.1:0").expect("a socket");
         for packet in ["m v=1 1\nm v=2 2", "m v=1 1\nm v=", "n v=1 1"] {
             sender.send_to(packet.as_bytes(), address).expect("sent");
         }
         let of = |count: &AtomicU64| count.load(Ordering::Relaxed);
-        until("three packets", || {
-            of(&counts.points) + of(&counts.refused) == 5
-        })
-        .await;
+        until("three packets", || of(&counts.points) + of(&counts.refused) == 5).await;
         assert_eq!((of(&counts.packets), of(&counts.bytes)), (3, 34));
         let received = ingest.received();
         let points = |m: &str| received[&("d".into(), "autogen".into(), m.into())];
@@ -247,10 +219,7 @@ mod tests {
         for _ in 0..5 {
             sender.send_to(b"m v=1", address).expect("sent");
         }
-        until("five packets", || {
-            counts.packets.load(Ordering::Relaxed) == 5
-        })
-        .await;
+        until("five packets", || counts.packets.load(Ordering::Relaxed) == 5).await;
         assert_eq!(counts.dropped.load(Ordering::Relaxed), 3);
         assert!(waiting.recv().await.is_some());
         running.abort();

@@ -52,21 +52,12 @@ impl Recorder {
         let lost = Arc::<AtomicU64>::default();
         let (jobs, inbox) = sync_channel(MAX_QUEUED_UPDATES);
         let files = Files::new(dir.clone(), config.history_size, config.history_time);
-        let writer = Writer {
-            files,
-            lost: lost.clone(),
-            is_failing: false,
-        };
+        let writer = Writer { files, lost: lost.clone(), is_failing: false };
         thread::Builder::new()
             .name("history".to_owned())
             .spawn(move || writer.run(&inbox))
             .expect("a thread can be started at start-up");
-        Self {
-            jobs,
-            lost,
-            dir,
-            reading: Arc::default(),
-        }
+        Self { jobs, lost, dir, reading: Arc::default() }
     }
 
     /// Queues an update, or drops it if the queue is full.
@@ -100,11 +91,7 @@ impl Recorder {
             panics::catch(|| files::read(&dir, &query)).unwrap_or_default()
         });
         let mut history = read.await.unwrap_or_default();
-        for delivery in history
-            .history
-            .iter_mut()
-            .flat_map(|alert| &mut alert.deliveries)
-        {
+        for delivery in history.history.iter_mut().flat_map(|alert| &mut alert.deliveries) {
             if delivery.member.is_empty() && delivery.state != DeliveryState::Done {
                 delivery.member = me.into();
             }
@@ -170,10 +157,7 @@ impl Writer {
 fn records(updates: &[AlertUpdate]) -> Vec<AlertRecord> {
     let mut records = Vec::<AlertRecord>::new();
     let mut index = BTreeMap::new();
-    for update @ AlertUpdate {
-        body, deliveries, ..
-    } in updates
-    {
+    for update @ AlertUpdate { body, deliveries, .. } in updates {
         let at = *index.entry(Arc::as_ptr(body)).or_insert(records.len());
         match records.get_mut(at) {
             Some(record) => record.update(deliveries.clone()),
@@ -198,13 +182,7 @@ fn log(update: &AlertUpdate) {
         );
     }
     for delivery in &update.deliveries {
-        let DeliveryRecord {
-            topic,
-            handler,
-            attempts,
-            reason,
-            ..
-        } = delivery;
+        let DeliveryRecord { topic, handler, attempts, reason, .. } = delivery;
         macro_rules! line {
             ($severity:ident, $text:literal) => {
                 tracing::$severity!(

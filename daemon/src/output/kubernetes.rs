@@ -59,11 +59,8 @@ pub(crate) async fn scale(all: &[Kubernetes], scale: &Scale) -> Result<i64, Stri
                 .header(CONTENT_TYPE, "application/merge-patch+json")
                 .body(json!({"spec": {"replicas": replicas}}).to_string()),
         };
-        let request = if access.token.is_empty() {
-            request
-        } else {
-            request.bearer_auth(&access.token)
-        };
+        let request =
+            if access.token.is_empty() { request } else { request.bearer_auth(&access.token) };
         match request.send().await {
             Ok(response) => return replicas_in(response).await,
             // Try the next server.
@@ -75,16 +72,8 @@ pub(crate) async fn scale(all: &[Kubernetes], scale: &Scale) -> Result<i64, Stri
 
 /// The URL of a resource's `scale` subresource. The node has already validated the names.
 fn address(server: &str, resource: &Resource) -> Result<Url, String> {
-    let Resource {
-        namespace,
-        kind,
-        name,
-    } = resource;
-    let group = if &**kind == "replicationcontrollers" {
-        "api/v1"
-    } else {
-        "apis/apps/v1"
-    };
+    let Resource { namespace, kind, name } = resource;
+    let group = if &**kind == "replicationcontrollers" { "api/v1" } else { "apis/apps/v1" };
     let root = server.trim_end_matches('/');
     let address = format!("{root}/{group}/namespaces/{namespace}/{kind}/{name}/scale");
     Url::parse(&address).map_err(|e| format!("invalid URL {server:?}: {e}"))
@@ -103,9 +92,7 @@ async fn replicas_in(response: Response) -> Result<i64, String> {
         message: String,
     }
     let status = response.status();
-    let body = response::read(response, ANSWER_MEMORY)
-        .await
-        .map_err(|e| causes(&e));
+    let body = response::read(response, ANSWER_MEMORY).await.map_err(|e| causes(&e));
     let answer = body
         .and_then(|body| serde_json::from_slice::<Answer>(&body.text).map_err(|e| e.to_string()));
     if status.is_success() {
@@ -115,10 +102,7 @@ async fn replicas_in(response: Response) -> Result<i64, String> {
     }
     let message = answer.unwrap_or_default().message;
     let message: String = message.chars().take(500).collect();
-    Err(format!(
-        "the API server returned {}: {message}",
-        status.as_u16()
-    ))
+    Err(format!("the API server returned {}: {message}", status.as_u16()))
 }
 
 /// Addresses and credentials of an API server.
@@ -133,10 +117,7 @@ impl Access {
         match account {
             Account::Pod => {
                 let address = ["HOST", "PORT"].map(|part| format!("KUBERNETES_SERVICE_{part}"));
-                Self::of_pod(
-                    Path::new(ACCOUNT),
-                    address.map(|name| std::env::var(name).ok()),
-                )
+                Self::of_pod(Path::new(ACCOUNT), address.map(|name| std::env::var(name).ok()))
             }
             Account::Token { servers, token, ca } => {
                 let trust = match ca {
@@ -144,11 +125,7 @@ impl Access {
                     Some(path) => Trust::Only(read_pem(path).map_err(|_| UNUSABLE.to_owned())?),
                 };
                 let token = token.expose().to_owned();
-                Ok(Self {
-                    servers: servers.clone(),
-                    token,
-                    trust,
-                })
+                Ok(Self { servers: servers.clone(), token, trust })
             }
         }
     }
@@ -157,14 +134,10 @@ impl Access {
     fn of_pod(account: &Path, address: [Option<String>; 2]) -> Result<Self, String> {
         let [Some(host), Some(port)] = address else {
             return Err(
-                "in-cluster = true, but this member is not running in a Kubernetes pod".to_owned(),
+                "in-cluster = true, but this member is not running in a Kubernetes pod".to_owned()
             );
         };
-        let host = if host.contains(':') {
-            format!("[{host}]")
-        } else {
-            host
-        };
+        let host = if host.contains(':') { format!("[{host}]") } else { host };
         Ok(Self {
             servers: vec![format!("https://{host}:{port}")],
             token: read(&account.join("token"))?.trim().to_owned(),

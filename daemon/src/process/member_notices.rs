@@ -50,9 +50,7 @@ impl MemberNotices {
                 }
                 Notice::CompareLevels(levels) => self.app.tasks.runner.compare_levels(&levels),
                 Notice::NeedCluster => {
-                    self.app
-                        .member
-                        .tell(member::Input::NextCluster(new_cluster()));
+                    self.app.member.tell(member::Input::NextCluster(new_cluster()));
                 }
                 Notice::Stopped => {
                     if let Some(stopped) = stopped.take() {
@@ -75,13 +73,7 @@ impl MemberNotices {
 
     async fn cluster_changed(&self, cluster: ClusterId, state: ClusterState, key: &Key) {
         tracing::info!(service = "cluster", cluster = %cluster, %state, "cluster changed");
-        let App {
-            config,
-            tasks,
-            subscriptions,
-            member_id,
-            ..
-        } = &*self.app;
+        let App { config, tasks, subscriptions, member_id, .. } = &*self.app;
         let files = tasks.store().identity();
         let written = tokio::task::block_in_place(|| files.write(*member_id, cluster, key));
         if let Err(error) = written {
@@ -91,19 +83,14 @@ impl MemberNotices {
         server.cluster_id = cluster.to_string().into();
         let align_windows = state == ClusterState::Initialized && config.cluster.align_windows;
         let aligned_before = tasks.runner.cluster().align_windows;
-        tasks.runner.set_cluster(ClusterInfo {
-            server: Arc::new(server),
-            align_windows,
-        });
+        tasks.runner.set_cluster(ClusterInfo { server: Arc::new(server), align_windows });
         if aligned_before != align_windows {
             // Windows must be aligned in the same way on all members.
             tasks.restart_running().await;
         }
         warn_of_mode(config, state);
         // A removed member that has seeds waits to join again.
-        let Ok(readiness) = self.app.member.look(Member::readiness).await else {
-            return;
-        };
+        let Ok(readiness) = self.app.member.look(Member::readiness).await else { return };
         subscriptions.set_cluster(cluster, state, readiness == Readiness::Joining);
     }
 
@@ -114,17 +101,13 @@ impl MemberNotices {
         for (key, text) in specs {
             let (folder, name, json) = match key {
                 // Ids and topics cannot contain an @.
-                SpecKey::Handler { topic, id } => (
-                    "removed-handlers",
-                    format!("{id}@{topic}"),
-                    Some(text.to_string()),
-                ),
+                SpecKey::Handler { topic, id } => {
+                    ("removed-handlers", format!("{id}@{topic}"), Some(text.to_string()))
+                }
                 SpecKey::Task { id } => ("removed-tasks", id.to_string(), shared::as_task(text)),
-                SpecKey::Template { id } => (
-                    "removed-templates",
-                    id.to_string(),
-                    shared::as_template(text),
-                ),
+                SpecKey::Template { id } => {
+                    ("removed-templates", id.to_string(), shared::as_template(text))
+                }
                 SpecKey::Deletion { .. }
                 | SpecKey::Silence { .. }
                 | SpecKey::Acknowledgement { .. }

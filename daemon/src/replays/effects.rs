@@ -45,26 +45,14 @@ impl Host for ReplayHost<'_> {
                 return Some(self.task_host.wait_for_answer(request));
             }
             Effect::Raise { topic, body } => {
-                let event = Event {
-                    version: self.version,
-                    ..Event::new(topic, body)
-                };
+                let event = Event { version: self.version, ..Event::new(topic, body) };
                 self.task_host.wait_to_raise(event, &self.queued_events);
             }
             Effect::Restore { topic, id, state } => {
-                self.task_host
-                    .tell(Input::RestoreState { topic, id, state });
+                self.task_host.tell(Input::RestoreState { topic, id, state });
             }
-            Effect::Loopback {
-                database,
-                retention_policy,
-                points,
-            } => {
-                let written = LoopbackPoints {
-                    database,
-                    retention_policy,
-                    points,
-                };
+            Effect::Loopback { database, retention_policy, points } => {
+                let written = LoopbackPoints { database, retention_policy, points };
                 self.task_host.write_back(&self.name, written);
             }
             Effect::Write(write) => {
@@ -77,20 +65,8 @@ impl Host for ReplayHost<'_> {
                     agent.give(message);
                 }
             }
-            Effect::Log {
-                node,
-                level,
-                prefix,
-                entry,
-            } => {
-                log_entry(
-                    self.job.id,
-                    &self.job.task.id,
-                    &node,
-                    level,
-                    &prefix,
-                    &entry,
-                );
+            Effect::Log { node, level, prefix, entry } => {
+                log_entry(self.job.id, &self.job.task.id, &node, level, &prefix, &entry);
             }
             // A replay keeps no state for the next one, and no history of inhibited alerts.
             Effect::Correct(_) | Effect::Inhibited { .. } => {}

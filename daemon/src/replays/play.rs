@@ -50,11 +50,7 @@ pub(super) struct Job<'a> {
 }
 
 enum Reader {
-    Points {
-        file: Box<PointReader>,
-        size: u64,
-        count: u64,
-    },
+    Points { file: Box<PointReader>, size: u64, count: u64 },
     Batches(BatchReader),
 }
 
@@ -70,11 +66,7 @@ impl Reader {
             return BatchReader::open(path).map(Self::Batches);
         }
         let file = Box::new(PointReader::open(path)?);
-        Ok(Self::Points {
-            file,
-            size: path.metadata()?.len(),
-            count: 0,
-        })
+        Ok(Self::Points { file, size: path.metadata()?.len(), count: 0 })
     }
 
     /// Returns the next item and its time.
@@ -87,9 +79,9 @@ impl Reader {
                 }
                 Ok(file.read()?.map(|point| (point.time, Item::Point(point))))
             }
-            Self::Batches(file) => Ok(file
-                .read()?
-                .map(|(n, batch)| (batch.tmax, Item::Batch(n, batch)))),
+            Self::Batches(file) => {
+                Ok(file.read()?.map(|(n, batch)| (batch.tmax, Item::Batch(n, batch))))
+            }
         }
     }
 }
@@ -112,11 +104,7 @@ impl Replays {
         let first = reader.read(job.control).map_err(read_failed)?;
         let now = clock::now();
         let recorded = first.as_ref().map_or(now, |(time, _)| *time);
-        let start = if job.info.recording_time {
-            recorded
-        } else {
-            now
-        };
+        let start = if job.info.recording_time { recorded } else { now };
         // The replay and the live task must not inhibit each other.
         let replay = Some(job.id.into());
         let inhibitors = Inhibitors::default();
@@ -124,56 +112,30 @@ impl Replays {
         let settings = runner.settings(&job.task);
         // A replay must not make the live tasks refuse groups.
         let budget = engine::Budget::new(settings.budget.limit());
-        let player = Player::start(
-            &plan,
-            &Settings {
-                replay,
-                inhibitors,
-                budget,
-                ..settings
-            },
-            start,
-        )?;
+        let player =
+            Player::start(&plan, &Settings { replay, inhibitors, budget, ..settings }, start)?;
         // A separate version keeps de-duplication from dropping events that were sent before.
         let inline = player.task().handlers().into_iter().collect();
         let version = xxh3_64(job.id.as_bytes());
-        let started = TaskStarted {
-            id: name.clone(),
-            inline,
-            version,
-            progress: rpc::TaskProgress::READY,
-        };
+        let started =
+            TaskStarted { id: name.clone(), inline, version, progress: rpc::TaskProgress::READY };
         self.task_host.tell(Input::TaskStarted(started));
         let sender = job.sender.clone();
         let wake: Wake = Arc::new(move || drop(sender.send(Command::Wake)));
         let agents = runner.context.functions.start(&name, plan.agents(), &wake);
         let task_host = &self.task_host;
         let queued_events = Arc::default();
-        let host = ReplayHost {
-            job,
-            task_host,
-            name: name.clone(),
-            version,
-            queued_events,
-            agents,
-        };
+        let host =
+            ReplayHost { job, task_host, name: name.clone(), version, queued_events, agents };
         let pace = (job.info.clock == ReplayClock::Real).then(|| (clock::elapsed(), start));
-        let mut playback = Playback {
-            player,
-            host,
-            shift: start.since(recorded),
-            pace,
-        };
+        let mut playback = Playback { player, host, shift: start.since(recorded), pace };
         let result = playback.run(&mut reader, first);
         let stats = stats::stats(&playback.player.task().stats(playback.player.now()));
         drop(playback);
         // Events that the task has raised are delivered even after it has stopped.
         task_host.wait_until_raised();
         runner.context.functions.forget(&name);
-        task_host.tell(Input::TaskStopped {
-            id: name,
-            deleted: true,
-        });
+        task_host.tell(Input::TaskStopped { id: name, deleted: true });
         result.map(|()| stats)
     }
 }
@@ -247,15 +209,9 @@ impl Playback<'_> {
 
     /// With the real clock: waits until `time`, and fires the task's timeouts on the way.
     fn wait_until(&mut self, time: Time) -> RunResult {
-        let Some((began, start)) = self.pace else {
-            return Ok(());
-        };
+        let Some((began, start)) = self.pace else { return Ok(()) };
         loop {
-            let due = self
-                .player
-                .task()
-                .poll_timeout()
-                .map_or(time, |due| due.min(time));
+            let due = self.player.task().poll_timeout().map_or(time, |due| due.min(time));
             let wait = (began + due.since(start).to_std()).saturating_sub(clock::elapsed());
             if !wait.is_zero() {
                 self.handle_command(wait.min(POLL))?;
@@ -279,17 +235,12 @@ impl Playback<'_> {
     }
 
     fn read_agents(&mut self) {
-        let all: Vec<_> = self
-            .host
-            .agents
-            .iter_mut()
-            .map(|agent| (agent.node.clone(), agent.take()))
-            .collect();
+        let all: Vec<_> =
+            self.host.agents.iter_mut().map(|agent| (agent.node.clone(), agent.take())).collect();
         for (node, messages) in all.into_iter().filter(|(_, messages)| !messages.is_empty()) {
-            self.player
-                .at(self.player.now(), &mut self.host, |task, now, world| {
-                    task.handle_agent(now, &node, messages, world);
-                });
+            self.player.at(self.player.now(), &mut self.host, |task, now, world| {
+                task.handle_agent(now, &node, messages, world);
+            });
         }
     }
 }

@@ -110,9 +110,7 @@ async fn take_back(
     ingest: Weak<Ingest>,
 ) {
     while let Some((written, bytes)) = coming.recv().await {
-        let Some(ingest) = ingest.upgrade() else {
-            return;
-        };
+        let Some(ingest) = ingest.upgrade() else { return };
         ingest.take_back(written, bytes).await;
         ingest.loopback_quota.arrived(bytes);
     }

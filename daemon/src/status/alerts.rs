@@ -64,10 +64,7 @@ impl Selection {
     pub(crate) async fn resolve(app: &App, selector: &Selector) -> Result<Self, Gone> {
         let mut selector = selector.clone();
         let id = selector.alert.clone();
-        let group = app
-            .member
-            .look(move |member| member.group_alerts(&id))
-            .await?;
+        let group = app.member.look(move |member| member.group_alerts(&id)).await?;
         if group.is_some() {
             selector.alert.clear();
         }
@@ -75,13 +72,7 @@ impl Selection {
     }
 
     pub(crate) fn of_task(task: &str) -> Self {
-        Self {
-            selector: Selector {
-                task: task.to_owned(),
-                ..Selector::default()
-            },
-            group: None,
-        }
+        Self { selector: Selector { task: task.to_owned(), ..Selector::default() }, group: None }
     }
 
     pub(crate) fn is_group(&self) -> bool {
@@ -110,11 +101,7 @@ impl AlertSnapshot {
             let is_closed = |alert: &CurrentAlert| {
                 disabled.contains(&alert.origin.task) && topics.topic(&alert.topic).is_none()
             };
-            let closed = if disabled.is_empty() {
-                Vec::new()
-            } else {
-                member.alerts_on(is_closed)
-            };
+            let closed = if disabled.is_empty() { Vec::new() } else { member.alerts_on(is_closed) };
             let mut alerts = closed.into_iter().chain(topics.alerts(Level::Ok));
             Self {
                 now: clock::now(),
@@ -141,9 +128,7 @@ impl AlertSnapshot {
 
     /// When the data of an alert stopped. This is known only after [`Self::ask_tasks`].
     pub(crate) fn no_data_since(&self, alert: &CurrentAlert) -> Option<Time> {
-        self.without_data
-            .get(&(alert.origin.task.clone(), alert.id.clone()))
-            .copied()
+        self.without_data.get(&(alert.origin.task.clone(), alert.id.clone())).copied()
     }
 
     /// The selected alerts, worst and newest first, and then the held ones.
@@ -158,9 +143,7 @@ impl AlertSnapshot {
             !matches!(alert.origin.source, Source::Aggregate(_)) && is_selected(alert)
         });
         let mut listed = once_each(alerts.map(|alert| {
-            let ends = tests
-                .iter_mut()
-                .filter_map(|(end, matches)| matches(alert).then_some(*end));
+            let ends = tests.iter_mut().filter_map(|(end, matches)| matches(alert).then_some(*end));
             self.list(alert, ends.max().filter(|_| alert.level > Level::Ok))
         }));
         listed.retain(|ListedAlert { alert, .. }| {
@@ -204,20 +187,11 @@ impl AlertSnapshot {
 impl<'a> ListedAlert<'a> {
     /// An alert that is neither held, silenced nor acknowledged.
     pub(crate) fn plain(alert: &'a CurrentAlert) -> Self {
-        Self {
-            alert,
-            hold: None,
-            silenced_until: None,
-            is_disabled: false,
-            acknowledged_by: None,
-        }
+        Self { alert, hold: None, silenced_until: None, is_disabled: false, acknowledged_by: None }
     }
 
     pub(crate) fn held(held: &'a HeldAlert) -> Self {
-        Self {
-            hold: Some(held.hold),
-            ..Self::plain(&held.alert)
-        }
+        Self { hold: Some(held.hold), ..Self::plain(&held.alert) }
     }
 
     /// When it fires at the earliest, if it is pending.
@@ -231,22 +205,10 @@ impl<'a> ListedAlert<'a> {
     pub(crate) fn state(&self) -> AlertState {
         match self {
             _ if self.alert.level == Level::Ok => AlertState::Recovered,
-            Self {
-                hold: Some(Hold::Pending(_)),
-                ..
-            } => AlertState::Pending,
-            Self {
-                hold: Some(Hold::Inhibited),
-                ..
-            } => AlertState::Inhibited,
-            Self {
-                silenced_until: Some(_),
-                ..
-            } => AlertState::Silenced,
-            Self {
-                acknowledged_by: Some(_),
-                ..
-            } => AlertState::Acknowledged,
+            Self { hold: Some(Hold::Pending(_)), .. } => AlertState::Pending,
+            Self { hold: Some(Hold::Inhibited), .. } => AlertState::Inhibited,
+            Self { silenced_until: Some(_), .. } => AlertState::Silenced,
+            Self { acknowledged_by: Some(_), .. } => AlertState::Acknowledged,
             _ => AlertState::Firing,
         }
     }
@@ -271,27 +233,13 @@ pub(crate) fn selects_all(member: &Member, selector: &Selector) -> bool {
 /// It counts as silenced only if it is silenced in all of them.
 fn once_each<'a>(alerts: impl Iterator<Item = ListedAlert<'a>>) -> Vec<ListedAlert<'a>> {
     let mut alerts: Vec<_> = alerts.collect();
-    alerts.sort_by_key(
-        |ListedAlert {
-             alert,
-             silenced_until,
-             ..
-         }| {
-            (
-                Reverse(alert.time),
-                silenced_until.is_some(),
-                AnonymousTopic::is(&alert.topic),
-            )
-        },
-    );
+    alerts.sort_by_key(|ListedAlert { alert, silenced_until, .. }| {
+        (Reverse(alert.time), silenced_until.is_some(), AnonymousTopic::is(&alert.topic))
+    });
     let mut seen = BTreeSet::new();
     alerts.retain(|listed| seen.insert(listed.alert.key()));
     alerts.sort_by_key(|listed| {
-        (
-            Reverse(listed.alert.level),
-            Reverse(listed.alert.since),
-            &listed.alert.id,
-        )
+        (Reverse(listed.alert.level), Reverse(listed.alert.since), &listed.alert.id)
     });
     alerts
 }
@@ -316,9 +264,7 @@ pub(crate) mod tests {
             origin: EventOrigin {
                 source: Source::of_node(None, task, "alert2"),
                 task: task.into(),
-                tags: pairs
-                    .map(|(name, value)| (name.into(), value.into()))
-                    .collect(),
+                tags: pairs.map(|(name, value)| (name.into(), value.into())).collect(),
                 ..EventOrigin::default()
             },
         }
@@ -326,68 +272,33 @@ pub(crate) mod tests {
 
     #[test]
     fn an_alert_in_several_topics_is_listed_once() {
-        let in_topic = |topic: &str| CurrentAlert {
-            topic: topic.into(),
-            ..alert("cpu", "host=a")
-        };
-        let recovered = CurrentAlert {
-            level: Level::Ok,
-            time: Time(2),
-            ..in_topic("b")
-        };
+        let in_topic = |topic: &str| CurrentAlert { topic: topic.into(), ..alert("cpu", "host=a") };
+        let recovered = CurrentAlert { level: Level::Ok, time: Time(2), ..in_topic("b") };
         for (alerts, silenced, expect) in [
-            (
-                vec![in_topic("main:cpu:alert2"), in_topic("a")],
-                "none",
-                ("a", false),
-            ),
+            (vec![in_topic("main:cpu:alert2"), in_topic("a")], "none", ("a", false)),
             (vec![in_topic("a"), in_topic("b")], "a", ("b", false)),
             (vec![in_topic("a"), in_topic("b")], "*", ("a", true)),
             (vec![in_topic("a"), recovered], "none", ("b", false)),
         ] {
-            let selector = Selector {
-                topic: silenced.into(),
-                ..Selector::default()
-            };
-            let silence = Silence {
-                selector,
-                end: Time(9),
-                ..Silence::default()
-            };
-            let snapshot = AlertSnapshot {
-                now: Time(5),
-                alerts,
-                silences: vec![silence],
-                ..<_>::default()
-            };
-            let [one] = snapshot.listed(&Selection::default())[..] else {
-                panic!("listed twice")
-            };
+            let selector = Selector { topic: silenced.into(), ..Selector::default() };
+            let silence = Silence { selector, end: Time(9), ..Silence::default() };
+            let snapshot =
+                AlertSnapshot { now: Time(5), alerts, silences: vec![silence], ..<_>::default() };
+            let [one] = snapshot.listed(&Selection::default())[..] else { panic!("listed twice") };
             assert_eq!((&*one.alert.topic, one.silenced_until.is_some()), expect);
         }
     }
 
     #[test]
     fn a_silence_shows_the_summaries_that_it_matches() {
-        let origin = EventOrigin {
-            source: Source::Aggregate("aggregate:t:sum".into()),
-            ..<_>::default()
-        };
-        let summary = CurrentAlert {
-            topic: "pager".into(),
-            origin,
-            ..alert("", "hosts-down")
-        };
-        let snapshot = AlertSnapshot {
-            alerts: vec![alert("ping", "host=a"), summary],
-            ..<_>::default()
-        };
+        let origin =
+            EventOrigin { source: Source::Aggregate("aggregate:t:sum".into()), ..<_>::default() };
+        let summary = CurrentAlert { topic: "pager".into(), origin, ..alert("", "hosts-down") };
+        let snapshot =
+            AlertSnapshot { alerts: vec![alert("ping", "host=a"), summary], ..<_>::default() };
         assert_eq!(snapshot.listed(&Selection::default()).len(), 1);
         for (topic, id) in [("t", "host=a"), ("pager", "hosts-down")] {
-            let selector = Selector {
-                topic: topic.into(),
-                ..Selector::default()
-            };
+            let selector = Selector { topic: topic.into(), ..Selector::default() };
             let ids: Vec<_> = snapshot
                 .matching(selector.matcher())
                 .iter()

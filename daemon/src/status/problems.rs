@@ -243,9 +243,8 @@ impl ProblemList {
 
     fn all(&self) -> Vec<ClusterProblem> {
         let own = self.report();
-        let report = |id: &MemberId| {
-            if self.me == Some(*id) { Some(&own) } else { self.others.get(id) }
-        };
+        let report =
+            |id: &MemberId| if self.me == Some(*id) { Some(&own) } else { self.others.get(id) };
         let mut all: BTreeMap<(usize, &str), ClusterProblem> = BTreeMap::new();
         for (id, name) in &self.members {
             for problem in report(id).into_iter().flat_map(|report| &report.problems) {

@@ -23,9 +23,7 @@ pub(crate) async fn feed(app: Arc<App>) {
     loop {
         interval.tick().await;
         if app.ingest.is_wanted(&database, &policy) {
-            let Ok(statistics) = sets::collect(&app).await else {
-                return;
-            };
+            let Ok(statistics) = sets::collect(&app).await else { return };
             let now = clock::now();
             let memory = memory::resident();
             let runtime =
@@ -34,9 +32,7 @@ pub(crate) async fn feed(app: Arc<App>) {
                 .map(|(name, values)| json!({"name": name, "tags": {}, "values": values}));
             let sets = untagged.iter().chain(&statistics.sets);
             let points = sets.filter_map(|set| point(set, &database, &policy, now));
-            app.ingest
-                .take_own(&database, &policy, points.map(Arc::new).collect())
-                .await;
+            app.ingest.take_own(&database, &policy, points.map(Arc::new).collect()).await;
         }
     }
 }
@@ -45,12 +41,7 @@ pub(crate) async fn feed(app: Arc<App>) {
 pub(crate) fn totals(app: &App) -> Json {
     let enabled = app.tasks.enabled().count();
     let (_, tasks) = app.tasks.counts();
-    let linked: usize = app
-        .subscriptions
-        .health()
-        .values()
-        .map(|health| health.linked)
-        .sum();
+    let linked: usize = app.subscriptions.health().values().map(|health| health.linked).sum();
     json!({
         "num_enabled_tasks": enabled, "num_subscriptions": linked, "num_tasks": tasks,
         "uptime": clock::elapsed().as_secs_f64(),
@@ -60,18 +51,14 @@ pub(crate) fn totals(app: &App) -> Json {
 /// Converts a set of statistics to a point.
 fn point(set: &Json, database: &Str, policy: &Str, time: Time) -> Option<Point> {
     let field = |value: &Json| match value {
-        Json::Number(n) => n
-            .as_i64()
-            .map(Value::Int)
-            .or_else(|| n.as_f64().map(Value::Float)),
+        Json::Number(n) => n.as_i64().map(Value::Int).or_else(|| n.as_f64().map(Value::Float)),
         other => other.as_str().map(Value::from),
     };
     let tags = set["tags"].as_object()?.iter();
     let tags = tags.filter_map(|(key, tag)| Some((key.as_str().into(), tag.as_str()?.into())));
     let fields = set["values"].as_object()?.iter();
-    let fields: Fields = fields
-        .filter_map(|(key, v)| Some((key.as_str().into(), field(v)?)))
-        .collect();
+    let fields: Fields =
+        fields.filter_map(|(key, v)| Some((key.as_str().into(), field(v)?))).collect();
     let name = set["name"].as_str()?.into();
     let tags = tags.collect();
     Some(Point {

@@ -24,18 +24,11 @@ pub(crate) struct Crashes {
 impl Crashes {
     /// The number of crashes, or 0 once they are forgotten.
     pub(crate) fn count(self, now: Time) -> u64 {
-        if now.since(self.last).to_std() < REMEMBERED {
-            self.count
-        } else {
-            0
-        }
+        if now.since(self.last).to_std() < REMEMBERED { self.count } else { 0 }
     }
 
     pub(crate) fn add(&mut self, now: Time) {
-        *self = Self {
-            count: self.count(now) + 1,
-            last: now,
-        };
+        *self = Self { count: self.count(now) + 1, last: now };
     }
 }
 
@@ -58,20 +51,12 @@ impl CrashFile {
     /// Records a start. Call it only while the data directory is locked.
     pub(crate) fn open(data_dir: &Path, now: Time) -> Self {
         let path = data_dir.join(FILE);
-        let content = std::fs::read(&path)
-            .ok()
-            .and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        let Content {
-            is_running,
-            mut crashes,
-        } = content.unwrap_or_default();
+        let content =
+            std::fs::read(&path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        let Content { is_running, mut crashes } = content.unwrap_or_default();
         if is_running {
             crashes.add(now);
-            tracing::warn!(
-                service = "run",
-                count = crashes.count,
-                "starting after a crash"
-            );
+            tracing::warn!(service = "run", count = crashes.count, "starting after a crash");
         }
         let file = Self { path, crashes };
         file.write(true);
@@ -90,10 +75,7 @@ impl CrashFile {
 
     /// Writes the file. An error is only logged, because a full disk must not prevent the start.
     fn write(&self, is_running: bool) {
-        let content = serde_json::to_vec(&Content {
-            is_running,
-            crashes: self.crashes,
-        });
+        let content = serde_json::to_vec(&Content { is_running, crashes: self.crashes });
         if let Err(error) = write_whole(&self.path, &content.expect("plain data")) {
             let file = self.path.display();
             tracing::warn!(service = "run", %file, %error, "failed to write the file; a crash may go unreported");
@@ -122,11 +104,7 @@ mod tests {
         ] {
             let file = CrashFile::open(directory.path(), hour(at));
             assert_eq!(file.crashes.count(hour(at)), count, "hour {at}");
-            assert_eq!(
-                file.crashes.count(hour(at + 24)),
-                0,
-                "a day after hour {at}"
-            );
+            assert_eq!(file.crashes.count(hour(at + 24)), 0, "a day after hour {at}");
             end(&file);
         }
     }

@@ -34,9 +34,7 @@ pub struct IdentityFiles {
 
 impl IdentityFiles {
     pub(super) fn new(dir: &Path) -> Self {
-        Self {
-            dir: dir.to_owned(),
-        }
+        Self { dir: dir.to_owned() }
     }
 
     /// The id in `server.id`, if the file exists.
@@ -83,18 +81,14 @@ impl IdentityFiles {
             return Ok(Secret::new(text.trim()));
         }
         let mut bytes = [0; TOKEN_BYTES];
-        getrandom::fill(&mut bytes)
-            .ok()
-            .context("failed to get random bytes from the system")?;
+        getrandom::fill(&mut bytes).ok().context("failed to get random bytes from the system")?;
         let token = URL_SAFE_NO_PAD.encode(bytes);
         self.write_text(ADMIN_TOKEN, &format!("{token}\n"))?;
         Ok(Secret::new(token))
     }
 
     fn read<T: std::str::FromStr>(&self, name: &str) -> Result<Option<T>> {
-        let Some(text) = self.read_text(name)? else {
-            return Ok(None);
-        };
+        let Some(text) = self.read_text(name)? else { return Ok(None) };
         let id = text.trim().parse().ok().with_context(|| {
 let path = self.dir.join(name);
 let content = &text[..text.floor_char_boundary(64)];

@@ -206,9 +206,7 @@ impl Journal {
 
     /// The records of the oldest sealed segment.
     pub fn oldest(&self) -> Result<Option<(SegmentId, Vec<Record>)>, JournalError> {
-        let Some(id) = self.sealed().first().copied() else {
-            return Ok(None);
-        };
+        let Some(id) = self.sealed().first().copied() else { return Ok(None) };
         let path = segment::path(&self.dir, id);
         let read =
             |e: &dyn std::fmt::Display| JournalError::Read(format!("{}: {e}", path.display()));
@@ -226,9 +224,7 @@ impl Journal {
         let mut last = SegmentId(0);
         loop {
             let ids = segment::list(&self.dir).map_err(|e| failed(&e))?;
-            let Some(id) = ids.into_iter().find(|id| *id > last) else {
-                return Ok(());
-            };
+            let Some(id) = ids.into_iter().find(|id| *id > last) else { return Ok(()) };
             last = id;
             let records = self.records_of(id).map_err(|e| failed(&e))?;
             for (kind, record) in &records {

@@ -33,21 +33,11 @@ pub(super) fn explanation_card(params: &Params, answer: &Markup) -> Markup {
 
 /// Only for callers with the permission `api`.
 pub(super) async fn answer(app: &App, params: &Params) -> Markup {
-    let Explanation {
-        verdict,
-        series,
-        notes,
-        waits_for,
-        ..
-    } = match ask(app, params).await {
+    let Explanation { verdict, series, notes, waits_for, .. } = match ask(app, params).await {
         Ok(explanation) => explanation,
         Err(error) => return html! { p .notice .critical .sentence { (cut(&error.text, LINE)) } },
     };
-    let longer = [
-        ("id", params.get("id")),
-        ("tags", params.get("tags")),
-        ("wait", WAIT),
-    ];
+    let longer = [("id", params.get("id")), ("tags", params.get("tags")), ("wait", WAIT)];
     html! {
         div #explanation {
             @if series.is_empty() { (notice(&verdict)) }
@@ -70,11 +60,7 @@ pub(super) async fn answer(app: &App, params: &Params) -> Markup {
 }
 
 async fn ask(app: &App, params: &Params) -> ApiResult<Explanation> {
-    let terms = params
-        .get("tags")
-        .split(',')
-        .map(str::trim)
-        .filter(|term| !term.is_empty());
+    let terms = params.get("tags").split(',').map(str::trim).filter(|term| !term.is_empty());
     let selected = parse_tags(terms)?;
     let wait = parse_wait(params.get("wait"))?;
     explain(app, params.get("id"), selected, wait, None).await

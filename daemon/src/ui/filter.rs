@@ -37,23 +37,14 @@ impl AlertFilter {
     }
 
     pub(super) fn of_task(task: &str) -> Self {
-        let selector = Selector {
-            task: task.to_owned(),
-            ..Selector::default()
-        };
-        Self {
-            selector,
-            ..Self::default()
-        }
+        let selector = Selector { task: task.to_owned(), ..Selector::default() };
+        Self { selector, ..Self::default() }
     }
 
     /// The parameters that have no field in the search form.
     pub(super) fn fixed(&self) -> Vec<(&'static str, String)> {
         let state = self.state.map(|state| ("state", state.name().to_owned()));
-        state
-            .into_iter()
-            .chain(self.selector.parameters())
-            .collect()
+        state.into_iter().chain(self.selector.parameters()).collect()
     }
 
     /// The reverse of [`Self::parse`].
@@ -64,22 +55,13 @@ impl AlertFilter {
     }
 
     pub(super) fn address(&self) -> String {
-        address(
-            "alerts",
-            self.parameters()
-                .iter()
-                .map(|(name, value)| (*name, &**value)),
-        )
+        address("alerts", self.parameters().iter().map(|(name, value)| (*name, &**value)))
     }
 
     /// True if an alert has the state and the level, which are chosen with the chips.
     pub(super) fn shows(&self, listed: &ListedAlert<'_>) -> bool {
-        self.state
-            .map_or(listed.is_active(), |state| state == listed.state())
-            && self
-                .selector
-                .level
-                .is_none_or(|level| level == listed.alert.level)
+        self.state.map_or(listed.is_active(), |state| state == listed.state())
+            && self.selector.level.is_none_or(|level| level == listed.alert.level)
     }
 
     /// True if an alert has all the words.
@@ -90,8 +72,7 @@ impl AlertFilter {
         self.words.split_whitespace().all(|word| {
             let texts = [&alert.message, &alert.id, &alert.topic];
             let mut texts = texts.into_iter().chain(tags.iter().map(|(_, value)| value));
-            word.split_once('=')
-                .is_some_and(|(name, value)| has_tag(name, value))
+            word.split_once('=').is_some_and(|(name, value)| has_tag(name, value))
                 || word.eq_ignore_ascii_case(alert.level.name())
                 || texts.any(|text| contains(text, word))
         })
@@ -103,9 +84,7 @@ pub(super) fn parse_selector(params: &Params) -> ApiResult<Selector> {
     let filled = params.pairs().filter(|(_, value)| !value.is_empty());
     let selector = Selector::parse(filled).map_err(ApiError::bad)?;
     if selector.tags.len() > MAX_TAGS {
-        return Err(ApiError::bad(format!(
-            "this page takes at most {MAX_TAGS} tags"
-        )));
+        return Err(ApiError::bad(format!("this page takes at most {MAX_TAGS} tags")));
     }
     Ok(selector)
 }
@@ -139,10 +118,7 @@ mod tests {
             ("", true),
             ("q=FULL+critical+dc%3Dfra", true),
             ("q=full+lon", false),
-            (
-                "tag=host%3Dweb1&tag=dc%3Dfra&task=disk&level=critical",
-                true,
-            ),
+            ("tag=host%3Dweb1&tag=dc%3Dfra&task=disk&level=critical", true),
             ("tag=host%3Dweb", false),
             ("task=cpu", false),
             ("level=warning", false),
@@ -161,9 +137,6 @@ mod tests {
     #[test]
     fn the_address_keeps_the_filter_and_nothing_else() {
         let query = "state=silenced&task=t&tag=a%3Db&q=x+y&group=none";
-        assert_eq!(
-            parse(&format!("{query}&u=ann&p=pw")).address(),
-            format!("alerts?{query}")
-        );
+        assert_eq!(parse(&format!("{query}&u=ann&p=pw")).address(), format!("alerts?{query}"));
     }
 }

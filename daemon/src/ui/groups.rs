@@ -39,19 +39,13 @@ pub(super) struct TagCounts<'a>(BTreeMap<&'a str, BTreeMap<&'a str, usize>>);
 
 /// The tags of an alert without `alertname`, which lists show as its task.
 pub(super) fn data_tags(alert: &CurrentAlert) -> impl Iterator<Item = (&Str, &Str)> {
-    alert
-        .origin
-        .alert_tags()
-        .iter()
-        .filter(|(name, _)| ***name != *ALERT_NAME)
+    alert.origin.alert_tags().iter().filter(|(name, _)| ***name != *ALERT_NAME)
 }
 
 impl<'a> TagCounts<'a> {
     pub(super) fn of(alerts: &[ListedAlert<'a>]) -> Self {
         let mut counts: BTreeMap<&str, BTreeMap<&str, usize>> = BTreeMap::new();
-        let tags = alerts
-            .iter()
-            .flat_map(|listed| data_tags(listed.alert).take(MAX_TAGS));
+        let tags = alerts.iter().flat_map(|listed| data_tags(listed.alert).take(MAX_TAGS));
         // A URL names a tag as NAME=VALUE, so a name that contains `=` would be ambiguous.
         for (name, value) in tags.filter(|(name, _)| !name.contains('=')) {
             *counts.entry(name).or_default().entry(value).or_default() += 1;
@@ -85,20 +79,10 @@ impl<'a> Grouping<'a> {
     /// equal, and the most specific of them wins: 300 alerts of one switch say more than 303 of its
     /// site.
     pub(super) fn best(alerts: &[ListedAlert<'a>], tags: &TagCounts<'a>) -> Self {
-        let by_task = Self::Task
-            .apply(alerts)
-            .iter()
-            .map(|group| group.alerts.len())
-            .max();
+        let by_task = Self::Task.apply(alerts).iter().map(|group| group.alerts.len()).max();
         let top = tags.most_frequent();
-        let largest = top
-            .first()
-            .map(|(_, _, count)| *count)
-            .max(by_task)
-            .unwrap_or(0);
-        let close = top
-            .iter()
-            .filter(|(_, _, count)| *count > 1 && count * 10 >= largest * 9);
+        let largest = top.first().map(|(_, _, count)| *count).max(by_task).unwrap_or(0);
+        let close = top.iter().filter(|(_, _, count)| *count > 1 && count * 10 >= largest * 9);
         let best = close.min_by_key(|(name, _, count)| (*count, Reverse(tags.0[name].len())));
         best.map_or(Self::Task, |(name, ..)| Self::Tag(name))
     }
@@ -124,9 +108,7 @@ impl<'a> Grouping<'a> {
             let key = (self.key(place, listed.alert), scope(listed.alert));
             groups.entry(key).or_default().push(*listed);
         }
-        let groups = groups
-            .into_iter()
-            .map(|((key, _), alerts)| ListedGroup { key, alerts });
+        let groups = groups.into_iter().map(|((key, _), alerts)| ListedGroup { key, alerts });
         let mut groups: Vec<_> = groups.collect();
         groups.sort_by_cached_key(|group| (Reverse(group.level()), Reverse(group.since())));
         groups
@@ -151,27 +133,13 @@ impl ListedGroup<'_> {
     /// The task that all of its alerts have; otherwise empty.
     pub(super) fn task(&self) -> &str {
         let task = &self.alerts[0].alert.origin.task;
-        if self
-            .alerts
-            .iter()
-            .all(|listed| listed.alert.origin.task == *task)
-        {
-            task
-        } else {
-            ""
-        }
+        if self.alerts.iter().all(|listed| listed.alert.origin.task == *task) { task } else { "" }
     }
 
     /// The start of its oldest alert of the highest level.
     pub(super) fn since(&self) -> Time {
-        let worst = self
-            .alerts
-            .iter()
-            .filter(|listed| listed.alert.level == self.level());
-        worst
-            .map(|listed| listed.alert.since)
-            .min()
-            .unwrap_or_default()
+        let worst = self.alerts.iter().filter(|listed| listed.alert.level == self.level());
+        worst.map(|listed| listed.alert.since).min().unwrap_or_default()
     }
 }
 
@@ -186,41 +154,19 @@ mod tests {
         type Line = (usize, &'static str, &'static str);
         let cases: [(&[Line], _, &[usize]); 7] = [
             (
-                &[
-                    (300, "ping", "dc=fra switch=7"),
-                    (3, "disk", "dc=fra switch=1"),
-                ],
+                &[(300, "ping", "dc=fra switch=7"), (3, "disk", "dc=fra switch=1")],
                 Grouping::Tag("switch"),
                 &[3, 300],
             ),
             (
-                &[
-                    (200, "ping", "switch=7 role=web"),
-                    (100, "ping", "switch=7 role=db"),
-                ],
+                &[(200, "ping", "switch=7 role=web"), (100, "ping", "switch=7 role=db")],
                 Grouping::Tag("switch"),
                 &[300],
             ),
-            (
-                &[(50, "ping", "dc=fra"), (2, "disk", "")],
-                Grouping::Tag("dc"),
-                &[50, 2],
-            ),
-            (
-                &[(50, "cpu", ""), (40, "disk", "")],
-                Grouping::Task,
-                &[50, 40],
-            ),
-            (
-                &[(1, "cpu", ""), (1, "disk", "")],
-                Grouping::Tag("host"),
-                &[1, 1],
-            ),
-            (
-                &[(2, "cpu", "team=db"), (1, "disk", "team=db")],
-                Grouping::Tag("team"),
-                &[2, 1],
-            ),
+            (&[(50, "ping", "dc=fra"), (2, "disk", "")], Grouping::Tag("dc"), &[50, 2]),
+            (&[(50, "cpu", ""), (40, "disk", "")], Grouping::Task, &[50, 40]),
+            (&[(1, "cpu", ""), (1, "disk", "")], Grouping::Tag("host"), &[1, 1]),
+            (&[(2, "cpu", "team=db"), (1, "disk", "team=db")], Grouping::Tag("team"), &[2, 1]),
             (&[], Grouping::Task, &[]),
         ];
         for (lines, expect, sizes) in cases {
@@ -230,11 +176,8 @@ mod tests {
             let alerts: Vec<_> = hosts.collect();
             let listed: Vec<_> = alerts.iter().map(ListedAlert::plain).collect();
             let best = Grouping::best(&listed, &TagCounts::of(&listed));
-            let found: Vec<_> = best
-                .apply_to_each_task(&listed)
-                .iter()
-                .map(|group| group.alerts.len())
-                .collect();
+            let found: Vec<_> =
+                best.apply_to_each_task(&listed).iter().map(|group| group.alerts.len()).collect();
             assert_eq!((best, &*found), (expect, sizes), "{lines:?}");
         }
     }

@@ -31,25 +31,12 @@ pub(super) enum Tab {
 pub(super) async fn page(app: &App, tab: Tab, title: &str, content: Markup) -> PageResult {
     let now = clock::now();
     let look = move |member: &Member| {
-        (
-            member.cluster_view(),
-            member
-                .silences()
-                .filter(|silence| silence.is_active(now))
-                .count(),
-        )
+        (member.cluster_view(), member.silences().filter(|silence| silence.is_active(now)).count())
     };
     let (cluster, silences) = app.member.look(look).await?;
-    let down = cluster
-        .members
-        .iter()
-        .filter(|member| !member.status.is_active())
-        .count();
+    let down = cluster.members.iter().filter(|member| !member.status.is_active()).count();
     let failing = app.tasks.find(0, |_| false).failing;
-    let me = cluster
-        .members
-        .iter()
-        .find(|member| member.id == cluster.member);
+    let me = cluster.members.iter().find(|member| member.id == cluster.member);
     let tabs = [
         (Tab::Alerts, "alerts", "Alerts", 0, ""),
         (Tab::Silences, "silences", "Silences", silences, "active"),
@@ -138,12 +125,7 @@ fn document(
 
 /// The index of the first row to show, from the parameter `from`.
 pub(super) fn first_row(params: &Params, total: usize) -> usize {
-    params
-        .get("from")
-        .parse()
-        .ok()
-        .filter(|from| *from < total)
-        .unwrap_or(0)
+    params.get("from").parse().ok().filter(|from| *from < total).unwrap_or(0)
 }
 
 /// Renders one page of a list of `total` rows. `rows` begins at index `from`. `base` is the address

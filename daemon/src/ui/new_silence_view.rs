@@ -24,13 +24,8 @@ use crate::status::alerts::AlertSnapshot;
 use crate::system::clock;
 
 /// The choices of the form, as value and label.
-const DURATIONS: [(&str, &str); 5] = [
-    ("30m", "30 min"),
-    ("2h", "2 hours"),
-    ("8h", "8 hours"),
-    ("1d", "1 day"),
-    ("1w", "1 week"),
-];
+const DURATIONS: [(&str, &str); 5] =
+    [("30m", "30 min"), ("2h", "2 hours"), ("8h", "8 hours"), ("1d", "1 day"), ("1w", "1 week")];
 
 const DEFAULT_DURATION: &str = "2h";
 
@@ -53,9 +48,7 @@ pub(super) async fn preview(
             div .card .padded .narrow { (editor(&params)) }
         },
     };
-    let host = headers
-        .get(header::HOST)
-        .and_then(|host| host.to_str().ok());
+    let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
     let content = html! {
         @if host.is_some_and(|host| app.origins.refuses_pages_of(host)) {
             p #refused .notice .critical {
@@ -86,20 +79,10 @@ pub(super) async fn create(
     };
     let begin = match fields.get("from").trim() {
         "" => clock::now(),
-        time => time
-            .parse()
-            .or_else(|_| duration("from").map(|delay| clock::now().plus(delay)))?,
+        time => time.parse().or_else(|_| duration("from").map(|delay| clock::now().plus(delay)))?,
     };
-    let length = duration(if fields.get("length").is_empty() {
-        "for"
-    } else {
-        "length"
-    })?;
-    let during = fields
-        .get("during")
-        .split(';')
-        .map(str::trim)
-        .filter(|period| !period.is_empty());
+    let length = duration(if fields.get("length").is_empty() { "for" } else { "length" })?;
+    let during = fields.get("during").split(';').map(str::trim).filter(|period| !period.is_empty());
     let silence = Silence {
         selector: parse_selector(&fields)?,
         begin,
@@ -114,13 +97,7 @@ pub(super) async fn create(
 
 /// The address of the preview of a silence.
 pub(super) fn preview_address(selector: &Selector) -> String {
-    address(
-        "new-silence",
-        selector
-            .parameters()
-            .iter()
-            .map(|(name, value)| (*name, &**value)),
-    )
+    address("new-silence", selector.parameters().iter().map(|(name, value)| (*name, &**value)))
 }
 
 /// The patterns in full length.
@@ -206,9 +183,7 @@ fn editor(params: &Params) -> Markup {
             }
         }
     };
-    let tags = params
-        .pairs()
-        .filter(|(name, tag)| *name == "tag" && !tag.is_empty());
+    let tags = params.pairs().filter(|(name, tag)| *name == "tag" && !tag.is_empty());
     html! {
         form action="new-silence" {
             p .meta { "An alert must match every field that you fill in. " code { "*" } " matches any text." }

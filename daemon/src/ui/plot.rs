@@ -21,26 +21,16 @@ const MAX_VALUE: f64 = 1e300;
 pub(super) fn plot(field: &JudgedField) -> Markup {
     let mut values = field.values.clone();
     values.sort_by_key(|(time, _)| *time);
-    let Some(&(start, _)) = values.first() else {
-        return html! {};
-    };
-    let Some(&(end, latest)) = values.last() else {
-        return html! {};
-    };
+    let Some(&(start, _)) = values.first() else { return html! {} };
+    let Some(&(end, latest)) = values.last() else { return html! {} };
     let thresholds = &field.thresholds[..field.thresholds.len().min(MAX_THRESHOLDS)];
     let (lowest, highest) = range(values.iter().map(|(_, value)| *value));
-    let scale = Scale::enclosing(
-        thresholds
-            .iter()
-            .map(|(_, value)| *value)
-            .chain([lowest, highest]),
-    );
+    let scale =
+        Scale::enclosing(thresholds.iter().map(|(_, value)| *value).chain([lowest, highest]));
     let x =
         |time: Time| 100.0 - 100.0 * end.since(time).0 as f64 / end.since(start).0.max(1) as f64;
-    let line: Vec<_> = values
-        .iter()
-        .map(|(at, value)| format!("{:.1},{}", x(*at), scale.y(*value)))
-        .collect();
+    let line: Vec<_> =
+        values.iter().map(|(at, value)| format!("{:.1},{}", x(*at), scale.y(*value))).collect();
     let name = cut(&field.name, NAME);
     let line = line.join(" ");
     let description = format!(
@@ -73,18 +63,13 @@ pub(super) struct Scale {
 impl Scale {
     /// There must be at least one value.
     pub(super) fn enclosing(values: impl Iterator<Item = f64>) -> Self {
-        Self {
-            ticks: ticks(range(values)),
-        }
+        Self { ticks: ticks(range(values)) }
     }
 
     pub(super) fn y(&self, value: f64) -> String {
         let bottom = self.ticks[0];
         let top = self.ticks[self.ticks.len() - 1];
-        format!(
-            "{:.1}",
-            HEIGHT * (top - value.clamp(bottom, top)) / (top - bottom)
-        )
+        format!("{:.1}", HEIGHT * (top - value.clamp(bottom, top)) / (top - bottom))
     }
 
     /// The grid with its labels, and the thresholds.
@@ -105,33 +90,22 @@ impl Scale {
 
 fn range(values: impl Iterator<Item = f64>) -> (f64, f64) {
     let values = values.map(|value| value.clamp(-MAX_VALUE, MAX_VALUE));
-    values.fold((MAX_VALUE, -MAX_VALUE), |(low, high), value| {
-        (low.min(value), high.max(value))
-    })
+    values.fold((MAX_VALUE, -MAX_VALUE), |(low, high), value| (low.min(value), high.max(value)))
 }
 
 /// At least two round numbers that enclose the range, in ascending order.
 fn ticks((low, high): (f64, f64)) -> Vec<f64> {
     // A range that is tiny for its values is widened, so that the labels differ.
     let size = low.abs().max(high.abs());
-    let least = if size < 1.0 / MAX_VALUE {
-        1.0
-    } else {
-        size / 50.0
-    };
+    let least = if size < 1.0 / MAX_VALUE { 1.0 } else { size / 50.0 };
     let rough = (high - low).max(least) / 4.0;
     let unit = 10_f64.powf(rough.log10().floor());
-    let step = unit
-        * [1.0, 2.0, 5.0]
-            .into_iter()
-            .find(|factor| factor * unit >= rough)
-            .unwrap_or(10.0);
+    let step =
+        unit * [1.0, 2.0, 5.0].into_iter().find(|factor| factor * unit >= rough).unwrap_or(10.0);
     let first = (low / step).floor() as i64;
     let last = (high / step).ceil() as i64;
     let margin = i64::from(first == last);
-    (first - margin..=last + margin)
-        .map(|n| n as f64 * step)
-        .collect()
+    (first - margin..=last + margin).map(|n| n as f64 * step).collect()
 }
 
 /// A number with at most four significant digits: `97.53`, `12.5k`.
@@ -141,10 +115,7 @@ pub(super) fn short(value: f64) -> String {
         return format!("{value:.2e}");
     }
     let units = [(1e12, "T"), (1e9, "G"), (1e6, "M"), (1e3, "k")];
-    let (unit, suffix) = units
-        .into_iter()
-        .find(|(unit, _)| size >= *unit)
-        .unwrap_or((1.0, ""));
+    let (unit, suffix) = units.into_iter().find(|(unit, _)| size >= *unit).unwrap_or((1.0, ""));
     let rounded: f64 = format!("{:.3e}", value / unit).parse().unwrap_or_default();
     format!("{rounded}{suffix}")
 }
@@ -164,14 +135,7 @@ mod tests {
             ((-0.3, 0.1), "-0.3 -0.2 -0.1 0 0.1"),
             ((0.0, 3.2e9), "0 1G 2G 3G 4G"),
         ] {
-            assert_eq!(
-                ticks(range)
-                    .into_iter()
-                    .map(short)
-                    .collect::<Vec<_>>()
-                    .join(" "),
-                expect
-            );
+            assert_eq!(ticks(range).into_iter().map(short).collect::<Vec<_>>().join(" "), expect);
         }
     }
 

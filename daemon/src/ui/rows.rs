@@ -22,19 +22,9 @@ const ROW_TAGS: usize = 4;
 
 /// `is_actionable` adds the button that silences it.
 pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time, is_actionable: bool) -> Markup {
-    let ListedAlert {
-        alert,
-        hold,
-        silenced_until,
-        is_disabled,
-        acknowledged_by,
-    } = *listed;
+    let ListedAlert { alert, hold, silenced_until, is_disabled, acknowledged_by } = *listed;
     let own = address("alert", [("topic", &*alert.topic), ("id", &*alert.id)]);
-    let link = if hold.is_some() {
-        task_address(&alert.origin.task)
-    } else {
-        own.clone()
-    };
+    let link = if hold.is_some() { task_address(&alert.origin.task) } else { own.clone() };
     html! {
         li .row id=(element_id(&own)) {
             div .line {
@@ -64,10 +54,7 @@ pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time, is_actionable: bool
 
 pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time) -> Markup {
     let ListedGroup { key, alerts } = group;
-    let mut all = AlertFilter {
-        group: "none".to_owned(),
-        ..filter.clone()
-    };
+    let mut all = AlertFilter { group: "none".to_owned(), ..filter.clone() };
     let (name, value) = match *key {
         GroupedBy::Tag(name, value) if alerts.len() > 1 => {
             all.selector.tags.insert(name.to_owned(), literal(value));
@@ -87,18 +74,11 @@ pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time
         // The selector has the id of a group's messages, by which a silence cannot select. The tags
         // that the alerts share come closest to it.
         silenced.alert.clear();
-        let shared = shared
-            .clone()
-            .take(MAX_TAGS.saturating_sub(silenced.tags.len()));
-        silenced
-            .tags
-            .extend(shared.map(|(name, value, _)| (name.to_owned(), literal(value))));
+        let shared = shared.clone().take(MAX_TAGS.saturating_sub(silenced.tags.len()));
+        silenced.tags.extend(shared.map(|(name, value, _)| (name.to_owned(), literal(value))));
     }
     let silence = preview_address(&silenced);
-    let acknowledged = alerts
-        .iter()
-        .filter(|listed| listed.acknowledged_by.is_some())
-        .count();
+    let acknowledged = alerts.iter().filter(|listed| listed.acknowledged_by.is_some()).count();
     let label = cut(&format!("{name}={value}"), NAME);
     html! {
         li .row .group id=(element_id(&format!("{key:?} {task}"))) {
@@ -155,28 +135,14 @@ pub(super) fn level_counts(alerts: &[ListedAlert<'_>]) -> Markup {
 
 /// The message, or the id if the message is empty.
 pub(super) fn headline(alert: &CurrentAlert) -> String {
-    cut(
-        if alert.message.trim().is_empty() {
-            &alert.id
-        } else {
-            &alert.message
-        },
-        LINE,
-    )
+    cut(if alert.message.trim().is_empty() { &alert.id } else { &alert.message }, LINE)
 }
 
 /// The address of the preview of a silence for one alert, in all of its topics.
 pub(super) fn silence_address(alert: &CurrentAlert) -> String {
     let task = &*alert.origin.task;
-    let (scope, name) = if task.is_empty() {
-        ("topic", &*alert.topic)
-    } else {
-        ("task", task)
-    };
-    address(
-        "new-silence",
-        [(scope, &*literal(name)), ("alert", &*literal(&alert.id))],
-    )
+    let (scope, name) = if task.is_empty() { ("topic", &*alert.topic) } else { ("task", task) };
+    address("new-silence", [(scope, &*literal(name)), ("alert", &*literal(&alert.id))])
 }
 
 fn silence_button(address: &str, subject: &str) -> Markup {

@@ -24,9 +24,7 @@ use crate::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     let words = search_words(&params);
     let matches = |texts: &[&str]| {
-        words
-            .split_whitespace()
-            .all(|word| texts.iter().any(|text| contains(text, word)))
+        words.split_whitespace().all(|word| texts.iter().any(|text| contains(text, word)))
     };
     let mut found = app.tasks.find(usize::MAX, matches);
     let snapshot = AlertSnapshot::take(&app).await?;
@@ -37,16 +35,9 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     let from = first_row(&params, found.matching);
     let ids = &found.ids[from..found.matching.min(from + PAGE_ROWS)];
     let live = inspect::alerts::read(&app.tasks, ids, &Selector::default()).await;
-    let pending_of = |id: &str| {
-        live.pending()
-            .filter(|held| *held.alert.origin.task == *id)
-            .count()
-    };
-    let rows = join_all(
-        ids.iter()
-            .map(|id| row(&app, id, alerts_of(id), pending_of(id))),
-    )
-    .await;
+    let pending_of =
+        |id: &str| live.pending().filter(|held| *held.alert.origin.task == *id).count();
+    let rows = join_all(ids.iter().map(|id| row(&app, id, alerts_of(id), pending_of(id)))).await;
     let content = html! {
         div .heading {
             h1 { "Tasks" }
@@ -69,44 +60,24 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
 /// The worst alerts of each task come first.
 fn active_by_task(snapshot: &AlertSnapshot) -> BTreeMap<&str, Vec<ListedAlert<'_>>> {
     let mut by_task: BTreeMap<&str, Vec<_>> = BTreeMap::new();
-    for listed in snapshot
-        .listed(&Selection::default())
-        .into_iter()
-        .filter(ListedAlert::is_active)
+    for listed in snapshot.listed(&Selection::default()).into_iter().filter(ListedAlert::is_active)
     {
-        by_task
-            .entry(&listed.alert.origin.task)
-            .or_default()
-            .push(listed);
+        by_task.entry(&listed.alert.origin.task).or_default().push(listed);
     }
     by_task
 }
 
 /// `None` if the task has just been deleted.
 async fn row(app: &App, id: &str, active: &[ListedAlert<'_>], pending: usize) -> Option<Markup> {
-    let inspection = inspect_task(
-        app,
-        InspectionRequest {
-            task: id.to_owned(),
-            ..<_>::default()
-        },
-    )
-    .await;
+    let inspection =
+        inspect_task(app, InspectionRequest { task: id.to_owned(), ..<_>::default() }).await;
     let (task, _) = app.tasks.task(id)?;
-    let activities = || {
-        inspection
-            .nodes
-            .iter()
-            .filter_map(|node| Some((&*node.kind, node.activity.as_ref()?)))
-    };
+    let activities =
+        || inspection.nodes.iter().filter_map(|node| Some((&*node.kind, node.activity.as_ref()?)));
     let sources = activities().filter(|(kind, _)| ["stream", "query"].contains(kind));
     let received: u64 = sources.map(|(_, activity)| activity.emitted).sum();
     let errors: u64 = activities().map(|(_, activity)| activity.errors).sum();
-    let unit = if task.kind == TaskKind::Stream {
-        "point"
-    } else {
-        "query result"
-    };
+    let unit = if task.kind == TaskKind::Stream { "point" } else { "query result" };
     Some(html! {
         li .row id=(element_id(id)) {
             div .line {
@@ -143,16 +114,8 @@ pub(super) fn state_badge(task: &TaskDefinition, inspection: &TaskInspection) ->
 
 /// `Stream from telegraf.autogen`
 pub(super) fn source(task: &TaskDefinition) -> String {
-    let kind = if task.kind == TaskKind::Stream {
-        "Stream"
-    } else {
-        "Batch"
-    };
-    let dbrps: Vec<_> = task
-        .dbrps
-        .iter()
-        .map(|dbrp| format!("{}.{}", dbrp.db, dbrp.rp))
-        .collect();
+    let kind = if task.kind == TaskKind::Stream { "Stream" } else { "Batch" };
+    let dbrps: Vec<_> = task.dbrps.iter().map(|dbrp| format!("{}.{}", dbrp.db, dbrp.rp)).collect();
     format!("{kind} from {}", cut(&dbrps.join(", "), NAME))
 }
 

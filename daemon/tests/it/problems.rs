@@ -13,33 +13,20 @@ async fn problems(member: &Daemon) -> Vec<(String, String, usize)> {
         let members = problem["members"].as_array().map_or(0, Vec::len);
         (text(&problem["kind"]), text(&problem["subject"]), members)
     };
-    shown["problems"]
-        .as_array()
-        .expect("a list")
-        .iter()
-        .map(row)
-        .collect()
+    shown["problems"].as_array().expect("a list").iter().map(row).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_member_shows_what_stops_alerts_on_any() {
-    let settings = [
-        ("share-definitions", "true"),
-        ("gossip-sync-interval", "\"1s\""),
-    ]
-    .map(|(key, value)| ("[cluster]", key, value));
+    let settings = [("share-definitions", "true"), ("gossip-sync-interval", "\"1s\"")]
+        .map(|(key, value)| ("[cluster]", key, value));
     let mut members = cluster_with(3, &settings).await;
     for member in &members {
         assert_eq!(problems(member).await, [], "all is well");
     }
+    members[0].define("blind", &ALERT.replace("\"value\"", "\"valeu\"")).await;
     members[0]
-        .define("blind", &ALERT.replace("\"value\"", "\"valeu\""))
-        .await;
-    members[0]
-        .define(
-            "mail",
-            "stream|from().measurement('cpu')|alert().crit(lambda: TRUE).email()",
-        )
+        .define("mail", "stream|from().measurement('cpu')|alert().crit(lambda: TRUE).email()")
         .await;
     let counted =
         "stream|from().measurement('cpu')|window().periodCount(3).everyCount(3)|count('value')";
@@ -47,30 +34,18 @@ async fn every_member_shows_what_stops_alerts_on_any() {
     members[0].define("cpu", ALERT).await;
     // Nothing listens there.
     let spec = json!({"id": "pager", "kind": "post", "options": {"url": "http://127.0.0.1:9/"}});
-    members[1]
-        .send("POST", "/alerts/topics/cpu/handlers", &spec)
-        .await;
+    members[1].send("POST", "/alerts/topics/cpu/handlers", &spec).await;
     for member in &members {
         until("the member has all tasks and the handler", async || {
-            same(
-                &(
-                    member.tasks().await.len(),
-                    member.handlers("cpu").await.len(),
-                ),
-                &(4, 1),
-            )
+            same(&(member.tasks().await.len(), member.handlers("cpu").await.len()), &(4, 1))
         })
         .await;
     }
     for member in &members {
-        member
-            .write("cpu,host=a value=99 1\ncpu,host=b value=99 1\ncpu,host=c value=99 1")
-            .await;
+        member.write("cpu,host=a value=99 1\ncpu,host=b value=99 1\ncpu,host=c value=99 1").await;
     }
     let has = |found: &[(String, String, usize)], kind: &str, subject: &str, on: usize| {
-        found
-            .iter()
-            .any(|(k, s, members)| (&**k, &**s) == (kind, subject) && *members >= on)
+        found.iter().any(|(k, s, members)| (&**k, &**s) == (kind, subject) && *members >= on)
     };
     for member in &members {
         until("the member shows the problems of all", async || {
@@ -79,37 +54,20 @@ async fn every_member_shows_what_stops_alerts_on_any() {
                 && has(&found, "section", "task mail", 3)
                 && has(&found, "disagreement", "window2 of task counted", 3)
                 && has(&found, "receiver", "handler pager of topic cpu", 1);
-            if all {
-                Ok(())
-            } else {
-                Err(format!("{found:?}"))
-            }
+            if all { Ok(()) } else { Err(format!("{found:?}")) }
         })
         .await;
         let shown = member.get("/tasks/blind").await;
         let problem = shown["problem"].as_str().unwrap_or_default();
-        assert!(
-            problem.contains("alert2") && problem.contains("valeu"),
-            "{shown}"
-        );
+        assert!(problem.contains("alert2") && problem.contains("valeu"), "{shown}");
         assert_eq!(shown["error"], "", "it runs");
-        assert_eq!(
-            metric(member, "kapacitor_problems{kind=\"task-fails\"}").await,
-            1
-        );
+        assert_eq!(metric(member, "kapacitor_problems{kind=\"task-fails\"}").await, 1);
     }
     // A restarted member receives the others' problems again and has forgotten its own.
     members[2].restart().await;
-    until(
-        "the restarted member shows what the others have",
-        async || {
-            let found = problems(&members[2]).await;
-            if has(&found, "task-fails", "task blind", 2) {
-                Ok(())
-            } else {
-                Err(format!("{found:?}"))
-            }
-        },
-    )
+    until("the restarted member shows what the others have", async || {
+        let found = problems(&members[2]).await;
+        if has(&found, "task-fails", "task blind", 2) { Ok(()) } else { Err(format!("{found:?}")) }
+    })
     .await;
 }

@@ -37,16 +37,9 @@ async fn handlers_are_created_shown_replaced_patched_and_deleted() {
     assert_eq!(daemon.handlers("cpu").await, ["g", "h"], "by id");
     let list = daemon.get(&format!("{HANDLERS}?pattern=h*")).await;
     assert_eq!(list["handlers"].as_array().map(Vec::len), Some(1));
-    assert_eq!(
-        list["link"]["href"],
-        format!("/kapacitor/v1{HANDLERS}?pattern=h*")
-    );
+    assert_eq!(list["link"]["href"], format!("/kapacitor/v1{HANDLERS}?pattern=h*"));
     for _ in 0..2 {
-        assert_eq!(
-            daemon.ask("DELETE", &place, "").await.status,
-            204,
-            "also a second time"
-        );
+        assert_eq!(daemon.ask("DELETE", &place, "").await.status, 204, "also a second time");
     }
     assert_eq!(daemon.handlers("cpu").await, ["g"]);
 }
@@ -68,14 +61,10 @@ async fn a_renamed_handler_leaves_its_old_name_and_takes_no_one_elses() {
     daemon.send("POST", HANDLERS, &post("h")).await;
     daemon.send("POST", HANDLERS, &post("g")).await;
     let rename = |to: &str| json!([{"op": "replace", "path": "/id", "value": to}]);
-    let taken = daemon
-        .ask("PATCH", &format!("{HANDLERS}/h"), &rename("g").to_string())
-        .await;
+    let taken = daemon.ask("PATCH", &format!("{HANDLERS}/h"), &rename("g").to_string()).await;
     assert_eq!(taken.status, 500, "{}", taken.text());
     assert_eq!(daemon.handlers("cpu").await, ["g", "h"]);
-    daemon
-        .send("PATCH", &format!("{HANDLERS}/h"), &rename("i"))
-        .await;
+    daemon.send("PATCH", &format!("{HANDLERS}/h"), &rename("i")).await;
     assert_eq!(daemon.handlers("cpu").await, ["g", "i"]);
 }
 
@@ -86,20 +75,8 @@ async fn wrong_handlers_are_refused() {
     let one = format!("{HANDLERS}/h");
     for (method, path, body, status, begin) in [
         ("POST", HANDLERS, json!("x"), 400, "invalid handler json: "),
-        (
-            "POST",
-            HANDLERS,
-            json!({"id": "a/b", "kind": "log"}),
-            400,
-            "invalid handler spec: ",
-        ),
-        (
-            "POST",
-            HANDLERS,
-            json!({"id": "x"}),
-            400,
-            "invalid handler spec: ",
-        ),
+        ("POST", HANDLERS, json!({"id": "a/b", "kind": "log"}), 400, "invalid handler spec: "),
+        ("POST", HANDLERS, json!({"id": "x"}), 400, "invalid handler spec: "),
         (
             "POST",
             HANDLERS,
@@ -114,21 +91,9 @@ async fn wrong_handlers_are_refused() {
             500,
             "failed to create handler: cannot register handler, handler with ID \"h\" already exists",
         ),
-        (
-            "GET",
-            &format!("{HANDLERS}/none"),
-            json!({}),
-            404,
-            "unknown handler: \"none\"",
-        ),
+        ("GET", &format!("{HANDLERS}/none"), json!({}), 404, "unknown handler: \"none\""),
         ("PATCH", &one, json!("x"), 400, "invalid patch json: "),
-        (
-            "PATCH",
-            &one,
-            json!([{"op": "x"}]),
-            400,
-            "failed to apply patch: ",
-        ),
+        ("PATCH", &one, json!([{"op": "x"}]), 400, "failed to apply patch: "),
         ("PUT", &one, json!("x"), 400, "failed to unmarshal JSON: "),
         (
             "PATCH",
@@ -137,13 +102,7 @@ async fn wrong_handlers_are_refused() {
             500,
             "failed to update handler: cannot change topic in update",
         ),
-        (
-            "GET",
-            "/alerts/topics/none",
-            json!({}),
-            404,
-            "unknown topic: \"none\"",
-        ),
+        ("GET", "/alerts/topics/none", json!({}), 404, "unknown topic: \"none\""),
         (
             "GET",
             "/alerts/topics/none/events",
@@ -158,13 +117,7 @@ async fn wrong_handlers_are_refused() {
             404,
             "unknown event \"e\" in topic \"cpu\"",
         ),
-        (
-            "GET",
-            "/alerts/topics?min-level=X",
-            json!({}),
-            400,
-            "unknown alert level 'X'",
-        ),
+        ("GET", "/alerts/topics?min-level=X", json!({}), 400, "unknown alert level 'X'"),
         (
             "GET",
             "/alerts/topics?pattern=%5B",
@@ -218,10 +171,7 @@ async fn events_show_their_level_and_the_topic_the_highest() {
     daemon.write("cpu,host=a value=1 1700000001000000000").await;
     daemon.get("/tasks/t").await;
     until("the topic is as bad as what is left", async || {
-        same(
-            &daemon.get("/alerts/topics/cpu").await["level"],
-            &json!("WARNING"),
-        )
+        same(&daemon.get("/alerts/topics/cpu").await["level"], &json!("WARNING"))
     })
     .await;
 }
@@ -237,33 +187,19 @@ async fn handlers_get_what_matches_and_a_deleted_topic_keeps_them() {
         "id": "some", "kind": "log", "options": {"path": some}, "match": "level() == CRITICAL",
     });
     daemon.send("POST", HANDLERS, &spec).await;
-    daemon
-        .write("cpu,host=a value=60 1\ncpu,host=a value=99 2\ncpu,host=a value=1 3")
-        .await;
+    daemon.write("cpu,host=a value=60 1\ncpu,host=a value=99 2\ncpu,host=a value=1 3").await;
     let alert = |level: &str| ("a".to_owned(), level.to_owned());
     until("all three are delivered", async || {
-        same(
-            &alerts_in(&all),
-            &vec![alert("WARNING"), alert("CRITICAL"), alert("OK")],
-        )
+        same(&alerts_in(&all), &vec![alert("WARNING"), alert("CRITICAL"), alert("OK")])
     })
     .await;
     until("the matching one is delivered", async || {
         same(&alerts_in(&some), &vec![alert("CRITICAL")])
     })
     .await;
-    assert_eq!(
-        daemon.ask("DELETE", "/alerts/topics/cpu", "").await.status,
-        204
-    );
-    assert_eq!(
-        daemon.ask("GET", "/alerts/topics/cpu", "").await.status,
-        404
-    );
+    assert_eq!(daemon.ask("DELETE", "/alerts/topics/cpu", "").await.status, 204);
+    assert_eq!(daemon.ask("GET", "/alerts/topics/cpu", "").await.status, 404);
     assert_eq!(daemon.handlers("cpu").await, ["all", "some"]);
     daemon.write("cpu,host=b value=99 4").await;
-    until("handlers still work", async || {
-        same(&alerts_in(&all).len(), &4)
-    })
-    .await;
+    until("handlers still work", async || same(&alerts_in(&all).len(), &4)).await;
 }

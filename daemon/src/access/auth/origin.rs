@@ -25,13 +25,8 @@ pub(crate) struct Origins {
 impl Origins {
     pub(crate) fn new(config: &Config) -> Self {
         let advertised = config.http.advertise.host.iter().cloned();
-        let names = ["localhost".to_owned(), config.hostname.clone()]
-            .into_iter()
-            .chain(advertised);
-        Self {
-            allowed: config.http.allowed_origins.clone(),
-            names: names.collect(),
-        }
+        let names = ["localhost".to_owned(), config.hostname.clone()].into_iter().chain(advertised);
+        Self { allowed: config.http.allowed_origins.clone(), names: names.collect() }
     }
 
     /// True if the origin is in `allowed-origins`.
@@ -50,17 +45,10 @@ impl Origins {
         headers: &HeaderMap,
     ) -> bool {
         let changes = !matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
-        let parts = origin
-            .to_str()
-            .ok()
-            .and_then(|origin| origin.split_once("://"));
+        let parts = origin.to_str().ok().and_then(|origin| origin.split_once("://"));
         let is_same_address = parts.is_some_and(|(_, address)| address.eq_ignore_ascii_case(host));
         let is_passed_on = needs_preflight(method, headers) || is_for_own_server(headers);
-        let is_safe = if is_same_address {
-            self.is_ours(host)
-        } else {
-            is_passed_on
-        };
+        let is_safe = if is_same_address { self.is_ours(host) } else { is_passed_on };
         !changes || self.allows(origin) || is_safe
     }
 
@@ -70,9 +58,7 @@ impl Origins {
     }
 
     fn is_ours(&self, host: &str) -> bool {
-        let Ok(host) = host.parse::<Authority>() else {
-            return false;
-        };
+        let Ok(host) = host.parse::<Authority>() else { return false };
         let name = host.host().trim_matches(['[', ']']);
         name.parse::<IpAddr>().is_ok()
             || self.names.iter().any(|own| own.eq_ignore_ascii_case(name))
@@ -81,9 +67,7 @@ impl Origins {
 
 /// True only for requests that a browser would not send to another address without asking.
 fn needs_preflight(method: &Method, headers: &HeaderMap) -> bool {
-    let kind = headers
-        .get(header::CONTENT_TYPE)
-        .and_then(|value| value.to_str().ok());
+    let kind = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let is_json = kind.is_some_and(|value| {
         value.split(';').next() == Some("application/json") && !value.contains(',')
     });
@@ -92,9 +76,7 @@ fn needs_preflight(method: &Method, headers: &HeaderMap) -> bool {
 
 /// True if the browser says that the page called its own server. Such a page could send JSON, too.
 fn is_for_own_server(headers: &HeaderMap) -> bool {
-    headers
-        .get("sec-fetch-site")
-        .is_some_and(|site| site == "same-origin")
+    headers.get("sec-fetch-site").is_some_and(|site| site == "same-origin")
 }
 
 #[cfg(test)]
@@ -122,11 +104,7 @@ mod tests {
         ] {
             let value = HeaderValue::from_str(origin).expect("a header");
             let form = &HeaderMap::new();
-            assert_eq!(
-                origins.may(&value, &Method::POST, host, form),
-                may,
-                "{origin} at {host}"
-            );
+            assert_eq!(origins.may(&value, &Method::POST, host, form), may, "{origin} at {host}");
             assert!(
                 origins.may(&value, &Method::GET, host, form),
                 "browsers hide the response from the page"
@@ -136,33 +114,15 @@ mod tests {
 
     #[test]
     fn a_request_that_no_browser_sends_for_a_foreign_page_has_come_through_a_server() {
-        let origins = Origins {
-            allowed: Vec::new(),
-            names: vec!["host-a".to_owned()],
-        };
+        let origins = Origins { allowed: Vec::new(), names: vec!["host-a".to_owned()] };
         let origin = HeaderValue::from_static("http://chronograf:8888");
         for (host, name, value, may) in [
-            (
-                "host-a:9092",
-                "content-type",
-                "application/json;charset=UTF-8",
-                true,
-            ),
+            ("host-a:9092", "content-type", "application/json;charset=UTF-8", true),
             ("host-a:9092", "x-requested-with", "XMLHttpRequest", true),
             ("host-a:9092", "sec-fetch-site", "same-origin", true),
             ("host-a:9092", "sec-fetch-site", "same-site", false),
-            (
-                "host-a:9092",
-                "content-type",
-                "text/plain; application/json",
-                false,
-            ),
-            (
-                "host-a:9092",
-                "content-type",
-                "application/json;, text/plain",
-                false,
-            ),
+            ("host-a:9092", "content-type", "text/plain; application/json", false),
+            ("host-a:9092", "content-type", "application/json;, text/plain", false),
             // Any proxy adds this, also to the requests of a foreign page.
             ("host-a:9092", "x-forwarded-for", "192.0.2.1", false),
             // DNS rebinding: the browser takes this member for the page's own server.

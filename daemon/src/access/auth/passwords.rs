@@ -105,22 +105,13 @@ impl Passwords {
         };
         let digest = self.digest(&[name, hash, plain, password.expose()]);
         let name = self.digest(&[name]);
-        let login = Login {
-            network: network(from),
-            name,
-            digest,
-            stored,
-            given: password,
-        };
+        let login = Login { network: network(from), name, digest, stored, given: password };
         let known = self.verdicts.lock().ask(Instant::now(), &login)?;
         if let Some(is_correct) = known {
             return Ok(is_correct);
         }
         let check = get_or_create(&self.checks, digest, OnceCell::new);
-        check
-            .get_or_try_init(|| self.run_bcrypt(&login))
-            .await
-            .copied()
+        check.get_or_try_init(|| self.run_bcrypt(&login)).await.copied()
     }
 
     async fn run_bcrypt(&self, login: &Login) -> Result<bool, Busy> {
@@ -136,9 +127,8 @@ impl Passwords {
         let dummy_hash = self.dummy_hash.clone();
         // The turn is held until bcrypt has finished, even if the client disconnects.
         let compare = move || (matches(stored.as_ref(), &given, &dummy_hash), turn);
-        let is_correct = tokio::task::spawn_blocking(compare)
-            .await
-            .is_ok_and(|(is_correct, _)| is_correct);
+        let is_correct =
+            tokio::task::spawn_blocking(compare).await.is_ok_and(|(is_correct, _)| is_correct);
         drop(first_in_queue);
         if is_correct {
             self.verdicts.lock().add_right(Instant::now(), login);
@@ -169,12 +159,7 @@ impl Passwords {
 
     async fn wait_for_bcrypt(&self) -> Result<OwnedSemaphorePermit, Busy> {
         let _waiting = self.waiting.try_acquire().map_err(|_| Busy)?;
-        Ok(self
-            .bcrypt
-            .clone()
-            .acquire_owned()
-            .await
-            .expect("never closed"))
+        Ok(self.bcrypt.clone().acquire_owned().await.expect("never closed"))
     }
 
     fn digest(&self, parts: &[&str]) -> Digest {
@@ -183,11 +168,7 @@ impl Passwords {
             context.update(&part.len().to_le_bytes());
             context.update(part.as_bytes());
         }
-        context
-            .sign()
-            .as_ref()
-            .try_into()
-            .expect("SHA-256 has 32 bytes")
+        context.sign().as_ref().try_into().expect("SHA-256 has 32 bytes")
     }
 }
 
@@ -228,12 +209,7 @@ mod tests {
 
     fn user(password: Password) -> User {
         let permissions = Vec::new().into();
-        User {
-            name: "ann".into(),
-            kind: Kind::Normal,
-            permissions,
-            password,
-        }
+        User { name: "ann".into(), kind: Kind::Normal, permissions, password }
     }
 
     fn passwords(cache_ttl: Duration) -> Passwords {
@@ -247,24 +223,14 @@ mod tests {
         assert!(matches!(&hashed, Password::Hash(hash) if hash.expose().starts_with("$2b$04$")));
         for known in [hashed, Password::Plain(Secret::new("sesame"))] {
             let user = user(known);
-            for (given, right) in [
-                ("sesame", true),
-                ("Sesame", false),
-                ("", false),
-                ("sesame", true),
-            ] {
-                let got = passwords
-                    .check("ann", Some(&user), Secret::new(given), HERE)
-                    .await;
+            for (given, right) in
+                [("sesame", true), ("Sesame", false), ("", false), ("sesame", true)]
+            {
+                let got = passwords.check("ann", Some(&user), Secret::new(given), HERE).await;
                 assert_eq!(got, Ok(right), "{given}");
             }
         }
-        assert_eq!(
-            passwords
-                .check("ann", None, Secret::new("sesame"), HERE)
-                .await,
-            Ok(false)
-        );
+        assert_eq!(passwords.check("ann", None, Secret::new("sesame"), HERE).await, Ok(false));
         let long = passwords.hash(Secret::new("x".repeat(72))).await;
         assert_eq!(long, Err(HashError::TooLong));
     }
@@ -273,33 +239,13 @@ mod tests {
     async fn a_right_password_is_cached_until_it_changes() {
         let passwords = passwords(Duration::from_mins(1));
         let mut user = user(Password::Plain(Secret::new("old")));
-        assert_eq!(
-            passwords
-                .check("ann", Some(&user), Secret::new("old"), HERE)
-                .await,
-            Ok(true)
-        );
+        assert_eq!(passwords.check("ann", Some(&user), Secret::new("old"), HERE).await, Ok(true));
         // bcrypt is blocked, so only the cache can succeed now.
-        let turn = passwords
-            .bcrypt
-            .clone()
-            .acquire_owned()
-            .await
-            .expect("open");
-        assert_eq!(
-            passwords
-                .check("ann", Some(&user), Secret::new("old"), HERE)
-                .await,
-            Ok(true)
-        );
+        let turn = passwords.bcrypt.clone().acquire_owned().await.expect("open");
+        assert_eq!(passwords.check("ann", Some(&user), Secret::new("old"), HERE).await, Ok(true));
         user.password = Password::Plain(Secret::new("new"));
         drop(turn);
-        assert_eq!(
-            passwords
-                .check("ann", Some(&user), Secret::new("old"), HERE)
-                .await,
-            Ok(false)
-        );
+        assert_eq!(passwords.check("ann", Some(&user), Secret::new("old"), HERE).await, Ok(false));
     }
 
     #[tokio::test]
@@ -307,17 +253,10 @@ mod tests {
         let passwords = Arc::new(passwords(Duration::from_mins(1)));
         let user = user(Password::Plain(Secret::new("sesame")));
         assert_eq!(
-            passwords
-                .check("ann", Some(&user), Secret::new("sesame"), HERE)
-                .await,
+            passwords.check("ann", Some(&user), Secret::new("sesame"), HERE).await,
             Ok(true)
         );
-        let turn = passwords
-            .bcrypt
-            .clone()
-            .acquire_owned()
-            .await
-            .expect("open");
+        let turn = passwords.bcrypt.clone().acquire_owned().await.expect("open");
         let flood: Vec<_> = (0..MAX_WAITING)
             .map(|n| {
                 let passwords = passwords.clone();
@@ -330,15 +269,11 @@ mod tests {
             tokio::task::yield_now().await;
         }
         assert_eq!(
-            passwords
-                .check("ann", Some(&user), Secret::new("wrong"), HERE)
-                .await,
+            passwords.check("ann", Some(&user), Secret::new("wrong"), HERE).await,
             Err(Busy)
         );
         assert_eq!(
-            passwords
-                .check("ann", Some(&user), Secret::new("sesame"), HERE)
-                .await,
+            passwords.check("ann", Some(&user), Secret::new("sesame"), HERE).await,
             Ok(true)
         );
         drop(turn);
@@ -350,21 +285,14 @@ mod tests {
     #[tokio::test]
     async fn many_logins_of_an_address_stand_before_others_as_one() {
         let passwords = Arc::new(passwords(Duration::ZERO));
-        let turn = passwords
-            .bcrypt
-            .clone()
-            .acquire_owned()
-            .await
-            .expect("open");
+        let turn = passwords.bcrypt.clone().acquire_owned().await.expect("open");
         let guesses = Arc::new(std::sync::atomic::AtomicUsize::new(0));
         for n in 0..4 * MAX_PER_ADDRESS {
             let passwords = passwords.clone();
             let guesses = guesses.clone();
             let from = IpAddr::from([10, 0, 0, n as u8 % 4]);
             tokio::spawn(async move {
-                let _ = passwords
-                    .check("ann", None, Secret::new(n.to_string()), from)
-                    .await;
+                let _ = passwords.check("ann", None, Secret::new(n.to_string()), from).await;
                 guesses.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
             });
         }
@@ -374,9 +302,7 @@ mod tests {
         let user = user(Password::Plain(Secret::new("sesame")));
         drop(turn);
         assert_eq!(
-            passwords
-                .check("ann", Some(&user), Secret::new("sesame"), HERE)
-                .await,
+            passwords.check("ann", Some(&user), Secret::new("sesame"), HERE).await,
             Ok(true)
         );
         let before = guesses.load(std::sync::atomic::Ordering::Relaxed);
@@ -389,27 +315,19 @@ mod tests {
         let passwords = passwords(Duration::from_mins(1));
         let user = user(Password::Plain(Secret::new("sesame")));
         assert_eq!(
-            passwords
-                .check("ann", Some(&user), Secret::new("sesame"), HERE)
-                .await,
+            passwords.check("ann", Some(&user), Secret::new("sesame"), HERE).await,
             Ok(true)
         );
         for n in 0..MAX_PER_ADDRESS {
-            let guess = passwords
-                .check("ann", Some(&user), Secret::new(n.to_string()), HERE)
-                .await;
+            let guess = passwords.check("ann", Some(&user), Secret::new(n.to_string()), HERE).await;
             assert_eq!(guess, Ok(false));
         }
         assert_eq!(
-            passwords
-                .check("ann", Some(&user), Secret::new("sesame"), HERE)
-                .await,
+            passwords.check("ann", Some(&user), Secret::new("sesame"), HERE).await,
             Err(Busy)
         );
         let elsewhere = IpAddr::from([10, 0, 0, 1]);
-        let other = passwords
-            .check("ann", Some(&user), Secret::new("sesame"), elsewhere)
-            .await;
+        let other = passwords.check("ann", Some(&user), Secret::new("sesame"), elsewhere).await;
         assert_eq!(other, Ok(true));
     }
 
@@ -425,19 +343,11 @@ mod tests {
         let expect = [Ok(false), Ok(true)].repeat(100);
         assert_eq!(fleet().await, expect);
         // Any further check would be refused.
-        let places = passwords
-            .waiting
-            .try_acquire_many(MAX_WAITING as u32)
-            .expect("all are free");
+        let places = passwords.waiting.try_acquire_many(MAX_WAITING as u32).expect("all are free");
         assert_eq!(fleet().await, expect);
         drop(places);
         user.password = Password::Plain(Secret::new("old"));
-        assert_eq!(
-            passwords
-                .check("ann", Some(&user), Secret::new("old"), HERE)
-                .await,
-            Ok(true)
-        );
+        assert_eq!(passwords.check("ann", Some(&user), Secret::new("old"), HERE).await, Ok(true));
     }
 
     #[tokio::test]

@@ -57,29 +57,12 @@ type ByName = BTreeMap<String, Arc<User>>;
 
 impl Users {
     pub(crate) fn open(store: Arc<Store>, file: &[User]) -> Result<Self, StoreError> {
-        let user = |(
-            name,
-            StoredUser {
-                kind,
-                permissions,
-                hash,
-            },
-        )| {
+        let user = |(name, StoredUser { kind, permissions, hash })| {
             let password = Password::Hash(Secret::new(hash));
-            User {
-                name,
-                kind,
-                permissions,
-                password,
-            }
+            User { name, kind, permissions, password }
         };
         let stored = by_name(store.list(USERS)?.into_iter().map(user)).into();
-        Ok(Self {
-            store,
-            changing: Mutex::default(),
-            stored,
-            file: by_name(file.to_vec()).into(),
-        })
+        Ok(Self { store, changing: Mutex::default(), stored, file: by_name(file.to_vec()).into() })
     }
 
     pub(crate) fn find(&self, name: &str) -> Option<Arc<User>> {
@@ -109,11 +92,7 @@ impl Users {
 
     pub(crate) fn create(&self, user: User) -> Result<Arc<User>, UserError> {
         let _changing = self.begin_change(&user.name)?;
-        if self.find(&user.name).is_some() {
-            Err(UserError::Exists)
-        } else {
-            self.put(user)
-        }
+        if self.find(&user.name).is_some() { Err(UserError::Exists) } else { self.put(user) }
     }
 
     pub(crate) fn change(&self, name: &str, change: UserChange) -> Result<Arc<User>, UserError> {
@@ -145,11 +124,7 @@ impl Users {
 
     fn begin_change(&self, name: &str) -> Result<MutexGuard<'_, ()>, UserError> {
         let in_file = self.file.read().contains_key(name);
-        if in_file {
-            Err(UserError::InFile(name.to_owned()))
-        } else {
-            Ok(self.changing.lock())
-        }
+        if in_file { Err(UserError::InFile(name.to_owned())) } else { Ok(self.changing.lock()) }
     }
 
     fn put(&self, user: User) -> Result<Arc<User>, UserError> {
@@ -159,15 +134,7 @@ impl Users {
         };
         let permissions = user.permissions.clone();
         let hash = hash.expose().to_owned();
-        self.store.put(
-            USERS,
-            &user.name,
-            &StoredUser {
-                kind: user.kind,
-                permissions,
-                hash,
-            },
-        )?;
+        self.store.put(USERS, &user.name, &StoredUser { kind: user.kind, permissions, hash })?;
         let old = self.stored.write().insert(user.name.clone(), user.clone());
         record_change(old.as_deref(), &user);
         Ok(user)
@@ -178,9 +145,7 @@ impl Users {
 fn record_change(old: Option<&User>, new: &User) {
     let mut detail = match new.kind {
         Kind::Admin => "admin".to_owned(),
-        Kind::Normal => serde_json::json!(new.permissions)
-            .to_string()
-            .replace('"', ""),
+        Kind::Normal => serde_json::json!(new.permissions).to_string().replace('"', ""),
     };
     if old.is_some_and(|old| old.password != new.password) {
         detail.push_str(", new password");
@@ -192,10 +157,7 @@ fn record_change(old: Option<&User>, new: &User) {
 }
 
 fn by_name(users: impl IntoIterator<Item = User>) -> ByName {
-    users
-        .into_iter()
-        .map(|user| (user.name.clone(), Arc::new(user)))
-        .collect()
+    users.into_iter().map(|user| (user.name.clone(), Arc::new(user))).collect()
 }
 
 #[cfg(test)]
@@ -205,12 +167,7 @@ mod tests {
 
     fn user(name: &str, hash: &str) -> User {
         let permissions = vec![Permission::Api].into();
-        User {
-            name: name.into(),
-            kind: Kind::Normal,
-            permissions,
-            password: hashed(hash),
-        }
+        User { name: name.into(), kind: Kind::Normal, permissions, password: hashed(hash) }
     }
 
     fn hashed(text: &str) -> Password {
@@ -221,44 +178,27 @@ mod tests {
     fn users_of_the_file_win_and_are_left_alone() {
         let dir = tempfile::tempdir().expect("a directory");
         let open = |file: &[User]| {
-            let store = Store::open(
-                dir.path(),
-                &dir.path().join("kapacitor.redb"),
-                &mut |_, _, _| {},
-            );
+            let store =
+                Store::open(dir.path(), &dir.path().join("kapacitor.redb"), &mut |_, _, _| {});
             Users::open(Arc::new(store.expect("a store")), file).expect("readable")
         };
         let users = open(&[]);
         for name in ["bob", "ann"] {
             users.create(user(name, "stored")).expect("made");
         }
-        assert!(matches!(
-            users.create(user("ann", "x")),
-            Err(UserError::Exists)
-        ));
+        assert!(matches!(users.create(user("ann", "x")), Err(UserError::Exists)));
         users.set_file(&[user("ann", "file"), user("cy", "file")]);
         let shown = |users: &Users| -> Vec<(String, bool)> {
             let all = users.all().into_iter();
-            all.map(|u| (u.name.clone(), u.password == hashed("file")))
-                .collect()
+            all.map(|u| (u.name.clone(), u.password == hashed("file"))).collect()
         };
         let expect = [("ann", true), ("bob", false), ("cy", true)].map(|(n, f)| (n.to_owned(), f));
         assert_eq!(shown(&users), expect);
-        assert!(matches!(
-            users.change("ann", UserChange::default()),
-            Err(UserError::InFile(_))
-        ));
+        assert!(matches!(users.change("ann", UserChange::default()), Err(UserError::InFile(_))));
         assert!(matches!(users.delete("cy"), Err(UserError::InFile(_))));
-        assert!(matches!(
-            users.change("dan", UserChange::default()),
-            Err(UserError::Missing)
-        ));
+        assert!(matches!(users.change("dan", UserChange::default()), Err(UserError::Missing)));
         users.set_file(&[]);
-        assert_eq!(
-            users.find("ann").expect("there").password,
-            hashed("stored"),
-            "back again"
-        );
+        assert_eq!(users.find("ann").expect("there").password, hashed("stored"), "back again");
         users.delete("ann").expect("deleted");
         users.delete("ann").expect("deleted already");
         drop(users);
@@ -268,23 +208,13 @@ mod tests {
     #[test]
     fn a_change_leaves_what_it_does_not_name_and_admins_need_no_permission() {
         let dir = tempfile::tempdir().expect("a directory");
-        let store = Store::open(
-            dir.path(),
-            &dir.path().join("kapacitor.redb"),
-            &mut |_, _, _| {},
-        );
+        let store = Store::open(dir.path(), &dir.path().join("kapacitor.redb"), &mut |_, _, _| {});
         let users = Users::open(Arc::new(store.expect("a store")), &[]).expect("readable");
         users.create(user("ann", "old")).expect("made");
-        let password = UserChange {
-            password: Some(hashed("new")),
-            ..UserChange::default()
-        };
+        let password = UserChange { password: Some(hashed("new")), ..UserChange::default() };
         let changed = users.change("ann", password).expect("changed");
         assert_eq!(*changed, user("ann", "new"));
-        let kind = |kind| UserChange {
-            kind: Some(kind),
-            ..UserChange::default()
-        };
+        let kind = |kind| UserChange { kind: Some(kind), ..UserChange::default() };
         users.change("ann", kind(Kind::Admin)).expect("changed");
         let changed = users.change("ann", kind(Kind::Normal)).expect("changed");
         assert_eq!(changed.permissions, Permissions::default());

@@ -38,10 +38,7 @@ impl Certificate {
     /// Reads both files. The key must match the certificate.
     pub(crate) fn read(certificate: &Path, key: &Path) -> anyhow::Result<Arc<Self>> {
         let stamps = [stamp(certificate), stamp(key)];
-        let loaded = Mutex::new(Loaded {
-            stamps,
-            pair: pair(certificate, key)?,
-        });
+        let loaded = Mutex::new(Loaded { stamps, pair: pair(certificate, key)? });
         let chain = certificate.to_owned();
         let key = key.to_owned();
         Ok(Arc::new(Self { chain, key, loaded }))
@@ -59,10 +56,7 @@ impl Certificate {
                     tracing::info!(service = "http", "reloaded the certificate from {file}");
                 }
                 Err(why) => {
-                    tracing::error!(
-                        service = "http",
-                        "keeping the previous certificate: {why:#}"
-                    );
+                    tracing::error!(service = "http", "keeping the previous certificate: {why:#}");
                 }
             }
         }
@@ -104,11 +98,7 @@ fn chain(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
     let file = text_file::read(path).map_err(|e| about(&e))?;
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&file).collect();
     let all = all.map_err(|e| about(&e))?;
-    anyhow::ensure!(
-        !all.is_empty(),
-        "{} contains no certificate",
-        path.display()
-    );
+    anyhow::ensure!(!all.is_empty(), "{} contains no certificate", path.display());
     Ok(all)
 }
 

@@ -45,9 +45,7 @@ pub(super) async fn deliveries(
     active: Option<&ActiveAlert>,
 ) -> Option<Deliveries> {
     let alert = active.map(|active| &active.alert).filter(|alert| alert.level > Level::Ok);
-    let Some(alert) = alert else {
-        return Some(Deliveries::new());
-    };
+    let Some(alert) = alert else { return Some(Deliveries::new()) };
     let now = clock::now();
     let since = alert.since.min(now).minus(CLOCK_MARGIN);
     recorded(inquiry, &alert.id, alert.level, since..now).await
@@ -301,9 +299,7 @@ pub(super) fn attempt(
 
 /// When a handler will send an alert that is still pending.
 fn plan_of(handler: &Handler) -> String {
-    let Some(policy) = handler.policy() else {
-        return "sends it at once".to_owned();
-    };
+    let Some(policy) = handler.policy() else { return "sends it at once".to_owned() };
     let mut parts = vec![match policy.after.unwrap_or_default().0.saturating_add(policy.wait.0) {
         0 => "sends it at once".to_owned(),
         delay => format!("sends it after {}", Duration(delay)),

@@ -18,10 +18,8 @@ pub(super) fn choose(mut stories: Vec<Story<'_>>) -> (Vec<Story<'_>>, Vec<String
     let reached: BTreeSet<_> = passing.map(|story| story.path.alert.id).collect();
     let is_beside =
         |story: &mut Story<'_>| is_filtered(story) && reached.contains(&story.path.alert.id);
-    let beside: BTreeSet<_> = stories
-        .extract_if(.., is_beside)
-        .map(|story| &story.sample.tags)
-        .collect();
+    let beside: BTreeSet<_> =
+        stories.extract_if(.., is_beside).map(|story| &story.sample.tags).collect();
     if let Some(first) = beside.first() {
         notes.push(format!(
             "A filter drops {} other series, such as {}.",
@@ -33,12 +31,7 @@ pub(super) fn choose(mut stories: Vec<Story<'_>>) -> (Vec<Story<'_>>, Vec<String
     // Of the series that lead to the same alert, only the latest one is shown.
     stories.sort_by_key(|story| {
         let time = story.sample.point().map(|point| point.time);
-        Reverse((
-            story.active.is_some(),
-            story.passes_filters,
-            time,
-            story.verdict.cause,
-        ))
+        Reverse((story.active.is_some(), story.passes_filters, time, story.verdict.cause))
     });
     let mut alerts = BTreeSet::new();
     stories.retain(|story| {

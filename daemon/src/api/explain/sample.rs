@@ -55,45 +55,29 @@ pub(super) const NEXT_POINT: &str = "the next point";
 
 /// The tags that a series shares with all those from which its values are computed.
 pub(super) fn shared_tags(plan: &Plan, series: &Tags) -> Tags {
-    series
-        .iter()
-        .filter(|(name, _)| plan.separates_by(name))
-        .cloned()
-        .collect()
+    series.iter().filter(|(name, _)| plan.separates_by(name)).cloned().collect()
 }
 
 impl Sample {
     pub(super) fn point(&self) -> Option<&Point> {
-        let Data::Points(points) = &self.data else {
-            return None;
-        };
+        let Data::Points(points) = &self.data else { return None };
         points.last().map(AsRef::as_ref)
     }
 
     /// True if the path begins with the measurement or the query of this series.
     pub(super) fn reaches(&self, path: &AlertPath) -> bool {
         match &self.data {
-            Data::Unknown(id) | Data::Rows(Rows { node: id, .. }) => path
-                .before
-                .iter()
-                .chain([&path.alert])
-                .any(|node| node.id == *id),
+            Data::Unknown(id) | Data::Rows(Rows { node: id, .. }) => {
+                path.before.iter().chain([&path.alert]).any(|node| node.id == *id)
+            }
             Data::Points(points) => {
-                let Point {
-                    database,
-                    retention_policy,
-                    name,
-                    ..
-                } = &*points[0];
+                let Point { database, retention_policy, name, .. } = &*points[0];
                 let selects = |source: &Filter| {
                     source.matches_pair(database, retention_policy)
                         && (source.measurement.is_empty() || source.measurement == *name)
                 };
-                let mut sources = path
-                    .before
-                    .iter()
-                    .filter_map(|node| node.source.as_ref())
-                    .peekable();
+                let mut sources =
+                    path.before.iter().filter_map(|node| node.source.as_ref()).peekable();
                 sources.peek().is_none() || sources.any(selects)
             }
         }
@@ -104,15 +88,9 @@ impl Samples {
     pub(super) fn add_points(&mut self, points: Vec<Arc<Point>>) {
         let mut by_series = BTreeMap::<_, Vec<_>>::new();
         for point in points {
-            by_series
-                .entry((point.tags.clone(), point.series_hash()))
-                .or_default()
-                .push(point);
+            by_series.entry((point.tags.clone(), point.series_hash())).or_default().push(point);
         }
-        let sample = |((tags, _), points)| Sample {
-            tags,
-            data: Data::Points(points),
-        };
+        let sample = |((tags, _), points)| Sample { tags, data: Data::Points(points) };
         self.add(by_series.into_iter().map(sample));
     }
 
@@ -142,13 +120,7 @@ impl Samples {
             };
             if is_wanted && has_tags(tags, selected) {
                 let is_idle = !matches!(state, GroupState::Active(_));
-                added.push((
-                    is_idle,
-                    Sample {
-                        tags: tags.clone(),
-                        data: Data::Unknown(node),
-                    },
-                ));
+                added.push((is_idle, Sample { tags: tags.clone(), data: Data::Unknown(node) }));
             }
         }
         added.sort_by_key(|(is_idle, _)| *is_idle);

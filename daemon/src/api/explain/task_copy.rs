@@ -89,9 +89,7 @@ impl TaskCopy {
     }
 
     pub(super) fn trace_latest(&self, sample: &Sample, samples: &Samples) -> Trace {
-        let Some(mut task) = self.start(sample) else {
-            return Trace::default();
-        };
+        let Some(mut task) = self.start(sample) else { return Trace::default() };
         let now = clock::now();
         match &sample.data {
             Data::Unknown(_) => {}
@@ -166,9 +164,7 @@ impl TaskCopy {
     fn advance(&self, task: &mut Task, mut now: Time, end: Time) -> Option<Time> {
         while Instant::now() < self.deadline {
             while task.poll_effect().is_some() {}
-            let Some(due) = task.poll_timeout().filter(|due| *due <= end) else {
-                return Some(end);
-            };
+            let Some(due) = task.poll_timeout().filter(|due| *due <= end) else { return Some(end) };
             now = now.max(due);
             task.handle_timeout(now, &EmptyWorld);
         }

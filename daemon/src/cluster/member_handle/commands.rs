@@ -45,20 +45,13 @@ impl RunningCommand {
             Command::RemoveMember { id } => unconfirmed = Some(("remove", format!("member {id}"))),
             Command::Barrier => {}
         }
-        let before: Vec<_> = keys
-            .iter()
-            .map(|key| member.specs().value(key).cloned())
-            .collect();
+        let before: Vec<_> = keys.iter().map(|key| member.specs().value(key).cloned()).collect();
         member.handle(now(), Input::Command { ticket, command });
         for (key, before) in keys.iter().zip(before) {
             let after = member.specs().value(key).map(|json| &**json);
             actor.record_change(key, before.as_deref(), after);
         }
-        Self {
-            actor,
-            unconfirmed,
-            answer,
-        }
+        Self { actor, unconfirmed, answer }
     }
 
     pub(super) fn complete(self, result: CommandResult) {

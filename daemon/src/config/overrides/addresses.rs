@@ -33,15 +33,9 @@ pub(super) const ADDRESSES: [&str; 19] = [
 /// Sets the guards of `config`, which is `file` with its overrides.
 pub(super) fn restrict(config: &mut Config, file: &Config) {
     // Disabling an InfluxDB over the API must not expose it.
-    let influxdbs = file
-        .influxdb
-        .iter()
-        .chain(&config.influxdb)
-        .filter(|influxdb| influxdb.enabled);
-    config.guard = file
-        .guard
-        .clone()
-        .with_influxdbs(influxdbs.flat_map(|influxdb| &influxdb.urls));
+    let influxdbs =
+        file.influxdb.iter().chain(&config.influxdb).filter(|influxdb| influxdb.enabled);
+    config.guard = file.guard.clone().with_influxdbs(influxdbs.flat_map(|influxdb| &influxdb.urls));
     for influxdb in &mut config.influxdb {
         let in_file = || file.influxdb.iter().filter(|known| known.enabled);
         if !in_file().any(|known| known.urls == influxdb.urls) {
@@ -53,10 +47,7 @@ pub(super) fn restrict(config: &mut Config, file: &Config) {
         }
     }
     for cluster in &mut config.kubernetes {
-        if !file
-            .kubernetes
-            .iter()
-            .any(|known| servers(&known.account) == servers(&cluster.account))
+        if !file.kubernetes.iter().any(|known| servers(&known.account) == servers(&cluster.account))
         {
             cluster.guard = config.guard.clone();
         }
@@ -65,11 +56,7 @@ pub(super) fn restrict(config: &mut Config, file: &Config) {
 
 /// Where InfluxDB sends the points of subscriptions.
 fn destination(influxdb: &InfluxDb) -> (&str, Option<u16>, &str) {
-    (
-        &influxdb.kapacitor_hostname,
-        influxdb.http_port,
-        &influxdb.subscription_path,
-    )
+    (&influxdb.kapacitor_hostname, influxdb.http_port, &influxdb.subscription_path)
 }
 
 fn servers(account: &Account) -> &[String] {
@@ -83,10 +70,7 @@ fn servers(account: &Account) -> &[String] {
 /// `url` is that of an HTTP request, whose host may also come from an option or a template.
 pub(crate) fn is_from_file(file: &Config, element: &Options, url: Option<&str>) -> bool {
     let is_same = |other: &Options| {
-        ["enabled"]
-            .iter()
-            .chain(&ADDRESSES)
-            .all(|key| element.get(key) == other.get(key))
+        ["enabled"].iter().chain(&ADDRESSES).all(|key| element.get(key) == other.get(key))
     };
     let has_origin = |url: &str| {
         let mut addresses = ADDRESSES.iter().map(|key| element.text(key));
@@ -135,91 +119,36 @@ data_dir = "/d"
     fn only_addresses_that_the_file_spells_out_are_free() {
         for (endpoint, options, url, is_free) in [
             ("fixed", json!({}), "http://a/write?db=x", true),
-            (
-                "fixed",
-                json!({"row-template": "x"}),
-                "http://a/write?db=x",
-                true,
-            ),
-            (
-                "fixed",
-                json!({"url": "http://a/query"}),
-                "http://a/query",
-                false,
-            ),
+            ("fixed", json!({"row-template": "x"}), "http://a/write?db=x", true),
+            ("fixed", json!({"url": "http://a/query"}), "http://a/query", false),
             ("fixed", json!({}), "http://a@b/write", false),
             ("any", json!({}), "http://a/", false),
         ] {
             let (file, config) = configs(&format!("httppost/{endpoint}"), &options);
             let element = config.sections.endpoint(endpoint).expect("an endpoint");
-            assert_eq!(
-                is_from_file(&file, element, Some(url)),
-                is_free,
-                "{options} {url}"
-            );
+            assert_eq!(is_from_file(&file, element, Some(url)), is_free, "{options} {url}");
         }
         let (file, config) = configs("snmptrap/", &json!({"enabled": true}));
-        assert!(
-            !is_from_file(&file, &config.sections.elements("snmptrap")[0], None),
-            "a default"
-        );
-        assert!(
-            !is_from_file(&file, Options::none(), None),
-            "a handler without a section"
-        );
+        assert!(!is_from_file(&file, &config.sections.elements("snmptrap")[0], None), "a default");
+        assert!(!is_from_file(&file, Options::none(), None), "a handler without a section");
     }
 
     #[tokio::test]
     async fn overrides_of_addresses_are_restricted() {
         // Whether these are free: InfluxDB, its subscriptions, Kubernetes.
         for (path, options, expect) in [
-            (
-                "influxdb/main",
-                json!({"timeout": "1s"}),
-                [true, true, true],
-            ),
-            (
-                "influxdb/main",
-                json!({"enabled": false}),
-                [true, true, true],
-            ),
-            (
-                "influxdb/main",
-                json!({"urls": ["http://b"]}),
-                [false, true, true],
-            ),
-            (
-                "influxdb/main",
-                json!({"kapacitor-hostname": "b"}),
-                [true, false, true],
-            ),
-            (
-                "influxdb/main",
-                json!({"http-port": 8086}),
-                [true, false, true],
-            ),
-            (
-                "kubernetes/k",
-                json!({"api-servers": ["http://b"]}),
-                [true, true, false],
-            ),
+            ("influxdb/main", json!({"timeout": "1s"}), [true, true, true]),
+            ("influxdb/main", json!({"enabled": false}), [true, true, true]),
+            ("influxdb/main", json!({"urls": ["http://b"]}), [false, true, true]),
+            ("influxdb/main", json!({"kapacitor-hostname": "b"}), [true, false, true]),
+            ("influxdb/main", json!({"http-port": 8086}), [true, false, true]),
+            ("kubernetes/k", json!({"api-servers": ["http://b"]}), [true, true, false]),
         ] {
             let (_, config) = configs(path, &options);
-            let InfluxDb {
-                guard,
-                subscription_guard,
-                ..
-            } = &config.influxdb[0];
+            let InfluxDb { guard, subscription_guard, .. } = &config.influxdb[0];
             let guards = [guard, subscription_guard, &config.kubernetes[0].guard];
             assert_eq!(guards.map(connect::Guard::is_open), expect, "{options}");
-            assert!(
-                config
-                    .guard
-                    .check_url("http://198.51.100.1:8086")
-                    .await
-                    .is_err(),
-                "{options}"
-            );
+            assert!(config.guard.check_url("http://198.51.100.1:8086").await.is_err(), "{options}");
         }
     }
 }

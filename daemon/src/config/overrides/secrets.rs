@@ -28,28 +28,16 @@ pub(super) fn check(
         !is_empty(key, &current.0[key.name]) && !given(key).is_some_and(|new| replaces(key, new))
     };
     let reroutes = |key: &ConfigKey| {
-        let mut names = given(key)
-            .and_then(Json::as_object)
-            .into_iter()
-            .flat_map(Map::keys);
+        let mut names = given(key).and_then(Json::as_object).into_iter().flat_map(Map::keys);
         key.name == "headers" && names.any(|name| check_header_for_endpoint(name).is_err())
     };
-    let mut addresses = section
-        .keys
-        .iter()
-        .filter(|key| is_address(key) || reroutes(key));
+    let mut addresses = section.keys.iter().filter(|key| is_address(key) || reroutes(key));
     let address = addresses.find(is_changed);
-    let secret = section
-        .keys
-        .iter()
-        .filter(|key| is_secret(key))
-        .find(is_kept);
+    let secret = section.keys.iter().filter(|key| is_secret(key)).find(is_kept);
     let Some((address, secret)) = address.zip(secret).map(|(a, s)| (a.name, s.name)) else {
         return Ok(());
     };
-    Err(format!(
-        "changing {address} requires setting {secret} again"
-    ))
+    Err(format!("changing {address} requires setting {secret} again"))
 }
 
 /// The API shows a secret that is not set as `false`, and Chronograf's form for mail sends that
@@ -74,9 +62,7 @@ fn is_secret(key: &ConfigKey) -> bool {
 
 /// True if `new` replaces the whole secret. A nested table keeps the options that are not given.
 fn replaces(key: &ConfigKey, new: &Json) -> bool {
-    let KeyType::Table(keys) = key.kind else {
-        return true;
-    };
+    let KeyType::Table(keys) = key.kind else { return true };
     let given = || new.as_object().into_iter().flat_map(Map::keys);
     let is_given = |key: &ConfigKey| given().any(|name| key.name.eq_ignore_ascii_case(name));
     keys.iter().filter(|key| key.is_secret()).all(is_given)

@@ -59,31 +59,15 @@ fn wrong_updates_are_refused_with_the_words_of_the_original() {
             json!({"add": {"workspace": "v"}}),
             "invalid update action: add and remove apply to a section, not to an element",
         ),
-        (
-            "nosuch/",
-            json!({"set": {"a": 1}}),
-            "nosuch/: unknown section nosuch",
-        ),
-        (
-            "http/",
-            json!({"set": {"auth-enabled": false}}),
-            "http/: unknown section http",
-        ),
-        (
-            "nosuch",
-            json!({"add": {"a": 1}}),
-            "unknown section \"nosuch\"",
-        ),
+        ("nosuch/", json!({"set": {"a": 1}}), "nosuch/: unknown section nosuch"),
+        ("http/", json!({"set": {"auth-enabled": false}}), "http/: unknown section http"),
+        ("nosuch", json!({"add": {"a": 1}}), "unknown section \"nosuch\""),
         (
             "telegram",
             json!({"add": {"x": 1}}),
             "section \"telegram\" is not a list, cannot add new element",
         ),
-        (
-            "slack",
-            json!({"add": {"channel": "#a"}}),
-            "missing key \"workspace\" in \"add\" map",
-        ),
+        ("slack", json!({"add": {"channel": "#a"}}), "missing key \"workspace\" in \"add\" map"),
         (
             "slack",
             json!({"add": {"workspace": 5}}),
@@ -170,10 +154,7 @@ fn options_are_set_over_the_file_and_given_back_to_it() {
     let (kept, config) = change(&base, &Overrides::new(), "influxdb/main", &set).expect("taken");
     let main = &config.influxdb[0];
     assert!(main.disable_subscriptions && main.excluded_subscriptions.is_empty());
-    assert_eq!(
-        (main.http_port, main.timeout.map(|t| t.as_secs())),
-        (Some(9000), Some(5))
-    );
+    assert_eq!((main.http_port, main.timeout.map(|t| t.as_secs())), (Some(9000), Some(5)));
     assert_eq!(main.subscriptions["plant"], ["raw"]);
     assert_eq!(main.urls, ["http://a:8086"], "other options are unchanged");
     let delete = json!({"delete": ["disable-subscriptions", "http-port", "nosuch"]});
@@ -181,10 +162,7 @@ fn options_are_set_over_the_file_and_given_back_to_it() {
     assert!(!config.influxdb[0].disable_subscriptions && config.influxdb[0].timeout.is_some());
     let (kept, config) =
         change(&base, &kept, "influxdb", &json!({"remove": ["main", "x"]})).expect("taken");
-    assert!(
-        kept.is_empty() && config.influxdb == base.influxdb,
-        "the file's values are back"
-    );
+    assert!(kept.is_empty() && config.influxdb == base.influxdb, "the file's values are back");
 }
 
 #[test]
@@ -195,8 +173,7 @@ fn the_last_default_wins() {
     let (kept, config) = change(&base, &Overrides::new(), "influxdb", &add).expect("taken");
     let defaults = |config: &Config| {
         let all = config.influxdb.iter().filter(|influxdb| influxdb.default);
-        all.map(|influxdb| influxdb.name.clone())
-            .collect::<Vec<_>>()
+        all.map(|influxdb| influxdb.name.clone()).collect::<Vec<_>>()
     };
     assert_eq!(defaults(&config), ["a"]);
     let back = json!({"set": {"default": true}});
@@ -212,10 +189,8 @@ fn secrets_are_sent_to_no_new_address() {
         "  default = true\n",
         "  default = true\n  username = \"u\"\n  password = \"p\"\n",
     );
-    let text = text.replace(
-        "[smtp]",
-        "[smtp]\n  port = 25\n  username = \"u\"\n  password = \"p\"",
-    );
+    let text =
+        text.replace("[smtp]", "[smtp]\n  port = 25\n  username = \"u\"\n  password = \"p\"");
     let more = r#"
 [alerta]
   url = "http://a"
@@ -239,62 +214,26 @@ fn secrets_are_sent_to_no_new_address() {
     let login = json!({"username": "me", "password": "mine"});
     for (path, options, lacks) in [
         ("influxdb/main", json!({"urls": [elsewhere]}), "password"),
-        (
-            "influxdb/main",
-            json!({"urls": [elsewhere], "username": "x"}),
-            "password",
-        ),
-        (
-            "influxdb/main",
-            json!({"urls": [elsewhere], "password": ""}),
-            "",
-        ),
-        (
-            "influxdb/main",
-            json!({"urls": ["http://a:8086"], "timeout": "5s"}),
-            "",
-        ),
-        (
-            "influxdb/main",
-            json!({"kapacitor-hostname": "elsewhere"}),
-            "password",
-        ),
+        ("influxdb/main", json!({"urls": [elsewhere], "username": "x"}), "password"),
+        ("influxdb/main", json!({"urls": [elsewhere], "password": ""}), ""),
+        ("influxdb/main", json!({"urls": ["http://a:8086"], "timeout": "5s"}), ""),
+        ("influxdb/main", json!({"kapacitor-hostname": "elsewhere"}), "password"),
         ("influxdb/main", json!({"http-port": 8000}), "password"),
-        (
-            "influxdb/main",
-            json!({"insecure-skip-verify": true}),
-            "password",
-        ),
+        ("influxdb/main", json!({"insecure-skip-verify": true}), "password"),
         ("smtp/", json!({"host": "elsewhere"}), "password"),
         ("smtp/", json!({"port": 2525}), "password"),
-        (
-            "smtp/",
-            json!({"host": "file.example", "port": "25", "from": "a@b"}),
-            "",
-        ),
+        ("smtp/", json!({"host": "file.example", "port": "25", "from": "a@b"}), ""),
         ("alerta/", json!({"url": elsewhere}), "token"),
         ("slack/w", json!({"url": elsewhere}), "token"),
-        (
-            "slack/w",
-            json!({"insecure-skip-verify": true, "token": "own"}),
-            "url",
-        ),
+        ("slack/w", json!({"insecure-skip-verify": true, "token": "own"}), "url"),
         ("httppost/pager", json!({"url": elsewhere}), "headers"),
-        (
-            "httppost/pager",
-            json!({"url": elsewhere, "headers": headers}),
-            "basic-auth",
-        ),
+        ("httppost/pager", json!({"url": elsewhere, "headers": headers}), "basic-auth"),
         (
             "httppost/pager",
             json!({"url": elsewhere, "headers": headers, "basic-auth": {"username": "me"}}),
             "basic-auth",
         ),
-        (
-            "httppost/pager",
-            json!({"url": elsewhere, "headers": {}, "basic-auth": login}),
-            "",
-        ),
+        ("httppost/pager", json!({"url": elsewhere, "headers": {}, "basic-auth": login}), ""),
         ("httppost/open", json!({"url": elsewhere}), ""),
     ] {
         let refused = change(&base, &Overrides::new(), path, &json!({"set": options})).err();
@@ -302,40 +241,20 @@ fn secrets_are_sent_to_no_new_address() {
         match refused {
             None => assert_eq!(lacks, "", "{path} {options}"),
             Some(text) => {
-                assert!(
-                    !lacks.is_empty() && text.ends_with(&wanted),
-                    "{options}: {text}"
-                );
+                assert!(!lacks.is_empty() && text.ends_with(&wanted), "{options}: {text}");
             }
         }
     }
     // Secrets that were set through the API are protected too.
     let own = json!({"set": {"urls": ["http://b"], "password": "q"}});
     let (kept, _) = change(&base, &Overrides::new(), "influxdb/main", &own).expect("taken");
-    let again = change(
-        &base,
-        &kept,
-        "influxdb/main",
-        &json!({"set": {"urls": ["http://c"]}}),
-    );
-    assert!(
-        again
-            .err()
-            .is_some_and(|text| text.contains("setting password"))
-    );
+    let again = change(&base, &kept, "influxdb/main", &json!({"set": {"urls": ["http://c"]}}));
+    assert!(again.err().is_some_and(|text| text.contains("setting password")));
     let same = json!({"set": {"urls": ["http://b"], "timeout": "5s"}});
     assert!(change(&base, &kept, "influxdb/main", &same).is_ok());
     // So is the file's secret, which returns when the override is deleted.
-    let bare = change(
-        &base,
-        &kept,
-        "influxdb/main",
-        &json!({"delete": ["password"]}),
-    );
-    assert!(
-        bare.err()
-            .is_some_and(|text| text.contains("setting password"))
-    );
+    let bare = change(&base, &kept, "influxdb/main", &json!({"delete": ["password"]}));
+    assert!(bare.err().is_some_and(|text| text.contains("setting password")));
 }
 
 #[test]
@@ -344,18 +263,10 @@ fn elements_are_added_and_removed() {
     let add = json!({"add": {"name": "b", "enabled": true, "urls": ["http://b:8086"]}});
     let (kept, config) = change(&base, &Overrides::new(), "influxdb", &add).expect("taken");
     let names = |config: &Config| {
-        config
-            .influxdb
-            .iter()
-            .map(|influxdb| influxdb.name.clone())
-            .collect::<Vec<_>>()
+        config.influxdb.iter().map(|influxdb| influxdb.name.clone()).collect::<Vec<_>>()
     };
     assert_eq!(names(&config), ["main", "b"]);
-    assert_eq!(
-        config.influxdb[1].excluded_subscriptions["_kapacitor"],
-        ["autogen"],
-        "a default"
-    );
+    assert_eq!(config.influxdb[1].excluded_subscriptions["_kapacitor"], ["autogen"], "a default");
     let (_, config) = change(&base, &kept, "influxdb", &json!({"remove": ["b"]})).expect("taken");
     assert_eq!(names(&config), ["main"]);
     let add = json!({"add": {"workspace": "w", "channel": "#a"}});
@@ -375,11 +286,7 @@ fn overrides_that_conflict_with_a_changed_file_are_skipped_and_reported() {
         unfit["influxdb/main"],
         "unknown options [disable-subscriptions] in section influxdb"
     );
-    assert_eq!(
-        config.settings.elements("smtp")[0].text("host"),
-        "b",
-        "the others still apply"
-    );
+    assert_eq!(config.settings.elements("smtp")[0].text("host"), "b", "the others still apply");
     let rows = serde_json::to_string(&kept).expect("it is kept as JSON");
     assert!(serde_json::from_str::<Overrides>(&rows).expect("and read") == kept);
 }

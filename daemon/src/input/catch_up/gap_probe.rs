@@ -139,9 +139,7 @@ impl Prober {
         let mut times = after.plus(model::Duration(1))..clock::now();
         let mut early = None;
         for _ in 0..MAX_EARLY {
-            let Some(time) = measurements.newest(client, &times).await? else {
-                break;
-            };
+            let Some(time) = measurements.newest(client, &times).await? else { break };
             if !known.came_early(dbrp, name, time) {
                 return Ok(Some(time));
             }

@@ -79,9 +79,7 @@ impl<'a> Round<'a> {
         let mut attempt = None;
         loop {
             if self.active.is_empty() {
-                let Some((_, next)) = self.later.last() else {
-                    return;
-                };
+                let Some((_, next)) = self.later.last() else { return };
                 start = start.max(next.read.from);
             }
             // End the slice where a request begins that is too late to join it.
@@ -162,9 +160,7 @@ impl<'a> Round<'a> {
         let mut shares = BTreeMap::<TaskKey, Vec<Arc<[Arc<Point>]>>>::new();
         let mut failed = BTreeMap::new();
         for (dbrp, points) in found {
-            let Some(matches) = self.index.matches(&dbrp.0, &dbrp.1) else {
-                continue;
-            };
+            let Some(matches) = self.index.matches(&dbrp.0, &dbrp.1) else { continue };
             match points {
                 Ok(points) => {
                     for (key, share) in matches.share(points) {

@@ -169,9 +169,7 @@ impl SubscriptionSyncs {
 
     /// Stops a sync and drops its subscriptions, unless `next` takes them over.
     async fn end(&self, name: &str, next: Option<&SubscriptionSync>) {
-        let Some(mut old) = self.tasks().running.remove(name) else {
-            return;
-        };
+        let Some(mut old) = self.tasks().running.remove(name) else { return };
         let place = |config: &InfluxDb| (config.urls.clone(), config.subscription_mode);
         let is_taken_over =
             next.is_some_and(|next| next.subscribes && place(&next.config) == place(&old.config));

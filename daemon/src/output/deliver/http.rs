@@ -52,10 +52,7 @@ struct ClientKey {
 
 impl Clients {
     pub(crate) fn new(log: Arc<SharedLog>) -> Self {
-        Self {
-            kept: Mutex::default(),
-            log,
-        }
+        Self { kept: Mutex::default(), log }
     }
 
     /// The client for the TLS options of a section. Their files are read for each request, so a
@@ -71,18 +68,11 @@ impl Clients {
             let tls = tls(section, any_certificate)?;
             open(&tls, guard, &self.log, idle).map_err(|_| UNUSABLE.to_owned())
         };
-        if ["ssl-ca", "ssl-cert"]
-            .iter()
-            .any(|key| !section.text(key).is_empty())
-        {
+        if ["ssl-ca", "ssl-cert"].iter().any(|key| !section.text(key).is_empty()) {
             return new(&guard, 0);
         }
         let may_be_offline = self.log.read().contact.may_be_offline();
-        let key = ClientKey {
-            guard,
-            any_certificate,
-            may_be_offline,
-        };
+        let key = ClientKey { guard, any_certificate, may_be_offline };
         let mut kept = self.kept.lock();
         if let Some((_, client)) = kept.iter().find(|(other, _)| *other == key) {
             return Ok(client.clone());
@@ -104,9 +94,7 @@ fn open(
     let log = Arc::clone(log);
     let check = MapFutureLayer::new(move |connecting| connect(connecting, Arc::clone(&log)));
     let builder = http_client_builder(tls, USER_AGENT, guard)?.pool_max_idle_per_host(idle);
-    Ok(os::with_tcp_user_timeout(builder, UNACKNOWLEDGED)
-        .connector_layer(check)
-        .build()?)
+    Ok(os::with_tcp_user_timeout(builder, UNACKNOWLEDGED).connector_layer(check).build()?)
 }
 
 /// A new connection may be the first sign that the network is back, so it is checked before a
@@ -118,8 +106,7 @@ async fn connect<T>(
     let began = clock::instant();
     let connection = connecting.await?;
     let connected = clock::instant();
-    log.clearance(|log| log.contact.clear_connection(began, connected))
-        .await?;
+    log.clearance(|log| log.contact.clear_connection(began, connected)).await?;
     Ok(connection)
 }
 
@@ -142,9 +129,7 @@ fn tls(section: &Options, skip: bool) -> Result<Tls, String> {
 /// The TLS configuration for protocols other than HTTP.
 pub(super) fn tls_config(section: &Options) -> Result<Arc<rustls::ClientConfig>, String> {
     let tls = tls(section, section.flag("insecure-skip-verify"))?;
-    connect::client_config(&tls)
-        .map(Arc::new)
-        .map_err(|_| UNUSABLE.to_owned())
+    connect::client_config(&tls).map(Arc::new).map_err(|_| UNUSABLE.to_owned())
 }
 
 /// A 2xx status is success, unless the body reports a failure. A 4xx status other than 408, 425 and
@@ -173,11 +158,7 @@ async fn attempt_one(client: &reqwest::Client, mut http: Http, secrets: Secrets)
 
 /// The timeout of a request.
 pub(crate) fn limit(http: &Http) -> Duration {
-    if http.timeout.0 > 0 {
-        http.timeout.to_std()
-    } else {
-        ATTEMPT_LIMIT
-    }
+    if http.timeout.0 > 0 { http.timeout.to_std() } else { ATTEMPT_LIMIT }
 }
 
 async fn send(client: &reqwest::Client, http: Http, secrets: Secrets) -> Result<(), Outcome> {
@@ -196,42 +177,23 @@ async fn send(client: &reqwest::Client, http: Http, secrets: Secrets) -> Result<
         let Some(check) = check else { return Ok(()) };
         let body = head(&mut response, CAPTURE_LIMIT).await;
         let body = String::from_utf8_lossy(&body);
-        let Some(rejection) = check(&body) else {
-            return Ok(());
-        };
+        let Some(rejection) = check(&body) else { return Ok(()) };
         // Screen the body first. The rejection's text also has our own words, such as the name of
         // the service, which would look like a quotation of the URL.
         let is_safe = secrets.screen(&body) == body;
-        let text = if is_safe {
-            rejection.text
-        } else {
-            secrets.screen(&rejection.text)
-        };
-        return Err(Outcome::Failed {
-            retryable: rejection.is_temporary,
-            text,
-        });
+        let text = if is_safe { rejection.text } else { secrets.screen(&rejection.text) };
+        return Err(Outcome::Failed { retryable: rejection.is_temporary, text });
     }
-    let after = response
-        .headers()
-        .get("Retry-After")
-        .and_then(|after| after.to_str().ok()?.parse().ok());
+    let after =
+        response.headers().get("Retry-After").and_then(|after| after.to_str().ok()?.parse().ok());
     let body = head(&mut response, CAPTURE_LIMIT).await;
-    let text = refusal(
-        service,
-        status.as_u16(),
-        &secrets.screen(&String::from_utf8_lossy(&body)),
-    );
+    let text = refusal(service, status.as_u16(), &secrets.screen(&String::from_utf8_lossy(&body)));
     Err(match after {
-        Some(seconds) if matches!(status.as_u16(), 429 | 503) => Outcome::Busy {
-            after: Duration::from_secs(seconds),
-            text,
-        },
+        Some(seconds) if matches!(status.as_u16(), 429 | 503) => {
+            Outcome::Busy { after: Duration::from_secs(seconds), text }
+        }
         _ if status == rate_limited => retryable(text),
-        _ => Outcome::Failed {
-            retryable: is_retryable(status.as_u16()),
-            text,
-        },
+        _ => Outcome::Failed { retryable: is_retryable(status.as_u16()), text },
     })
 }
 
@@ -253,11 +215,7 @@ pub(crate) fn build(client: &reqwest::Client, http: Http) -> Result<reqwest::Req
         let value = HeaderValue::try_from(value).map_err(|e| format!("header {name}: {e}"))?;
         headers.insert(name, value);
     }
-    request
-        .headers(headers)
-        .body(http.body)
-        .build()
-        .map_err(causes)
+    request.headers(headers).body(http.body).build().map_err(causes)
 }
 
 /// The error and its causes in one line, without the URL, which may contain a token.

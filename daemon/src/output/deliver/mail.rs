@@ -47,10 +47,7 @@ pub(super) async fn attempt(
     token: Option<String>,
     guard: &Guard,
 ) -> Outcome {
-    deliver(name, mail, token, guard)
-        .await
-        .err()
-        .unwrap_or(Outcome::Delivered)
+    deliver(name, mail, token, guard).await.err().unwrap_or(Outcome::Delivered)
 }
 
 async fn deliver(
@@ -73,26 +70,14 @@ async fn deliver(
     }
     let text = message(name, &mail, &from, &to).map_err(permanent)?;
     let server = Server::new(name, mail, token, guard);
-    let outgoing = Outgoing {
-        server,
-        from: from.email,
-        text,
-    };
+    let outgoing = Outgoing { server, from: from.email, text };
     let to: Vec<Address> = to.into_iter().map(|mailbox| mailbox.email).collect();
-    let refused = outgoing
-        .send(&to)
-        .await
-        .map_err(|Failure { is_temporary, text }| {
-            if is_temporary {
-                retryable(text)
-            } else {
-                permanent(text)
-            }
-        })?;
+    let refused = outgoing.send(&to).await.map_err(|Failure { is_temporary, text }| {
+        if is_temporary { retryable(text) } else { permanent(text) }
+    })?;
 
-    let (deferred, rejected): (Vec<_>, Vec<_>) = refused
-        .into_iter()
-        .partition(|recipient| recipient.is_temporary);
+    let (deferred, rejected): (Vec<_>, Vec<_>) =
+        refused.into_iter().partition(|recipient| recipient.is_temporary);
     left_out.extend(rejected.iter().map(Refused::to_string));
     if !deferred.is_empty() {
         left_out.extend(wait_for_retries(outgoing, deferred).await);
@@ -101,10 +86,7 @@ async fn deliver(
         return Ok(());
     }
     // Another attempt would send a duplicate to the other recipients.
-    Err(permanent(format!(
-        "the mail was sent, but not to all recipients: {}",
-        left_out.join("; ")
-    )))
+    Err(permanent(format!("the mail was sent, but not to all recipients: {}", left_out.join("; "))))
 }
 
 /// Retries for the deferred recipients. Returns a reason for each one that still lacks the mail
@@ -112,9 +94,7 @@ async fn deliver(
 async fn wait_for_retries(outgoing: Outgoing, deferred: Vec<Refused>) -> Vec<String> {
     let reasons = |refused: &[Refused]| refused.iter().map(Refused::to_string).collect::<Vec<_>>();
     let first_reasons = reasons(&deferred);
-    let Ok(permit) = DEFERRED.try_acquire() else {
-        return first_reasons;
-    };
+    let Ok(permit) = DEFERRED.try_acquire() else { return first_reasons };
     let retries = async move {
         let _permit = permit;
         outgoing.retry(deferred).await
@@ -134,10 +114,7 @@ impl Outgoing {
         let sent =
             tokio::time::timeout(ATTEMPT_LIMIT, self.server.send(&self.from, to, &self.text));
         let text = format!("no response within {ATTEMPT_LIMIT:?}");
-        sent.await.unwrap_or(Err(Failure {
-            is_temporary: true,
-            text,
-        }))
+        sent.await.unwrap_or(Err(Failure { is_temporary: true, text }))
     }
 
     /// Sends the mail to the deferred recipients until all have it. Returns those that never got
@@ -145,9 +122,7 @@ impl Outgoing {
     async fn retry(self, mut refused: Vec<Refused>) -> Vec<Refused> {
         for delay in RETRY_DELAYS {
             let deferred = refused.iter().filter(|recipient| recipient.is_temporary);
-            let to: Vec<Address> = deferred
-                .map(|recipient| recipient.address.clone())
-                .collect();
+            let to: Vec<Address> = deferred.map(|recipient| recipient.address.clone()).collect();
             if to.is_empty() {
                 break;
             }
@@ -169,10 +144,7 @@ impl Outgoing {
 }
 
 fn mailbox(address: &str) -> Result<Mailbox, String> {
-    address
-        .trim()
-        .parse()
-        .map_err(|e| format!("invalid mail address {address:?}: {e}"))
+    address.trim().parse().map_err(|e| format!("invalid mail address {address:?}: {e}"))
 }
 
 /// The complete message with its headers.

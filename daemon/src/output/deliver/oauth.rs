@@ -46,11 +46,7 @@ impl TokenCache {
             }
             let (token, lifetime) = fetch(client, request, secrets).await?;
             let renew_at = clock::elapsed() + lifetime / 2;
-            cached.push(CachedToken {
-                request: key,
-                token: token.clone(),
-                renew_at,
-            });
+            cached.push(CachedToken { request: key, token: token.clone(), renew_at });
             Ok(token)
         };
         let token = tokio::time::timeout(TIMEOUT, get).await;
@@ -66,20 +62,13 @@ async fn fetch(
     secrets: &Secrets,
 ) -> Result<(String, Duration), String> {
     let request = http::build(client, request)?;
-    let mut response = connect::send(client, request)
-        .await
-        .map_err(|e| secrets.describe(e))?;
+    let mut response = connect::send(client, request).await.map_err(|e| secrets.describe(e))?;
     let status = response.status();
     let answer: Json =
         serde_json::from_slice(&head(&mut response, MAX_RESPONSE).await).unwrap_or_default();
     let Some(token) = answer["access_token"].as_str() else {
-        let why = ["error_description", "error"]
-            .iter()
-            .find_map(|key| answer[key].as_str());
-        return Err(format!(
-            "{status}: {}",
-            secrets.screen(why.unwrap_or("no access_token"))
-        ));
+        let why = ["error_description", "error"].iter().find_map(|key| answer[key].as_str());
+        return Err(format!("{status}: {}", secrets.screen(why.unwrap_or("no access_token"))));
     };
     let seconds = answer["expires_in"].as_u64().unwrap_or_default();
     Ok((token.to_owned(), Duration::from_secs(seconds)))
@@ -102,10 +91,9 @@ mod tests {
         let answer = move |body: String| async move {
             let token = count.fetch_add(1, Ordering::Relaxed).to_string();
             let (status, answer) = match body.parse::<u64>() {
-                Ok(seconds) => (
-                    StatusCode::OK,
-                    json!({"access_token": token, "expires_in": seconds}),
-                ),
+                Ok(seconds) => {
+                    (StatusCode::OK, json!({"access_token": token, "expires_in": seconds}))
+                }
                 Err(_) => (StatusCode::UNAUTHORIZED, json!({"error": "invalid_client"})),
             };
             (status, answer.to_string())

@@ -29,15 +29,11 @@ impl Secrets {
     pub(super) fn of_handler(kind: &HandlerKind, options: &Options, element: &Options) -> Self {
         let keys = kind.section.iter().flat_map(|section| section.keys);
         let names = keys.filter(|key| key.is_secret()).map(|key| key.name);
-        let values = names
-            .flat_map(|name| [options.get(name), element.get(name)])
-            .flatten();
+        let values = names.flat_map(|name| [options.get(name), element.get(name)]).flatten();
         // `basic-auth` is a table.
         let texts = values.map(|value| value.get("password").unwrap_or(value));
         let mut secrets = Self::default();
-        texts
-            .filter_map(Value::as_str)
-            .for_each(|text| secrets.add(text));
+        texts.filter_map(Value::as_str).for_each(|text| secrets.add(text));
         secrets
     }
 
@@ -79,12 +75,7 @@ impl Secrets {
     /// Returns a text from the server, or a note if it may quote a secret.
     pub(crate) fn screen(&self, text: &str) -> String {
         let lower = text.to_ascii_lowercase();
-        if self
-            .0
-            .iter()
-            .flat_map(|secret| pieces(secret))
-            .any(|piece| lower.contains(piece))
-        {
+        if self.0.iter().flat_map(|secret| pieces(secret)).any(|piece| lower.contains(piece)) {
             return format!("{REDACTED}, because it quotes the URL or a secret of the request");
         }
         text.to_owned()
@@ -113,22 +104,16 @@ pub(crate) fn redact(spec: &HandlerSpec, error: &str) -> String {
         host(secret).or_else(|| host(&format!("http://{secret}")).filter(|host| host.contains('.')))
     });
     let secrets = hosts.chain(spec.secrets.iter().cloned()).collect();
-    HandlerSpec {
-        secrets,
-        ..HandlerSpec::default()
-    }
-    .redact(error)
+    HandlerSpec { secrets, ..HandlerSpec::default() }.redact(error)
 }
 
 /// The parts of a secret that must not be shown.
 fn pieces(secret: &str) -> impl Iterator<Item = &str> {
     let words = secret.split(|c: char| !c.is_ascii_alphanumeric());
-    let parts = words
-        .filter(|word| word.len() >= MIN_WORD_BYTES)
-        .flat_map(|word| {
-            let length = word.len().min(PIECE_BYTES);
-            (0..=word.len() - length).map(move |at| &word[at..at + length])
-        });
+    let parts = words.filter(|word| word.len() >= MIN_WORD_BYTES).flat_map(|word| {
+        let length = word.len().min(PIECE_BYTES);
+        (0..=word.len() - length).map(move |at| &word[at..at + length])
+    });
     parts.chain(Some(secret).filter(|secret| secret.len() >= MIN_SECRET_BYTES))
 }
 
@@ -149,14 +134,8 @@ mod tests {
             ("https://Bücher.example/", "xn--bcher-kva.example"),
             ("SeSame.example.com:7777", "sesame.example.com"),
         ] {
-            let spec = HandlerSpec {
-                secrets: vec![secret.into()],
-                ..HandlerSpec::default()
-            };
-            assert_eq!(
-                redact(&spec, &format!("É to {quoted}: down")),
-                "É to [REDACTED]: down"
-            );
+            let spec = HandlerSpec { secrets: vec![secret.into()], ..HandlerSpec::default() };
+            assert_eq!(redact(&spec, &format!("É to {quoted}: down")), "É to [REDACTED]: down");
         }
     }
 
@@ -166,26 +145,19 @@ mod tests {
         let action = Action::parse("pagerduty2", options.as_object().expect("an object"));
         let Action { kind, options } = action.expect("valid");
         let element = Options::of_section([("routing-key", json!("r-o-u-t"))].into());
-        let url = "http://example.com/hook/T0123456789abcdef?sig=a%2Bb-c"
-            .parse()
-            .expect("a URL");
+        let url = "http://example.com/hook/T0123456789abcdef?sig=a%2Bb-c".parse().expect("a URL");
         let mut request = Request::new(Method::POST, url);
         for (name, value) in [
             ("authorization", "Bearer dG9rZW4xMjM="),
             ("x-api-key", "opensesame"),
             ("content-type", "application/json"),
         ] {
-            request
-                .headers_mut()
-                .insert(name, value.parse().expect("a value"));
+            request.headers_mut().insert(name, value.parse().expect("a value"));
         }
         let secrets = Secrets::of_handler(kind, &options, &element).with_request(&request);
         for (text, is_shown) in [
             ("channel_not_found", true),
-            (
-                "example.com expects application/json and a bearer token for this hook",
-                true,
-            ),
+            ("example.com expects application/json and a bearer token for this hook", true),
             ("Cannot POST /hook/T0123456789abcdef", false),
             ("no route for %2Fhook%2Ft0123456789ABCDEF", false),
             ("Cannot POST &#x2F;hook&#x2F;T01234567...", false),

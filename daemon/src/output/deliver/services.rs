@@ -140,9 +140,7 @@ impl Services {
         section: &Options,
         secrets: &Secrets,
     ) -> Result<Option<String>, Outcome> {
-        let Some(request) = request else {
-            return Ok(None);
-        };
+        let Some(request) = request else { return Ok(None) };
         // The TLS options of the section are for the receiver, not for the server of tokens.
         let guard = self.overrides.guard_for(section, Some(&request.url));
         guard.check_url(&request.url).await.map_err(permanent)?;

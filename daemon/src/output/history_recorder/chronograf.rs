@@ -37,55 +37,25 @@ pub(crate) fn points(events: &[alert::Event]) -> Option<Write> {
     }
     let node = "history".into();
     let to = DESTINATION.clone();
-    (points > 0).then(|| Write {
-        node,
-        to,
-        lines,
-        points,
-        counters: Arc::default(),
-    })
+    (points > 0).then(|| Write { node, to, lines, points, counters: Arc::default() })
 }
 
 fn render(body: &Body, lines: &mut String) -> bool {
-    let AlertRecord {
-        id,
-        task,
-        message,
-        mut tags,
-        fields,
-        ..
-    } = AlertRecord::new(body, Vec::new());
-    let own = [
-        ("alertID", id),
-        ("alertName", task),
-        ("level", body.level.to_string().into()),
-    ];
+    let AlertRecord { id, task, message, mut tags, fields, .. } =
+        AlertRecord::new(body, Vec::new());
+    let own = [("alertID", id), ("alertName", task), ("level", body.level.to_string().into())];
     tags.extend(own.map(|(name, value)| (name.into(), value)));
     // The line protocol cannot escape a line break in a tag, or a backslash at its end.
     let safe = |text: Str| Str::from(text.replace(['\n', '\r'], " ").trim_end_matches('\\'));
-    let tags = tags
-        .into_iter()
-        .map(|(name, value)| (safe(name), safe(value)))
-        .collect();
-    let value = fields
-        .get("value")
-        .into_iter()
-        .chain(fields.values())
-        .find_map(serde_json::Value::as_f64);
+    let tags = tags.into_iter().map(|(name, value)| (safe(name), safe(value))).collect();
+    let value =
+        fields.get("value").into_iter().chain(fields.values()).find_map(serde_json::Value::as_f64);
     let fields = [
         ("duration", Value::Int(body.duration.0)),
         ("message", Value::Str(message)),
         ("value", value.map_or(Value::Nil, Value::Float)),
     ];
-    let fields = fields
-        .into_iter()
-        .map(|(name, value)| (name.into(), value))
-        .collect();
-    let row = LineParts {
-        name: &"alerts".into(),
-        tags: &tags,
-        fields: &fields,
-        time: body.time,
-    };
+    let fields = fields.into_iter().map(|(name, value)| (name.into(), value)).collect();
+    let row = LineParts { name: &"alerts".into(), tags: &tags, fields: &fields, time: body.time };
     render_row(&row, Precision::Nanos, lines)
 }

@@ -40,12 +40,7 @@ struct HistoryFile {
 
 impl Files {
     pub(super) fn new(dir: PathBuf, size: u64, time: Duration) -> Self {
-        Self {
-            dir,
-            size,
-            time,
-            current: None,
-        }
+        Self { dir, size, time, current: None }
     }
 
     /// Bytes that should be written at once.
@@ -105,16 +100,8 @@ impl Files {
         // The clock may have been set back.
         let began = now.max(Time(last.0.saturating_add(1)));
         let path = self.dir.join(format!("{:019}.jsonl", began.0));
-        let file = OpenOptions::new()
-            .create_new(true)
-            .append(true)
-            .mode(FILE_MODE)
-            .open(path)?;
-        Ok(Current {
-            file,
-            began,
-            size: 0,
-        })
+        let file = OpenOptions::new().create_new(true).append(true).mode(FILE_MODE).open(path)?;
+        Ok(Current { file, began, size: 0 })
     }
 }
 
@@ -123,13 +110,8 @@ fn find(dir: &Path) -> io::Result<Vec<HistoryFile>> {
     let mut all = Vec::new();
     for entry in std::fs::read_dir(dir)? {
         let path = entry?.path();
-        let began = path
-            .file_stem()
-            .and_then(|name| name.to_str()?.parse().ok());
-        all.extend(began.map(|began| HistoryFile {
-            began: Time(began),
-            path,
-        }));
+        let began = path.file_stem().and_then(|name| name.to_str()?.parse().ok());
+        all.extend(began.map(|began| HistoryFile { began: Time(began), path }));
     }
     all.sort_by_key(|found| found.began);
     Ok(all)
@@ -139,26 +121,14 @@ fn find(dir: &Path) -> io::Result<Vec<HistoryFile>> {
 pub(super) fn read(dir: &Path, query: &HistoryQuery) -> History {
     let files = find(dir).unwrap_or_default();
     // Earlier files hold only older records.
-    let first = files
-        .iter()
-        .rposition(|file| file.began <= query.since)
-        .unwrap_or(0);
-    let files = files[first..]
-        .iter()
-        .filter_map(|file| File::open(&file.path).ok());
+    let first = files.iter().rposition(|file| file.began <= query.since).unwrap_or(0);
+    let files = files[first..].iter().filter_map(|file| File::open(&file.path).ok());
     let lines = files.flat_map(|file| BufReader::new(file).split(b'\n').map_while(Result::ok));
     // Parsing is slow, so first look for the parts of the id that JSON does not escape.
-    let words: Vec<_> = query
-        .selector
-        .alert
-        .split(|c: char| !c.is_ascii_alphanumeric())
-        .collect();
+    let words: Vec<_> = query.selector.alert.split(|c: char| !c.is_ascii_alphanumeric()).collect();
     let lines = lines.filter_map(|line| String::from_utf8(line).ok());
     let lines = lines.filter(|line| words.iter().all(|word| line.contains(word)));
-    History::collect(
-        query,
-        lines.filter_map(|line| serde_json::from_str(&line).ok()),
-    )
+    History::collect(query, lines.filter_map(|line| serde_json::from_str(&line).ok()))
 }
 
 #[cfg(test)]
@@ -184,17 +154,9 @@ mod tests {
     fn found(dir: &Path, since: i64) -> Vec<i64> {
         let since = at(since);
         let until = Time(i64::MAX);
-        let query = HistoryQuery {
-            since,
-            until,
-            limit: 10_000,
-            ..HistoryQuery::default()
-        };
+        let query = HistoryQuery { since, until, limit: 10_000, ..HistoryQuery::default() };
         let history = read(dir, &query).history;
-        history
-            .into_iter()
-            .map(|record| record.time.0 / 1_000_000_000)
-            .collect()
+        history.into_iter().map(|record| record.time.0 / 1_000_000_000).collect()
     }
 
     #[test]
@@ -207,17 +169,10 @@ mod tests {
             files.write(&line(second), at(second)).expect("written");
         }
         let all = || find(&dir).expect("found");
-        let taken: u64 = all()
-            .iter()
-            .map(|file| file.path.metadata().expect("there").len())
-            .sum();
+        let taken: u64 = all().iter().map(|file| file.path.metadata().expect("there").len()).sum();
         assert!(taken <= size && taken > size / 2, "{taken}");
         let kept = found(&dir, 0);
-        assert_eq!(
-            kept,
-            (kept[0]..200).collect::<Vec<_>>(),
-            "the newest, with none missing"
-        );
+        assert_eq!(kept, (kept[0]..200).collect::<Vec<_>>(), "the newest, with none missing");
         assert_eq!(found(&dir, 190), (190..200).collect::<Vec<_>>());
         // After a restart.
         let mut files = Files::new(dir.clone(), size, HOUR);
@@ -234,10 +189,7 @@ mod tests {
             let mut files = Files::new(dir.path().to_owned(), 1 << 20, HOUR);
             files.write(lines, now).expect("written");
         };
-        write(
-            &[&line(1)[..], b"\xff{]\n", &line(2), &line(3)[..20]].concat(),
-            at(10),
-        );
+        write(&[&line(1)[..], b"\xff{]\n", &line(2), &line(3)[..20]].concat(), at(10));
         write(&line(4), at(5));
         std::fs::write(dir.path().join("notes"), "x").expect("written");
         assert_eq!(found(dir.path(), 0), [1, 2, 4]);
@@ -246,9 +198,7 @@ mod tests {
     #[test]
     fn without_room_nothing_is_written() {
         let dir = tempfile::tempdir().expect("a folder");
-        Files::new(dir.path().to_owned(), 0, HOUR)
-            .write(&line(1), at(1))
-            .expect("ignored");
+        Files::new(dir.path().to_owned(), 0, HOUR).write(&line(1), at(1)).expect("ignored");
         assert!(find(dir.path()).expect("found").is_empty());
     }
 }

@@ -17,28 +17,16 @@ async fn api_server() -> (String, Arc<Mutex<Vec<String>>>) {
     let asked = Arc::new(Mutex::new(Vec::new()));
     let notes = asked.clone();
     let answer = async move |method: Method, uri: Uri, headers: HeaderMap, body: Bytes| {
-        let header = |name| {
-            headers
-                .get(name)
-                .and_then(|v| v.to_str().ok())
-                .unwrap_or("-")
-        };
+        let header = |name| headers.get(name).and_then(|v| v.to_str().ok()).unwrap_or("-");
         let kind = header("content-type");
         let token = header("authorization");
         let body = String::from_utf8_lossy(&body);
-        notes
-            .lock()
-            .expect("no panic")
-            .push(format!("{method} {uri} {token} {kind} {body}"));
+        notes.lock().expect("no panic").push(format!("{method} {uri} {token} {kind} {body}"));
         match (uri.path().contains("/secret/"), &method) {
-            (true, _) => (
-                StatusCode::FORBIDDEN,
-                r#"{"message": "bot cannot get scale"}"#,
-            ),
-            (_, &Method::PATCH) => (
-                StatusCode::OK,
-                r#"{"kind": "Scale", "spec": {"replicas": 7}}"#,
-            ),
+            (true, _) => (StatusCode::FORBIDDEN, r#"{"message": "bot cannot get scale"}"#),
+            (_, &Method::PATCH) => {
+                (StatusCode::OK, r#"{"kind": "Scale", "spec": {"replicas": 7}}"#)
+            }
             // Go omits zero values.
             _ => (StatusCode::OK, r#"{"kind": "Scale", "spec": {}}"#),
         }
@@ -50,33 +38,16 @@ async fn api_server() -> (String, Arc<Mutex<Vec<String>>>) {
 
 fn cluster(id: &str, servers: &[&str]) -> Kubernetes {
     let servers = servers.iter().map(|url| (*url).to_owned()).collect();
-    let account = Account::Token {
-        servers,
-        token: Secret::new("t0k"),
-        ca: None,
-    };
-    Kubernetes {
-        id: id.to_owned(),
-        account,
-        guard: connect::Guard::default(),
-    }
+    let account = Account::Token { servers, token: Secret::new("t0k"), ca: None };
+    Kubernetes { id: id.to_owned(), account, guard: connect::Guard::default() }
 }
 
 fn question(kind: &str, name: &str, replicas: Option<i64>) -> Scale {
     let namespace = "shop".into();
     let kind = kind.into();
     let name = name.into();
-    let resource = Resource {
-        namespace,
-        kind,
-        name,
-    };
-    Scale {
-        task: "t".into(),
-        cluster: "".into(),
-        resource,
-        replicas,
-    }
+    let resource = Resource { namespace, kind, name };
+    Scale { task: "t".into(), cluster: "".into(), resource, replicas }
 }
 
 #[tokio::test]
@@ -108,10 +79,7 @@ async fn a_scale_is_read_and_set_at_the_first_server_that_answers() {
     let away = [cluster("", &["http://127.0.0.1:1"])];
     let question = question("deployments", "web", None);
     let error = scale(&away, &question).await.expect_err("no server");
-    assert!(
-        error.starts_with("no response from the API server: "),
-        "{error}"
-    );
+    assert!(error.starts_with("no response from the API server: "), "{error}");
 }
 
 #[test]
@@ -126,12 +94,7 @@ fn a_script_means_the_named_cluster_or_the_only_one() {
         (&two, "c", None),
         (&[], "", None),
     ] {
-        assert_eq!(
-            find(all, id).ok().map(|found| &*found.id),
-            expect,
-            "{id:?} of {}",
-            all.len()
-        );
+        assert_eq!(find(all, id).ok().map(|found| &*found.id), expect, "{id:?} of {}", all.len());
     }
 }
 

@@ -45,14 +45,8 @@ pub(super) fn ask_configured(flags: &Flags, question: Question) -> ExitCode {
         Some(host) => host,
     };
     let target = address::join(host, bind.port);
-    let scheme = if config.http.https.is_some() {
-        "https"
-    } else {
-        "http"
-    };
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build();
+    let scheme = if config.http.https.is_some() { "https" } else { "http" };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.expect("a runtime can be created at start-up");
     let result = runtime.block_on(ask(&format!("{scheme}://{target}"), question));
     match result {
@@ -75,11 +69,7 @@ async fn ask(url: &str, question: Question) -> Result<String, String> {
     if answer.status().is_success() {
         Ok(body)
     } else {
-        Err(format!(
-            "status {}: {}",
-            answer.status().as_u16(),
-            body.trim()
-        ))
+        Err(format!("status {}: {}", answer.status().as_u16(), body.trim()))
     }
 }
 
@@ -102,10 +92,7 @@ mod tests {
         });
         let result = ask(&format!("http://{target}"), Question::Ready).await;
         let request = server.join().expect("served");
-        assert!(
-            request.starts_with("GET /kapacitor/v1/ready HTTP/1.1\r\n"),
-            "{request}"
-        );
+        assert!(request.starts_with("GET /kapacitor/v1/ready HTTP/1.1\r\n"), "{request}");
         result
     }
 
@@ -114,10 +101,7 @@ mod tests {
         for (answer, expect) in [
             ("HTTP/1.1 200 OK\r\nA: b\r\n\r\n{}", Ok("{}")),
             ("HTTP/1.1 204 No Content\r\n\r\n", Ok("")),
-            (
-                "HTTP/1.1 503 Busy\r\n\r\nsyncing\n",
-                Err("status 503: syncing"),
-            ),
+            ("HTTP/1.1 503 Busy\r\n\r\nsyncing\n", Err("status 503: syncing")),
             ("SSH-2.0-x\r\n", Err("request failed: ")),
         ] {
             match (answering(answer).await, expect) {

@@ -15,10 +15,7 @@ impl Loop {
 
     fn compare_levels_of(&mut self, key: TaskKey, levels: &TopicLevels) {
         // Events that wait for the member are not in the topics yet.
-        let running = self
-            .tasks
-            .get_mut(&key)
-            .filter(|running| running.queued_events.is_empty());
+        let running = self.tasks.get_mut(&key).filter(|running| running.queued_events.is_empty());
         let Some(running) = running else { return };
         let now = clock::both();
         running.replica.check(now.into(), &self.host.log().read());

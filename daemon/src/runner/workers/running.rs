@@ -111,10 +111,7 @@ impl RunningTask {
         let supplier = self.supplier.get_or_insert_with(|| {
             // A channel of tokio would take 4 kB for each task.
             let (needs, receiver) = mpsc::unbounded();
-            Box::new(Supplier {
-                needs,
-                _task: (self.start_supplier)(receiver),
-            })
+            Box::new(Supplier { needs, _task: (self.start_supplier)(receiver) })
         });
         // The receiver is gone only if the member is stopping.
         let _ = supplier.needs.unbounded_send(need);

@@ -23,11 +23,7 @@ struct StalledHost {
 
 impl StalledHost {
     fn new(member: MemberHandle) -> Arc<Self> {
-        Arc::new(Self {
-            member,
-            raised: AtomicUsize::new(0),
-            log: SharedLog::default(),
-        })
+        Arc::new(Self { member, raised: AtomicUsize::new(0), log: SharedLog::default() })
     }
 }
 
@@ -70,32 +66,18 @@ fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask
     let wants = engine::Edge::Stream;
     let provides = engine::Edge::Stream;
     let options = BTreeMap::new();
-    let function = engine::Function {
-        wants,
-        provides,
-        options,
-    };
+    let function = engine::Function { wants, provides, options };
     let functions = engine::Functions::from([("f".into(), Ok(function))]);
-    let plan = script::check(script, &serde_json::Map::new(), &functions)
-        .expect("a script")
-        .plan;
+    let plan = script::check(script, &serde_json::Map::new(), &functions).expect("a script").plan;
     let settings = Settings::new(id.into(), Vec::new());
     let key = TaskKey(key);
     let feed = Arc::<Feed>::default();
     let member = MemberId::from_uuid(uuid::Uuid::nil());
     let spec = Arc::new(TaskSpec::new(plan, settings, member));
-    let replica = Replica::running(
-        spec.clone(),
-        spec.start().expect("it starts"),
-        None,
-        clock::both(),
-    );
+    let replica =
+        Replica::running(spec.clone(), spec.start().expect("it starts"), None, clock::both());
     let supplier = Box::new(|_| tokio::task::JoinSet::new());
-    (
-        key,
-        feed.clone(),
-        RunningTask::new(key, replica, feed, supplier),
-    )
+    (key, feed.clone(), RunningTask::new(key, replica, feed, supplier))
 }
 
 /// Admits `n` points to a feed.
@@ -114,9 +96,7 @@ fn points(n: i64, bytes: usize, feed: &Feed) -> Points {
     let fingerprint = getrandom::u64().expect("random bytes");
     let dbrp = ("d".into(), "r".into());
     Points {
-        write: LOG
-            .lock()
-            .add(clock::instant(), &dbrp, WriteKind::Local, fingerprint),
+        write: LOG.lock().add(clock::instant(), &dbrp, WriteKind::Local, fingerprint),
         points: (1..=n).map(|at| Arc::new(point(at))).collect(),
         bytes,
     }
@@ -133,35 +113,22 @@ async fn collected(worker: &Worker, key: TaskKey, node: usize) -> usize {
 async fn a_slow_task_holds_up_no_other_while_it_is_awaited_saved_and_stopped() {
     let (member, _mailbox) = MemberHandle::mailbox();
     let worker = Worker::start(0, StalledHost::new(member));
-    let (slow, feed, start) = running(
-        1,
-        "slow",
-        "stream|from()|window().periodCount(50000).everyCount(1)|median('v')",
-    );
+    let (slow, feed, start) =
+        running(1, "slow", "stream|from()|window().periodCount(50000).everyCount(1)|median('v')");
     worker.give(Job::Start(Box::new(start)));
     let (cheap, of_cheap, start) = running(2, "cheap", "stream|from()|httpOut('o')");
     worker.give(Job::Start(Box::new(start)));
     // These take minutes.
-    worker.give(Job::Points {
-        key: slow,
-        points: points(100_000, 1, &feed),
-    });
+    worker.give(Job::Points { key: slow, points: points(100_000, 1, &feed) });
     let others = async {
         let snapshot = worker.look(slow, |running| running.replica.snapshot(clock::now()));
         assert!(snapshot.await.flatten().is_some());
         for _ in 0..100 {
-            worker.give(Job::Points {
-                key: cheap,
-                points: points(1, 1, &of_cheap),
-            });
+            worker.give(Job::Points { key: cheap, points: points(1, 1, &of_cheap) });
         }
         assert_eq!(collected(&worker, cheap, 1).await, 100);
         let (done, stopped) = oneshot::channel();
-        worker.give(Job::Stop {
-            key: slow,
-            how: Stop::Restart,
-            done,
-        });
+        worker.give(Job::Stop { key: slow, how: Stop::Restart, done });
         assert!(matches!(stopped.await, Ok(Remains::State(_))));
     };
     tokio::join!(worker.wait_for_points(slow), others);
@@ -181,10 +148,7 @@ async fn a_task_with_too_many_queued_events_keeps_its_points_and_others_go_on() 
     worker.give(Job::Start(Box::new(start)));
     let bytes = 1000;
     for (key, feed) in [(alerting, &feed), (other, &of_other)] {
-        worker.give(Job::Points {
-            key,
-            points: points(5000, bytes, feed),
-        });
+        worker.give(Job::Points { key, points: points(5000, bytes, feed) });
     }
     assert_eq!(collected(&worker, other, 1).await, 5000);
     assert_eq!(collected(&worker, alerting, 1).await, MAX_SLICE);
@@ -202,10 +166,7 @@ async fn looking_at_many_tasks_waits_for_none_of_their_points() {
     // Keep the worker busy until both the points and the read are queued.
     let (ends, end) = channel::<()>();
     let busy = worker.look_at(vec![key], move |_| end.recv().is_ok());
-    worker.give(Job::Points {
-        key,
-        points: points(5000, 1000, &feed),
-    });
+    worker.give(Job::Points { key, points: points(5000, 1000, &feed) });
     let taken = |running: &RunningTask| running.task().stats(Time(0)).nodes[1].collected;
     let seen = worker.look_at(vec![key, TaskKey(9)], move |r| (taken(r), r.feed.waiting()));
     ends.send(()).expect("the worker listens");
@@ -228,23 +189,14 @@ async fn a_panic_while_a_task_is_read_removes_only_that_task_and_frees_its_queue
             let task = spec.start().expect("it starts");
             start.replica = Replica::starting(spec, task, clock::both(), &log);
             worker.give(Job::Start(Box::new(start)));
-            worker.give(Job::Points {
-                key,
-                points: points(1, 1000, &feed),
-            });
+            worker.give(Job::Points { key, points: points(1, 1000, &feed) });
             (key, feed)
         });
     assert_eq!(worker.look(a, |_| panic!("a bug")).await, None::<()>);
     let seen = worker.look_at(vec![a, b, c], |running| assert_ne!(&**running.id(), "b"));
     assert_eq!(seen.await, Ok(vec![("c".into(), ())]));
-    assert_eq!(
-        worker.look_at(vec![a, b, c], |_| ()).await,
-        Ok(vec![("c".into(), ())])
-    );
-    assert_eq!(
-        [feed_a, feed_b, feed_c].map(|feed| feed.waiting()),
-        [0, 0, 1000]
-    );
+    assert_eq!(worker.look_at(vec![a, b, c], |_| ()).await, Ok(vec![("c".into(), ())]));
+    assert_eq!([feed_a, feed_b, feed_c].map(|feed| feed.waiting()), [0, 0, 1000]);
     worker.give(Job::End);
 }
 
@@ -257,31 +209,18 @@ async fn a_task_whose_agent_is_full_keeps_its_points() {
     // Nothing listens on this socket.
     let dir = tempfile::tempdir().expect("a directory");
     let agent = crate::config::Agent::Socket(dir.path().join("none"));
-    let function = crate::config::Function {
-        timeout: Duration::from_secs(1),
-        agent,
-    };
+    let function = crate::config::Function { timeout: Duration::from_secs(1), agent };
     let store = crate::store::Store::open(dir.path(), &dir.path().join("k"), &mut |_, _, _| {});
     let configured = BTreeMap::from([("f".to_owned(), function)]);
     let store = Arc::new(store.expect("a store"));
     let functions = crate::runner::udf::Functions::open(&configured, true, Duration::ZERO, store);
     let (node, function) = ("f2".into(), "f".into());
-    let spec = engine::AgentSpec {
-        node,
-        function,
-        options: Vec::new(),
-    };
+    let spec = engine::AgentSpec { node, function, options: Vec::new() };
     let wake: crate::runner::udf::Wake = Arc::new(|| {});
     start.agents = functions.start(&"t".into(), vec![spec], &wake).into();
     worker.give(Job::Start(Box::new(start)));
-    worker.give(Job::Points {
-        key,
-        points: points(20_000, 1, &feed),
-    });
+    worker.give(Job::Points { key, points: points(20_000, 1, &feed) });
     let taken = collected(&worker, key, 2).await;
-    assert!(
-        (5000..=5000 + MAX_SLICE).contains(&taken),
-        "5 000 and what is begun: {taken}"
-    );
+    assert!((5000..=5000 + MAX_SLICE).contains(&taken), "5 000 and what is begun: {taken}");
     worker.give(Job::End);
 }

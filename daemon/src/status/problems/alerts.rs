@@ -38,18 +38,9 @@ impl ProblemAlerts {
     ) -> Result<(), Gone> {
         let look = |member: &Member| {
             let has_handler = member.handlers_of(TOPIC).next().is_some();
-            let on = member
-                .topics()
-                .events(TOPIC, Level::Info)
-                .unwrap_or_default();
-            let own = on
-                .into_iter()
-                .filter(|(_, state)| state.origin.source == source());
-            (
-                has_handler,
-                own.filter_map(|(id, _)| member.topics().alert(TOPIC, &id))
-                    .collect(),
-            )
+            let on = member.topics().events(TOPIC, Level::Info).unwrap_or_default();
+            let own = on.into_iter().filter(|(_, state)| state.origin.source == source());
+            (has_handler, own.filter_map(|(id, _)| member.topics().alert(TOPIC, &id)).collect())
         };
         let (has_handler, on): (bool, Vec<CurrentAlert>) = app.member.look(look).await?;
         let now = clock::elapsed();
@@ -68,10 +59,7 @@ impl ProblemAlerts {
         for alert in &on {
             // An alert without an end was raised by another member. This one may need a while to
             // find the same problem.
-            let end = *self
-                .ends
-                .entry(alert.id.clone())
-                .or_insert(now + RESTART + QUIET_TIME);
+            let end = *self.ends.entry(alert.id.clone()).or_insert(now + RESTART + QUIET_TIME);
             if end <= now {
                 events.push(recovery(alert));
             }
@@ -88,10 +76,7 @@ impl ProblemAlerts {
 /// An alert about a handler of this topic would be sent by that handler, and could keep making it
 /// fail. The heartbeat stops instead.
 fn would_loop(ClusterProblem { problem, .. }: &ClusterProblem) -> bool {
-    let is_own = problem
-        .subject
-        .strip_suffix(TOPIC)
-        .is_some_and(|start| start.ends_with("topic "));
+    let is_own = problem.subject.strip_suffix(TOPIC).is_some_and(|start| start.ends_with("topic "));
     is_own && (problem.kind == RECEIVER || problem.kind == "no-handler")
 }
 
@@ -105,31 +90,16 @@ fn id_of(ClusterProblem { problem, .. }: &ClusterProblem) -> Str {
 
 fn alert(id: &str, found: &ClusterProblem) -> Event {
     let problem = &found.problem;
-    let rank = |name: &str| {
-        KINDS
-            .iter()
-            .position(|kind| kind.name == name)
-            .unwrap_or(KINDS.len())
-    };
-    let level = if rank(&problem.kind) <= rank(LAST_CRITICAL) {
-        Level::Critical
-    } else {
-        Level::Warning
-    };
+    let rank = |name: &str| KINDS.iter().position(|kind| kind.name == name).unwrap_or(KINDS.len());
+    let level =
+        if rank(&problem.kind) <= rank(LAST_CRITICAL) { Level::Critical } else { Level::Warning };
     let mut body = body(id, level, problem.since, &found.to_string());
-    body.data.tags = [("kind".into(), problem.kind.as_str().into())]
-        .into_iter()
-        .collect();
+    body.data.tags = [("kind".into(), problem.kind.as_str().into())].into_iter().collect();
     Event::new(TOPIC.into(), Arc::new(body))
 }
 
 fn recovery(alert: &CurrentAlert) -> Event {
-    let mut body = body(
-        &alert.id,
-        Level::Ok,
-        alert.since,
-        &format!("Solved: {}", alert.message),
-    );
+    let mut body = body(&alert.id, Level::Ok, alert.since, &format!("Solved: {}", alert.message));
     body.data.tags = alert.origin.tags.clone();
     Event::new(TOPIC.into(), Arc::new(body))
 }

@@ -34,13 +34,8 @@ impl Zone {
             let day = TimeZone::UTC.to_timestamp(date(year, month, 15).into());
             zone.to_offset(day.expect("the years of `Time` are in range"))
         });
-        let name = zone
-            .iana_name()
-            .map_or_else(|| format!("UTC{}", offsets[0]), str::to_owned);
-        Self {
-            name,
-            offsets: offsets.map(jiff::tz::Offset::seconds),
-        }
+        let name = zone.iana_name().map_or_else(|| format!("UTC{}", offsets[0]), str::to_owned);
+        Self { name, offsets: offsets.map(jiff::tz::Offset::seconds) }
     }
 
     pub(super) fn differs_from(&self, other: &Self) -> bool {
@@ -75,11 +70,7 @@ impl Comparison {
         let ahead = (least_difference.abs() > MAX_SKEW.as_secs_f64())
             .then_some(least_difference.round() as i64);
         let agrees = ahead.is_none() && to.since(from).to_std() <= MAX_SKEW;
-        Self {
-            zone: theirs.zone,
-            ahead,
-            agrees,
-        }
+        Self { zone: theirs.zone, ahead, agrees }
     }
 }
 
@@ -99,10 +90,7 @@ mod tests {
             // This member's clock was set back during the call.
             (60_000, 5, 10, (None, false)),
         ] {
-            let reading = Reading {
-                time: at(theirs),
-                zone: Zone::default(),
-            };
+            let reading = Reading { time: at(theirs), zone: Zone::default() };
             let found = Comparison::new(reading, at(asked), at(answered));
             assert_eq!((found.ahead, found.agrees), expect, "{theirs}");
         }

@@ -39,21 +39,12 @@ impl fmt::Display for Shortage {
         let used = 100.0 * self.used.min(1.0);
         match self.limit {
             Limit::Process(cores) => {
-                write!(
-                    f,
-                    "CPU is short: this member uses {used:.0}% of its {cores:.2} cores"
-                )?;
+                write!(f, "CPU is short: this member uses {used:.0}% of its {cores:.2} cores")?;
             }
             Limit::Thread => write!(f, "CPU is short: a thread is busy {used:.0}% of the time")?,
         }
-        let Some((task, cores)) = &self.heaviest else {
-            return Ok(());
-        };
-        write!(
-            f,
-            ", and task {task} takes the most ({:.1}% of a core)",
-            100.0 * cores
-        )
+        let Some((task, cores)) = &self.heaviest else { return Ok(()) };
+        write!(f, ", and task {task} takes the most ({:.1}% of a core)", 100.0 * cores)
     }
 }
 
@@ -87,18 +78,11 @@ impl CpuWatch {
         let now = self.last.insert(sample);
         let before = before.filter(|before| before.at < now.at)?;
         let passed = now.at.saturating_sub(before.at);
-        let cores = now
-            .used
-            .saturating_sub(before.used)
-            .div_duration_f64(passed);
-        self.process
-            .add(passed, cores / now.allowed_cores.max(before.allowed_cores));
-        self.workers
-            .resize_with(now.workers.len(), Average::default);
+        let cores = now.used.saturating_sub(before.used).div_duration_f64(passed);
+        self.process.add(passed, cores / now.allowed_cores.max(before.allowed_cores));
+        self.workers.resize_with(now.workers.len(), Average::default);
         for (index, average) in self.workers.iter_mut().enumerate() {
-            let idle = now.workers[index]
-                .idle
-                .saturating_sub(before.workers[index].idle);
+            let idle = now.workers[index].idle.saturating_sub(before.workers[index].idle);
             average.add(passed, 1.0 - idle.div_duration_f64(passed));
         }
         if self.process.is_short {
@@ -111,11 +95,7 @@ impl CpuWatch {
         }
         let mut workers = self.workers.iter().zip(&now.workers);
         let (average, load) = workers.find(|(average, _)| average.is_short)?;
-        Some(Shortage {
-            limit: Limit::Thread,
-            used: average.used,
-            heaviest: load.heaviest.clone(),
-        })
+        Some(Shortage { limit: Limit::Thread, used: average.used, heaviest: load.heaviest.clone() })
     }
 }
 
@@ -131,12 +111,7 @@ impl Average {
         // One long interval does not decide alone, because the process may have been paused.
         let weight = 1.0 - (-passed.div_duration_f64(AVERAGED_OVER).min(1.0)).exp();
         self.used += weight * (used - self.used);
-        self.is_short = self.used
-            >= if self.is_short {
-                SHORT_UNTIL
-            } else {
-                SHORT_FROM
-            };
+        self.is_short = self.used >= if self.is_short { SHORT_UNTIL } else { SHORT_FROM };
     }
 }
 
@@ -157,21 +132,10 @@ mod tests {
                 at += passed;
                 used += passed.mul_f64(cores);
                 idle += passed.mul_f64(1.0 - busy);
-                let first = Load {
-                    idle,
-                    heaviest: Some(("a".into(), 0.3)),
-                };
-                let second = Load {
-                    idle: at / 2,
-                    heaviest: Some(("b".into(), 0.5)),
-                };
+                let first = Load { idle, heaviest: Some(("a".into(), 0.3)) };
+                let second = Load { idle: at / 2, heaviest: Some(("b".into(), 0.5)) };
                 let workers = vec![first, second];
-                shortage = watch.add(Sample {
-                    at,
-                    used,
-                    allowed_cores: 2.0,
-                    workers,
-                });
+                shortage = watch.add(Sample { at, used, allowed_cores: 2.0, workers });
             }
         }
         shortage.map(|shortage| shortage.to_string())

@@ -109,77 +109,42 @@ pub(super) fn symptom(
     remedy: &str,
 ) -> Symptom {
     let remedy = remedy.to_owned();
-    Symptom {
-        subject: subject.into(),
-        count: 1,
-        text: text.into(),
-        remedy,
-        is_final: false,
-    }
+    Symptom { subject: subject.into(), count: 1, text: text.into(), remedy, is_final: false }
 }
 
 fn receivers(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "check its options and the receiver; this clears with the next delivered alert";
-    let found = seen
-        .member
-        .failing_handlers
-        .iter()
-        .map(|(handler, counters)| {
-            let lost = counters.lost;
-            let given_up = if lost > 0 {
-                format!(" ({lost} refused or given up)")
-            } else {
-                String::new()
-            };
-            let text = format!(
-                "{handler} cannot deliver alerts{given_up}: {}",
-                counters.error
-            );
-            Symptom {
-                count: lost.max(1),
-                is_final: counters.is_final,
-                ..symptom(handler, text, remedy)
-            }
-        });
+    let found = seen.member.failing_handlers.iter().map(|(handler, counters)| {
+        let lost = counters.lost;
+        let given_up =
+            if lost > 0 { format!(" ({lost} refused or given up)") } else { String::new() };
+        let text = format!("{handler} cannot deliver alerts{given_up}: {}", counters.error);
+        Symptom {
+            count: lost.max(1),
+            is_final: counters.is_final,
+            ..symptom(handler, text, remedy)
+        }
+    });
     found.collect()
 }
 
 fn mutings(seen: &Observation<'_>) -> Vec<Symptom> {
-    let found = seen.member.mutings.iter().map(
-        |Silence {
-             id,
-             author,
-             end,
-             selector,
-             ..
-         }| {
-            let end = end.truncate(model::Duration::from_secs(1));
-            let text = format!("the silence {selector} by {author} mutes all rules until {end}");
-            let remedy = format!("end it with `kapacitor silence end {id}`");
-            symptom(format!("silence {id}"), text, &remedy)
-        },
-    );
+    let found = seen.member.mutings.iter().map(|Silence { id, author, end, selector, .. }| {
+        let end = end.truncate(model::Duration::from_secs(1));
+        let text = format!("the silence {selector} by {author} mutes all rules until {end}");
+        let remedy = format!("end it with `kapacitor silence end {id}`");
+        symptom(format!("silence {id}"), text, &remedy)
+    });
     found.collect()
 }
 
 fn unrouted_alerts(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "check the name of the topic and the match of its handlers, or add one with `notify: {fallback: true}`";
-    let found = seen
-        .member
-        .unrouted
-        .iter()
-        .map(|(topic, (example, count))| {
-            let others = if *count > 1 {
-                format!(" and {} more", count - 1)
-            } else {
-                String::new()
-            };
-            let text = format!("no handler of topic {topic} matches the alert {example}{others}");
-            Symptom {
-                count: *count,
-                ..symptom(format!("topic {topic}"), text, remedy)
-            }
-        });
+    let found = seen.member.unrouted.iter().map(|(topic, (example, count))| {
+        let others = if *count > 1 { format!(" and {} more", count - 1) } else { String::new() };
+        let text = format!("no handler of topic {topic} matches the alert {example}{others}");
+        Symptom { count: *count, ..symptom(format!("topic {topic}"), text, remedy) }
+    });
     found.collect()
 }
 
@@ -196,21 +161,15 @@ fn crashes(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "read the alert in its topic, and report this as a bug with the log";
     let alerts = seen.app.services.crash_guard.reported(seen.now, REMEMBERED);
     let text = |alert| format!("{alert} crashed this member twice and is no longer retried");
-    alerts
-        .iter()
-        .map(|alert| symptom(alert, text(alert), remedy))
-        .collect()
+    alerts.iter().map(|alert| symptom(alert, text(alert), remedy)).collect()
 }
 
 fn crashed_member(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "look for a panic in its log, and for a lack of memory in that of its host; a planned restart clears this";
     let crashes = seen.app.crash_file.crashes;
     let count = crashes.count(seen.now);
-    let own = seen
-        .member
-        .members
-        .iter()
-        .filter(|member| member.id == seen.app.member_id && count > 0);
+    let own =
+        seen.member.members.iter().filter(|member| member.id == seen.app.member_id && count > 0);
     let found = own.map(|member| {
         let name = format!("member {}", member.addresses.api);
         let text = format!(
@@ -218,10 +177,7 @@ fn crashed_member(seen: &Observation<'_>) -> Vec<Symptom> {
             times(count),
             crashes.last
         );
-        Symptom {
-            count,
-            ..symptom(name, text, remedy)
-        }
+        Symptom { count, ..symptom(name, text, remedy) }
     });
     found.collect()
 }
@@ -230,46 +186,28 @@ fn crashed_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy =
         "report this as a bug, with the script and the log; disabling the task clears this";
     let found =
-        seen.app
-            .tasks
-            .crashed(seen.now)
-            .into_iter()
-            .map(|(id, TaskCrashes { crashes, panic })| {
-                let count = crashes.count(seen.now);
-                let text = format!(
-                    "task {id} crashed {} and lost its state, last at {}: {panic}",
-                    times(count),
-                    crashes.last
-                );
-                Symptom {
-                    count,
-                    ..symptom(format!("task {id}"), text, remedy)
-                }
-            });
+        seen.app.tasks.crashed(seen.now).into_iter().map(|(id, TaskCrashes { crashes, panic })| {
+            let count = crashes.count(seen.now);
+            let text = format!(
+                "task {id} crashed {} and lost its state, last at {}: {panic}",
+                times(count),
+                crashes.last
+            );
+            Symptom { count, ..symptom(format!("task {id}"), text, remedy) }
+        });
     found.collect()
 }
 
 fn times(count: u64) -> String {
-    if count == 1 {
-        "once".to_owned()
-    } else {
-        format!("{count} times")
-    }
+    if count == 1 { "once".to_owned() } else { format!("{count} times") }
 }
 
 fn sections(seen: &Observation<'_>) -> Vec<Symptom> {
-    let tasks = seen
-        .audit
-        .tasks
-        .iter()
-        .filter(|(_, finding)| finding.kind == FindingKind::MissingSection);
+    let tasks =
+        seen.audit.tasks.iter().filter(|(_, finding)| finding.kind == FindingKind::MissingSection);
     let all = tasks.chain(&seen.audit.handlers);
     all.map(|(subject, finding)| {
-        symptom(
-            subject,
-            format!("{subject}: {}", finding.text),
-            &finding.remedy,
-        )
+        symptom(subject, format!("{subject}: {}", finding.text), &finding.remedy)
     })
     .collect()
 }
@@ -284,31 +222,12 @@ fn influxdbs(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "check that it is running, and the urls, login and privileges in [[influxdb]]";
     let health = seen.app.subscriptions.health().into_iter();
     let refusing = health.filter_map(|(name, health)| Some((name, health.trouble?)));
-    let all = seen
-        .app
-        .tasks
-        .runner
-        .context
-        .influxdbs
-        .away()
-        .into_iter()
-        .chain(refusing);
+    let all = seen.app.tasks.runner.context.influxdbs.away().into_iter().chain(refusing);
     let failing = all.map(|(name, why)| {
-        symptom(
-            format!("InfluxDB {name}"),
-            format!("InfluxDB {name:?}: {why}"),
-            remedy,
-        )
+        symptom(format!("InfluxDB {name}"), format!("InfluxDB {name:?}: {why}"), remedy)
     });
-    let logins = seen
-        .app
-        .tasks
-        .runner
-        .context
-        .influxdbs
-        .refusals()
-        .into_iter()
-        .map(|(name, why)| {
+    let logins =
+        seen.app.tasks.runner.context.influxdbs.refusals().into_iter().map(|(name, why)| {
             let text = format!("InfluxDB {name:?} refuses the login: {why}");
             let remedy = "correct the token, or the username and password, in [[influxdb]]";
             symptom(format!("InfluxDB {name}"), text, remedy)
@@ -357,11 +276,7 @@ fn silent_databases(seen: &Observation<'_>) -> Vec<Symptom> {
 fn stopped_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
     let found = seen.app.tasks.stopped().into_iter().map(|(id, why)| {
         let text = format!("task {id} is not running: {why}");
-        symptom(
-            format!("task {id}"),
-            text,
-            "fix the error, then enable the task again",
-        )
+        symptom(format!("task {id}"), text, "fix the error, then enable the task again")
     });
     found.collect()
 }
@@ -369,31 +284,17 @@ fn stopped_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
 fn failing_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "fix the script, or the program that writes the points";
     let found = seen.failing_tasks.iter().map(|(id, failure)| {
-        let text = format!(
-            "task {id} fails on every input of {}: {}",
-            failure.node, failure.error
-        );
-        Symptom {
-            count: failure.messages,
-            ..symptom(format!("task {id}"), text, remedy)
-        }
+        let text = format!("task {id} fails on every input of {}: {}", failure.node, failure.error);
+        Symptom { count: failure.messages, ..symptom(format!("task {id}"), text, remedy) }
     });
     found.collect()
 }
 
 fn definitions(seen: &Observation<'_>) -> Vec<Symptom> {
     let others = [FindingKind::MissingSection, FindingKind::NoDataYet];
-    let all = seen
-        .audit
-        .tasks
-        .iter()
-        .filter(|(_, finding)| !others.contains(&finding.kind));
+    let all = seen.audit.tasks.iter().filter(|(_, finding)| !others.contains(&finding.kind));
     all.map(|(subject, finding)| {
-        symptom(
-            subject,
-            format!("{subject}: {}", finding.text),
-            &finding.remedy,
-        )
+        symptom(subject, format!("{subject}: {}", finding.text), &finding.remedy)
     })
     .collect()
 }
@@ -412,10 +313,7 @@ fn losses(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "see docs/monitoring.md for the metric that counts them";
     let found = seen.losses.iter().map(|Loss { what, lost, why }| {
         let text = format!("{lost} {what} were lost, most recently within the last hour: {why}");
-        Symptom {
-            count: *lost,
-            ..symptom(what, text, remedy)
-        }
+        Symptom { count: *lost, ..symptom(what, text, remedy) }
     });
     found.collect()
 }
@@ -423,17 +321,13 @@ fn losses(seen: &Observation<'_>) -> Vec<Symptom> {
 fn invalid_lines(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "fix the program that writes them; this clears ten minutes after the last one";
     let last = seen.app.ingest.invalid_lines.last();
-    let found = last
-        .filter(|last| seen.now.since(last.at).to_std() < INVALID_LINE_SHOWN)
-        .map(|last| {
+    let found =
+        last.filter(|last| seen.now.since(last.at).to_std() < INVALID_LINE_SHOWN).map(|last| {
             let text = format!(
                 "invalid lines are dropped, {} so far; the last came {}",
                 last.total, last.text
             );
-            Symptom {
-                count: last.total,
-                ..symptom("invalid lines", text, remedy)
-            }
+            Symptom { count: last.total, ..symptom("invalid lines", text, remedy) }
         });
     found.into_iter().collect()
 }
@@ -473,10 +367,7 @@ fn gaps(seen: &Observation<'_>) -> Vec<Symptom> {
             _ => (why.to_owned(), format!("{} tasks have", gaps.len())),
         };
         let text = format!("{tasks} not seen the points from {from} to {until}: {why}");
-        Some(Symptom {
-            count: gaps.len() as u64,
-            ..symptom(subject, text, remedy)
-        })
+        Some(Symptom { count: gaps.len() as u64, ..symptom(subject, text, remedy) })
     };
     by_reason.into_iter().filter_map(describe).collect()
 }
@@ -508,10 +399,7 @@ fn point_times(seen: &Observation<'_>) -> Vec<Symptom> {
         format!("{series} (about {} min {side})", minutes.abs().max(1.0))
     };
     let found = seen.mistimed.iter().map(|(id, dropped)| {
-        let remedy = if dropped
-            .iter()
-            .all(|series| series.reason == engine::DropReason::Ahead)
-        {
+        let remedy = if dropped.iter().all(|series| series.reason == engine::DropReason::Ahead) {
             "correct the clock or the time zone of the host that writes them"
         } else {
             "correct the clock of the host that writes them, or raise the task's stream.lateness()"
@@ -519,10 +407,7 @@ fn point_times(seen: &Observation<'_>) -> Vec<Symptom> {
         let series: BTreeSet<String> = dropped.iter().map(describe).collect();
         let series = series.into_iter().collect::<Vec<_>>().join("; ");
         let text = format!("task {id} keeps dropping points because of their times: {series}");
-        Symptom {
-            count: dropped.len() as u64,
-            ..symptom(format!("task {id}"), text, remedy)
-        }
+        Symptom { count: dropped.len() as u64, ..symptom(format!("task {id}"), text, remedy) }
     });
     found.collect()
 }
@@ -530,16 +415,10 @@ fn point_times(seen: &Observation<'_>) -> Vec<Symptom> {
 fn clocks(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy =
         "synchronize the clocks with NTP: deadman, barrier, queries and now() depend on them";
-    let found = seen.skews.iter().map(
-        |Skew {
-             fast,
-             slow,
-             seconds,
-         }| {
-            let text = format!("the clock of {fast} is {seconds} s ahead of that of {slow}");
-            symptom(format!("members {fast} and {slow}"), text, remedy)
-        },
-    );
+    let found = seen.skews.iter().map(|Skew { fast, slow, seconds }| {
+        let text = format!("the clock of {fast} is {seconds} s ahead of that of {slow}");
+        symptom(format!("members {fast} and {slow}"), text, remedy)
+    });
     found.collect()
 }
 
@@ -557,16 +436,10 @@ fn time_zones(seen: &Observation<'_>) -> Vec<Symptom> {
 fn members_away(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy =
         "start it or check the network; if it is gone for good, run kapacitorctl member remove";
-    let away = seen
-        .member
-        .members
-        .iter()
-        .filter(|member| !member.status.is_active());
+    let away = seen.member.members.iter().filter(|member| !member.status.is_active());
     let away = away.filter(|member| member.id != seen.app.member_id);
     let names = away.map(|member| format!("member {}", member.addresses.api));
-    names
-        .map(|name| symptom(&name, format!("{name} is not responding"), remedy))
-        .collect()
+    names.map(|name| symptom(&name, format!("{name} is not responding"), remedy)).collect()
 }
 
 fn members_not_ready(seen: &Observation<'_>) -> Vec<Symptom> {
@@ -582,22 +455,14 @@ fn members_not_ready(seen: &Observation<'_>) -> Vec<Symptom> {
         };
         let name = format!("member {}", member.addresses.api);
         let remedy = "run kapacitorctl doctor, which checks the ports between members";
-        Some(symptom(
-            &name,
-            format!("{name} is not ready: {why}"),
-            remedy,
-        ))
+        Some(symptom(&name, format!("{name} is not ready: {why}"), remedy))
     });
     found.collect()
 }
 
 fn options(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "fix kapacitor.conf and restart the member";
-    seen.audit
-        .options
-        .iter()
-        .map(|text| symptom(text, text, remedy))
-        .collect()
+    seen.audit.options.iter().map(|text| symptom(text, text, remedy)).collect()
 }
 
 fn files(seen: &Observation<'_>) -> Vec<Symptom> {
@@ -624,39 +489,24 @@ fn logins(seen: &Observation<'_>) -> Vec<Symptom> {
             "logins keep failing, {} so far; the last came from {}",
             series.count, series.last_from
         );
-        Symptom {
-            count: series.count,
-            ..symptom("logins", text, remedy)
-        }
+        Symptom { count: series.count, ..symptom("logins", text, remedy) }
     });
     found.into_iter().collect()
 }
 
 fn users(seen: &Observation<'_>) -> Vec<Symptom> {
     let found = |why| {
-        symptom(
-            "users",
-            format!("the previous users stay in effect: {why}"),
-            "fix the users-file",
-        )
+        symptom("users", format!("the previous users stay in effect: {why}"), "fix the users-file")
     };
     seen.app.auth.trouble().map(found).into_iter().collect()
 }
 
 fn waiting_points(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "check that InfluxDB is running, and that the login may write there";
-    let found = seen
-        .app
-        .influxdb_writer
-        .status()
-        .into_iter()
-        .filter_map(|(database, status)| {
-            let text = format!(
-                "points are waiting to be written to {database}: {}",
-                status.trouble?
-            );
-            Some(symptom(database.to_string(), text, remedy))
-        });
+    let found = seen.app.influxdb_writer.status().into_iter().filter_map(|(database, status)| {
+        let text = format!("points are waiting to be written to {database}: {}", status.trouble?);
+        Some(symptom(database.to_string(), text, remedy))
+    });
     found.collect()
 }
 

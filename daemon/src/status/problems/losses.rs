@@ -52,11 +52,7 @@ mod tests {
             (130, 6, false),
         ] {
             let now = Time((1_000 + minute) * 60_000_000_000);
-            assert_eq!(
-                losses.is_recent("points", total, now),
-                is_shown,
-                "minute {minute}"
-            );
+            assert_eq!(losses.is_recent("points", total, now), is_shown, "minute {minute}");
         }
     }
 }

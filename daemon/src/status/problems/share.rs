@@ -30,15 +30,8 @@ impl Problems {
         let report: Report = report.map_err(|e| Refusal::Malformed(e.to_string().into()))?;
         let mut list = self.lock();
         list.receive(from, report);
-        let reading = Reading {
-            time: clock::now(),
-            zone: list.zone.clone(),
-        };
-        Ok(Reply::Text(
-            serde_json::to_string(&reading)
-                .expect("texts and numbers")
-                .into(),
-        ))
+        let reading = Reading { time: clock::now(), zone: list.zone.clone() };
+        Ok(Reply::Text(serde_json::to_string(&reading).expect("texts and numbers").into()))
     }
 
     /// Compares this member's clock with the responses to a report that was sent at `asked`.
@@ -64,9 +57,7 @@ pub(super) async fn share(app: Arc<App>, problems: Arc<Problems>) {
     let mut recheck_at = None;
     while let Ok(up) = app.member.look(others).await {
         let report = problems.lock().report();
-        let json: Str = serde_json::to_string(&report)
-            .expect("texts and numbers")
-            .into();
+        let json: Str = serde_json::to_string(&report).expect("texts and numbers").into();
         let count = up.len();
         let news = (up, json.clone());
         if steps.poll().is_some() {
@@ -74,10 +65,7 @@ pub(super) async fn share(app: Arc<App>, problems: Arc<Problems>) {
         }
         let is_recheck_due = recheck_at.is_some_and(|at| at <= clock::elapsed());
         if count > 0 && (sent.as_ref() != Some(&news) || is_recheck_due) {
-            let question = Question {
-                about: PROBLEMS.into(),
-                json,
-            };
+            let question = Question { about: PROBLEMS.into(), json };
             let caller = &app.dialer.caller;
             let asked = clock::now();
             let answers = ask_others(&app.member, caller, question, Call::Ask.deadline()).await;
@@ -93,14 +81,8 @@ pub(super) async fn share(app: Arc<App>, problems: Arc<Problems>) {
 
 /// The other members that are up, with their boot generations.
 fn others(member: &Member) -> Vec<(MemberId, Option<BootGeneration>)> {
-    let boots: BTreeMap<_, _> = member
-        .cluster_view()
-        .members
-        .into_iter()
-        .map(|member| (member.id, member.boot))
-        .collect();
+    let boots: BTreeMap<_, _> =
+        member.cluster_view().members.into_iter().map(|member| (member.id, member.boot)).collect();
     let others = member.others().into_iter().filter(|other| other.is_up);
-    others
-        .map(|other| (other.member, boots.get(&other.member).copied().flatten()))
-        .collect()
+    others.map(|other| (other.member, boots.get(&other.member).copied().flatten())).collect()
 }

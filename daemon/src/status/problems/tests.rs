@@ -12,21 +12,12 @@ fn id(number: u128) -> MemberId {
 }
 
 fn kind(name: &str) -> usize {
-    KINDS
-        .iter()
-        .position(|kind| kind.name == name)
-        .expect("a kind")
+    KINDS.iter().position(|kind| kind.name == name).expect("a kind")
 }
 
 fn symptom(subject: &str) -> Symptom {
     let [subject, text, remedy] = [subject; 3].map(str::to_owned);
-    Symptom {
-        subject,
-        count: 1,
-        text,
-        remedy,
-        is_final: false,
-    }
+    Symptom { subject, count: 1, text, remedy, is_final: false }
 }
 
 /// The list on a member: subject, first second, members.
@@ -40,10 +31,7 @@ fn shown(list: &ProblemList) -> Vec<(String, i64, String)> {
 }
 
 fn up(members: &[u128]) -> BTreeMap<MemberId, Str> {
-    members
-        .iter()
-        .map(|number| (id(*number), format!("m{number}").into()))
-        .collect()
+    members.iter().map(|number| (id(*number), format!("m{number}").into())).collect()
 }
 
 #[test]
@@ -61,13 +49,9 @@ fn a_problem_keeps_its_time_while_it_lasts_and_short_ones_are_not_shown() {
         (8, vec![disk, receiver], vec![("disk", 7)]),
         (9, vec![], vec![]),
     ] {
-        list.update(
-            second(now),
-            found.into_iter().map(|n| (n, symptom(KINDS[n].name))),
-        );
-        let expect = expect
-            .into_iter()
-            .map(|(name, since)| (name.to_owned(), since, "m1".to_owned()));
+        list.update(second(now), found.into_iter().map(|n| (n, symptom(KINDS[n].name))));
+        let expect =
+            expect.into_iter().map(|(name, since)| (name.to_owned(), since, "m1".to_owned()));
         assert_eq!(shown(&list), expect.collect::<Vec<_>>(), "second {now}");
     }
 }
@@ -77,13 +61,7 @@ fn a_task_is_halted_on_the_members_that_have_not_run_it_for_a_minute() {
     let mut list = ProblemList::default();
     list.set_members(id(1), up(&[1, 2]), &[id(1), id(2), id(3)]);
     for other in [2, 3] {
-        list.receive(
-            id(other),
-            Report {
-                halted: vec!["t".into()],
-                ..Report::default()
-            },
-        );
+        list.receive(id(other), Report { halted: vec!["t".into()], ..Report::default() });
     }
     for (now, is_quiet, expect) in [
         (0, true, "m2"),
@@ -106,10 +84,7 @@ fn a_task_is_halted_on_the_members_that_have_not_run_it_for_a_minute() {
 fn a_lost_alert_is_shown_at_once() {
     let mut list = ProblemList::default();
     list.set_members(id(1), up(&[1]), &[id(1)]);
-    let lost = Symptom {
-        is_final: true,
-        ..symptom("pager")
-    };
+    let lost = Symptom { is_final: true, ..symptom("pager") };
     list.update(second(0), [(kind("receiver"), lost)].into_iter());
     assert_eq!(shown(&list), [("pager".to_owned(), 0, "m1".to_owned())]);
 }
@@ -130,23 +105,12 @@ fn members_show_the_same_list_and_nothing_of_one_that_is_away() {
     first.receive(id(2), reports[1].clone());
     second.receive(id(1), reports[0].clone());
     let row = |subject: &str, since, members: &str| (subject.to_owned(), since, members.to_owned());
-    let expect = [
-        row("both", 1, "m1 m2"),
-        row("only 1", 1, "m1"),
-        row("only 2", 2, "m2"),
-    ];
-    assert_eq!(
-        (&*shown(first), &*shown(second)),
-        (&expect[..], &expect[..])
-    );
+    let expect = [row("both", 1, "m1 m2"), row("only 1", 1, "m1"), row("only 2", 2, "m2")];
+    assert_eq!((&*shown(first), &*shown(second)), (&expect[..], &expect[..]));
     first.set_members(id(1), up(&[1]), &all);
     assert_eq!(shown(first), [row("both", 1, "m1"), row("only 1", 1, "m1")]);
     first.set_members(id(1), up(&[1, 2]), &all);
-    assert_eq!(
-        shown(first),
-        expect,
-        "it was only cut off, and does not resend"
-    );
+    assert_eq!(shown(first), expect, "it was only cut off, and does not resend");
 }
 
 #[test]
@@ -158,15 +122,11 @@ fn of_many_problems_of_one_kind_the_first_are_shown() {
     let all = list.all();
     assert_eq!(all.len(), MAX_PER_KIND + 1);
     assert!(
-        all.iter()
-            .any(|found| found.problem.text.starts_with("9970 more problems")),
+        all.iter().any(|found| found.problem.text.starts_with("9970 more problems")),
         "{all:?}"
     );
     let problems = Problems(Mutex::new(list));
-    assert_eq!(
-        (problems.counts()["task-fails"], problems.of_tasks().len()),
-        (10_000, 10_000)
-    );
+    assert_eq!((problems.counts()["task-fails"], problems.of_tasks().len()), (10_000, 10_000));
 }
 
 #[test]
@@ -183,19 +143,9 @@ fn a_receiver_works_again_when_any_member_has_delivered_to_it() {
         (None, 14, 14 + 86_400, false),
     ] {
         if let Some(at) = heard {
-            list.receive(
-                id(2),
-                Report {
-                    delivered: delivered(at),
-                    ..Report::default()
-                },
-            );
+            list.receive(id(2), Report { delivered: delivered(at), ..Report::default() });
         }
-        assert_eq!(
-            list.still_fails("pager", second(failed), second(now)),
-            expect,
-            "{now}"
-        );
+        assert_eq!(list.still_fails("pager", second(failed), second(now)), expect, "{now}");
     }
 }
 
@@ -203,9 +153,6 @@ fn a_receiver_works_again_when_any_member_has_delivered_to_it() {
 fn each_kind_is_documented() {
     let page = include_str!("../../../../docs/troubleshooting.md");
     for kind in KINDS.map(|kind| kind.name) {
-        assert!(
-            page.contains(&format!("\n| `{kind}` |")),
-            "docs/troubleshooting.md lacks {kind}"
-        );
+        assert!(page.contains(&format!("\n| `{kind}` |")), "docs/troubleshooting.md lacks {kind}");
     }
 }

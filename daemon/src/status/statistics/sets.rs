@@ -23,10 +23,7 @@ pub(crate) async fn collect(app: &App) -> Result<Statistics, Gone> {
         (
             member.cluster(),
             member.counters(),
-            member
-                .topics()
-                .list(&Glob::any(), Level::Ok)
-                .collect::<Vec<_>>(),
+            member.topics().list(&Glob::any(), Level::Ok).collect::<Vec<_>>(),
         )
     };
     let (cluster, counters, topics) = app.member.look(look).await?;
@@ -35,11 +32,7 @@ pub(crate) async fn collect(app: &App) -> Result<Statistics, Gone> {
         tags["cluster_id"] = json!(cluster);
         tags["server_id"] = json!(app.member_id);
         tags["host"] = json!(app.config.hostname);
-        sets.push(Json::from_iter([
-            ("name", name.into()),
-            ("tags", tags),
-            ("values", values),
-        ]));
+        sets.push(Json::from_iter([("name", name.into()), ("tags", tags), ("values", values)]));
     };
     for ((database, policy, measurement), received) in app.ingest.received() {
         let tags = json!({
@@ -58,51 +51,30 @@ pub(crate) async fn collect(app: &App) -> Result<Statistics, Gone> {
         add("udp", json!({"bind": address.to_string()}), values);
     }
     let runner = &app.tasks.runner;
-    let running = runner
-        .look_at(&runner.running(), |running| {
-            running.task().stats(clock::now())
-        })
-        .await;
+    let running =
+        runner.look_at(&runner.running(), |running| running.task().stats(clock::now())).await;
     tokio::task::block_in_place(|| {
         for (id, stats) in running {
-            let Some((task, _)) = app.tasks.task(&id) else {
-                continue;
-            };
+            let Some((task, _)) = app.tasks.task(&id) else { continue };
             for edge in &stats.edges {
                 let tags = json!({
                     "task": id, "parent": edge.parent, "child": edge.child, "type": edge.edge,
                 });
-                add(
-                    "edges",
-                    tags,
-                    json!({"collected": edge.collected, "emitted": edge.emitted}),
-                );
+                add("edges", tags, json!({"collected": edge.collected, "emitted": edge.emitted}));
             }
             for node in &stats.nodes {
                 let tags =
                     json!({"task": id, "node": node.name, "type": task.kind, "kind": node.kind});
                 // Telegraf expects a string here.
                 let average = model::Duration(node.avg_exec_time_ns).to_go_string();
-                add(
-                    "nodes",
-                    tags,
-                    with_node_counters(json!({"avg_exec_time_ns": average}), node),
-                );
+                add("nodes", tags, with_node_counters(json!({"avg_exec_time_ns": average}), node));
             }
         }
     });
     for topic in topics {
-        add(
-            "topics",
-            json!({"id": topic.id}),
-            json!({"collected": topic.collected}),
-        );
+        add("topics", json!({"id": topic.id}), json!({"collected": topic.collected}));
     }
-    add(
-        "load",
-        json!({}),
-        json!({"errors": app.loader.error_count()}),
-    );
+    add("load", json!({}), json!({"errors": app.loader.error_count()}));
     let alert = json!({
         "notification_dropped": counters.dedup.notification_dropped,
         "primary-handle-count": counters.dedup.primary_handled,

@@ -189,12 +189,7 @@ pub(super) fn scan(
         at += frame_size(frame.body.len());
     }
     if bytes.get(at..at + HEADER) == Some(&encode_end(header.number, Position(next))) {
-        return Ok(Scan {
-            header,
-            next,
-            end: at,
-            ended: true,
-        });
+        return Ok(Scan { header, next, end: at, ended: true });
     }
     if bytes.len() < header.size as usize {
         return Err(Damage::Cut(at));
@@ -209,12 +204,7 @@ pub(super) fn scan(
         }
         probe += ALIGN;
     }
-    Ok(Scan {
-        header,
-        next,
-        end: at,
-        ended: false,
-    })
+    Ok(Scan { header, next, end: at, ended: false })
 }
 
 fn split_record(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
@@ -251,24 +241,13 @@ mod tests {
             for (first, text) in frames {
                 let mut body = Vec::new();
                 encode_record(&mut body, 1, text.as_bytes());
-                encode_frame(
-                    &mut bytes,
-                    NUMBER,
-                    Position(commit),
-                    Position(*first),
-                    1,
-                    &body,
-                );
+                encode_frame(&mut bytes, NUMBER, Position(commit), Position(*first), 1, &body);
             }
             ends.push(bytes.len());
         }
         bytes.resize(bytes.len() + 104, 0);
         let size = bytes.len() as u32;
-        let header = encode_header(SegmentHeader {
-            number: NUMBER,
-            first: 10,
-            size,
-        });
+        let header = encode_header(SegmentHeader { number: NUMBER, first: 10, size });
         bytes[..HEADER].copy_from_slice(&header);
         (bytes, ends)
     }
@@ -282,10 +261,8 @@ mod tests {
     fn records_are_read_back() {
         let (bytes, ends) = segment();
         let mut found = Vec::new();
-        let scan = scan(&bytes, &mut |p, kind, text| {
-            found.push((p.0, kind, text.to_vec()))
-        })
-        .expect("valid");
+        let scan = scan(&bytes, &mut |p, kind, text| found.push((p.0, kind, text.to_vec())))
+            .expect("valid");
         assert_eq!(found.len(), 4);
         assert_eq!(found[3], (13, 1, b"thirteen bytes".to_vec()));
         assert_eq!((scan.next, scan.end), (14, ends[3]));
@@ -369,11 +346,7 @@ mod tests {
     fn bytes_of_another_segment_are_not_read() {
         let (mut bytes, _) = segment();
         let size = bytes.len() as u32;
-        let header = encode_header(SegmentHeader {
-            number: NUMBER + 1,
-            first: 10,
-            size,
-        });
+        let header = encode_header(SegmentHeader { number: NUMBER + 1, first: 10, size });
         bytes[..HEADER].copy_from_slice(&header);
         assert_eq!(positions(&bytes), Ok(vec![]));
     }

@@ -9,11 +9,7 @@ const SMALL: u64 = 4096;
 fn open(dir: &Path) -> (Journal, Vec<String>) {
     let mut found = Vec::new();
     let journal = Journal::open(dir, SMALL, &mut |position, kind, bytes| {
-        found.push(format!(
-            "{} {kind} {}",
-            position.0,
-            String::from_utf8_lossy(bytes)
-        ));
+        found.push(format!("{} {kind} {}", position.0, String::from_utf8_lossy(bytes)));
     })
     .expect("opened");
     (journal, found)
@@ -42,10 +38,7 @@ fn records_survive_a_restart_in_order_with_their_positions() {
     let (journal, found) = open(&dir);
     assert!(found.is_empty());
     assert_eq!(put(&journal, "a"), Position(1));
-    assert_eq!(
-        journal.append([(2, &b"b"[..]), (3, &b""[..])]),
-        Ok(Position(3))
-    );
+    assert_eq!(journal.append([(2, &b"b"[..]), (3, &b""[..])]), Ok(Position(3)));
     drop(journal);
     let (journal, found) = open(&dir);
     assert_eq!(found, ["1 1 a", "2 2 b", "3 3 "]);
@@ -81,11 +74,7 @@ fn many_restarts_do_not_fill_the_disk() {
         put(&journal, "one record");
     }
     let (journal, _) = open(&dir);
-    let size = |id: &SegmentId| {
-        std::fs::metadata(segment::path(&dir, *id))
-            .expect("there")
-            .len()
-    };
+    let size = |id: &SegmentId| std::fs::metadata(segment::path(&dir, *id)).expect("there").len();
     let bytes: u64 = journal.sealed().iter().map(size).sum();
     assert!(bytes < 20 * 120, "{bytes}");
 }
@@ -105,21 +94,13 @@ fn a_lost_tail_of_the_last_segment_costs_only_what_was_not_committed_after() {
         std::fs::write(&file, &torn).expect("torn");
         let (journal, found) = open(&dir);
         assert!(
-            found.len() <= 2
-                && found
-                    .iter()
-                    .zip(["1 1 first", "2 1 second"])
-                    .all(|(a, b)| a == b)
+            found.len() <= 2 && found.iter().zip(["1 1 first", "2 1 second"]).all(|(a, b)| a == b)
         );
         let kept = found.len();
         put(&journal, "after");
         drop(journal);
         let (_, found) = open(&dir);
-        assert_eq!(
-            found.len(),
-            kept + 1,
-            "what came after the crash follows directly"
-        );
+        assert_eq!(found.len(), kept + 1, "what came after the crash follows directly");
         std::fs::remove_file(segment::path(&dir, SegmentId(2))).expect("removed");
     }
 }
@@ -140,14 +121,8 @@ fn damage_is_reported_with_file_offset_and_remedy() {
     flipped[1000] ^= 1;
     std::fs::write(&one, &flipped).expect("written");
     let text = damage(&dir);
-    assert!(
-        text.contains("0000000000000001.segment: byte 776: the record is damaged"),
-        "{text}"
-    );
-    assert!(
-        text.contains("Restore the data directory from a backup"),
-        "{text}"
-    );
+    assert!(text.contains("0000000000000001.segment: byte 776: the record is damaged"), "{text}");
+    assert!(text.contains("Restore the data directory from a backup"), "{text}");
 
     std::fs::write(&one, &whole[..2000]).expect("cut inside a record");
     assert!(damage(&dir).contains("byte 1520: the file is truncated"));

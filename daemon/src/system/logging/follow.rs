@@ -34,14 +34,10 @@ impl Filter {
 }
 
 fn has_level(level: Level, wanted: &str) -> bool {
-    let Some(least) = wanted.strip_suffix('+') else {
-        return level_name(level) == wanted;
-    };
+    let Some(least) = wanted.strip_suffix('+') else { return level_name(level) == wanted };
     // More serious levels are smaller.
     let all = [Level::ERROR, Level::WARN, Level::INFO, Level::DEBUG];
-    all.into_iter()
-        .find(|l| level_name(*l) == least)
-        .is_some_and(|least| level <= least)
+    all.into_iter().find(|l| level_name(*l) == least).is_some_and(|least| level <= least)
 }
 
 struct Follower {
@@ -64,11 +60,7 @@ impl Followers {
     pub(super) fn add(&self, format: Format, filter: Filter) -> mpsc::Receiver<String> {
         let (lines, receiver) = mpsc::channel(MAX_BUFFERED_LINES);
         let mut all = self.all.lock();
-        all.push(Follower {
-            format,
-            filter,
-            lines,
-        });
+        all.push(Follower { format, filter, lines });
         self.is_active.store(true, Ordering::Relaxed);
         receiver
     }

@@ -25,14 +25,9 @@ impl Line {
         if !fields.others.iter().any(|(name, _)| *name == "service")
             && let Some(service) = service_of(event.metadata().target())
         {
-            fields
-                .others
-                .insert(0, ("service", FieldValue::Text(service.to_owned())));
+            fields.others.insert(0, ("service", FieldValue::Text(service.to_owned())));
         }
-        Self {
-            level: *event.metadata().level(),
-            fields,
-        }
+        Self { level: *event.metadata().level(), fields }
     }
 
     /// The value of a field, or the message for `msg`.
@@ -40,11 +35,7 @@ impl Line {
         if name == "msg" {
             return Some(&self.fields.message);
         }
-        let (_, value) = self
-            .fields
-            .others
-            .iter()
-            .find(|(field, _)| *field == name)?;
+        let (_, value) = self.fields.others.iter().find(|(field, _)| *field == name)?;
         match value {
             FieldValue::Text(text) | FieldValue::Plain(text) => Some(text),
             FieldValue::Nested(_) => None,
@@ -118,11 +109,7 @@ fn render(format: Format, now: Time, level: &str, fields: &Fields) -> String {
 fn service_of(target: &str) -> Option<&str> {
     let mut parts = target.split("::");
     let root = parts.next()?;
-    if root == "kapacitord" {
-        parts.next()
-    } else {
-        Some(root)
-    }
+    if root == "kapacitord" { parts.next() } else { Some(root) }
 }
 
 #[derive(Clone, Default)]
@@ -186,11 +173,7 @@ impl Visit for Fields {
         let text = value.to_string();
         self.put(
             field,
-            if value.is_finite() {
-                FieldValue::Plain(text)
-            } else {
-                FieldValue::Text(text)
-            },
+            if value.is_finite() { FieldValue::Plain(text) } else { FieldValue::Text(text) },
         );
     }
 }

@@ -5,11 +5,7 @@ use super::*;
 fn log_to_file(format: Format, level: Level, what: impl FnOnce(&Log)) -> String {
     let dir = tempfile::tempdir().expect("temp dir");
     let path = dir.path().join("log");
-    let config = Logging {
-        target: Target::File(path.clone()),
-        level,
-        format,
-    };
+    let config = Logging { target: Target::File(path.clone()), level, format };
     let (subscriber, log) = open(&config).expect("opened");
     tracing::subscriber::with_default(subscriber, || what(&log));
     log.flush();
@@ -22,11 +18,7 @@ fn untimed(text: &str) -> Vec<String> {
         .map(|line| {
             let (ts, rest) = line.split_once(' ').expect("several fields");
             let ts = ts.strip_prefix("ts=").expect("the time first");
-            assert_eq!(
-                (ts.len(), &ts[ts.len() - 1..]),
-                (24, "Z"),
-                "milliseconds in UTC"
-            );
+            assert_eq!((ts.len(), &ts[ts.len() - 1..]), (24, "Z"), "milliseconds in UTC");
             rest.to_owned()
         })
         .collect()
@@ -35,10 +27,7 @@ fn untimed(text: &str) -> Vec<String> {
 #[test]
 fn lists_and_objects_are_nested_in_json_and_flat_in_logfmt() {
     for (format, expect) in [
-        (
-            Format::Json,
-            r#""tag":{"a b":"x","n":1},"dimension":["h"]}"#,
-        ),
+        (Format::Json, r#""tag":{"a b":"x","n":1},"dimension":["h"]}"#),
         (Format::Logfmt, r#" "tag_a b"=x tag_n=1 dimension_0=h"#),
     ] {
         let text = log_to_file(format, Level::Info, |_| {
@@ -91,20 +80,11 @@ fn a_line_has_the_fields_of_its_span_at_every_log_level() {
 #[test]
 fn json_lines_are_valid_json() {
     let text = log_to_file(Format::Json, Level::Debug, |_| {
-        tracing::debug!(
-            service = "edge",
-            n = 3,
-            rate = 0.5,
-            ok = true,
-            bell = "\u{7}",
-            "a \"q\""
-        );
+        tracing::debug!(service = "edge", n = 3, rate = 0.5, ok = true, bell = "\u{7}", "a \"q\"");
         tracing::info!(rate = f64::NAN, "not a number");
     });
-    let lines: Vec<serde_json::Value> = text
-        .lines()
-        .map(|l| serde_json::from_str(l).expect("valid JSON"))
-        .collect();
+    let lines: Vec<serde_json::Value> =
+        text.lines().map(|l| serde_json::from_str(l).expect("valid JSON")).collect();
     assert_eq!(lines[0]["msg"], "a \"q\"");
     assert_eq!(lines[0]["n"], 3);
     assert_eq!(lines[0]["bell"], "\u{7}");
@@ -128,35 +108,16 @@ fn the_level_changes_while_running() {
 fn the_directory_of_the_file_is_created() {
     let dir = tempfile::tempdir().expect("temp dir");
     let target = Target::File(dir.path().join("log/kapacitor/kapacitor.log"));
-    open(&Logging {
-        target,
-        level: Level::Info,
-        format: Format::Logfmt,
-    })
-    .expect("opened");
+    open(&Logging { target, level: Level::Info, format: Format::Logfmt }).expect("opened");
 }
 
 #[test]
 fn a_file_that_hangs_loses_lines_and_blocks_nothing() {
     let dir = tempfile::tempdir().expect("temp dir");
     let path = dir.path().join("log");
-    assert!(
-        std::process::Command::new("mkfifo")
-            .arg(&path)
-            .status()
-            .expect("it runs")
-            .success()
-    );
-    let _never_read = OpenOptions::new()
-        .read(true)
-        .write(true)
-        .open(&path)
-        .expect("opened");
-    let config = Logging {
-        target: Target::File(path),
-        level: Level::Info,
-        format: Format::Logfmt,
-    };
+    assert!(std::process::Command::new("mkfifo").arg(&path).status().expect("it runs").success());
+    let _never_read = OpenOptions::new().read(true).write(true).open(&path).expect("opened");
+    let config = Logging { target: Target::File(path), level: Level::Info, format: Format::Logfmt };
     let (subscriber, log) = open(&config).expect("opened");
     let text = "x".repeat(12_000);
     tracing::subscriber::with_default(subscriber, || (0..999).for_each(|_| tracing::info!(text)));
@@ -167,11 +128,8 @@ fn a_file_that_hangs_loses_lines_and_blocks_nothing() {
 fn a_rotated_file_is_opened_again_under_its_name() {
     let dir = tempfile::tempdir().expect("temp dir");
     let path = dir.path().join("log");
-    let config = Logging {
-        target: Target::File(path.clone()),
-        level: Level::Info,
-        format: Format::Logfmt,
-    };
+    let config =
+        Logging { target: Target::File(path.clone()), level: Level::Info, format: Format::Logfmt };
     let (subscriber, log) = open(&config).expect("opened");
     tracing::subscriber::with_default(subscriber, || {
         tracing::info!("before");
@@ -180,21 +138,13 @@ fn a_rotated_file_is_opened_again_under_its_name() {
         tracing::info!("after");
     });
     log.flush();
-    assert!(
-        std::fs::read_to_string(path)
-            .expect("a log")
-            .contains("msg=after")
-    );
+    assert!(std::fs::read_to_string(path).expect("a log").contains("msg=after"));
     assert_eq!(log.lost(), 0);
 }
 
 #[test]
 fn levels_are_read_in_any_case() {
-    for (text, level) in [
-        ("debug", Level::Debug),
-        ("Warn", Level::Warn),
-        ("ERROR", Level::Error),
-    ] {
+    for (text, level) in [("debug", Level::Debug), ("Warn", Level::Warn), ("ERROR", Level::Error)] {
         assert_eq!(text.parse(), Ok(level));
     }
     assert_eq!("trace".parse::<Level>(), Err(InvalidLevel));
@@ -204,12 +154,7 @@ fn levels_are_read_in_any_case() {
 fn followers_get_the_lines_they_ask_for_whatever_the_level_of_the_log() {
     let text = log_to_file(Format::Logfmt, Level::Error, |log| {
         let filter = |fields: &[(&str, &str)]| {
-            Filter::new(
-                fields
-                    .iter()
-                    .map(|(k, v)| ((*k).to_owned(), (*v).to_owned()))
-                    .collect(),
-            )
+            Filter::new(fields.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect())
         };
         let mut all = log.follow(Format::Logfmt, filter(&[]));
         let mut task = log.follow(Format::Json, filter(&[("task", "a"), ("lvl", "info+")]));
@@ -221,9 +166,7 @@ fn followers_get_the_lines_they_ask_for_whatever_the_level_of_the_log() {
             std::iter::from_fn(|| lines.try_recv().ok()).collect::<Vec<_>>()
         };
         assert_eq!(lines(&mut all).len(), 3);
-        let [line] = &lines(&mut task)[..] else {
-            panic!("one line")
-        };
+        let [line] = &lines(&mut task)[..] else { panic!("one line") };
         assert!(
             line.ends_with(
                 "\"lvl\":\"info\",\"msg\":\"two\",\"service\":\"s\",\"task\":\"a\",\"n\":2}\n"

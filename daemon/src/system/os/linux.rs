@@ -40,9 +40,7 @@ fn cpu_quota(read: impl Fn(&Path) -> Option<String>) -> f64 {
         let of_version_1 = || Some(file("cpu.cfs_quota_us")? + &file("cpu.cfs_period_us")?);
         let text = file("cpu.max").or_else(of_version_1)?;
         // A group without a quota has `max` or `-1`.
-        let mut numbers = text
-            .split_whitespace()
-            .map_while(|word| word.parse::<u32>().ok());
+        let mut numbers = text.split_whitespace().map_while(|word| word.parse::<u32>().ok());
         Some(f64::from(numbers.next()?) / f64::from(numbers.next()?))
     });
     quotas.fold(f64::INFINITY, f64::min)
@@ -61,10 +59,7 @@ pub(crate) fn anonymous_memory() -> usize {
 fn status_bytes(label: &str) -> usize {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let kilobytes = status.lines().find_map(|line| line.strip_prefix(label));
-    kilobytes
-        .and_then(|text| text.trim_end_matches("kB").trim().parse().ok())
-        .unwrap_or(0)
-        << 10
+    kilobytes.and_then(|text| text.trim_end_matches("kB").trim().parse().ok()).unwrap_or(0) << 10
 }
 
 /// The bytes of memory that the host has, or the limit of a cgroup if that is lower.
@@ -75,18 +70,12 @@ pub(crate) fn available_memory() -> Option<u64> {
 /// The lowest of the host's memory and the cgroups' limits. `read` returns the text of a file.
 fn system_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     let host = read("/proc/meminfo".as_ref()).and_then(|text| {
-        let total = text
-            .lines()
-            .find_map(|line| line.strip_prefix("MemTotal:"))?;
+        let total = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
         total.trim_end_matches("kB").trim().parse::<u64>().ok()
     });
     let limits = cgroups("memory", &read).into_iter().filter_map(|group| {
         let file = |name| read(&group.join(name));
-        file("memory.max")
-            .or_else(|| file("memory.limit_in_bytes"))?
-            .trim()
-            .parse()
-            .ok()
+        file("memory.max").or_else(|| file("memory.limit_in_bytes"))?.trim().parse().ok()
     });
     limits.chain(host.map(|kib| kib << 10)).min()
 }
@@ -95,13 +84,8 @@ fn system_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
 fn cgroups(controller: &str, read: impl Fn(&Path) -> Option<String>) -> Vec<PathBuf> {
     let root = Path::new("/sys/fs/cgroup");
     let mut directories = Vec::new();
-    for line in read("/proc/self/cgroup".as_ref())
-        .unwrap_or_default()
-        .lines()
-    {
-        let [_, controllers, group] = line.splitn(3, ':').collect::<Vec<_>>()[..] else {
-            continue;
-        };
+    for line in read("/proc/self/cgroup".as_ref()).unwrap_or_default().lines() {
+        let [_, controllers, group] = line.splitn(3, ':').collect::<Vec<_>>()[..] else { continue };
         let mount = match controllers {
             "" => root.to_owned(),
             _ if controllers.split(',').any(|name| name == controller) => root.join(controller),
@@ -128,32 +112,13 @@ mod tests {
             ("", &[], 8192),
             ("0::/\n", &[("memory.max", "512\n")], 512),
             ("0::/a/b\n", &[("a/b/memory.max", "max\n")], 8192),
-            (
-                "0::/a/b\n",
-                &[("a/b/memory.max", "700\n"), ("a/memory.max", "600\n")],
-                600,
-            ),
-            (
-                v1,
-                &[("memory/docker/1/memory.limit_in_bytes", "512\n")],
-                512,
-            ),
+            ("0::/a/b\n", &[("a/b/memory.max", "700\n"), ("a/memory.max", "600\n")], 600),
+            (v1, &[("memory/docker/1/memory.limit_in_bytes", "512\n")], 512),
             (v1, &[("memory/memory.limit_in_bytes", "512\n")], 512),
-            (
-                v1,
-                &[(
-                    "memory/docker/1/memory.limit_in_bytes",
-                    "9223372036854771712\n",
-                )],
-                8192,
-            ),
+            (v1, &[("memory/docker/1/memory.limit_in_bytes", "9223372036854771712\n")], 8192),
         ];
         for (groups, files, expected) in cases {
-            assert_eq!(
-                system_limit(reader(groups, files)),
-                Some(expected),
-                "{groups:?} {files:?}"
-            );
+            assert_eq!(system_limit(reader(groups, files)), Some(expected), "{groups:?} {files:?}");
         }
     }
 
@@ -164,20 +129,12 @@ mod tests {
         let cases: [(&str, Files, &str); 5] = [
             ("0::/\n", &[("cpu.max", "max 100000\n")], "inf"),
             ("0::/\n", &[("cpu.max", "150000 100000\n")], "1.5"),
-            (
-                "0::/a\n",
-                &[("a/cpu.max", "2000 1000\n"), ("cpu.max", "5000 10000\n")],
-                "0.5",
-            ),
+            ("0::/a\n", &[("a/cpu.max", "2000 1000\n"), ("cpu.max", "5000 10000\n")], "0.5"),
             (v1, &[("cpu/a/cpu.cfs_quota_us", "5000\n"), PERIOD], "0.05"),
             (v1, &[("cpu/a/cpu.cfs_quota_us", "-1\n"), PERIOD], "inf"),
         ];
         for (groups, files, expected) in cases {
-            assert_eq!(
-                cpu_quota(reader(groups, files)).to_string(),
-                expected,
-                "{files:?}"
-            );
+            assert_eq!(cpu_quota(reader(groups, files)).to_string(), expected, "{files:?}");
         }
     }
 
@@ -187,10 +144,7 @@ mod tests {
             "/proc/self/cgroup" => Some(groups.to_owned()),
             _ => {
                 let path = path.strip_prefix("/sys/fs/cgroup").ok()?;
-                files
-                    .iter()
-                    .find(|file| path == Path::new(file.0))
-                    .map(|file| file.1.to_owned())
+                files.iter().find(|file| path == Path::new(file.0)).map(|file| file.1.to_owned())
             }
         }
     }

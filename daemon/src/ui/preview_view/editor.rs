@@ -64,9 +64,7 @@ impl Editor {
         self.declared = draft::declared_vars(&tasks.runner, &self.script)?;
         let mut values = serde_json::Map::new();
         for (name, declared) in &self.declared {
-            let Some(text) = self.texts.get(name) else {
-                continue;
-            };
+            let Some(text) = self.texts.get(name) else { continue };
             let is_unchanged =
                 before.get(name) == Some(text) && task.vars[name]["type"] == declared.kind.word();
             let value = if is_unchanged {

@@ -45,17 +45,9 @@ fn template_file(task: &TaskDefinition) -> File {
     let advice = "This changes all tasks of the template.";
     if task.managed.is_some() {
         let text = yaml(&json!({"spec": {"script": task.script}}));
-        return File {
-            name: format!("KapacitorTemplate {}", task.template_id),
-            advice,
-            text,
-        };
+        return File { name: format!("KapacitorTemplate {}", task.template_id), advice, text };
     }
-    File {
-        name: format!("templates/{}.tick", task.template_id),
-        advice,
-        text: task.script.clone(),
-    }
+    File { name: format!("templates/{}.tick", task.template_id), advice, text: task.script.clone() }
 }
 
 fn task_file(task: &TaskDefinition) -> File {
@@ -73,19 +65,12 @@ fn task_file(task: &TaskDefinition) -> File {
         }
     }
     if is_resource || !task.vars.is_empty() {
-        let plain = task
-            .vars
-            .iter()
-            .map(|(name, var)| (name.clone(), vars::plain(var)));
+        let plain = task.vars.iter().map(|(name, var)| (name.clone(), vars::plain(var)));
         fields.insert("vars".into(), plain.collect());
     }
     let advice = "It replaces the task's file.";
     if fields.is_empty() {
-        return File {
-            name: format!("tasks/{}.tick", task.id),
-            advice,
-            text: task.script.clone(),
-        };
+        return File { name: format!("tasks/{}.tick", task.id), advice, text: task.script.clone() };
     }
     if task.template_id.is_empty() {
         fields.insert("script".into(), json!(task.script));
@@ -98,20 +83,12 @@ fn task_file(task: &TaskDefinition) -> File {
             text: yaml(&json!({"spec": fields})),
         };
     }
-    File {
-        name: format!("tasks/{}.yaml", task.id),
-        advice,
-        text: yaml(&fields.into()),
-    }
+    File { name: format!("tasks/{}.yaml", task.id), advice, text: yaml(&fields.into()) }
 }
 
 /// Writes `db.rp`, unless the database has a dot: readers split the short form at its first dot.
 fn dbrp(dbrp @ Dbrp { db, rp }: &Dbrp) -> Json {
-    if db.contains('.') {
-        json!(dbrp)
-    } else {
-        format!("{db}.{rp}").into()
-    }
+    if db.contains('.') { json!(dbrp) } else { format!("{db}.{rp}").into() }
 }
 
 fn yaml(value: &Json) -> String {
@@ -126,22 +103,10 @@ mod tests {
     fn a_task_is_written_in_the_form_that_it_needs() {
         let resource = json!({"revision": "1", "prefix": ""});
         for (key, value, expected) in [
-            (
-                "script",
-                json!("batch"),
-                "dbrps:\n- d.r\nvars:\n  hold: 1s\nscript: batch\n",
-            ),
+            ("script", json!("batch"), "dbrps:\n- d.r\nvars:\n  hold: 1s\nscript: batch\n"),
             ("status", json!("disabled"), "status: disabled\n"),
-            (
-                "dbrps",
-                json!([{"db": "a.b", "rp": "r"}]),
-                "dbrps:\n- db: a.b\n  rp: r\n",
-            ),
-            (
-                "managed",
-                resource,
-                "spec:\n  vars:\n    hold: 1s\n  script: stream\n",
-            ),
+            ("dbrps", json!([{"db": "a.b", "rp": "r"}]), "dbrps:\n- db: a.b\n  rp: r\n"),
+            ("managed", resource, "spec:\n  vars:\n    hold: 1s\n  script: stream\n"),
         ] {
             let mut task = json!({
                 "id": "t", "template_id": "", "kind": "stream", "script": "stream",

@@ -46,11 +46,7 @@ impl Verdicts {
             self.guesses_expire = now + PENALTY;
         }
         let guesser = (login.network, login.name);
-        if self
-            .guesses
-            .get(&guesser)
-            .is_some_and(|guesses| guesses.len() >= MAX_PER_ADDRESS)
-        {
+        if self.guesses.get(&guesser).is_some_and(|guesses| guesses.len() >= MAX_PER_ADDRESS) {
             return Err(Busy);
         }
         let right = self.right.get(&login.name);
@@ -62,18 +58,14 @@ impl Verdicts {
             return Ok(Some(false));
         }
         if login.stored.is_some() || self.guesses.len() < MAX_GUESSED {
-            self.guesses
-                .entry(guesser)
-                .or_default()
-                .insert(login.digest);
+            self.guesses.entry(guesser).or_default().insert(login.digest);
         }
         Ok(None)
     }
 
     pub(super) fn add_right(&mut self, now: Instant, login: &Login) {
         self.right.retain(|_, (_, expires)| now < *expires);
-        self.right
-            .insert(login.name, (login.digest, now + self.ttl));
+        self.right.insert(login.name, (login.digest, now + self.ttl));
         if let Some(guesses) = self.guesses.get_mut(&(login.network, login.name)) {
             guesses.remove(&login.digest);
         }

@@ -17,14 +17,8 @@ const IN_TRANSIT: Duration = Duration::from_secs(60);
 const OLD: Duration = Duration::from_secs(300);
 
 fn not_firing(cause: Cause, why: &str) -> Verdict {
-    let yet = matches!(
-        cause,
-        Cause::NotJudged | Cause::WindowNotFull | Cause::Pending
-    );
-    cause.because(sentence(&format!(
-        "Not firing{}: {why}",
-        if yet { " yet" } else { "" }
-    )))
+    let yet = matches!(cause, Cause::NotJudged | Cause::WindowNotFull | Cause::Pending);
+    cause.because(sentence(&format!("Not firing{}: {why}", if yet { " yet" } else { "" })))
 }
 
 impl Walk<'_, '_> {
@@ -33,20 +27,12 @@ impl Walk<'_, '_> {
         if let Some(active) = facts.active.filter(|active| active.alert.level > Level::Ok) {
             return self.outage(active).unwrap_or_else(|| on(active));
         }
-        let filtered = facts
-            .filter
-            .as_ref()
-            .map(|why| not_firing(Cause::Filtered, why));
+        let filtered = facts.filter.as_ref().map(|why| not_firing(Cause::Filtered, why));
         filtered
             .or_else(|| self.dropped())
             .or_else(|| self.missed())
             .or_else(|| self.pending())
-            .or_else(|| {
-                facts
-                    .error
-                    .as_ref()
-                    .map(|why| not_firing(Cause::Error, why))
-            })
+            .or_else(|| facts.error.as_ref().map(|why| not_firing(Cause::Error, why)))
             .or_else(|| self.deadman())
             .or_else(|| self.window())
             .or_else(|| self.unjudged())
@@ -69,24 +55,14 @@ impl Walk<'_, '_> {
         };
         let is_retry =
             dropped.reason == DropReason::Repeated && dropped.at.since(dropped.time) < IN_TRANSIT;
-        let why = format!(
-            "the task dropped a point as {}. {}",
-            dropped.reason.name(),
-            dropped.explain()
-        );
+        let why =
+            format!("the task dropped a point as {}. {}", dropped.reason.name(), dropped.explain());
         (!is_past && !is_retry).then(|| not_firing(Cause::Dropped, &why))
     }
 
     fn missed(&self) -> Option<Verdict> {
-        let point = self
-            .sample
-            .point()
-            .filter(|_| !self.state.is_fed_directly)?;
-        let (_, last) = self
-            .state
-            .received
-            .iter()
-            .find(|(key, _)| *key == SeriesKey::of(point))?;
+        let point = self.sample.point().filter(|_| !self.state.is_fed_directly)?;
+        let (_, last) = self.state.received.iter().find(|(key, _)| *key == SeriesKey::of(point))?;
         (point.time.min(self.now).since(*last) > IN_TRANSIT).then(|| {
             words::no_data(&format!(
                 "InfluxDB has this point, but the last one that the task got is from {}. \
@@ -143,54 +119,31 @@ impl Walk<'_, '_> {
         let (node, state) = self.facts.holder?;
         let is_open = !self.facts.is_judged;
         let why = match *state {
-            GroupState::TimeWindow {
-                full_at: Some(full_at),
-                next,
-                is_doubtful,
-                ..
-            } if is_doubtful || (is_open && next <= self.now) => {
+            GroupState::TimeWindow { full_at: Some(full_at), next, is_doubtful, .. }
+                if is_doubtful || (is_open && next <= self.now) =>
+            {
                 format!("is not full before {}", time(full_at.max(next)))
             }
             GroupState::TimeWindow { next, .. } if is_open && next > self.now => {
-                format!(
-                    "is not full. Its first point after {} triggers a result",
-                    time(next)
-                )
+                format!("is not full. Its first point after {} triggers a result", time(next))
             }
-            GroupState::CountWindow {
-                points,
-                period,
-                is_doubtful,
-                ..
-            } if is_doubtful || (is_open && points < period) => {
+            GroupState::CountWindow { points, period, is_doubtful, .. }
+                if is_doubtful || (is_open && points < period) =>
+            {
                 format!("is not full: it has {points} of {}", count(period, "point"))
             }
             _ => return None,
         };
-        Some(not_firing(
-            Cause::WindowNotFull,
-            &format!("the window in line {} {why}", node.line),
-        ))
+        Some(not_firing(Cause::WindowNotFull, &format!("the window in line {} {why}", node.line)))
     }
 
     fn unjudged(&self) -> Option<Verdict> {
         if self.facts.is_judged {
             return None;
         }
-        let waiting = self
-            .merging_node()
-            .or(self.path.before.iter().find(|node| node.remembers));
+        let waiting = self.merging_node().or(self.path.before.iter().find(|node| node.remembers));
         let why = match (self.facts.holder, waiting) {
-            (
-                Some((
-                    _,
-                    GroupState::Query {
-                        last: None,
-                        next: Some(next),
-                    },
-                )),
-                _,
-            ) => {
+            (Some((_, GroupState::Query { last: None, next: Some(next) })), _) => {
                 format!("the query first runs at {}", time(*next))
             }
             (_, Some(node)) => format!(
@@ -208,18 +161,14 @@ impl Walk<'_, '_> {
     }
 
     fn judged(&self) -> Verdict {
-        let old = self
-            .sample
-            .point()
-            .filter(|point| self.now.since(point.time) > OLD);
+        let old = self.sample.point().filter(|point| self.now.since(point.time) > OLD);
         let old =
             old.map(|point| format!(". The last point is from {}", age(point.time, self.now)));
         let old = old.unwrap_or_default();
         match &self.facts.condition {
-            None if self.path.options.conditions.is_empty() => not_firing(
-                Cause::WithinLimit,
-                "the alert has no condition: add .crit() or .warn()",
-            ),
+            None if self.path.options.conditions.is_empty() => {
+                not_firing(Cause::WithinLimit, "the alert has no condition: add .crit() or .warn()")
+            }
             None => not_firing(
                 Cause::WithinLimit,
                 &format!("the last value that the task judged was within the limit{old}"),
@@ -232,19 +181,16 @@ impl Walk<'_, '_> {
                 Cause::NotJudged,
                 &format!("{clause}, because rate() needs earlier points"),
             ),
-            Some((Some(true), clause)) => not_firing(
-                Cause::NotJudged,
-                &format!("{clause}, but {}{old}", self.difference()),
-            ),
+            Some((Some(true), clause)) => {
+                not_firing(Cause::NotJudged, &format!("{clause}, but {}{old}", self.difference()))
+            }
         }
     }
 
     /// Why the running task may be OK, although its copy is not.
     fn difference(&self) -> String {
-        let is_shared = self
-            .facts
-            .group
-            .is_some_and(|group| group.is_empty() && !self.sample.tags.is_empty());
+        let is_shared =
+            self.facts.group.is_some_and(|group| group.is_empty() && !self.sample.tags.is_empty());
         match self.facts.holder {
             Some((_, GroupState::Query { .. })) => LATE_ROWS.to_owned(),
             None if is_shared => {
@@ -268,21 +214,16 @@ const LATE_ROWS: &str = "the task did not get these rows when it ran the query. 
 /// The first sentence about an alert that is on.
 fn on(active: &ActiveAlert) -> Verdict {
     let level = active.alert.level;
-    let silence = active
-        .no_data_since
-        .map(|since| format!(", without data since {}", time(since)));
-    let state = format!(
-        "{level} since {}{}",
-        time(active.alert.since),
-        silence.unwrap_or_default()
-    );
+    let silence = active.no_data_since.map(|since| format!(", without data since {}", time(since)));
+    let state =
+        format!("{level} since {}{}", time(active.alert.since), silence.unwrap_or_default());
     match active.kept_until {
         _ if !active.is_published && active.is_inhibited => {
             Cause::Inhibited.because(format!("{state}."))
         }
-        _ if !active.is_published => Cause::Flapping.because(format!(
-            "{level}, but not sent while the alert is flapping."
-        )),
+        _ if !active.is_published => {
+            Cause::Flapping.because(format!("{level}, but not sent while the alert is flapping."))
+        }
         Some(until) => Cause::Kept.because(format!(
             "Still {level}: the condition is false, but keepFor holds the level until {}.",
             time(until)

@@ -18,10 +18,7 @@ pub(super) struct Compaction {
 
 impl Default for Compaction {
     fn default() -> Self {
-        Self {
-            until: None,
-            threshold: MIN_SEGMENTS,
-        }
+        Self { until: None, threshold: MIN_SEGMENTS }
     }
 }
 
@@ -31,9 +28,7 @@ impl Compaction {
         if self.until.is_none() && sealed.len() > self.threshold {
             self.until = sealed.last().copied();
         }
-        let is_due = sealed
-            .first()
-            .is_some_and(|first| Some(*first) <= self.until);
+        let is_due = sealed.first().is_some_and(|first| Some(*first) <= self.until);
         if !is_due && self.until.is_some() {
             self.until = None;
             self.threshold = MIN_SEGMENTS.max(sealed.len() * 2);

@@ -16,24 +16,16 @@ fn many_pending_writes_and_an_oversized_record_block_nothing() {
     let (member, _mailbox) = MemberHandle::mailbox();
     let (_, writer, _) = Disk::new(store.clone(), member, Arc::default());
     let sizes = [vec![1 << 20; 70], vec![RECORD_LIMIT + 1], vec![7]].concat();
-    let batch = sizes
-        .iter()
-        .map(|size| (WriteNumber(0), Write::Journal(vec![0; *size])))
-        .collect();
+    let batch = sizes.iter().map(|size| (WriteNumber(0), Write::Journal(vec![0; *size]))).collect();
     let (done, ended) = channel();
     thread::spawn(move || {
         writer.persist(batch, &|| {});
         drop(writer);
         done.send(()).expect("the test waits");
     });
-    ended
-        .recv_timeout(Duration::from_mins(1))
-        .expect("it comes to an end");
+    ended.recv_timeout(Duration::from_mins(1)).expect("it comes to an end");
     assert_eq!(store.journal().refused(), 1);
-    Arc::into_inner(store)
-        .expect("the only reference")
-        .close()
-        .expect("closed");
+    Arc::into_inner(store).expect("the only reference").close().expect("closed");
     let mut found = Vec::new();
     open(&mut found);
     assert_eq!(found, [vec![1 << 20; 70], vec![7]].concat());

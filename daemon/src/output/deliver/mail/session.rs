@@ -70,23 +70,9 @@ impl fmt::Display for Refused {
 
 impl Server {
     pub(super) fn new(name: &str, mail: Mail, token: Option<String>, guard: &Guard) -> Self {
-        let Mail {
-            host,
-            port,
-            any_certificate,
-            login,
-            ..
-        } = mail;
+        let Mail { host, port, any_certificate, login, .. } = mail;
         let hello = ClientId::Domain(name.to_owned());
-        Self {
-            host,
-            port,
-            any_certificate,
-            login,
-            token,
-            hello,
-            guard: guard.clone(),
-        }
+        Self { host, port, any_certificate, login, token, hello, guard: guard.clone() }
     }
 
     /// Sends a mail, and returns the recipients that the server has refused.
@@ -106,15 +92,10 @@ impl Server {
         };
         let (mut connection, is_encrypted) = self.open().await.map_err(failed)?;
         // The server may accept the mail without a login.
-        let why_anonymous = self
-            .log_in(&mut connection, is_encrypted)
-            .await
-            .map_err(failed)?;
+        let why_anonymous = self.log_in(&mut connection, is_encrypted).await.map_err(failed)?;
         transfer(connection, from, to, text).await.map_err(|error| {
             let mut failure = failed(error);
-            failure
-                .text
-                .extend(why_anonymous.map(|why| format!(" (not logged in: {why})")));
+            failure.text.extend(why_anonymous.map(|why| format!(" (not logged in: {why})")));
             failure
         })
     }
@@ -143,11 +124,7 @@ impl Server {
     }
 
     async fn encrypt(&self, stream: TcpStream) -> Result<TlsStream<TcpStream>, Error> {
-        let trust = if self.any_certificate {
-            Trust::All
-        } else {
-            Trust::System
-        };
+        let trust = if self.any_certificate { Trust::All } else { Trust::System };
         let tls = TlsConnector::from(Arc::new(connect::client_config(&trust.into())?));
         let name = ServerName::try_from(self.host.clone())?;
         Ok(tls.connect(name, stream).await?)
@@ -158,10 +135,7 @@ impl Server {
     where
         S: AsyncRead + AsyncWrite + Send + Sync + Unpin + fmt::Debug + 'static,
     {
-        let stream = Box::new(Limited {
-            stream,
-            left: MAX_RESPONSES,
-        });
+        let stream = Box::new(Limited { stream, left: MAX_RESPONSES });
         AsyncSmtpConnection::connect_with_transport(stream, &self.hello).await
     }
 
@@ -171,31 +145,22 @@ impl Server {
         connection: &mut AsyncSmtpConnection,
         is_encrypted: bool,
     ) -> Result<Option<String>, Error> {
-        let Some(MailLogin { user, password, .. }) = &self.login else {
-            return Ok(None);
-        };
+        let Some(MailLogin { user, password, .. }) = &self.login else { return Ok(None) };
         let (mechanisms, secret) = match &self.token {
             Some(token) => (&[Mechanism::Xoauth2][..], token),
             None => (DEFAULT_MECHANISMS, password),
         };
         // Never send a secret unencrypted to another host.
         let is_safe = is_encrypted || is_this_host(&self.host);
-        let is_offered = connection
-            .server_info()
-            .get_auth_mechanism(mechanisms)
-            .is_some();
+        let is_offered = connection.server_info().get_auth_mechanism(mechanisms).is_some();
         if is_offered && is_safe {
-            connection
-                .auth(mechanisms, &Credentials::new(user.clone(), secret.clone()))
-                .await?;
+            connection.auth(mechanisms, &Credentials::new(user.clone(), secret.clone())).await?;
             return Ok(None);
         }
         // lettre forgets the mechanisms that it does not have, so ask again.
         let extensions = connection.command(Ehlo::new(self.hello.clone())).await?;
-        let offer = extensions
-            .message()
-            .find_map(|line| line.strip_prefix("AUTH "))
-            .unwrap_or_default();
+        let offer =
+            extensions.message().find_map(|line| line.strip_prefix("AUTH ")).unwrap_or_default();
         if self.token.is_none() && offer.split(' ').any(|mechanism| mechanism == "CRAM-MD5") {
             cram_md5(connection, user, password).await?;
             return Ok(None);
@@ -222,9 +187,7 @@ async fn cram_md5(
     let challenge = STANDARD.decode(challenge.first_word().unwrap_or_default())?;
     let mac = Hmac::<Md5>::new_from_slice(password.as_bytes()).expect("HMAC takes any key");
     let digest = mac.chain_update(challenge).finalize().into_bytes();
-    connection
-        .command(STANDARD.encode(format!("{user} {digest:x}")) + "\r\n")
-        .await?;
+    connection.command(STANDARD.encode(format!("{user} {digest:x}")) + "\r\n").await?;
     Ok(())
 }
 
@@ -236,30 +199,15 @@ async fn transfer(
     text: &[u8],
 ) -> Result<Vec<Refused>, Error> {
     let uses_utf8 = to.iter().any(|to| !AsRef::<str>::as_ref(to).is_ascii())
-        && connection
-            .server_info()
-            .supports_feature(Extension::SmtpUtfEight);
-    let parameters = if uses_utf8 {
-        vec![MailParameter::SmtpUtfEight]
-    } else {
-        Vec::new()
-    };
-    connection
-        .command(MailFrom::new(Some(from.clone()), parameters))
-        .await?;
+        && connection.server_info().supports_feature(Extension::SmtpUtfEight);
+    let parameters = if uses_utf8 { vec![MailParameter::SmtpUtfEight] } else { Vec::new() };
+    connection.command(MailFrom::new(Some(from.clone()), parameters)).await?;
     let mut refused = Vec::new();
     for address in to.iter().cloned() {
-        match connection
-            .command(Rcpt::new(address.clone(), Vec::new()))
-            .await
-        {
+        match connection.command(Rcpt::new(address.clone(), Vec::new())).await {
             Ok(_) => {}
             Err(error) if error.status().is_some() => {
-                refused.push(Refused {
-                    address,
-                    is_temporary: !error.is_permanent(),
-                    error,
-                });
+                refused.push(Refused { address, is_temporary: !error.is_permanent(), error });
             }
             Err(error) => return Err(error.into()),
         }

@@ -27,12 +27,7 @@ async fn converse(mut stream: impl AsyncBufRead + AsyncWrite + Unpin, offer: &st
         heard.lock().unwrap().push(said.clone());
         while offer == ENDLESS && stream.write_all(&[b'2'; 4096]).await.is_ok() {}
         let count = |start: &str| {
-            heard
-                .lock()
-                .unwrap()
-                .iter()
-                .filter(|line| line.starts_with(start))
-                .count()
+            heard.lock().unwrap().iter().filter(|line| line.starts_with(start)).count()
         };
         let answer = match said.split(' ').next().unwrap_or_default() {
             "." => "250 taken",
@@ -51,10 +46,7 @@ async fn converse(mut stream: impl AsyncBufRead + AsyncWrite + Unpin, offer: &st
             _ => "250 fine",
         };
         in_text = said == "DATA" || (in_text && said != ".");
-        stream
-            .write_all(format!("{answer}\r\n").as_bytes())
-            .await
-            .unwrap();
+        stream.write_all(format!("{answer}\r\n").as_bytes()).await.unwrap();
         if said == "STARTTLS" {
             return;
         }
@@ -74,10 +66,7 @@ fn acceptor(version: u8) -> TlsAcceptor {
     const VERSION_3: [u8; 5] = [0xa0, 3, 2, 1, 2];
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
     let mut certificate = made.cert.der().to_vec();
-    let at = certificate
-        .windows(VERSION_3.len())
-        .position(|bytes| bytes == VERSION_3)
-        .unwrap();
+    let at = certificate.windows(VERSION_3.len()).position(|bytes| bytes == VERSION_3).unwrap();
     certificate[at + 4] = version - 1;
     let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
     let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -94,13 +83,7 @@ fn acceptor(version: u8) -> TlsAcceptor {
 /// Sends one mail to a server with a self-signed certificate, which offers this extension after
 /// STARTTLS. Returns the outcome and the lines that the server received.
 async fn send(any_certificate: bool, offer: &'static str) -> (Outcome, Vec<String>) {
-    send_to(
-        any_certificate,
-        offer,
-        &["a@x.example", "b@x.example"],
-        "it is\nCRITICAL",
-    )
-    .await
+    send_to(any_certificate, offer, &["a@x.example", "b@x.example"], "it is\nCRITICAL").await
 }
 
 async fn send_to(
@@ -156,12 +139,7 @@ async fn send_with(
 async fn a_login_follows_starttls() {
     let (outcome, heard) = send(true, "AUTH PLAIN").await;
     assert_eq!(outcome, Outcome::Delivered);
-    let at = |text: &str| {
-        heard
-            .iter()
-            .position(|said| said.starts_with(text))
-            .expect(text)
-    };
+    let at = |text: &str| heard.iter().position(|said| said.starts_with(text)).expect(text);
     assert!(at("STARTTLS") < at("AUTH PLAIN "), "{heard:?}");
     assert!(at("RCPT TO:<a@x.example>") < at("RCPT TO:<b@x.example>"));
     assert!(at("Subject: it is CRITICAL") < at("<b>hot</b>"));
@@ -172,26 +150,14 @@ async fn a_login_follows_starttls() {
 async fn the_login_is_one_that_the_server_offers_or_else_the_error_says_why_not() {
     // The token, the server's offer, and a line that it gets or a part of the error.
     for (token, offer, expect) in [
-        (
-            None,
-            "AUTH CRAM-MD5",
-            Ok("dGltIGI5MTNhNjAyYzdlZGE3YTQ5NWI0ZTZlNzMzNGQzODkw"),
-        ),
-        (
-            Some("t"),
-            "AUTH LOGIN XOAUTH2",
-            Ok("AUTH XOAUTH2 dXNlcj10aW0BYXV0aD1CZWFyZXIgdAEB"),
-        ),
+        (None, "AUTH CRAM-MD5", Ok("dGltIGI5MTNhNjAyYzdlZGE3YTQ5NWI0ZTZlNzMzNGQzODkw")),
+        (Some("t"), "AUTH LOGIN XOAUTH2", Ok("AUTH XOAUTH2 dXNlcj10aW0BYXV0aD1CZWFyZXIgdAEB")),
         (
             None,
             "AUTH XOAUTH2",
             Err("not logged in: the server offers XOAUTH2; set oauth-token-url"),
         ),
-        (
-            None,
-            "AUTH NTLM",
-            Err("offers NTLM, but not PLAIN, LOGIN or CRAM-MD5"),
-        ),
+        (None, "AUTH NTLM", Err("offers NTLM, but not PLAIN, LOGIN or CRAM-MD5")),
         (Some("t"), "AUTH PLAIN CRAM-MD5", Err("but not XOAUTH2")),
     ] {
         match (send_with(token, true, offer, &["a@x"], "hot").await, expect) {
@@ -210,77 +176,37 @@ async fn the_login_is_one_that_the_server_offers_or_else_the_error_says_why_not(
 async fn only_a_deferred_recipient_gets_the_mail_again() {
     let (outcome, heard) = send_to(true, "AUTH PLAIN", &["a@x", "late@x"], "hot").await;
     assert_eq!(outcome, Outcome::Delivered);
-    let steps: Vec<_> = heard
-        .iter()
-        .filter(|line| line.starts_with("RCPT") || *line == ".")
-        .collect();
-    assert_eq!(
-        steps,
-        [
-            "RCPT TO:<a@x>",
-            "RCPT TO:<late@x>",
-            ".",
-            "RCPT TO:<late@x>",
-            "."
-        ]
-    );
+    let steps: Vec<_> =
+        heard.iter().filter(|line| line.starts_with("RCPT") || *line == ".").collect();
+    assert_eq!(steps, ["RCPT TO:<a@x>", "RCPT TO:<late@x>", ".", "RCPT TO:<late@x>", "."]);
 }
 
 #[tokio::test]
 async fn nothing_is_sent_to_a_server_with_an_unknown_certificate() {
     let (outcome, heard) = send(false, "AUTH PLAIN").await;
-    assert!(
-        matches!(
-            outcome,
-            Outcome::Failed {
-                retryable: true,
-                ..
-            }
-        ),
-        "{outcome:?}"
-    );
-    assert_eq!(
-        heard.last().map(String::as_str),
-        Some("STARTTLS"),
-        "{heard:?}"
-    );
+    assert!(matches!(outcome, Outcome::Failed { retryable: true, .. }), "{outcome:?}");
+    assert_eq!(heard.last().map(String::as_str), Some("STARTTLS"), "{heard:?}");
 }
 
 #[tokio::test]
 async fn a_server_without_logins_gets_none() {
     let (outcome, heard) = send(true, "8BITMIME").await;
     assert_eq!(outcome, Outcome::Delivered);
-    assert!(
-        heard.iter().all(|said| !said.starts_with("AUTH")),
-        "{heard:?}"
-    );
+    assert!(heard.iter().all(|said| !said.starts_with("AUTH")), "{heard:?}");
 }
 
 #[tokio::test]
 async fn a_server_that_never_ends_its_line_is_given_up() {
     let (outcome, _) = send(true, ENDLESS).await;
-    let Outcome::Failed {
-        retryable: true,
-        text,
-    } = outcome
-    else {
-        panic!("{outcome:?}")
-    };
-    assert!(
-        text.ends_with("the server sent more than 65536 bytes"),
-        "{text}"
-    );
+    let Outcome::Failed { retryable: true, text } = outcome else { panic!("{outcome:?}") };
+    assert!(text.ends_with("the server sent more than 65536 bytes"), "{text}");
 }
 
 #[tokio::test]
 async fn accepted_recipients_get_the_mail_and_the_others_are_reported() {
     const TRIES_AGAIN: bool = true;
     // Recipients, those who receive it, and for a failure: retryable, and a part of the message.
-    type Case = (
-        &'static [&'static str],
-        &'static [&'static str],
-        Option<(bool, &'static str)>,
-    );
+    type Case = (&'static [&'static str], &'static [&'static str], Option<(bool, &'static str)>);
     let cases: [Case; 6] = [
         (
             &["a@x", "gone@x", "b@x"],
@@ -292,11 +218,7 @@ async fn accepted_recipients_get_the_mail_and_the_others_are_reported() {
             &["a@x"],
             Some((!TRIES_AGAIN, "(450): not now (retried for 30 minutes)")),
         ),
-        (
-            &["a@x", "bob"],
-            &["a@x"],
-            Some((!TRIES_AGAIN, "invalid mail address \"bob\"")),
-        ),
+        (&["a@x", "bob"], &["a@x"], Some((!TRIES_AGAIN, "invalid mail address \"bob\""))),
         (&["gone@x", "away@x"], &[], Some((TRIES_AGAIN, "not now"))),
         (&["gone@x"], &[], Some((!TRIES_AGAIN, "unknown"))),
         (&["Ann <a@x>"], &["a@x"], None),
@@ -304,22 +226,14 @@ async fn accepted_recipients_get_the_mail_and_the_others_are_reported() {
     for (to, expect, failure) in cases {
         let (outcome, heard) = send_to(true, "AUTH PLAIN", to, "it is CRITICAL").await;
         let was_sent = heard.iter().any(|said| said == ".");
-        let taken = heard
-            .iter()
-            .filter_map(|said| said.strip_prefix("RCPT TO:<"));
+        let taken = heard.iter().filter_map(|said| said.strip_prefix("RCPT TO:<"));
         let taken = taken.filter(|to| !to.starts_with("gone") && !to.starts_with("away"));
-        let taken: Vec<_> = taken
-            .filter(|_| was_sent)
-            .map(|to| to.trim_end_matches('>'))
-            .collect();
+        let taken: Vec<_> = taken.filter(|_| was_sent).map(|to| to.trim_end_matches('>')).collect();
         assert_eq!(taken, expect, "{to:?}");
         match (failure, outcome) {
             (None, outcome) => assert_eq!(outcome, Outcome::Delivered),
             (Some((again, names)), Outcome::Failed { retryable, text }) => {
-                assert!(
-                    again == retryable && text.contains(names),
-                    "{to:?}: {retryable} {text}"
-                );
+                assert!(again == retryable && text.contains(names), "{to:?}: {retryable} {text}");
             }
             (_, outcome) => panic!("{to:?}: {outcome:?}"),
         }
@@ -331,17 +245,8 @@ async fn a_subject_keeps_its_spaces_and_no_line_is_too_long() {
     let to = ["a@x.example"];
     let (_, heard) = send_to(true, "AUTH PLAIN", &to, "[ops]  CRITICAL:  host ").await;
     // The fake server trims the ends of lines.
-    assert!(
-        heard
-            .iter()
-            .any(|said| said == "Subject: [ops]  CRITICAL:  host"),
-        "{heard:?}"
-    );
-    assert!(
-        heard
-            .iter()
-            .any(|said| said.starts_with("Message-ID: <") && said.ends_with("@box>"))
-    );
+    assert!(heard.iter().any(|said| said == "Subject: [ops]  CRITICAL:  host"), "{heard:?}");
+    assert!(heard.iter().any(|said| said.starts_with("Message-ID: <") && said.ends_with("@box>")));
     let (outcome, heard) = send_to(true, "AUTH PLAIN", &to, &"x".repeat(1500)).await;
     assert_eq!(outcome, Outcome::Delivered);
     assert!(heard.iter().all(|said| said.len() <= 998), "{heard:?}");
