@@ -20,7 +20,7 @@ def rule(period, every):
 
 
 class Ballast(threading.Thread):
-    """Writes a point of each series every `interval` seconds, and buffers what InfluxDB does not take."""
+    """Writes a point of each series every `interval` seconds. Refused points are buffered."""
 
     def __init__(self, lab, series, interval):
         super().__init__(daemon=True)

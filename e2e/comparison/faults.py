@@ -1,9 +1,9 @@
-"""What goes wrong. Each function causes its trouble, and ends it before it returns.
+"""What goes wrong. Each function causes its trouble, sleeps while it lasts, and ends it.
 
-Its sleeps are the length of the trouble.
-In a fault, one member of each task still gets every point. In a gap, no member does, but InfluxDB has the points.
-In a fault of the writers, the cluster is healthy, but points come late, twice or from long ago.
-A scenario is a case in which keeping quiet could go too far.
+FAULTS         one member of each task still gets every point
+GAPS           no member gets the points, but InfluxDB has them
+WRITER_FAULTS  the cluster is healthy, but points come late, twice or from long ago
+SCENARIOS      all members could take themselves for behind, and leave the sending to each other
 """
 
 import collections
@@ -92,7 +92,7 @@ def slow_return(stage):
 def dropped_subscription(stage):
     victim = stage.victim()
     missing = 0
-    # The member may be just about to check its subscriptions. Then it misses nothing, and needs a second round.
+    # A member that was just about to check its subscriptions misses nothing, so try again.
     while missing < 5:
         dropped = time.time()
         stage.lab.drop_subscriptions(victim)
@@ -130,7 +130,7 @@ def partition(stage):
 
 
 def redefine(stage):
-    """Changes and reloads a task between two samples, so that it is known which rule judges each one."""
+    """Changes a task between two samples, so that it is known which rule judges each one."""
     lab = stage.lab
     victim = stage.victim()
     stage.state_count_limit = 6 if stage.state_count_limit == 5 else 5
@@ -189,7 +189,7 @@ def remove(stage):
 
 
 def remove_offline(stage):
-    """A member is removed while it has no network. Then its network returns, and it is added again."""
+    """A member is removed while it has no network, and is added again after its return."""
     lab = stage.lab
     victim = stage.victim()
     lab.network.cut(victim.number, lab.network.hosts)
@@ -207,7 +207,8 @@ FAULTS = {
     'refused-writes': refused_writes,
     'no-network-4s': functools.partial(no_network, seconds=4),
     'no-network-12s': functools.partial(no_network, seconds=12),
-    'no-network-40s': functools.partial(no_network, seconds=40),  # InfluxDB gives a write up after 30 s
+    # InfluxDB gives up a write after 30 s.
+    'no-network-40s': functools.partial(no_network, seconds=40),
     'slow-return': slow_return,
     'dropped-subscription': dropped_subscription,
     'join': join,
@@ -232,7 +233,7 @@ def mishaps(stage, mishap, most_in_a_row):
 
 
 def backfill(stage):
-    """Healthy points of last month are imported. Their values are 0, because tasks that only store add them up."""
+    """Imports healthy points of last month. Their values are 0, since some tasks add them up."""
     for _ in range(5):
         then = int(time.time()) - MONTH
         stage.load.write_at_once([Sample(host, then) for host in HOSTS])
@@ -282,7 +283,7 @@ def kill_all(stage):
 
 
 def all_subscriptions_dropped(stage):
-    """The members check their subscriptions at different times, so one that comes back within 10 s is dropped again."""
+    """Keeps dropping them for 10 s, because the members subscribe again at different times."""
     members = stage.lab.members
     end = time.time() + 10
     while time.time() < end:
@@ -299,7 +300,7 @@ def all_writes_refused(stage):
 
 
 def all_writes_blocked(stage):
-    """The members can still query InfluxDB. It gives up the oldest writes; the others arrive late and out of order."""
+    """Queries still work. InfluxDB gives up the oldest writes; the rest arrive out of order."""
     for member in stage.lab.members:
         stage.lab.network.block(member.number, INFLUXD, HTTP)
     time.sleep(45)
@@ -316,7 +317,7 @@ GAPS = {
 }
 
 
-def all_stall(stage):
+def pause_all(stage):
     for member in stage.lab.members:
         member.pause()
     time.sleep(5)
@@ -334,7 +335,7 @@ def all_miss_writes(stage):
 
 
 def complete_member_dies(stage):
-    """The only member with all points dies while the others are behind, for longer than they may be silent."""
+    """The only member with all points stays dead for longer than the others may be silent."""
     victim = stage.victim()
     stage.refuse_writes(member for member in stage.lab.members if member is not victim)
     time.sleep(6)
@@ -386,7 +387,7 @@ def saturated(stage):
 # `complete`: some member gets all points, so the cluster must also send exactly the right alerts.
 Scenario = collections.namedtuple('Scenario', 'play complete')
 SCENARIOS = {
-    'all-stall': Scenario(all_stall, complete=False),
+    'pause-all': Scenario(pause_all, complete=False),
     'all-miss-writes': Scenario(all_miss_writes, complete=False),
     'complete-member-dies': Scenario(complete_member_dies, complete=False),
     'direct-write': Scenario(direct_write, complete=True),

@@ -1,4 +1,4 @@
-"""The data: each second, one sample of each host. The seed decides which host is in trouble when."""
+"""The data: a sample of each host every second. The seed decides when a host is in trouble."""
 
 import collections
 import random
@@ -8,7 +8,7 @@ import typing
 
 DC_OF = {'h%02d' % n: 'd%d' % (n % 5) for n in range(50)}
 HOSTS = list(DC_OF)
-# These hosts flush rarely, and have a measurement of their own. Host -> seconds between two flushes.
+# These hosts flush rarely, and have a measurement of their own. Host -> seconds between flushes.
 LATE_HOSTS = {'l%02d' % seconds: seconds for seconds in (4, 13, 30, 41, 55)}
 HISTORY = 45  # seconds of healthy samples that fill all windows before the run begins
 
@@ -75,7 +75,7 @@ class Fleet:
         self.is_held = False
 
     def freeze(self):
-        """Hosts that are in trouble stay so, and the others stay healthy: each alert then has one right level."""
+        """Keeps each host healthy or in trouble from now on, so each alert has one right level."""
         with self.lock:
             self.frozen_at = self.end
 

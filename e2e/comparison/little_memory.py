@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""A member with 128 MiB runs the library for 3 000 hosts, is stopped, and gets a million new series that fire.
+"""A member with 128 MiB runs the library for 3 000 hosts, through a stop and a burst of series.
 
-Every second, one of the known hosts fails a check. The member must survive, and report each of them within 30 s.
-Needs release programs, and the right to create cgroups. Takes about seven minutes, and the time of the stop.
+The burst has a million new series, some of which fire. Every second, one of the known hosts fails a
+check. The member must survive, and report each of those failures within 30 s.
+Needs release programs, and the right to create cgroups. Takes about seven minutes, plus the stop.
 """
 
 import argparse
@@ -116,7 +117,7 @@ def run(options, influxd, member):
 
     began = time.time()
     burst(influxd)
-    # By then `host-down` has fired for the new hosts that it has taken.
+    # By then `host-down` has fired for the new hosts that it had room for.
     time.sleep(180)
     yield judge('a burst of new series', began, member, receiver, written)
     done.set()
@@ -126,7 +127,7 @@ def run(options, influxd, member):
 def main():
     parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
     parser.add_argument('--programs', required=True, help='directory of kapacitord and kapacitor')
-    parser.add_argument('--stop', type=int, default=45, help='its length in seconds; default: %(default)s')
+    parser.add_argument('--stop', type=int, default=45, help='length of the stop in seconds; default: %(default)s')
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as dir, MemoryLimit(MEMORY) as limit:
         influxd = Influxd(dir + '/influxd', NO_QUERY_LOG, NO_SERIES_LIMIT, timeout=60)

@@ -1,7 +1,7 @@
 """The writers, which behave like Telegraf at about ten times its pace.
 
-Each one flushes at its own moments, oldest samples first. What is not confirmed stays in its buffer, and goes out again
-with the newer samples of the next flush. No writer loses a sample.
+Each one flushes at its own moments, oldest samples first. What is not confirmed stays in its
+buffer, and goes out again with the newer samples of the next flush. No writer loses a sample.
 """
 
 import collections

@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
 """Compares what a cluster does under faults with what follows from the data.
 
-25 writers that behave like Telegraf feed 25 tasks, through a real influxd or directly. The cluster must send the
-alerts, store the points, and end with the state that truth.py computes. In a scenario it must also never fall silent;
-if no member had all points there, only its final levels count, and that its members agree. After a gap it must have
-read the missing points from InfluxDB, and may leave out only the alerts of that time that repeat a level.
-With --overload, the members are short of CPU; overload.py has those cases and their checks.
+25 writers that behave like Telegraf feed 25 tasks, through a real influxd or directly. The cluster
+must send the alerts, store the points, and end with the state that truth.py computes.
+- After a gap it must read the missing points from InfluxDB. Of the alerts of that time, it may
+  leave out only those that repeat a level.
+- In a scenario it must also never fall silent. If no member had all points, only the final levels
+  must be right, and the members must agree.
+- With --overload, the members are short of CPU. overload.py has those cases and their checks.
 
-Prints a table in Markdown (verdict.py explains the columns), then the checks. Exits with 1 if one fails.
-Each run has its own network, so several can go in parallel.
+Prints a table in Markdown (verdict.py explains the columns), then the checks, and exits with 1 if
+one fails. Each run has its own network, so several can run in parallel.
 """
 
 import argparse
@@ -30,19 +32,22 @@ from verdict import Comparison, Phase
 
 START = 5  # seconds of points before the first fault
 END = 10  # seconds of unchanging points after the last rest
-END_IF_INCOMPLETE = 45  # the same if all members have missed points, which must leave the longest window
+# The same if all members have missed points: the longest window must move past the gap.
+END_IF_INCOMPLETE = 45
 LAST_TURN = 2 * DELAY  # seconds that the cluster may take after the last result is due
 CHOICES = {**FAULTS, **WRITER_FAULTS, **GAPS}  # for --faults
 
 
 def parse_options():
-    p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    p.add_argument('--programs', required=True, help='directory of kapacitord')
-    p.add_argument('--members', type=int, default=3)
-    p.add_argument('--task-members', type=int, default=0, help='members that run each task; default: all')
-    p.add_argument('--setup', choices=SETUPS, default='influxdb', help='where the writers write; default: influxdb')
-    p.add_argument('--lateness', type=int, default=LATENESS, help='of all tasks, in seconds; default: %(default)s')
-    what = p.add_mutually_exclusive_group()
+    parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
+    parser.add_argument('--programs', required=True, help='directory of kapacitord')
+    parser.add_argument('--members', type=int, default=3)
+    parser.add_argument('--task-members', type=int, default=0, help='members that run each task; default: all')
+    parser.add_argument(
+        '--setup', choices=SETUPS, default='influxdb', help='where the writers write; default: influxdb'
+    )
+    parser.add_argument('--lateness', type=int, default=LATENESS, help='of all tasks, in seconds; default: %(default)s')
+    what = parser.add_mutually_exclusive_group()
     what.add_argument(
         '--faults',
         type=lambda text: text.split(','),
@@ -53,16 +58,16 @@ def parse_options():
     )
     what.add_argument('--scenario', choices=SCENARIOS, metavar='NAME', help='one of ' + ', '.join(SCENARIOS))
     what.add_argument('--overload', choices=overload.CASES, metavar='NAME', help='one of ' + ', '.join(overload.CASES))
-    p.add_argument('--rest', type=int, default=15, help='seconds after each fault; default: 15')
-    p.add_argument('--seed', type=int, default=1, help='chooses the points, and the members that faults hit')
-    p.add_argument('--keep', metavar='DIR', help='keeps the logs and the alerts there')
-    p.add_argument(
+    parser.add_argument('--rest', type=int, default=15, help='seconds after each fault; default: 15')
+    parser.add_argument('--seed', type=int, default=1, help='chooses the points, and the members that faults hit')
+    parser.add_argument('--keep', metavar='DIR', help='keeps the logs and the alerts there')
+    parser.add_argument(
         '-v', '--verbose', action='store_true', help='lists each difference, and the problems that members report'
     )
-    options = p.parse_args()
+    options = parser.parse_args()
     for name in options.faults:
         if name not in CHOICES:
-            p.error('unknown fault %s: expected one of %s' % (name, ', '.join(CHOICES)))
+            parser.error('unknown fault %s: expected one of %s' % (name, ', '.join(CHOICES)))
     return options
 
 
@@ -78,7 +83,7 @@ def play(stage, steps, complete, options):
     troubles = [('start', began, began)]
     tasks.wait_until_processed(lab, 'total', int(time.time()) + START)
     for name, fault in steps:
-        # A fault that begins while a member still recovers from the last one would be a double fault.
+        # A fault during the recovery from the last one would be a double fault.
         lab.wait_until_caught_up()
         lab.say(name)
         first = int(time.time())
@@ -98,7 +103,7 @@ def play(stage, steps, complete, options):
 
 
 def compare_when_done(lab, truth, phases, complete):
-    """Waits until no member has anything left to send and all checks hold, or else until the time is up."""
+    """Waits until nothing is left to send and all checks hold, or until the time is up."""
     time.sleep(lab.lateness)  # the last results across hosts are not due before
     end = time.time() + LAST_TURN
     while True:

@@ -1,6 +1,7 @@
 """What the nodes of the tasks must compute, in plain Python.
 
-A computation takes the samples of one group, each once and in the order of their times, and yields (time, value).
+A computation takes the samples of one group, each once and in the order of their times. It yields
+(time, value).
 """
 
 import bisect
@@ -43,7 +44,7 @@ def share_of_flags(samples):
 
 
 def streaks(first):
-    """Counts up from `first` while the value is over 80. As there is a sample each second, that is also a duration."""
+    """Counts up from `first` while the value is over 80. The count is also a time in seconds."""
 
     def compute(samples):
         for is_high, streak in itertools.groupby(samples, lambda sample: sample.value > 80):
@@ -108,7 +109,8 @@ class Flapping:
         for n in range(pairs):
             if self.levels[n - 1] != self.levels[n - 2]:
                 changes += weight
-            weight += 0.4 / pairs  # step by step, because rounding decides when the share is at a limit
+            # The weight grows by addition, because rounding matters when the share is at a limit.
+            weight += 0.4 / pairs
         share = changes / pairs
         self.is_on = share >= self.low if self.is_on else share > self.high
         return self.is_on

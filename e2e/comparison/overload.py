@@ -1,7 +1,8 @@
-"""Cases in which members are short of CPU. They need release programs, and the right to create cgroups.
+"""Cases in which members are short of CPU. They need release programs and cgroups.
 
-Each limit is a multiple of the CPU that the members have needed before, so a case is as hard on any machine.
-Only changes of level are judged. One of the judged tasks also reads the ballast, so that its queue can overflow.
+Each limit is a multiple of the CPU that the members needed before, so a case is equally hard on any
+machine. Only changes of level are judged. One of the judged tasks also reads the ballast, so that
+its queue can overflow.
 """
 
 import collections
@@ -28,8 +29,9 @@ WARM_UP = 20  # seconds until all series exist
 MEASURED_FOR = 20  # seconds, at least, in which the members show how much CPU they need
 RECOVERY = 60  # seconds after the trouble, when no task may be behind any more
 END = 15  # seconds of unchanging points after that
-GAP_MATTERS_FOR = 30  # seconds after its end: the longest incident of a host, and one more window
-SCRAPE_INTERVAL, SCRAPE_TIMEOUT = 5, 10  # seconds
+GAP_MATTERS_FOR = 30  # seconds after a gap: the longest incident of a host, and one more window
+SCRAPE_INTERVAL = 5  # seconds
+SCRAPE_TIMEOUT = 10  # seconds
 CHANGES_PER_DUPLICATE = 100
 
 # `task` is None if the problem is about several.
@@ -130,10 +132,12 @@ def expensive(stage):
 
 class Case(typing.NamedTuple):
     trouble: typing.Callable
-    factor: int | None = None  # from the trouble to the end, all members get this multiple of what they need
+    # From the trouble to the end, all members get this multiple of the CPU that they need.
+    factor: int | None = None
     series: int = 1500  # of the ballast
     interval: int = 2  # seconds between two points of such a series
-    window: tuple = 10, 4  # the period and the `every` of the rules on the ballast, in seconds
+    period: int = 10  # seconds in a window of the rules on the ballast
+    every: int = 4  # seconds between two such windows
     more_rules: int = 5  # tasks that read only the ballast
     judged: tuple = *WITHOUT_DEADMAN, 'deadman'
     may_repeat: bool = False
@@ -141,7 +145,7 @@ class Case(typing.NamedTuple):
 
 
 CASES = {
-    'limit': Case(steady_load, factor=2, series=100_000, interval=20, window=(600, 60), more_rules=0),
+    'limit': Case(steady_load, factor=2, series=100_000, interval=20, period=600, every=60, more_rules=0),
     'writers-cut-off': Case(all_writers_cut_off, factor=2, judged=WITHOUT_DEADMAN),
     'starve-one': Case(lambda stage: starve(stage, [stage.victim()]), may_repeat=True),
     'starve-all': Case(lambda stage: starve(stage, stage.lab.members), may_repeat=True, may_have_gaps=True),
@@ -152,7 +156,7 @@ CASES = {
 
 def define(lab, case):
     """Returns the judged tasks."""
-    rule = ballast.rule(*case.window)
+    rule = ballast.rule(case.period, case.every)
     for n in range(case.more_rules):
         lab.members[0].define('ballast_%d' % n, rule, 'lab')
     judged = {name: tasks.TASKS[name] for name in case.judged}
@@ -173,7 +177,7 @@ def finish(stage):
     stage.ballast.series = 0
     with contextlib.suppress(CheckFailed):
         for metric in 'kapacitor_task_queue_bytes', 'kapacitor_alert_pending':
-            until('%s is zero' % metric, lambda: not total(stage.lab, metric), PATIENCE, pause=1)
+            until('%s is zero' % metric, lambda: not total(stage.lab, metric), PATIENCE, interval=1)
     time.sleep(DELAY)  # a duplicate would come in the turn of the next member
 
 
@@ -207,7 +211,7 @@ def run(lab, options):
     stage = OverloadStage(lab, case, options.seed)
     stage.start()
     time.sleep(WARM_UP)
-    stage.measure_need(max(MEASURED_FOR, case.window[1]))
+    stage.measure_need(max(MEASURED_FOR, case.every))
     with stage.limited(lab.members, case.factor):
         lab.say(name)
         case.trouble(stage)

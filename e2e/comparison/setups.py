@@ -1,6 +1,7 @@
-"""The ways in which Telegraf's points reach a cluster: through InfluxDB, and those of docs/telegraf.md.
+"""The ways in which Telegraf's points reach a cluster (docs/telegraf.md).
 
-A set-up returns its outputs. An output is a function that returns the URLs which one write tries, in order.
+A set-up returns its outputs. An output is a function that returns the URLs for one write, in the
+order in which they are tried.
 """
 
 import random
@@ -45,7 +46,7 @@ def several_urls(lab):
 
 
 def balancer(lab):
-    """A write goes to one member that was ready at the last health check. If it fails, it waits for the next flush."""
+    """A write tries only one member, which was ready at the last health check."""
     ready = list(lab.members)
 
     def is_ready(member):
@@ -65,7 +66,7 @@ def balancer(lab):
 
 
 def each_member(lab):
-    """Each member has an output, and so a buffer, of its own. The docs advise against this, and a restart shows why."""
+    """Each member has its own output and buffer. A restart shows why the docs advise against it."""
     return [lambda member=member: [Url(member.address, WRITE_V1)] for member in lab.members]
 
 

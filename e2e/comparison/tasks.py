@@ -1,6 +1,6 @@
 """The tasks, each as a script and as what it must compute.
 
-Nearly all have state, and some change their alerts when a single point is missing, repeated or out of order.
+Nearly all have state. Some change their alerts if one point is missing, repeated or out of order.
 """
 
 import operator
@@ -12,7 +12,9 @@ from harness.checks import until
 from lab import PATIENCE, RESULTS, seconds
 
 DEADMAN_INTERVAL = 5  # seconds
-QUERY_PERIOD, QUERY_EVERY, QUERY_OFFSET = 10, 5, 5  # seconds, of the batch task
+QUERY_PERIOD = 10  # seconds, of the batch task
+QUERY_EVERY = 5  # seconds
+QUERY_OFFSET = 5  # seconds
 ACROSS_PERIOD = 10  # seconds in each window across hosts
 # Only integers have a remainder, so the last one also shows a point that has become a float.
 COMPARISONS = {
@@ -59,7 +61,8 @@ class Task(typing.NamedTuple):
     field: str | None
     compute: typing.Callable | None  # the same in Python
     rule: Rule | Deadman | None = None
-    stores_every: int | None = None  # influxDBOut gets the results whose times are multiples of this
+    # influxDBOut gets the results whose times are multiples of this.
+    stores_every: int | None = None
     hosts: typing.Collection = HOSTS
     by: str | None = 'host'
     select: str | None = None  # the same in InfluxQL
@@ -184,16 +187,16 @@ TASKS = {
         hosts=LATE_HOSTS,
     ),
 }
-# Only the scenarios have these. A pulse is an alert for each sample of a host, so that silence shows.
+# Only scenarios have these tasks. A pulse alerts on each sample of a host, so that silence shows.
 ALWAYS = plain('value', Rule('>', 0, repeats=True))
 PULSE = ALWAYS._replace(chain=stream() + """|where(lambda: "host" == 'h00')""", hosts=['h00'])
 PULSES = {'pulse_1': PULSE, 'pulse_2': PULSE}
 DIRECT = {'direct': ALWAYS._replace(chain=stream('direct'), hosts=[])}
 
-# The values of these tasks depend on more than the points that all members get, so their state is not compared.
+# These tasks depend on more than the points that all members get, so their state is not compared.
 WITHOUT_SHARED_STATE = {'deadman', 'batch', 'direct'}
 # These tasks never forget a point. Once all members have missed one, they differ from the truth.
-# For the same reason, no history from InfluxDB is long enough for a member that starts them without their state.
+# So does a member that starts them without their state, however much history it reads.
 NEVER_FORGET = {'cumulative', 'sigma', 'total', 'late_sum', 'late_total'}
 # Half of the alerts go through a topic handler, and half through a handler in the script.
 WITH_TOPIC = {*[name for name, task in TASKS.items() if task.rule][1::2], 'pulse_2'}
@@ -236,10 +239,10 @@ def define(lab, tasks):
 
 
 def wait_until_processed(lab, name, end):
-    """Waits until a task with a result for each sample has had those before `end`, on each of its members."""
+    """Waits until all members of a task with a result per sample have had those before `end`."""
 
     def is_done(member):
         return sum(seconds(row['time']) >= end - 1 for row in member.state(name).values()) == len(TASKS[name].hosts)
 
     for member in lab.runners()[name]:
-        until('%s has processed the points of %s' % (member, name), lambda: is_done(member), PATIENCE, pause=0.1)
+        until('%s has processed the points of %s' % (member, name), lambda: is_done(member), PATIENCE, interval=0.1)

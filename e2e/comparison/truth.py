@@ -1,7 +1,7 @@
-"""The alerts and results that follow from the data: each sample counts once, in the order of its time.
+"""The alerts and results that follow from the data: each sample counts once, in order of time.
 
-In three cases the right result also depends on when the samples were written. It is then *undecided*:
-- A host was silent for so short a time that a `deadman` may or may not have had an interval without it.
+In three cases the result also depends on when the samples were written. It is then *undecided*:
+- A host was silent so briefly that a `deadman` may or may not have had an interval without it.
 - The batch task made a query before InfluxDB had all of its points.
 - A window across hosts has a sample that lagged behind the others by more than `lateness`.
 Only the writers' own records decide this, and nothing that a member reports.
@@ -48,7 +48,9 @@ class Truth:
         self.points = {}  # of influxDBOut: (id, time) -> value
         self.states = collections.defaultdict(dict)  # task -> group -> its last (time, value)
         self.undecided = collections.defaultdict(list)  # id -> (first, last) times
-        self.twins = set()  # (id, time, level) of a member that got the deciding write just after an interval's end
+        # The (id, time, level) of `deadman` alerts that a member may raise one interval late,
+        # because it got the deciding write just after the end of an interval.
+        self.twins = set()
         for name, task in tasks.items():
             if name == 'deadman':
                 self.add_deadman(requests_of(load.feeding))
@@ -66,7 +68,7 @@ class Truth:
         return any(first <= time <= last for first, last in self.undecided[id])
 
     def events(self, name, results):
-        """Yields the (time, level, value) that an `alert` node sends for the results of one group."""
+        """Yields the (time, level, value) that an `alert` node sends for one group's results."""
         rule = self.tasks[name].rule
         later_rules = {change.time: change.rule for change in self.redefinitions if change.name == name}
         flapping = rule.flapping and nodes.Flapping(*rule.flapping)
@@ -108,7 +110,7 @@ class Truth:
         id = 'batch/' + group
         results = list(self.tasks['batch'].compute(samples))
         for end, level, value in self.events('batch', results):
-            # An alert has the time of its point, which InfluxDB puts at the beginning of the period.
+            # An alert has the time of its point, which InfluxDB puts at the start of the period.
             self.alerts.append(
                 Alert(id, end if level == 'OK' else end - QUERY_PERIOD, level, value, end + QUERY_OFFSET)
             )
@@ -117,7 +119,7 @@ class Truth:
                 self.undecided[id].append((end - QUERY_PERIOD, end + QUERY_EVERY))
 
     def add_deadman(self, requests):
-        """A request that the cluster refuses counts, too: its hosts are alive, and must not be reported."""
+        """A refused request counts, too: its hosts are alive, and must not be reported."""
         beats = collections.defaultdict(list)
         for request in requests:
             for host in {sample.host for sample in request.samples if sample.has_beat}:

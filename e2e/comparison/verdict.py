@@ -1,4 +1,4 @@
-"""Compares what the cluster has sent, stored and computed with the truth, and judges the differences.
+"""Compares what the cluster has sent, stored and computed with the truth, and judges it.
 
 lost           the alert follows from the data, and the cluster did not send it
 false          the cluster sent it, and it does not follow from the data
@@ -7,12 +7,13 @@ stuck          when the rest after a fault ends, the receiver has a wrong level 
 late           it arrived more than 5 s after it was due
 out of order   it arrived after a newer one with the same id
 other text     it has another computed value in its message
-points         of influxDBOut, for single hosts; those that are missing or wrong have their own columns
-sums           results across hosts: sums, means, ratios and percentiles. A missing one counts as wrong
+points         of influxDBOut, for single hosts; missing and wrong ones have their own columns
+sums           results across hosts: sums, means, ratios and percentiles; a missing one is wrong
 
 Three kinds of difference are by design. They have their own columns, and fail no check:
-repeats        an alert from the time of a gap was not sent, and has the same level as the one before it
-twins          a write was under way as an interval of `deadman` ended, and members sent its alert for both intervals
+repeats        an alert from the time of a gap was not sent, and would only have repeated a level
+twins          a write was under way as an interval of `deadman` ended, and members sent its alert
+               for both intervals
 undecided      the data allows more than one result (see truth.py)
 """
 
@@ -32,7 +33,8 @@ ALERTS_PER_FALSE_ONE = 1000
 LATE = 5  # seconds
 MAX_SILENCE = 2 * DELAY  # seconds
 CATCHING_UP = 5  # seconds after a gap whose points may still be read from InfluxDB
-NEVER_TWICE = {*WRITER_FAULTS, 'rolling-restart', 'none'}  # phases in which a single duplicate is too many
+# In these phases, a single duplicate is too many.
+NEVER_TWICE = {*WRITER_FAULTS, 'rolling-restart', 'none'}
 NEVER_FALSE = {*NEVER_TWICE, *GAPS, 'edit'}  # the same for a false alert
 NOT_FROM_THE_FLEET = {
     'deadman/nil',  # raised if an interval ends between the task's definition and the first write
@@ -81,8 +83,9 @@ def is_same(seen, right):
 
 
 def align_deadman(sent, right):
-    """`deadman` counts by the clock, so a member may see an event one interval off. This gives it the true time."""
-    right_keys, sent_keys = {key(a) for a in right}, {key(a) for a in sent}
+    """Gives each `deadman` alert its true time. By a member's clock it may be one interval off."""
+    right_keys = set(map(key, right))
+    sent_keys = set(map(key, sent))
     unmatched = sorted(k for k in right_keys - sent_keys if task_of(k[0]) == 'deadman')
     times = {}
     for id, time, level in unmatched:
@@ -94,6 +97,10 @@ def align_deadman(sent, right):
     return [a._replace(time=times.get(key(a), a.time)) for a in sent]
 
 
+def judged(alerts, since):
+    return [alert for alert in alerts if alert.time >= since and alert.id not in NOT_FROM_THE_FLEET]
+
+
 def by_key(alerts):
     arrivals = collections.defaultdict(list)
     for alert in alerts:
@@ -102,7 +109,8 @@ def by_key(alerts):
 
 
 def compare_alerts(sent, right, last):
-    sent, right = by_key(sent), by_key(right)
+    sent = by_key(sent)
+    right = by_key(right)
     newest = {}
     for id, time, level in right:
         yield Finding('alerts', id, time, level)
@@ -140,7 +148,8 @@ def levels_at(time, alerts):
 
 
 def compare_levels(sent, right, time):
-    shown, expected = levels_at(time, sent), levels_at(time, right)
+    shown = levels_at(time, sent)
+    expected = levels_at(time, right)
     for id in sorted({*shown, *expected}):
         levels = shown.get(id, 'OK'), expected.get(id, 'OK')
         if levels[0] != levels[1]:
@@ -162,7 +171,8 @@ def compare_points(lab, truth):
                 lab, name, task.by, 'SELECT "%s" FROM "%s"%s' % (task.field, name, grouping), RESULTS
             )
     for id, time in sorted({*truth.points, *stored}):
-        seen, right = stored.get((id, time)), truth.points.get((id, time))
+        seen = stored.get((id, time))
+        right = truth.points.get((id, time))
         kind = 'sums' if truth.tasks[task_of(id)].is_across_hosts else 'points'
         if right is not None:
             yield Finding(kind, id, time, '')
@@ -190,7 +200,7 @@ def differences_from_influxdb(lab, truth):
 
 
 def is_between(finding, truth, first, last):
-    """Whether it is about a point that was handled, or may have been, between these times."""
+    """Whether the finding is about a point that may have been handled between these times."""
     # Only a `deadman` raises alerts with other ids, when it cannot reach InfluxDB.
     task = truth.tasks.get(task_of(finding.id), truth.tasks['deadman'])
     wait = truth.lateness if task.is_across_hosts else max(LATE_HOSTS.get(host, FLUSH_INTERVAL) for host in task.hosts)
@@ -229,7 +239,7 @@ def is_true_state(state, truth, name):
 
 
 def compare_states(lab, truth, complete):
-    """Describes each task whose members differ from each other or, if one was complete, from the truth."""
+    """Describes tasks whose members differ from each other or, if `complete`, from the truth."""
     runners = lab.runners()
     for name, task in truth.tasks.items():
         if len(runners[name]) != lab.members_per_task():
@@ -262,12 +272,11 @@ class Comparison:
         self.truth = truth
         self.phases = phases
         self.complete = complete
-        first, last = phases[0].first, phases[-1].last
+        first = phases[0].first
+        last = phases[-1].last
         repeats = set(repeats_in(truth))
-        right, sent = (
-            [a for a in alerts if a.time >= first and a.id not in NOT_FROM_THE_FLEET]
-            for alerts in (truth.alerts, align_deadman(lab.alerts(), truth.alerts))
-        )
+        right = judged(truth.alerts, first)
+        sent = judged(align_deadman(lab.alerts(), truth.alerts), first)
         findings = [*compare_alerts(sent, right, last), *compare_points(lab, truth)]
         for phase in phases if complete else phases[-1:]:
             stuck = compare_levels(sent, right, phase.last)
