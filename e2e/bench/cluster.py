@@ -2,6 +2,7 @@
 
 import collections
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from harness.checks import until
 from harness.member import SHARED_KEY, Member, kapacitord, wait_until_all_are_ready
@@ -14,7 +15,7 @@ SHARED_DEFINITIONS = {'cluster': {'share-definitions': True}}
 
 
 def start_member(programs, dir, *options, delay=10, level='WARN', within=(), **where):
-    """`within`: a command that runs the program somewhere else, as in a network namespace. `where`: host and ports."""
+    """`within` is a command that enters a network namespace. `where` has the host and ports."""
     defaults = {
         'cluster': {'share-definitions': False},
         'alert': {'delay-per-member': '%gs' % delay, 'allow-exec': True},
@@ -33,7 +34,7 @@ def join(members):
 
 
 def form(members, task, handler, topics=('t',)):
-    """Forms a cluster, defines the task on each member and the handler once, and waits until all are ready."""
+    """Forms a cluster that is ready, with the task on each member and a handler for each topic."""
     join(members)
     for member in members:
         member.api('POST', '/tasks', {'id': 'k', 'type': 'stream', 'script': task, 'status': 'enabled'})
@@ -50,11 +51,22 @@ def settle(members):
     time.sleep(1.5)  # a member that has just joined sends nothing for a second
 
 
-def said(members, events):
-    """Traffic between members per event: messages by name, and the calls that these travelled in."""
+def cpu_by_thread(members):
+    """Seconds of CPU for each name of a thread, summed over the members."""
+    return sum((member.cpu_by_thread() for member in members), collections.Counter())
+
+
+def messages_per_event(members, events):
+    """The messages between members by name, and the calls that carried them."""
     name = 'kapacitor_rpc_messages_total{message="'
     counts = collections.Counter()
-    for metrics in (m.metrics() for m in members):
+    for metrics in (member.metrics() for member in members):
         counts['calls'] += metrics['kapacitor_rpc_calls_total']
         counts.update({series[len(name) : -2]: n for series, n in metrics.items() if series.startswith(name)})
     return {what: round(n / events, 2) for what, n in counts.most_common() if n >= events / 100}
+
+
+def in_parallel(function, items):
+    """Calls the function for all items at once. An exception in any call is raised here."""
+    with ThreadPoolExecutor(len(items)) as pool:
+        list(pool.map(function, items))

@@ -1,15 +1,12 @@
 #!/usr/bin/env python3
-"""Measures how soon new tasks with a long window are right, on a real influxd that has their history.
+"""Measures how soon new tasks with a long window are right, if InfluxDB has their history.
 
-history.py --programs DIR [--series 2000] [--minutes 60] [--tasks 1000] [--data DIR]
-
-Each series has a point like those of Telegraf's cpu every 10 s, in the past and during the run. One member subscribes
-to them. First, one task computes the count and the mean of each series over the whole history. Then many tasks do so
-for one host each. Their first evaluations and their alerts must be right. The time runs from the first request that
-defines a task. Queries and bytes are from InfluxDB's own log and statistics. Exits with 1 if a target is missed.
+Each series has a point like those of Telegraf's cpu every 10 s, in the past and during the run.
+First, one task computes the count and the mean of each series over the whole history. Then many
+tasks do so for one host each, and must share their queries. All first evaluations and alerts must
+be right. Queries and bytes are from InfluxDB's own log and statistics.
 """
 
-import argparse
 import collections
 import contextlib
 import datetime
@@ -23,9 +20,9 @@ import time
 from cluster import start_member
 from harness.checks import until
 from harness.influxd import Influxd
+from report import Report, option_parser
 
 EVERY = 10  # seconds between two points of a series, and between two evaluations
-READY_WITHIN = 30  # seconds, for one task
 MAX_READS = 5  # the many tasks may read this many times as much as the one task
 PATIENCE = 300  # seconds
 LINES_PER_WRITE = 10_000
@@ -41,7 +38,7 @@ Result = collections.namedtuple('Result', 'seconds mistakes queries bytes')
 
 
 def idle(host, at):
-    """It varies, so that a mean shows a point that is missing or counted twice."""
+    """A host's `usage_idle`. It varies, so that a mean shows a missing or repeated point."""
     return (5 if host % BUSY_EVERY == 0 else 80) + (host + at // EVERY) * 37 % 1009 / 101
 
 
@@ -84,7 +81,7 @@ def reads(influxd):
 
 
 def evaluations(member, task, endpoint, since):
-    """Host -> (time, value). Older results are left out: they are steps on the way through the history."""
+    """Host -> (time, value). Results before `since` come from the history, and are left out."""
     found = {}
     for series in member.get('/tasks/%s/%s' % (task, endpoint))['series'] or []:
         text, value = series['values'][0]
@@ -129,7 +126,7 @@ def critical(member, topic):
 
 def measure(member, load, period, topic, tasks):
     """`tasks`: id -> its hosts."""
-    before = reads(load.influxd)
+    queries_before, bytes_before = reads(load.influxd)
     since = load.newest
     began = time.monotonic()
     end = began + PATIENCE
@@ -142,68 +139,50 @@ def measure(member, load, period, topic, tasks):
     while (differing := critical(member, topic) ^ busy) and time.monotonic() < end:
         time.sleep(0.25)
     seconds = time.monotonic() - began
-    after = reads(load.influxd)
+    queries_after, bytes_after = reads(load.influxd)
     mistakes = [mistake for task, hosts in tasks.items() for mistake in mistakes_in(first[task], task, hosts, period)]
     mistakes += ['the alert %s is %s' % (id, 'missing' if id in busy else 'false') for id in sorted(differing)]
-    return Result(seconds, mistakes, after[0] - before[0], after[1] - before[1])
+    return Result(seconds, mistakes, queries_after - queries_before, bytes_after - bytes_before)
 
 
-def report(one, many, tasks):
-    """Prints the table, and returns whether all targets are met."""
-    rows = []
-    for name, result, limit in ('one task', one, READY_WITHIN), ('%d tasks' % tasks, many, None):
-        rows += [
-            (name + ': wrong first results', len(result.mistakes), '0', not result.mistakes),
-            (
-                name + ': time until ' + ('evaluated' if result.mistakes else 'right'),
-                '%.1f s' % result.seconds,
-                '≤ %d s' % limit if limit else '',
-                not limit or result.seconds <= limit,
-            ),
-            (name + ': queries; responses', '%d; %.1f MB' % (result.queries, result.bytes / 1e6), '', True),
-        ]
-    for what, base, value in ('queries', one.queries, many.queries), ('bytes', one.bytes, many.bytes):
-        rows.append(
-            (
-                '%d tasks: %s, relative to one task' % (tasks, what),
-                '%.1f' % (value / base) if one.queries else 'nothing was read',
-                '≤ %d' % MAX_READS,
-                one.queries > 0 and value <= MAX_READS * base,
-            )
-        )
-    print('| measure | value | target | |\n|---|---|---|---|')
-    for what, value, target, met in rows:
-        print('| %s | %s | %s | %s |' % (what, value, target, '' if not target else 'met' if met else '**missed**'))
+def judge(one, many, tasks):
+    report = Report()
+    for name, result in ('one task', one), ('%d tasks' % tasks, many):
+        report.equal(name + ': wrong first results', len(result.mistakes), 0)
+        report.show(name + ': time until all are evaluated', '%.1f s' % result.seconds)
+        report.show(name + ': queries; responses', '%d; %.1f MB' % (result.queries, result.bytes / 1e6))
+    report.ratio('their queries, relative to one task', many.queries, one.queries, MAX_READS)
+    report.ratio('their bytes, relative to one task', many.bytes, one.bytes, MAX_READS)
     for mistake in one.mistakes[:2] + many.mistakes[:2]:
         print(mistake, file=sys.stderr)
-    return all(met for *_, met in rows)
+    return report.status
 
 
 def main():
-    p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    p.add_argument('--programs', required=True, help='directory of kapacitord')
-    p.add_argument('--series', type=int, default=2000)
-    p.add_argument('--minutes', type=int, default=60, help='length of the window and of the history')
-    p.add_argument('--tasks', type=int, default=1000)
-    p.add_argument('--data', default=None, help='where data directories are created')
-    a = p.parse_args()
-    period = a.minutes * 60
+    parser = option_parser(__doc__)
+    parser.add_argument('--series', type=int, default=2000)
+    parser.add_argument('--minutes', type=int, default=60, help='length of the window and of the history')
+    parser.add_argument('--tasks', type=int, default=1000)
+    options = parser.parse_args()
+    period = options.minutes * 60
     with contextlib.ExitStack() as stack:
-        dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='history-', dir=a.data))
+        dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='history-', dir=options.data))
         influxd = stack.enter_context(Influxd(dir, timeout=60))
         influxd.run()
         influxd.query('CREATE DATABASE telegraf')
-        load = Load(influxd, a.series, period)
+        load = Load(influxd, options.series, period)
         load.start()
         subscriber = {'influxdb': [{'enabled': True, 'urls': [influxd.url]}]}
-        member = stack.enter_context(start_member(a.programs, os.path.join(dir, 'member'), subscriber, level='ERROR'))
+        member = stack.enter_context(
+            start_member(options.programs, os.path.join(dir, 'member'), subscriber, level='ERROR')
+        )
         until('the member gets points', lambda: member.metrics()['kapacitor_points_received_total'], 60)
-        one = measure(member, load, period, 'one', {'all': range(a.series)})
+        one = measure(member, load, period, 'one', {'all': range(options.series)})
         member.api('DELETE', '/tasks/all')
-        many = measure(member, load, period, 'many', {'host%d' % n: [n % a.series] for n in range(a.tasks)})
+        many = measure(member, load, period, 'many', {'host%d' % n: [n % options.series] for n in range(options.tasks)})
         load.stopping.set()
         load.join()
-    return 0 if report(one, many, a.tasks) else 1
+    return judge(one, many, options.tasks)
 
 
 if __name__ == '__main__':

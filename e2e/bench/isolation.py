@@ -1,28 +1,33 @@
 #!/usr/bin/env python3
 """Checks that misbehaving handlers do not slow down other handlers and tasks.
 
-isolation.py --programs DIR [--rounds 5] [--seconds 4] [--data DIR]
+Two members run the same tasks, with six handlers each. On one member, five of them misbehave: one
+hangs, one returns 500, one refuses connections, one never finishes its response, and one runs a
+program that never exits. The sixth gets 500 events a second, and a busy task gets as many points as
+it takes. Both must keep 90 % of their rates on the other member.
 
-Two members run the same tasks and get the same events, with six handlers each. On the first member, five respond at
-once. On the second, one hangs, one returns 500, one refuses connections, one never finishes its response and one runs a
-program that never exits. The members take turns of `seconds`, so that both see the same machine. The script compares
-the sixth handler (500 events per second) and a task that gets points as fast as it accepts them. Exits with 1 if either
-keeps less than 90 % of its rate.
+The members take short turns, so that they see the same machine. Noise favours either of them, but a
+real slowdown shows in nearly every round. So the target must be met in a quarter of the rounds.
 """
 
-import argparse
+import collections
 import contextlib
 import os
+import statistics
 import sys
 import tempfile
-import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from cluster import start_member
 from harness.ports import free_port
+from report import Report, option_parser
+from standalone import stats
 from timing_receiver import TimingReceiver, percentile
 
-TARGET = 0.9
+MIN_KEPT = 0.9
+TURN = 1  # seconds
+GRACE = 0.5  # seconds after a turn in which its events still count
 BURST = 5  # events of the sixth handler in a request, which also has one for each other handler
 INTERVAL = 0.01  # seconds between two requests
 KINDS = ['hang', 'refuse', 'closed', 'endless', 'program']
@@ -31,26 +36,21 @@ stream|from().measurement('{0}').groupBy('host')
     |alert().crit(lambda: "n" >= 0).message('{{{{ index .Fields "n" }}}}').topic('{0}')"""
 BUSY = """dbrp "busy"."r"
 stream|from().measurement('cpu')|where(lambda: "value" > 1000.0)|log()"""
-BODY = '\n'.join(
-    'cpu,host=h%d value=%d.5 %d' % (i % 200, i % 100, 1_600_000_000_000_000_000 + i) for i in range(5000)
-).encode()
+BODY = '\n'.join('cpu,host=h%d value=%d.5' % (n % 200, n % 100) for n in range(5000)).encode()
+
+# The events that the sixth handler has delivered, and the points that the busy task has processed.
+Turn = collections.namedtuple('Turn', 'events points')
 
 
 class Side:
-    """A member, its receiver, and their measurements."""
+    """A member and its receiver."""
 
     def __init__(self, member, receiver, misbehave):
         self.member = member
         self.receiver = receiver
         self.misbehave = misbehave
         self.sent = 1
-        self.forget_measurements()
-
-    def forget_measurements(self):
-        self.delivered = 0
-        self.points = 0
-        self.time = 0.0
-        self.took = []
+        self.began = time.time_ns()
 
     def define(self):
         self.member.wait_until_it_serves()
@@ -63,7 +63,7 @@ class Side:
                 url = closed if kind == 'closed' else self.receiver.url + '/' + kind
             handler = {'id': 'h', 'kind': 'post', 'options': {'url': url}}
             if kind == 'program':
-                # Longer than an attempt may last, but finite, so that it exits after the benchmark.
+                # The program outlasts an attempt, but does not stay after the benchmark.
                 handler = {
                     'id': 'h',
                     'kind': 'exec',
@@ -74,89 +74,71 @@ class Side:
     def task(self, id, script):
         self.member.api('POST', '/tasks', {'id': id, 'type': 'stream', 'script': script, 'status': 'enabled'})
 
-    def collected(self):
-        stats = self.member.node_stats('busy')
-        return min(v['collected'] for k, v in stats.items() if k.startswith('where'))
+    def processed(self):
+        return stats(self.member, 'busy', 'where')['collected']
 
-    def turn(self, seconds):
-        end = time.monotonic() + seconds
-        begun = {}
-        before = len(self.arrivals())
-        points = self.collected()
-        threads = [threading.Thread(target=t, args=(end, begun)) for t in (self.events, self.load)]
-        [t.start() for t in threads]
-        [t.join() for t in threads]
-        self.points += self.collected() - points
-        self.time += seconds
-        time.sleep(0.5)
-        for message, when, _ in self.arrivals()[before:]:
-            if int(message) in begun:
-                self.delivered += 1
-                self.took.append((when - begun[int(message)]) * 1000)
+    def take_turn(self):
+        end = time.monotonic() + TURN
+        first_event = self.sent
+        points_before = self.processed()
+        with ThreadPoolExecutor() as pool:
+            events = pool.submit(self.raise_events, end)
+            self.write_points(end)
+            events.result()
+        points = self.processed() - points_before
+        time.sleep(GRACE)
+        # The events of the other handlers have the number 0.
+        numbers = self.receiver.arrivals_by_number()
+        return Turn(sum(number >= first_event for number in numbers), points)
 
-    def arrivals(self):
-        """Events of the sixth handler; those of the others have no number."""
-        return [arrival for arrival in self.receiver.ask('/seen')['arrivals'] if int(arrival[0]) > 0]
-
-    def events(self, end, begun):
+    def raise_events(self, end):
         connection = self.member.connection()
-        connection.connect()
         due = time.monotonic()
-        while due < end:
-            now = time.monotonic()
-            wall = time.time_ns()
-            for n in range(self.sent, self.sent + BURST):
-                begun[n] = now
-            lines = ['good,host=h%d n=%di %d' % (n % 500, n, wall) for n in range(self.sent, self.sent + BURST)]
-            lines += ['%s,host=h%d n=0i %d' % (kind, self.sent % 1000, wall) for kind in KINDS]
+        while time.monotonic() < end:
+            # Timestamps rise evenly across turns. After a jump, a point would wait for older ones.
+            at = self.began + round(self.sent // BURST * INTERVAL * 1e9)
+            lines = ['good,host=h%d n=%di %d' % (n % 500, n, at) for n in range(self.sent, self.sent + BURST)]
+            lines += ['%s,host=h%d n=0i %d' % (kind, self.sent % 1000, at) for kind in KINDS]
             self.sent += BURST
             connection.post_lines('/kapacitor/v1/write?db=d&rp=r', '\n'.join(lines))
             due += INTERVAL
             time.sleep(max(0.0, due - time.monotonic()))
 
-    def load(self, end, _):
+    def write_points(self, end):
         connection = self.member.connection()
         while time.monotonic() < end:
             connection.post_lines('/kapacitor/v1/write?db=busy&rp=r', BODY)
 
 
+def compare(report, what, healthy, troubled):
+    """`healthy` and `troubled` have a count for each round."""
+    rates = statistics.median(healthy) / TURN, statistics.median(troubled) / TURN
+    report.show(what + ' per second: all respond; five misbehave', '%.0f; %.0f' % rates)
+    shares = sorted(count / base for count, base in zip(troubled, healthy, strict=True) if base)
+    kept = percentile(shares, 0.75)
+    report.require(what + ' kept, upper quartile of the rounds', '%.2f' % kept, '≥ %g' % MIN_KEPT, kept >= MIN_KEPT)
+
+
 def main():
-    p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    p.add_argument('--programs', required=True, help='directory of kapacitord')
-    p.add_argument('--rounds', type=int, default=5)
-    p.add_argument('--seconds', type=float, default=4.0)
-    p.add_argument('--data', default=None, help='where data directories are created')
-    a = p.parse_args()
+    parser = option_parser(__doc__)
+    parser.add_argument('--rounds', type=int, default=20)
+    options = parser.parse_args()
     sides = []
     with contextlib.ExitStack() as stack:
-        dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='isolation-', dir=a.data))
-        for misbehave in (False, True):
+        dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='isolation-', dir=options.data))
+        for misbehave in False, True:
             receiver = stack.enter_context(TimingReceiver())
-            member = stack.enter_context(start_member(a.programs, os.path.join(dir, str(misbehave)), level='ERROR'))
-            sides.append(Side(member, receiver, misbehave))
-            sides[-1].define()
-            sides[-1].turn(1.0)
-        for side in sides:
-            side.forget_measurements()
-        for _ in range(a.rounds):
-            for side in sides:
-                side.turn(a.seconds)
-    for side, name in zip(sides, ('all answer', 'five misbehave'), strict=True):
-        took = sorted(side.took)
-        print(
-            '%-15s %6.0f events/s delivered, p50 %.1f, p99 %.1f ms; %9.0f points/s of the busy task'
-            % (
-                name,
-                side.delivered / side.time,
-                percentile(took, 0.5),
-                percentile(took, 0.99),
-                side.points / side.time,
-            ),
-            flush=True,
-        )
-    kept = [sides[1].delivered / sides[0].delivered, sides[1].points / sides[0].points]
-    print('kept: %.0f %% of the deliveries, %.0f %% of the points' % (kept[0] * 100, kept[1] * 100))
-    return 0 if min(kept) >= TARGET else 1
+            member = start_member(options.programs, os.path.join(dir, str(misbehave)), level='ERROR')
+            side = Side(stack.enter_context(member), receiver, misbehave)
+            side.define()
+            side.take_turn()  # to warm up
+            sides.append(side)
+        rounds = [[side.take_turn() for side in sides] for _ in range(options.rounds)]
+    healthy, troubled = zip(*rounds, strict=True)
+    report = Report()
+    compare(report, 'events', [turn.events for turn in healthy], [turn.events for turn in troubled])
+    compare(report, 'points', [turn.points for turn in healthy], [turn.points for turn in troubled])
+    return report.status
 
 
 if __name__ == '__main__':

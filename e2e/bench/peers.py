@@ -1,33 +1,29 @@
 #!/usr/bin/env python3
-"""Sends the same alerts to three members and three Alertmanagers in one run, and compares duplicates and delay.
+"""Sends the same alerts to three members and three Alertmanagers, and compares what arrives.
 
-peers.py --programs DIR [--rate 20] [--data DIR] [--delay 10] [--peer-timeout 15]
-
-Each of three network namespaces holds one member and one Alertmanager (Debian's prometheus-alertmanager); client and
-receivers are outside and reach all. Both use their default delays (delay-per-member, cluster.peer-timeout) and send an
-alert at once (group_wait 0, one group per alert). Three phases: no fault (30 s); kill -9 of the first sender of each
-system (60 s, killed after 10); the first sender cut off from the other two for 60 s. The script measures the time from
-just before the first peer receives an alert to its first arrival, and how many more arrive. Exits with 1 if the members
-lost an alert, or sent one twice without a fault.
+Each of three network namespaces holds one member and one Alertmanager. Both systems use their
+default delays, and send each alert at once and by itself. There are three phases: no fault, kill -9
+of each system's first sender, and a partition. The members must lose no alert, repeat none without
+a fault, and take over from a killed member much sooner than Alertmanager does.
 """
 
-import argparse
 import collections
 import contextlib
 import json
 import os
+import random
 import shutil
 import sys
 import tempfile
-import threading
 import time
 
-from cluster import NUMBERED_ALERTS, form, settle, start_member
+from cluster import NUMBERED_ALERTS, form, in_parallel, settle, start_member
 from harness.api import Server
 from harness.checks import until
 from harness.member import DEFAULT_PORTS
 from harness.network import HERE, Network, address, isolate, within
 from harness.process import Process
+from report import Report, option_parser
 from timing_receiver import TimingReceiver, percentile
 
 HOSTS = [1, 2, 3]
@@ -35,6 +31,9 @@ CONF = """route: {{receiver: w, group_by: ['...'], group_wait: 0s, group_interva
 receivers: [{{name: w, webhook_configs: [{{url: '{url}/ok', send_resolved: false}}]}}]
 """
 COUNTED = 'kapacitor_alert_primary_handled_total'
+MAX_TAKEOVER = 0.1  # our p99 with a killed sender, relative to Alertmanager's
+
+Outcome = collections.namedtuple('Outcome', 'lost duplicates p99')
 
 
 class Alertmanager(Process, Server):
@@ -76,127 +75,123 @@ def settle_alertmanagers(peers):
 class Clusters:
     """Three members and three Alertmanagers. The end of `stack` stops them."""
 
-    def __init__(self, a, dir, stack):
-        self.a = a
-        self.next = 1
-        self.begun = [{}, {}]
+    def __init__(self, options, dir, stack):
+        self.options = options
+        self.begun = {}  # the number of an alert -> when it was raised
         self.network = Network()
-        self.receivers = [stack.enter_context(TimingReceiver(address(HERE))) for _ in range(2)]
+        self.our_receiver = stack.enter_context(TimingReceiver(address(HERE)))
+        self.their_receiver = stack.enter_context(TimingReceiver(address(HERE)))
         self.members = []
         self.alertmanagers = []
         for host in HOSTS:
             self.network.add(host)
             where = {'within': within(host), 'host': address(host), 'ports': DEFAULT_PORTS}
-            member = start_member(a.programs, os.path.join(dir, 'm%d' % host), delay=a.delay, **where)
+            member = start_member(options.programs, os.path.join(dir, 'm%d' % host), delay=options.delay, **where)
             self.members.append(stack.enter_context(member))
-            peer = Alertmanager(host, os.path.join(dir, 'a%d' % host), self.receivers[1].url, a.peer_timeout)
+            peer = Alertmanager(host, os.path.join(dir, 'a%d' % host), self.their_receiver.url, options.peer_timeout)
             self.alertmanagers.append(stack.enter_context(peer))
             peer.start()
-        form(self.members, NUMBERED_ALERTS, self.receivers[0].handler)
+        form(self.members, NUMBERED_ALERTS, self.our_receiver.handler)
         settle_alertmanagers(self.alertmanagers)
 
-    def first(self):
-        """The first senders: the member that has handled the most alerts, and the first Alertmanager by name."""
-        counted = [m.metrics()[COUNTED] for m in self.members]
+    def first_senders(self):
+        """The member that has handled the most alerts, and the first Alertmanager by name."""
+        counted = [member.metrics()[COUNTED] for member in self.members]
         ours = self.members[counted.index(max(counted))]
         return ours, min(self.alertmanagers, key=lambda peer: peer.cluster()['name'])
 
-    def tell(self, peers, which, n, send):
-        def one(peer):
-            with contextlib.suppress(OSError):  # it is dead
-                send(peer)
+    def raise_alert(self):
+        """Raises a new alert at all peers that run, and returns its number."""
+        number = len(self.begun)
+        line = 'cpu,host=h%d n=%di %d' % (number, number, time.time_ns())
 
-        self.begun[which][n] = time.monotonic()
-        threads = [threading.Thread(target=one, args=(p,)) for p in peers if p.is_running()]
-        [t.start() for t in threads]
-        [t.join() for t in threads]
+        def send(peer):
+            if peer in self.members:
+                peer.write(line, 'd', 'r')
+            else:
+                peer.post(number)
 
-    def feed(self, seconds, events):
-        """Sends alerts to all at an even rate; `events` are (second, action). Returns the alerts' numbers."""
+        running = [peer for peer in self.members + self.alertmanagers if peer.is_running()]
+        random.shuffle(running)  # so that neither system has a head start
+        self.begun[number] = time.monotonic()
+        in_parallel(send, running)
+        return number
+
+    def feed(self, seconds):
+        """Raises alerts at an even rate, and returns their numbers."""
         start = time.monotonic()
-        first = self.next
-        events = sorted(events, key=lambda event: event[0])
-        for k in range(int(seconds * self.a.rate)):
-            due = start + k / self.a.rate
-            while events and time.monotonic() >= start + events[0][0]:
-                events.pop(0)[1]()
-            time.sleep(max(0.0, due - time.monotonic()))
-            n = self.next
-            self.next += 1
-            line = 'cpu,host=h%d n=%di %d' % (n, n, time.time_ns())
-            ours = threading.Thread(target=self.tell, args=(self.members, 0, n, lambda m: m.write(line, 'd', 'r')))
-            ours.start()
-            self.tell(self.alertmanagers, 1, n, lambda peer: peer.post(n))
-            ours.join()
-        for _, what in events:
-            what()
-        return range(first, self.next)
+        numbers = []
+        for step in range(seconds * self.options.rate):
+            time.sleep(max(0.0, start + step / self.options.rate - time.monotonic()))
+            numbers.append(self.raise_alert())
+        return numbers
 
-
-def rows(clusters, phase, numbers):
-    """Prints a table row for each system. True if the members met their targets."""
-    good = True
-    for which, name in enumerate(('kapacitord', 'Alertmanager')):
-        seen = collections.defaultdict(list)
-        for message, when, _ in clusters.receivers[which].ask('/seen')['arrivals']:
-            seen[int(message)].append(when)
-        took = sorted(min(seen[n]) - clusters.begun[which][n] for n in numbers if n in seen)
-        lost = sum(1 for n in numbers if n not in seen)
-        more = [len(seen[n]) - 1 for n in numbers if n in seen]
-        print(
-            '| %s | %s | %d | %d | %d | %d | %.0f ms | %.2f s | %.2f s |'
-            % (
-                phase,
-                name,
-                len(numbers),
-                lost,
-                sum(m > 0 for m in more),
-                max(more, default=0) + 1,
-                percentile(took, 0.5) * 1000,
-                percentile(took, 0.99),
-                took[-1] if took else float('nan'),
-            ),
-            flush=True,
+    def outcome(self, report, name, receiver, numbers):
+        arrivals = receiver.arrivals_by_number()
+        arrived = [number for number in numbers if number in arrivals]
+        delays = sorted(min(arrivals[number]) - self.begun[number] for number in arrived)
+        lost = len(numbers) - len(arrived)
+        duplicates = sum(len(arrivals[number]) - 1 for number in arrived)
+        report.show(name + ': alerts; lost; duplicates', '%d; %d; %d' % (len(numbers), lost, duplicates))
+        report.show(
+            name + ': p50; p99; max', '; '.join('%.3f s' % percentile(delays, share) for share in (0.5, 0.99, 1))
         )
-        if which == 0:
-            good = not lost and (phase != 'no fault' or not any(more))
-    return good
+        return Outcome(lost, duplicates, percentile(delays, 0.99))
+
+    def compare(self, report, phase, numbers):
+        """Waits until each peer has had its turn. Returns our outcome and Alertmanager's."""
+        time.sleep(2 * max(self.options.delay, self.options.peer_timeout) + 5)
+        ours = self.outcome(report, phase + ', kapacitord', self.our_receiver, numbers)
+        theirs = self.outcome(report, phase + ', Alertmanager', self.their_receiver, numbers)
+        report.equal(phase + ': alerts that we lost', ours.lost, 0)
+        return ours, theirs
+
+
+def no_fault(clusters, report):
+    ours, _ = clusters.compare(report, 'no fault', clusters.feed(30))
+    report.equal('no fault: our duplicates', ours.duplicates, 0)
+
+
+def kill(clusters, report):
+    victims = clusters.first_senders()
+    numbers = clusters.feed(10)
+    for peer in victims:
+        peer.kill()
+    numbers += clusters.feed(20)
+    ours, theirs = clusters.compare(report, 'kill -9', numbers)
+    report.ratio("kill -9: our p99, relative to Alertmanager's", ours.p99, theirs.p99, MAX_TAKEOVER)
+    for peer in victims:
+        peer.start()
+    settle(clusters.members)
+    settle_alertmanagers(clusters.alertmanagers)
+
+
+def partition(clusters, report):
+    victim, _ = clusters.first_senders()
+    numbers = clusters.feed(5)
+    clusters.network.cut(HOSTS[clusters.members.index(victim)], HOSTS)
+    numbers += clusters.feed(60)
+    clusters.network.heal()
+    numbers += clusters.feed(10)
+    clusters.compare(report, 'partition', numbers)
 
 
 def main():
-    p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    p.add_argument('--programs', required=True, help='directory of kapacitord')
-    p.add_argument('--rate', type=int, default=20, help='alerts a second')
-    p.add_argument('--delay', type=float, default=10, help='delay-per-member, seconds')
-    p.add_argument('--peer-timeout', type=float, default=15, help='peer timeout of Alertmanager, seconds')
-    p.add_argument('--data', default=None, help='where data directories are created')
-    a = p.parse_args()
+    parser = option_parser(__doc__)
+    parser.add_argument('--rate', type=int, default=20, help='alerts a second')
+    parser.add_argument('--delay', type=float, default=10, help='delay-per-member, seconds')
+    parser.add_argument('--peer-timeout', type=float, default=15, help='peer timeout of Alertmanager, seconds')
+    options = parser.parse_args()
     if not shutil.which('prometheus-alertmanager'):
         sys.exit("needs Debian's prometheus-alertmanager")
     isolate()
-    waits = 2 * max(a.delay, a.peer_timeout) + 5  # every other peer's turn
     with contextlib.ExitStack() as stack:
-        dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='peers-', dir=a.data))
-        clusters = Clusters(a, dir, stack)
-        print(
-            '| phase | | alerts | lost | with copies | most arrivals | p50 | p99 | max |\n'
-            '|---|---|---|---|---|---|---|---|---|'
-        )
-        numbers = clusters.feed(30, [])
-        time.sleep(waits)
-        good = rows(clusters, 'no fault', numbers)
-        killed = clusters.first()
-        numbers = clusters.feed(60, [(10, lambda: [peer.kill() for peer in killed])])
-        time.sleep(waits)
-        good &= rows(clusters, 'kill -9 of the first', numbers)
-        [peer.start() for peer in killed]
-        settle(clusters.members)
-        settle_alertmanagers(clusters.alertmanagers)
-        alone = HOSTS[clusters.members.index(clusters.first()[0])]
-        numbers = clusters.feed(75, [(5, lambda: clusters.network.cut(alone, HOSTS)), (65, clusters.network.heal)])
-        time.sleep(waits)
-        good &= rows(clusters, 'one cut off for 60 s', numbers)
-        return 0 if good else 1
+        dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='peers-', dir=options.data))
+        clusters = Clusters(options, dir, stack)
+        report = Report()
+        for phase in no_fault, kill, partition:
+            phase(clusters, report)
+    return report.status
 
 
 if __name__ == '__main__':

@@ -1,14 +1,11 @@
 #!/usr/bin/env python3
 """Measures the preview of a week on a real influxd, and how much it delays live alerts.
 
-preview.py --programs DIR [--hosts 100] [--every 10] [--data DIR]
-
-Each host has a week of points like those of Telegraf's cpu, and is busy once a day. The preview compares two thresholds
-of the library's cpu-high. Before and meanwhile, five points a second go through InfluxDB to a live task of the same
-member, and each raises an alert. Exits with 1 if a target is missed.
+Each host has a week of points like those of Telegraf's cpu, and is busy once a day. The preview
+compares two thresholds of the library's cpu-high. Before and meanwhile, five points a second go
+through InfluxDB to a live task of the same member, and each raises an alert.
 """
 
-import argparse
 import contextlib
 import pathlib
 import re
@@ -26,12 +23,13 @@ from harness.influxd import Influxd
 from harness.member import NO_LOGIN
 from harness.receiver import Receiver
 from history import LINES_PER_WRITE, OTHER_FIELDS
+from report import Report, option_parser
 
 DAY = 86400
-MAX_DELAY = 1.0  # seconds, for a live alert
-PROBE_PAUSE = 0.2  # seconds
+MAX_DELAY = 0.05  # of a live alert, as a share of the preview's time
+PROBE_INTERVAL = 0.2  # seconds
 SCRIPT = (pathlib.Path(__file__).parent / '../../library/templates/cpu-high.tick').read_text()
-# Each probe is a group of its own. Within a group, a point after an uneven pause would wait for those in between.
+# Each probe is a group of its own. In one group, a delayed probe would wait for older points.
 LIVE = """stream|from('live').groupBy('sent')
     |alert().message('{{ index .Tags "sent" }}').crit(lambda: TRUE).post('%s/alerts')"""
 
@@ -55,11 +53,12 @@ def fill(influxd, hosts, every):
 def live_alerts(influxd, receiver):
     """Raises alerts. Afterwards, the list that it yields has the delay of each."""
     known = len(receiver.alerts())
-    sent, delays = [], []
+    sent = []
+    delays = []
     stopping = threading.Event()
 
     def probe():
-        while not stopping.wait(PROBE_PAUSE):
+        while not stopping.wait(PROBE_INTERVAL):
             sent.append(time.time())
             influxd.write('live,sent=%r value=1' % sent[-1], 'telegraf')
 
@@ -79,38 +78,39 @@ def start_preview(member):
     return urllib.request.urlopen(member.url + path, urllib.parse.urlencode(form).encode())
 
 
-def measure(member, influxd, receiver, hosts):
-    """Yields what was measured, its value, and whether that is acceptable."""
+def measure(report, member, influxd, receiver, hosts):
     with live_alerts(influxd, receiver) as before:
         until('50 live alerts arrive', lambda: len(receiver.alerts()) >= 50, 60)
-    began, cpu, memory = time.monotonic(), member.cpu(), member.memory()
+    began = time.monotonic()
+    cpu = member.cpu()
+    memory = member.memory()
     with live_alerts(influxd, receiver) as meanwhile, start_preview(member) as response:
         page = response.read().decode()
+    seconds = time.monotonic() - began
     text = re.sub('<.*?>|\u202f', '', page)
     fired = re.search(r'Times fired(\d+ → \d+)', text)
     if not fired:
         sys.exit('the preview has no result: ' + text[-500:])
-    yield 'points', re.search(r'(\d+) points from', text).group(1), True
-    yield 'times fired', fired.group(1), fired.group(1) == '%d → %d' % (7 * hosts, 7 * len(range(0, hosts, 2)))
-    yield "time; the member's CPU", '%.0f s; %.0f s' % (time.monotonic() - began, member.cpu() - cpu), True
-    yield "the member's memory before; at its peak", '%.0f; %.0f MB' % (memory, member.memory('VmHWM')), True
-    yield 'steps of progress', len(set(re.findall(r'<!--\d+%-->', page))), True
+    report.show('points', re.search(r'(\d+) points from', text).group(1))
+    report.equal('times fired', fired.group(1), '%d → %d' % (7 * hosts, 7 * len(range(0, hosts, 2))))
+    report.show("time; the member's CPU", '%.0f s; %.0f s' % (seconds, member.cpu() - cpu))
+    report.show("the member's memory before; at its peak", '%.0f; %.0f MB' % (memory, member.memory('VmHWM')))
+    report.show('steps of progress', len(set(re.findall(r'<!--\d+%-->', page))))
     for when, delays in ('before', before), ('meanwhile', meanwhile):
         value = '%.0f; %.0f ms' % (1000 * statistics.median(delays), 1000 * max(delays))
-        yield '%d live alerts %s: median; longest delay' % (len(delays), when), value, max(delays) <= MAX_DELAY
+        report.show('%d live alerts %s: median; longest delay' % (len(delays), when), value)
+    report.ratio("that delay, relative to the preview's time", max(meanwhile), seconds, MAX_DELAY)
     with start_preview(member) as response:
         next(line for line in response if line != b'<!--0%-->\n')
     began = time.monotonic()
     until('the cancelled preview ends', lambda: 'preview' not in member.cpu_by_thread())
-    yield 'time to cancel', '%.2f s' % (time.monotonic() - began), True
+    report.show('time to cancel', '%.2f s' % (time.monotonic() - began))
 
 
 def main():
-    parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    parser.add_argument('--programs', required=True, help='directory of kapacitord')
-    parser.add_argument('--hosts', type=int, default=100)
+    parser = option_parser(__doc__)
+    parser.add_argument('--hosts', type=int, default=25)
     parser.add_argument('--every', type=int, default=10, help='seconds between two points of a host')
-    parser.add_argument('--data', default=None, help='where data directories are created')
     options = parser.parse_args()
     with contextlib.ExitStack() as stack:
         dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='preview-', dir=options.data))
@@ -125,11 +125,9 @@ def main():
         receiver = Receiver()
         member.define('cpu-high', SCRIPT, 'telegraf')
         member.define('live', LIVE % receiver.url, 'telegraf')
-        rows = list(measure(member, influxd, receiver, options.hosts))
-    print('| measure | value |\n|---|---|')
-    for what, value, is_met in rows:
-        print('| %s | %s%s |' % (what, value, '' if is_met else ' **missed**'))
-    return 0 if all(is_met for *_, is_met in rows) else 1
+        report = Report()
+        measure(report, member, influxd, receiver, options.hosts)
+    return report.status
 
 
 if __name__ == '__main__':

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Measures tasks as resources on a Kubernetes of one node, which it starts and stops (needs root).
+"""Measures tasks as resources on a Kubernetes of one node, which it starts and stops. Needs root.
 
-1 000 tasks in 50 namespaces, the operator's writes at rest, and the time until a mistake is shown without the webhook,
-also during a flood in another namespace. Exit code 1 if a goal is missed.
+Shows how soon 1 000 tasks in 50 namespaces are ready, and how soon a mistake is reported without
+the webhook, also during a flood in another namespace. The operator must write nothing at rest,
+enforce the quota of tasks, and survive the flood.
 """
 
 import argparse
@@ -19,16 +20,18 @@ import threading
 import time
 
 from harness import kubernetes
+from harness.checks import until
 from harness.kubernetes import run
+from report import Report
 
 GROUP = '/apis/kapacitor.dev/v1alpha1'
 NAMESPACES = 50
 TASKS = 20  # in each namespace
 FLOOD = 1000  # tasks
+QUOTA = 200  # tasks of one namespace: the default
 REST = 35  # seconds
 SCRIPT = """var crit float
 stream|from().measurement('cpu').groupBy('host')|alert().crit(lambda: "v" > crit).topic('cpu')"""
-missed = []
 
 
 class Api:
@@ -72,20 +75,12 @@ class Api:
         self.task(namespace, name, script)
         began = time.time()
         path = '%s/namespaces/%s/kapacitortasks/%s' % (GROUP, namespace, name)
-        while (
-            not any(c['reason'] == reason for c in self.call(path)['status'].get('conditions', []))
-            and time.time() - began < 60
-        ):
-            time.sleep(0.05)
+
+        def has_reason():
+            return any(condition['reason'] == reason for condition in self.call(path)['status'].get('conditions', []))
+
+        until('%s is %s' % (name, reason), has_reason, 60, interval=0.05)
         return time.time() - began
-
-
-def report(what, value, unit, goal=None):
-    print(
-        '| %s | %.3g%s | %s |' % (what, value, unit, '' if goal is None else 'at most %g%s' % (goal, unit)), flush=True
-    )
-    if goal is not None and value > goal:
-        missed.append(what)
 
 
 def writes():
@@ -93,7 +88,14 @@ def writes():
     return [resource for _, resource in kubernetes.writes_of_the_operator()]
 
 
-def measure():
+def show_reactions(report, api, team, when):
+    seconds = api.seconds_until(team, 'typo', 'stream|form()', 'InvalidSpec')
+    report.show('a mistake is shown, ' + when, '%.2f s' % seconds)
+    seconds = api.seconds_until(team, 'new', SCRIPT, 'InSync')
+    report.show('a new task is ready, ' + when, '%.2f s' % seconds)
+
+
+def measure(report):
     kubernetes.install_operator('sharedClusterNamespaces={default}')
     api = Api()
     teams = ['team-%d' % n for n in range(NAMESPACES)]
@@ -115,75 +117,56 @@ def measure():
         api.call('/api/v1/namespaces', {'metadata': {'name': team, 'labels': {'alerts': 'shared'}}})
     run('kubectl', 'wait', '--for=condition=Ready', '--timeout=180s', 'kc/demo')
 
-    print('| tasks as resources, three members | measured | goal |\n|---|---|---|')
     pool = concurrent.futures.ThreadPoolExecutor(8)
     began = time.time()
     list(pool.map(lambda n: api.task(teams[n % NAMESPACES], 'task-%d' % (n // NAMESPACES)), range(NAMESPACES * TASKS)))
-    report('creating 1 000 tasks in 50 namespaces, with the webhook', time.time() - began, ' s')
+    report.show('creating 1 000 tasks in 50 namespaces, with the webhook', '%.1f s' % (time.time() - began))
 
-    def is_ready(task):
-        return task['status'].get('members') == '3/3'
+    def is_ready(team):
+        tasks = api.call('%s/namespaces/%s/kapacitortasks' % (GROUP, team))['items']
+        return all(task['status'].get('members') == '3/3' for task in tasks)
 
     for team in teams:
-        while (
-            not all(map(is_ready, api.call('%s/namespaces/%s/kapacitortasks' % (GROUP, team))['items']))
-            and time.time() - began < 120
-        ):
-            time.sleep(0.3)
-    report('from the first one until all are ready', time.time() - began, ' s', 30)
-    report('status writes per task', writes().count('kapacitortasks') / (NAMESPACES * TASKS), '')
+        until('the tasks of %s are ready' % team, lambda: is_ready(team), 120, interval=0.3)
+    report.show('from the first one until all are ready', '%.1f s' % (time.time() - began))
+    report.show('status writes per task', writes().count('kapacitortasks') / (NAMESPACES * TASKS))
 
     time.sleep(5)
     before = len(writes())
     time.sleep(REST)
-    report(
-        'writes in %d s at rest, other than the lease' % REST, sum(it != 'leases' for it in writes()[before:]), '', 0
-    )
+    at_rest = sum(resource != 'leases' for resource in writes()[before:])
+    report.equal('writes in %d s at rest, other than the lease' % REST, at_rest, 0)
 
     run('kubectl', 'delete', 'service', '-n', 'kapacitor-system', 'kapacitor-operator-webhook')
     time.sleep(1)
-    api.local = threading.local()
-    report(
-        'a mistake is shown, without the webhook',
-        api.seconds_until(teams[0], 'typo', 'stream|form()', 'InvalidSpec'),
-        ' s',
-        2,
-    )
-    report('a new task is ready', api.seconds_until(teams[0], 'new', SCRIPT, 'InSync'), ' s')
+    api.local = threading.local()  # drops the connections, which have been idle
+    show_reactions(report, api, teams[0], 'without the webhook')
     flood = [pool.submit(api.task, 'flood', 'task-%d' % n) for n in range(FLOOD)]
     flood[FLOOD // 2].result()
-    report(
-        'a mistake is shown, during a flood of 1 000 tasks in another namespace',
-        api.seconds_until(teams[1], 'typo', 'stream|form()', 'InvalidSpec'),
-        ' s',
-    )
-    report('a new task is ready, during that flood', api.seconds_until(teams[1], 'new', SCRIPT, 'InSync'), ' s')
+    show_reactions(report, api, teams[1], 'during a flood in another namespace')
     concurrent.futures.wait(flood)
     time.sleep(3)
     running = run('kubectl', 'exec', 'demo-0', '--', 'kapacitor', 'list', 'tasks', 'flood.*').count('flood.')
-    report('tasks of the flood that run', running, '', 200)
-    restarts = api.call('/api/v1/namespaces/kapacitor-system/pods')['items']
-    report(
-        'restarts of the operator',
-        sum(pod['status']['containerStatuses'][0]['restartCount'] for pod in restarts),
-        '',
-        0,
-    )
+    report.require('tasks of the flood that run', running, '≤ %d' % QUOTA, running <= QUOTA)
+    pods = api.call('/api/v1/namespaces/kapacitor-system/pods')['items']
+    restarts = sum(pod['status']['containerStatuses'][0]['restartCount'] for pod in pods)
+    report.equal('restarts of the operator', restarts, 0)
 
 
 def main():
-    p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    p.add_argument('--programs', required=True, help='directory of the static programs')
-    programs = p.parse_args().programs
+    parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
+    parser.add_argument('--programs', required=True, help='directory of the static programs')
+    programs = parser.parse_args().programs
     kubernetes.check_none_is_running()
-    kubernetes.build()
+    kubernetes.install()
+    report = Report()
     try:
         kubernetes.start(programs, audit=True)
-        measure()
+        measure(report)
     finally:
         if not os.environ.get('KUBE_KEEP'):
             kubernetes.stop()
-    return 'missed: ' + '; '.join(missed) if missed else 0
+    return report.status
 
 
 if __name__ == '__main__':

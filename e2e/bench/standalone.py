@@ -4,22 +4,23 @@ import contextlib
 import os
 import tempfile
 
-from harness.member import NO_LOGIN, Member, options_for_the_original
+from harness.member import NO_LOGIN, Member, kapacitord, options_for_the_original
 
 BODY = 5000  # points per request
 HOSTS = 200  # series
-POLL = 0.05  # seconds between two questions to a daemon whose use of the CPU is measured
+POLL = 0.05  # seconds between two polls of a daemon whose CPU time is measured
 
 
 @contextlib.contextmanager
-def standalone(program, data, *options, under=()):
-    """Runs a daemon in a new directory below `data`. `under`: a command that runs it, such as valgrind."""
+def standalone(options, *settings, under=()):
+    """Runs a daemon in a new directory. `under` is a command that runs it, such as valgrind."""
     # A Go daemon's idle spinning would count as instructions.
     environment = {'GOMAXPROCS': '1'} if under else {}
-    command = [*under, os.path.abspath(program)]
-    with tempfile.TemporaryDirectory(prefix='measure-', dir=data and os.path.abspath(data)) as dir:
+    command = [*under, *kapacitord(options.programs)]
+    data = options.data and os.path.abspath(options.data)
+    with tempfile.TemporaryDirectory(prefix='measure-', dir=data) as dir:
         defaults = [options_for_the_original(dir), NO_LOGIN, {'logging': {'file': dir + '/log', 'level': 'ERROR'}}]
-        with Member(command, dir, *defaults, *options, timeout=600, environment=environment) as daemon:
+        with Member(command, dir, *defaults, *settings, timeout=600, environment=environment) as daemon:
             daemon.run(within=60)
             yield daemon
 
@@ -30,9 +31,9 @@ def querying(influxd):
     return {'influxdb': [section | {'disable-subscriptions': True}]}
 
 
-def body(k):
-    """The points of request number `k`."""
-    start = 1_600_000_000 + k * (BODY // HOSTS)
+def body(number):
+    """The points of the request with this number."""
+    start = 1_600_000_000 + number * (BODY // HOSTS)
     line = 'cpu,host=h%d,dc=dc%d value=%d.5,idle=%di %d'
     lines = (line % (i % HOSTS, i % 3, i * 7 % 100, i % 100, (start + i // HOSTS) * 10**9) for i in range(BODY))
     return '\n'.join(lines).encode()
@@ -41,3 +42,8 @@ def body(k):
 def stats(daemon, task, node):
     """The counters of the first node of this kind."""
     return next(values for name, values in daemon.node_stats(task).items() if name.startswith(node))
+
+
+def heap_bytes(daemon):
+    """Resident memory without the pages of the program, which depend on the page cache."""
+    return daemon.memory('RssAnon') * 2**20

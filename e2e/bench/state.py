@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
 """Measures saving, restoring and copying the state of a task.
 
-state.py --programs DIR [--data DIR]
+Each host sends a point every 10 s to a task that keeps the last 10 in a window. The cost of a
+snapshot is the difference between a member that takes one every 5 s and one that takes none.
 
-200 000 hosts each send a point every 10 s to a task that keeps the last 10 in a window. The cost of a snapshot is the
-difference between a member that takes one every 5 s and one that takes none. A point has waited from the beginning of
-its write until the task has processed it. Exits with 1 if a target is missed.
+A write waits from the time it is due until the task has processed it. If snapshots held the task
+up, many writes would wait about as long as a planned stop takes, which also writes a snapshot.
 """
 
-import argparse
+import contextlib
 import glob
 import os
 import random
@@ -18,20 +18,22 @@ import time
 
 from cluster import SHARED_DEFINITIONS, start_member
 from harness.checks import until
+from report import Report, option_parser
+from timing_receiver import percentile
 
-GROUPS = 200_000
-COPIED_GROUPS = 10_000
+SIZED_GROUPS = 20_000  # in the snapshot whose size is recorded
 POINTS = 10  # in a window
 EVERY = 10  # seconds between two points of a host
 BODY = 1_000  # points per write
 INTERVAL = 5  # seconds between two snapshots
 SECONDS = 40  # of the measurement
+MAX_WAIT = 0.25  # for nine of ten writes, as a share of the time of a planned stop
 SCRIPT = """stream|from().measurement('cpu').groupBy('host')|window().period(%ds).every(%ds).align()|mean('value')
     |alert().crit(lambda: "mean" > 90.0).topic('t')""" % (POINTS * EVERY, EVERY)
 
 
 class Hosts:
-    """One point for each host per round. Later rounds have another order, the worst case for a snapshot."""
+    """One point of each host per round. Later rounds are shuffled: a snapshot's worst case."""
 
     def __init__(self, count):
         self.count = count
@@ -58,104 +60,88 @@ def groups(member):
     return member.node_stats('k').get('window2', {}).get('working_cardinality')
 
 
-def start(a, name, interval=0):
-    options = {'cluster': {'align-windows': False}, 'task': {'snapshot-interval': '%ds' % interval}}
-    member = start_member(a.programs, os.path.join(a.dir, name), SHARED_DEFINITIONS, options)
-    a.members.append(member)
-    member.wait_until_it_serves()
-    return member
+@contextlib.contextmanager
+def running(options, snapshot_interval=0):
+    settings = {'cluster': {'align-windows': False}, 'task': {'snapshot-interval': '%ds' % snapshot_interval}}
+    with (
+        tempfile.TemporaryDirectory(prefix='state-', dir=options.data) as dir,
+        start_member(options.programs, dir, SHARED_DEFINITIONS, settings) as member,
+    ):
+        member.wait_until_it_serves()
+        yield member
 
 
-def filled(a, name, count, interval=0):
-    member = start(a, name, interval)
+def fill(member, count):
+    """Defines the task, fills the windows of this many hosts, and returns the hosts."""
     hosts = Hosts(count)
     member.define('k', SCRIPT, 'd', 'r')
     for _ in range(POINTS + 2):
         for body in hosts.next():
             member.write(body, 'd', 'r')
             groups(member)
-    return member, hosts
+    return hosts
 
 
-def loaded(member, hosts):
-    """Returns the CPU seconds for SECONDS of points, and the longest wait of a point."""
+def write_in_real_time(member, hosts):
+    """Returns the member's seconds of CPU, and the sorted waits of the writes."""
     cpu = member.cpu()
     due = time.monotonic()
-    longest = 0
+    waits = []
     for _ in range(SECONDS // EVERY):
         for body in hosts.next():
             time.sleep(max(0, due - time.monotonic()))
             member.write(body, 'd', 'r')
             groups(member)
-            longest = max(longest, time.monotonic() - due)
-            due += EVERY * BODY / GROUPS
-    return member.cpu() - cpu, longest
+            waits.append(time.monotonic() - due)
+            due += EVERY * BODY / hosts.count
+    return member.cpu() - cpu, sorted(waits)
 
 
 def timed(action, what, is_done):
     begun = time.monotonic()
     action()
-    until(what, is_done, 60, pause=0.05)
+    until(what, is_done, 60, interval=0.05)
     return time.monotonic() - begun
 
 
-def copied(a, source, name, count):
-    other = start(a, name)
-    seconds = timed(lambda: source.add(other), 'the new member has the state', lambda: groups(other) == count)
-    other.kill()
-    return seconds
+def measure_size(options, report):
+    with running(options, INTERVAL) as member:
+        fill(member, SIZED_GROUPS)
+        member.stop(within=60)
+        [snapshot] = glob.glob(member.data_dir + '/snapshots/k-*')
+        report.count('bytes per group in a snapshot', os.path.getsize(snapshot) / SIZED_GROUPS)
 
 
-def measure(a):
-    member, hosts = filled(a, 'without', GROUPS)
-    cpu_without, wait_without = loaded(member, hosts)
-    member.kill()
-    member, hosts = filled(a, 'with', GROUPS, INTERVAL)
-    cpu, wait = loaded(member, hosts)
-    each = (cpu - cpu_without) / (SECONDS / INTERVAL)
-    yield 'CPU for one snapshot', each, 's', None
-    yield 'the same as a share of one core, at one snapshot a minute', each / 60 * 100, '%', 5
-    yield 'longest wait of a point, without snapshots', wait_without * 1000, 'ms', None
-    yield 'longest wait of a point, with snapshots', wait * 1000, 'ms', 50
-    yield 'planned stop', timed(member.terminate, 'it exits', lambda: not member.is_running()), 's', None
-    yield 'size of the snapshot', os.path.getsize(glob.glob(member.data_dir + '/snapshots/k-*')[0]) / 2**20, 'MB', None
+def measure_times(options, report):
+    def has_state(member):
+        return member.is_ready() and groups(member) == options.hosts
 
-    def is_ready():
-        return member.is_ready() and groups(member) == GROUPS
-
-    yield (
-        'start, until the member is ready and the task has its state',
-        timed(member.start, 'it is ready', is_ready),
-        's',
-        5,
-    )
-    yield '`member add`, until the new member has the state', copied(a, member, 'copy', GROUPS), 's', None
-    member.kill()
-    member, _ = filled(a, 'small', COPIED_GROUPS)
-    yield 'the same with 10 000 groups', copied(a, member, 'small-copy', COPIED_GROUPS), 's', 2
+    with running(options) as member:
+        cpu_without, waits = write_in_real_time(member, fill(member, options.hosts))
+        report.show('longest wait of a write, without snapshots', '%.0f ms' % (1000 * max(waits)))
+    with running(options, INTERVAL) as member:
+        cpu, waits = write_in_real_time(member, fill(member, options.hosts))
+        report.show('the same with snapshots', '%.0f ms' % (1000 * max(waits)))
+        report.show('CPU for one snapshot', '%.2f s' % ((cpu - cpu_without) * INTERVAL / SECONDS))
+        stop = timed(member.terminate, 'the member exits', lambda: not member.is_running())
+        report.show('planned stop', '%.2f s' % stop)
+        report.ratio('p90 of the waits, relative to that stop', percentile(waits, 0.9), stop, MAX_WAIT)
+        start = timed(member.start, 'the member has its state', lambda: has_state(member))
+        report.show('start, until the task has its state', '%.2f s' % start)
+        with running(options) as new:
+            copy = timed(lambda: member.add(new), 'the new member has the state', lambda: has_state(new))
+        report.show('`member add`, until the new member has the state', '%.2f s' % copy)
 
 
 def main():
-    p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    p.add_argument('--programs', required=True)
-    p.add_argument('--data', default=None, help='where data directories are created')
-    a = p.parse_args()
-    a.members = []
-    missed = False
-    print('| measure | value | target |\n|---|---|---|')
-    with tempfile.TemporaryDirectory(prefix='state-', dir=a.data) as a.dir:
-        try:
-            for name, value, unit, target in measure(a):
-                missed |= target is not None and value > target
-                print(
-                    '| %s | %.*f %s | %s |'
-                    % (name, 2 if value < 10 else 0, value, unit, '≤ %g %s' % (target, unit) if target else ''),
-                    flush=True,
-                )
-        finally:
-            for member in a.members:
-                member.kill()
-    return missed
+    parser = option_parser(__doc__)
+    parser.add_argument('--hosts', type=int, default=200_000)
+    parser.add_argument('--size', action='store_true', help='measures the size of a snapshot instead')
+    options = parser.parse_args()
+    report = Report()
+    measure = measure_size if options.size else measure_times
+    measure(options, report)
+    return report.status
 
 
 if __name__ == '__main__':

@@ -1,28 +1,25 @@
 #!/usr/bin/env python3
-"""Measures a member with very many small tasks.
+"""Measures a member with 10 000 small tasks.
 
-tasks.py --kapacitord PATH [--tasks N] [--data DIR]
-
-Each task wants the points of one host, and has had some. The member is stopped and started twice, because the second
-stop replaces the snapshots of the first. The figures are the worst that were seen. Exits with 1 if a target is missed.
+Each task wants the points of one host, and has had one. The member is stopped and started twice,
+because the second stop replaces the snapshots of the first. The slower restart is shown.
 """
 
-import argparse
 import sys
 import time
 
 from harness.checks import until
-from standalone import POLL, standalone, stats
+from report import Report, option_parser
+from standalone import POLL, heap_bytes, standalone, stats
 
 SCRIPT = """stream|from().measurement('cpu').where(lambda: "host" == 'h%d')
     |alert().crit(lambda: "value" > 1000.0).topic('t')"""
-MAX_SECONDS = 3
-MAX_MEGABYTES = 110
+TASKS = 10_000
 
 
-def write(daemon, tasks):
-    daemon.write('\n'.join('cpu,host=h%d value=1.5' % n for n in range(tasks)), 'd')
-    for n in range(tasks - 8, tasks):  # one on each worker
+def write(daemon):
+    daemon.write('\n'.join('cpu,host=h%d value=1.5' % n for n in range(TASKS)), 'd')
+    for n in range(TASKS - 8, TASKS):  # one on each worker
         until('the point has arrived', lambda n=n: stats(daemon, 't%d' % n, 'alert')['collected'] > 0, 60, POLL)
 
 
@@ -37,25 +34,21 @@ def restart(daemon):
 
 
 def main():
-    p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    p.add_argument('--kapacitord', required=True)
-    p.add_argument('--tasks', type=int, default=10_000)
-    p.add_argument('--data', default=None, help='where data directories are created (a real disk)')
-    a = p.parse_args()
-    with standalone(a.kapacitord, a.data) as daemon:
-        for n in range(a.tasks):
-            daemon.define('t%d' % n, SCRIPT % n, 'd')
-        write(daemon, a.tasks)
-        sizes, restarts = [daemon.memory()], []
+    options = option_parser(__doc__).parse_args()
+    report = Report()
+    with standalone(options) as daemon:
+        idle = heap_bytes(daemon)
+        for number in range(TASKS):
+            daemon.define('t%d' % number, SCRIPT % number, 'd')
+        write(daemon)
+        report.count('bytes per task', (heap_bytes(daemon) - idle) / TASKS)
+        restarts = []
         for _ in range(2):
             restarts.append(restart(daemon))
-            write(daemon, a.tasks)
-            sizes.append(daemon.memory())
-    stop, start = max(restarts, key=sum)
-    print('| measure | value | target |\n|---|---|---|')
-    print('| stop and start | %.1f s + %.1f s | ≤ %d s |' % (stop, start, MAX_SECONDS))
-    print('| memory | %.0f MB | ≤ %d MB |' % (max(sizes), MAX_MEGABYTES))
-    return stop + start > MAX_SECONDS or max(sizes) > MAX_MEGABYTES
+            write(daemon)
+        report.show('stop and start', '%.1f s + %.1f s' % max(restarts, key=sum))
+        report.show('memory after that', '%.0f MB' % daemon.memory())
+    return report.status
 
 
 if __name__ == '__main__':

@@ -1,10 +1,11 @@
-"""An HTTP receiver of alerts for measurements: responds to each POST after a pause, or misbehaves as its path says.
+"""An HTTP receiver that notes when alerts arrive, or misbehaves as its path says.
 
-It stands apart from harness/receiver.py because its own delay would be part of each figure. It has a process of its
-own, so that it never waits for the threads that write points, and it parses no more of a request than it needs.
+The delay of harness/receiver.py would be part of each figure. This receiver has a process of its
+own, so that it never waits for the threads that write points, and it parses as little as it can.
 
-/ok responds 200 after the pause; /refuse responds 500 at once; /hang never responds; /endless responds, and its body
-never ends. Arrivals are (the alert's message, seconds of CLOCK_MONOTONIC, which all processes share, connection).
+/ok responds 200 after 5 ms; /refuse responds 500 at once; /hang never responds; the body of
+/endless never ends. An arrival has the alert's message, the time, and the number of the connection.
+Times are seconds of CLOCK_MONOTONIC, which all processes share.
 """
 
 import asyncio
@@ -21,9 +22,8 @@ LENGTH = re.compile(rb'\r\ncontent-length: *(\d+)', re.I)
 OK = b'HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n'
 REFUSED = b'HTTP/1.1 500 Internal Server Error\r\nContent-Length: 0\r\n\r\n'
 ENDLESS = b'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n'
-PAUSE = 0.005  # seconds
+RESPONSE_TIME = 0.005  # seconds
 ARRIVALS = []
-LATE = []  # seconds by which each response was later than the pause
 
 
 class Connection(asyncio.Protocol):
@@ -44,27 +44,24 @@ class Connection(asyncio.Protocol):
             size = end + 4 + (int(length.group(1)) if length else 0)
             if len(self.buffer) < size:
                 return
-            body, self.buffer = self.buffer[end + 4 : size], self.buffer[size:]
+            body = self.buffer[end + 4 : size]
+            self.buffer = self.buffer[size:]
             self.request(now, head, body)
 
     def request(self, now, head, body):
         path = head.split(b' ', 2)[1]
         if head.startswith(b'GET'):
-            answer = json.dumps(len(ARRIVALS) if path == b'/count' else {'arrivals': ARRIVALS, 'late': LATE}).encode()
+            answer = json.dumps(len(ARRIVALS) if path == b'/count' else {'arrivals': ARRIVALS}).encode()
             self.transport.write(b'HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n' % len(answer) + answer)
         elif path == b'/ok':
             message = MESSAGE.search(body)
             ARRIVALS.append((message.group(1).decode() if message else '', now, self.number))
-            asyncio.get_running_loop().call_later(PAUSE, self.answer, now + PAUSE)
+            asyncio.get_running_loop().call_later(RESPONSE_TIME, self.transport.write, OK)
         elif path == b'/refuse':
             self.transport.write(REFUSED)
         elif path == b'/endless':
             self.transport.write(ENDLESS)
             self.drip()
-
-    def answer(self, due):
-        LATE.append(time.monotonic() - due)
-        self.transport.write(OK)
 
     def drip(self):
         if not self.transport.is_closing():
@@ -96,6 +93,13 @@ class TimingReceiver:
 
     def ask(self, path):
         return json.loads(self.server.call('GET', path))
+
+    def arrivals_by_number(self):
+        """For alerts whose message is a number: that number -> the times at which it arrived."""
+        arrivals = {}
+        for message, when, _ in self.ask('/seen')['arrivals']:
+            arrivals.setdefault(int(message), []).append(when)
+        return arrivals
 
 
 def percentile(values, share):
