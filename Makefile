@@ -15,8 +15,7 @@ IMAGES   := kapacitord kapacitor-operator
 image     = $(or $(REGISTRY),kapacitor)/$(1):$(shell release/version.sh)
 
 # These share the static build of `make test`.
-e2e kube-up soak: export CARGO_BUILD_TARGET = $(TARGET)
-bench soak: export WITH_SIMULATOR = 1
+e2e kube-up: export CARGO_BUILD_TARGET = $(TARGET)
 
 .PHONY: help
 help: ## list the targets
@@ -94,8 +93,8 @@ test-release: ## after `make release`: publish to a registry on this machine, an
 	@e2e/release.sh
 
 .PHONY: soak
-soak: setup programs ## before a release: load, faults and new seeds, for at least MINUTES (45)
-	@e2e/soak.sh $(or $(MINUTES),45)
+soak: ## before a release: slow tests, load, faults and new seeds; PART=NAME runs one part, PART=list names them
+	@e2e/soak.sh $(PART)
 
 .PHONY: e2e
 e2e: programs ## run the cluster scenarios on a real Kubernetes with several nodes, then the images and the demo
@@ -104,9 +103,8 @@ e2e: programs ## run the cluster scenarios on a real Kubernetes with several nod
 	@env -u KUBECONFIG e2e/demo/kube.py --programs $(RELEASE)
 
 .PHONY: bench
-bench: setup programs ## measure instructions per point and rates, in the format of docs/benchmarks.md
-	@e2e/install/packages.sh valgrind
-	@e2e/bench/bench.sh $(RELEASE)
+bench: ## run the benchmarks of docs/benchmarks.md; PART as for soak; UPDATE=1 records the counts
+	@e2e/bench/bench.sh $(PART)
 
 .PHONY: kube-bench
 kube-bench: programs ## measure the operator on a real Kubernetes (memory, times, idle writes), in the format of docs/benchmarks.md

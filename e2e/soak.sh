@@ -1,33 +1,62 @@
 #!/usr/bin/env bash
-# Tests the shipped programs before a release: ordinary operation for a third of MINUTES, the other slow tests with processes,
-# and all faults of e2e/comparison. Then it simulates new seeds until MINUTES have passed.
-# Every part runs at least once, however long that takes. Prints each failure and the command that repeats it.
-#   soak.sh MINUTES
+# The tests before a release: those that are too slow for `make test`, and new random seeds.
+#   soak.sh [PART…]    default: all
+#     SEED=N           repeats an earlier run
+#     SEEDS=N          simulates this many runs of each kind (20)
+#     PROGRAMS=DIR     tests these programs instead of building them
+# The parts `seeds` and `slow` may share the machine. The others need it for themselves.
 set -uo pipefail
-cd "$(dirname "$0")/.."
-programs=${CARGO_TARGET_DIR:-$PWD/target}/$(release/target.sh)/release end=$((SECONDS + ${1:?minutes} * 60)) failed=0 parts=0
+cd "$(dirname "$0")/.." || exit
+# shellcheck source=e2e/parts.sh
+source e2e/parts.sh
+seed=${SEED:-$(($(date +%s) % 1000000 * 1000))}
 
-# part COMMAND…: runs the command, and reports its result.
-part() {
-    local began=$SECONDS
-    parts=$((parts + 1))
-    echo "== $*"
-    if "$@"; then echo "-- ok, $((SECONDS - began)) s"; else failed=$((failed + 1)); echo "-- FAILED; to repeat: $*"; fi
+part seeds 10 'simulated clusters under random faults'
+part_seeds() {
+    local campaign members chaos
+    build simulate
+    for campaign in single several; do
+        chaos=("$programs/simulate" chaos --campaign "$campaign" --seeds "$seed..$((seed + ${SEEDS:-20}))")
+        for members in 2 3 5 10; do
+            step "${chaos[@]}" --members $members
+        done
+        step "${chaos[@]}" --members 5 --task-members 2
+    done
 }
 
-# Derive the seeds from the clock, so that each run uses new ones.
-seed=$(($(date +%s) % 1000000 * 1000))
-part env KAPACITOR_PROGRAMS="$programs" MINUTES=$((($1 + 2) / 3)) RUST_TEST_THREADS=1 e2e/processes.sh --ignored
-part env KAPACITOR_PROGRAMS="$programs" KILLS=200 e2e/processes.sh kill_9
-part e2e/comparison/long.sh "$programs" "$seed"
-while true; do
-    for members in 2 3 5 10; do
-        for campaign in single several; do
-            part "$programs/simulate" chaos --campaign $campaign --members $members --seeds $seed..$((seed + 30)) --minutes 10
-        done
-    done
-    [ "$SECONDS" -lt "$end" ] || break
-    seed=$((seed + 1000))
-done
-echo "$((parts - failed)) passed, $failed failed"
-[ "$failed" = 0 ]
+part slow 10 'slow unit tests and fixed seeds, in the debug build'
+part_slow() {
+    step e2e/test.sh slow
+}
+
+part processes 30 "ordinary operation, changes under load, 200 kills, Kafka, the original's command line"
+part_processes() {
+    packages --static --tests
+    build kapacitord kapacitor kapacitorctl
+    # The tests themselves share the static build of `make test`.
+    local settings=(CARGO_BUILD_TARGET="$(release/target.sh)" KAPACITOR_PROGRAMS="$programs")
+    # In twelve minutes of ordinary operation, each of three members restarts twice.
+    step env "${settings[@]}" MINUTES=12 RUST_TEST_THREADS=1 e2e/processes.sh --ignored
+    step env "${settings[@]}" KILLS=200 e2e/processes.sh kill_9
+}
+
+comparison() {
+    packages influxdb nftables iproute2
+    build kapacitord
+    step e2e/comparison/long.sh "$programs" "$1" "$seed"
+}
+
+part faults 27 'faults of members and networks, and gaps'
+part_faults() { comparison faults; }
+
+part writers 8 'late and repeated points, and the set-ups of Telegraf'
+part_writers() { comparison writers; }
+
+part overload 35 'too little CPU or memory; needs the right to create cgroups'
+part_overload() {
+    comparison overload
+    build kapacitord kapacitor
+    step e2e/comparison/little_memory.py --programs "$programs"
+}
+
+run_parts "$@"

@@ -3,13 +3,17 @@
 # are in.
 #   programs.sh [amd64|arm64]    default: the architecture of this machine
 # A native build needs only Rust and musl-tools. A cross build also needs Python.
-# WITH_SIMULATOR=1 also builds `simulate`, which is not shipped.
+# ONLY="NAME…" builds only these programs. It may name `simulate`, which is not shipped.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 target=$(release/target.sh "${1-}")
 release/toolchain.sh "${1-}"
 packages=(-p kapacitord -p cli -p kapacitor-operator)
-[ -z "${WITH_SIMULATOR-}" ] || packages+=(-p sim)
+# The packages stay selected, because together they decide the features of their dependencies.
+for name in ${ONLY-}; do
+    packages+=(--bin "$name")
+    [ "$name" != simulate ] || packages+=(-p sim)
+done
 
 # The same commit must give the same bytes, so neither a path of this machine nor the date
 # (mimalloc) may get in.

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
-# The long form of the comparison: all faults in clusters of several shapes, the gaps, the writers' faults and set-ups, the scenarios, then overload.
-# Takes about 80 minutes, and needs release programs and the right to create cgroups.
+# The long runs of the comparison, for `make soak`. They need release programs.
 # Prints the command that repeats each run, and keeps the logs of those that fail.
-#   long.sh PROGRAMS [SEED]
+#   long.sh PROGRAMS faults|writers|overload [SEED]
 set -uo pipefail
-seed=${2:-1}
+seed=${3:-1}
 main=("$(dirname "$0")/main.py" --programs "${1:?directory of kapacitord}" --seed "$seed")
-passed=0 failed=0 log=$(mktemp -d)
+passed=0
+failed=0
+log=$(mktemp -d)
 trap 'rm -rf "$log"' EXIT
 
 # together OPTIONS…: one run for each argument, all at the same time.
@@ -31,7 +32,8 @@ together() {
     done
 }
 
-# against_one CASE: summed over three seeds, three members lose no more than one, within 1 % of all changes.
+# against_one CASE: summed over three seeds, three members must lose no more changes of level than
+# one member does, within 1 % of all changes.
 against_one() {
     local lost=(0 0) changes=(0 0) results=0 verdict=ok s n
     for s in "$seed" $((seed + 1)) $((seed + 2)); do
@@ -44,29 +46,41 @@ against_one() {
     if ((results == 6 && 100 * (lost[1] - lost[0]) <= changes[1])); then
         passed=$((passed + 1))
     else
-        failed=$((failed + 1)) verdict=FAILED
+        failed=$((failed + 1))
+        verdict=FAILED
     fi
     printf '\n%-6s  %s: three members lose no more than one (%d and %d of %d; %d of 6 runs ended)\n' \
         "$verdict" "$1" "${lost[1]}" "${lost[0]}" "${changes[1]}" "$results"
 }
 
-gaps=restart-all,kill-all,down-60s,all-subscriptions-dropped,all-writes-refused,all-writes-blocked
-writers=none,retries,abandoned-requests,backfill,writers-cut-off-20s,writers-cut-off-120s,some-writers-cut-off
-# In a partition, a member starts the tasks of the others with only their history, and its alerts differ (docs/faults.md).
-spread=pause-3s,pause-20s,refused-writes,no-network-4s,no-network-12s,no-network-40s,slow-return,dropped-subscription,join,rolling-restart,kill,redefine,edit,wipe,remove-offline,remove
-# At most two clusters are edited at a time. More saturate two cores, so that a task stays disabled for longer than the
-# five seconds in which it misses nothing (docs/changes-and-gaps.md).
-together "--members 2" "--members 5" "--members 3 --faults $gaps"
-together "--members 3" "--members 5 --task-members 2 --faults $spread" "--members 1 --faults $gaps,edit"
-together "--faults $writers "{"--members 1","--members 3","--setup several-urls"}
-together "--faults rolling-restart --setup "{several-urls,balancer}
-together "--scenario "{all-stall,all-miss-writes,complete-member-dies,direct-write}
-together "--scenario saturated"
-together "--overload limit"
-together "--overload "{writers-cut-off,starve-one,expensive}
-against_one starve-all
-against_one burst
-printf '\n== little memory\n'
-if "$(dirname "$0")/little_memory.py" --programs "$1"; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
+case ${2-} in
+faults)
+    gaps=restart-all,kill-all,down-60s,all-subscriptions-dropped,all-writes-refused,all-writes-blocked
+    # All faults but the partition. There a member starts the tasks of the others with only their
+    # history, and its alerts differ (docs/rare-cases.md).
+    spread=pause-3s,pause-20s,refused-writes,no-network-4s,no-network-12s,no-network-40s,slow-return,dropped-subscription,join,rolling-restart,kill,redefine,edit,wipe,remove-offline,remove
+    # At most two clusters are edited at a time. More saturate two cores, so that a task stays
+    # disabled for longer than the five seconds in which it misses nothing.
+    together "--members 2" "--members 5" "--members 3 --faults $gaps"
+    together "--members 3" "--members 5 --task-members 2 --faults $spread" "--members 1 --faults $gaps,edit"
+    together "--scenario "{pause-all,all-miss-writes,complete-member-dies,direct-write}
+    together "--scenario saturated"
+    ;;
+writers)
+    writers=none,retries,abandoned-requests,backfill,writers-cut-off-20s,writers-cut-off-120s,some-writers-cut-off
+    together "--faults $writers "{"--members 1","--members 3","--setup several-urls"}
+    together "--faults rolling-restart --setup "{several-urls,balancer}
+    ;;
+overload)
+    together "--overload limit"
+    together "--overload "{writers-cut-off,starve-one,expensive}
+    against_one starve-all
+    against_one burst
+    ;;
+*)
+    echo "usage: long.sh PROGRAMS faults|writers|overload [SEED]" >&2
+    exit 2
+    ;;
+esac
 printf '\nall runs: %d passed, %d failed\n' "$passed" "$failed"
 [ "$failed" = 0 ]
