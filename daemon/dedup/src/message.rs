@@ -30,7 +30,6 @@ pub struct Progress {
     pub worker: Option<MemberId>,
     /// True if the sender only passes on a report that it has heard. `worker` may then be out of
     /// date, so the report counts only if its position is news.
-    #[serde(default)]
     pub is_passed_on: bool,
 }
 

@@ -20,9 +20,7 @@ pub struct Hello {
     pub roles: Vec<Str>,
     /// The protocol versions that its release reads.
     pub protocols: Protocols,
-    /// `None` from an older member.
-    #[serde(default)]
-    pub location: Option<Location>,
+    pub location: Location,
 }
 
 /// One of the three listeners of a member.

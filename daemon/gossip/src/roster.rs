@@ -64,27 +64,26 @@ pub struct Entry {
     pub roles: Vec<Str>,
     /// The protocol versions that its release reads.
     pub protocols: Protocols,
-    /// `None` if the entry is from an older member, or has passed through one.
-    #[serde(default)]
-    pub location: Option<Location>,
+    pub location: Location,
 }
 
 impl Entry {
     /// The fields that all releases know. It uses only tuples, because their encoding never
     /// changes.
     fn digest_input(&self) -> impl Serialize {
-        let Self { stamp, addresses, protocols, .. } = self;
+        let Self { stamp, addresses, protocols, location, .. } = self;
         (
             (self.epoch, self.removed, stamp.version, stamp.by, self.joined),
             (&addresses.gossip, &addresses.rpc, &addresses.api),
             (&self.roles, protocols.oldest, protocols.newest),
+            (&location.zone, &location.node),
         )
     }
 
     fn is_within_limits(&self) -> bool {
         let Addresses { gossip, rpc, api } = &self.addresses;
-        let location = self.location.iter().flat_map(|it| [&it.zone, &it.node]);
-        let mut texts = [gossip, rpc, api].into_iter().chain(&self.roles).chain(location);
+        let Location { zone, node } = &self.location;
+        let mut texts = [gossip, rpc, api, zone, node].into_iter().chain(&self.roles);
         self.roles.len() <= MAX_ROLES && texts.all(|text| text.len() <= MAX_TEXT)
     }
 }
@@ -168,7 +167,7 @@ impl Roster {
             entry.addresses == *addresses
                 && entry.roles == roles
                 && entry.protocols == PROTOCOLS
-                && entry.location.as_ref() == Some(location)
+                && entry.location == *location
         };
         let (epoch, joined) = match self.get(&id) {
             Some(entry) if entry.removed || is_current(entry) => return false,
@@ -183,7 +182,7 @@ impl Roster {
             addresses: addresses.clone(),
             roles: roles.to_vec(),
             protocols: PROTOCOLS,
-            location: Some(location.clone()),
+            location: location.clone(),
         };
         !self.merge([(id, entry)]).changed.is_empty()
     }
@@ -229,13 +228,6 @@ impl Roster {
         let entries: Vec<_> =
             self.entries().map(|(id, entry)| (id, entry.digest_input())).collect();
         xxhash_rust::xxh3::xxh3_128(&encode(&entries))
-    }
-
-    /// The digest of the locations, which [`Roster::digest`] leaves out.
-    pub(crate) fn locations_digest(&self) -> u128 {
-        let located = self.entries().filter_map(|(id, entry)| Some((id, entry.location.as_ref()?)));
-        let locations: Vec<_> = located.map(|(id, it)| (id, &it.zone, &it.node)).collect();
-        xxhash_rust::xxh3::xxh3_128(&encode(&locations))
     }
 
     pub fn to_bytes(&self) -> Vec<u8> {

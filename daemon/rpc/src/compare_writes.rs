@@ -53,7 +53,6 @@ pub struct LogPage {
     /// For how long the callee's process has run without a stall.
     pub running_for: Duration,
     /// True while the callee is short of CPU.
-    #[serde(default)]
     pub is_slow: bool,
 }
 

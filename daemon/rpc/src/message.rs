@@ -51,7 +51,6 @@ pub enum Request {
         digests: Digests,
         pull_back: bool,
         /// The caller has dropped messages for the callee, which must pull its positions.
-        #[serde(default)]
         has_dropped: bool,
     },
     /// Fetches the rows of a shared table that differ from the caller's.

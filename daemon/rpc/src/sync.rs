@@ -41,9 +41,7 @@ pub struct Digests {
     pub tasks: u64,
     /// True once the sender has synced, or has given up waiting for a sync.
     pub ready: bool,
-    /// `None` from a member that has no table of reports.
-    #[serde(default)]
-    pub reports: Option<u64>,
+    pub reports: u64,
 }
 
 /// Asks for the rows in all key ranges where the callee's digest differs from the caller's.
@@ -78,7 +76,6 @@ pub struct SharedRows {
     pub specs: Vec<(SpecKey, SpecState)>,
     pub tasks: Option<TaskList>,
     pub states: Vec<TopicState>,
-    #[serde(default)]
     pub reports: Vec<Report>,
 }
 

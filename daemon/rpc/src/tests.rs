@@ -28,6 +28,10 @@ fn addresses() -> Addresses {
     Addresses { gossip: "a:9090".into(), rpc: "a:9091".into(), api: "a:9092".into() }
 }
 
+fn location() -> gossip::Location {
+    gossip::Location { zone: "a".into(), node: "n".into() }
+}
+
 fn entry() -> Entry {
     Entry {
         epoch: 1,
@@ -37,7 +41,7 @@ fn entry() -> Entry {
         addresses: addresses(),
         roles: vec!["worker".into()],
         protocols: PROTOCOLS,
-        location: None,
+        location: location(),
     }
 }
 
@@ -50,7 +54,7 @@ fn hello() -> gossip::Hello {
         addresses: addresses(),
         roles: vec!["worker".into()],
         protocols: PROTOCOLS,
-        location: None,
+        location: location(),
     }
 }
 

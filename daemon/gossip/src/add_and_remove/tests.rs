@@ -30,7 +30,7 @@ fn hello(number: u128, host: &str) -> Hello {
         addresses: addresses(host),
         roles: vec!["worker".into()],
         protocols: PROTOCOLS,
-        location: Some(Location::default()),
+        location: Location::default(),
     }
 }
 

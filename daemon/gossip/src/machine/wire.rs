@@ -33,8 +33,4 @@ pub(crate) struct PushPull {
     pub(crate) members: Vec<Member<Identity>>,
     /// The bytes from [`crate::Gossip::set_digests`].
     pub(crate) digests: Vec<u8>,
-    /// Digest of the locations in the sender's roster. `None` from an older member, which keeps
-    /// none.
-    #[serde(default)]
-    pub(crate) locations_digest: Option<u128>,
 }

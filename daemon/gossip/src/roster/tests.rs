@@ -26,7 +26,7 @@ fn entry(epoch: u32, removed: bool, version: u64, by: u8, address: u8) -> Entry 
         addresses: addresses(address),
         roles: vec!["worker".into()],
         protocols: PROTOCOLS,
-        location: Some(Location::default()),
+        location: Location::default(),
     }
 }
 
@@ -111,6 +111,16 @@ fn a_member_announces_the_protocol_versions_of_the_release_that_it_runs_now() {
 }
 
 #[test]
+fn the_digest_covers_zones_and_nodes() {
+    let digest = |zone: &str, node: &str| {
+        let location = Location { zone: zone.into(), node: node.into() };
+        merged(&[&[(member(1), Entry { location, ..entry(1, false, 1, 1, 1) })]]).digest()
+    };
+    assert_ne!(digest("a", "x"), digest("b", "x"));
+    assert_ne!(digest("a", "x"), digest("a", "y"));
+}
+
+#[test]
 fn removal_beats_an_edit_that_did_not_know_of_it() {
     let removal = (member(1), entry(2, true, 5, 2, 1));
     let edit = (member(1), entry(1, false, 900, 1, 2));
@@ -160,7 +170,7 @@ fn members_are_listed_in_join_order_without_the_removed() {
 fn entries_over_a_limit_are_refused_and_counted() {
     let long = Entry { roles: vec!["x".repeat(MAX_TEXT + 1).into()], ..entry(1, false, 1, 1, 1) };
     let many = Entry { roles: vec!["x".into(); MAX_ROLES + 1], ..entry(1, false, 1, 1, 1) };
-    let location = Some(Location { zone: "x".repeat(MAX_TEXT + 1).into(), node: "n".into() });
+    let location = Location { zone: "x".repeat(MAX_TEXT + 1).into(), node: "n".into() };
     let far = Entry { location, ..entry(1, false, 1, 1, 1) };
     let mut roster = Roster::new();
     let report = roster.merge([(member(1), long), (member(2), many), (member(3), far)]);

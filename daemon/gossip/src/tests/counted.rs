@@ -53,10 +53,7 @@ fn reply(to: usize, digests: usize) -> Vec<u8> {
 /// Its roster digest differs from that of every member.
 fn push_pull(to: usize, entries: Vec<(MemberId, Entry)>, digests: usize) -> Vec<u8> {
     let digests = vec![5; digests];
-    encode(&(
-        id(to),
-        PushPull { roster_digest: 0, entries, members: vec![], digests, locations_digest: None },
-    ))
+    encode(&(id(to), PushPull { roster_digest: 0, entries, members: vec![], digests }))
 }
 
 /// Returns a roster with only the entry of `member`.

@@ -9,28 +9,17 @@ use proptest::prelude::*;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::world::{World, addresses, id, secs};
+use super::world::{addresses, id};
 use crate::broadcast::{Item, Message};
 use crate::identity::Identity;
 use crate::machine::wire::{Notice, PushPull};
-use crate::roster::{Entry, Location, Roster};
+use crate::roster::{Location, Roster};
 
-fn located_roster() -> Roster {
+fn roster() -> Roster {
     let mut roster = Roster::new();
     let location = Location { zone: "a".into(), node: "n".into() };
     roster.update_own(id(0), &addresses(0), &["worker".into()], &location);
     roster
-}
-
-fn roster() -> Roster {
-    without_locations(&located_roster())
-}
-
-/// The roster as a release without locations keeps it.
-fn without_locations(roster: &Roster) -> Roster {
-    let mut older = Roster::new();
-    older.merge(roster.entries().map(|(id, it)| (*id, Entry { location: None, ..it.clone() })));
-    older
 }
 
 fn member() -> Member<Identity> {
@@ -41,16 +30,7 @@ fn member() -> Member<Identity> {
 fn push_pull() -> (MemberId, PushPull) {
     let roster_digest = roster().digest();
     let entries = roster().to_records();
-    (
-        id(1),
-        PushPull {
-            roster_digest,
-            entries,
-            members: vec![member()],
-            digests: vec![9],
-            locations_digest: None,
-        },
-    )
+    (id(1), PushPull { roster_digest, entries, members: vec![member()], digests: vec![9] })
 }
 
 /// Changes some bytes of a body. If it still decodes, returns its first and its second re-encoding.
@@ -100,30 +80,7 @@ fn what_earlier_releases_wrote_means_the_same() {
     recording.check("broadcast leaving", &item(Message::Leaving));
     recording.check("broadcast data", &item(Message::Data(vec![7, 8])));
     recording.check_bytes("foca", &foca_messages());
-    let located = located_roster();
-    let entries = located.to_records();
-    let locations_digest = Some(located.locations_digest());
-    recording.check(
-        "push/pull with locations",
-        &PushPull { entries, locations_digest, ..push_pull().1 },
-    );
-    recording.check_hash("roster digest", located.digest());
     expect_file!["recorded.txt"].assert_eq(recording.text());
-}
-
-#[test]
-fn an_upgraded_member_gets_the_locations_that_its_previous_release_dropped() {
-    let mut world = World::formed(1, 3, |config| config.location.zone = "a".into());
-    world.run(secs(120));
-    let whole = world.gossip(0).roster().clone();
-    assert!(whole.entries().all(|(_, it)| it.location.as_ref().is_some_and(|it| &*it.zone == "a")));
-    // The others' entries have the same stamps, so only the digest of the locations differs.
-    let mut older = without_locations(&whole);
-    older.merge(whole.records([id(2)]));
-    world.crash(2);
-    world.nodes[2].roster = older.to_bytes();
-    world.restart(2);
-    world.run_until(secs(10), |world| *world.gossip(2).roster() == whole).expect("it gets them");
 }
 
 /// One header of each kind and an update, which a new version of foca might encode differently.

@@ -199,7 +199,7 @@ impl World {
             addresses: addresses(index),
             roles: vec!["worker".into()],
             protocols: model::wire::PROTOCOLS,
-            location: Some(Location::default()),
+            location: Location::default(),
         }
     }
 

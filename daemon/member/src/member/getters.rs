@@ -271,7 +271,7 @@ impl Member {
                 id: seen.id,
                 addresses: seen.entry.addresses,
                 roles: seen.entry.roles,
-                location: seen.entry.location.unwrap_or_default(),
+                location: seen.entry.location,
                 status: seen.status,
                 since: now.saturating_sub(seen.since),
                 release: if is_me { Some(self.config.release.clone()) } else { release },

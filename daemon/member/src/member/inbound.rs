@@ -112,7 +112,7 @@ impl Member {
             addresses: self.config.addresses.clone(),
             roles: self.config.roles.clone(),
             protocols: model::wire::PROTOCOLS,
-            location: Some(self.config.location.clone()),
+            location: self.config.location.clone(),
         };
         let epoch = self.membership.identity.epoch.max(self.own_epoch());
         HelloReply { hello, release: self.config.release.clone(), epoch }

@@ -64,8 +64,8 @@ fn check_records(recording: &mut Recording) {
     let data = &mut std::sync::Arc::make_mut(&mut annotated.body).data;
     data.annotations = [("runbook".into(), "r".into())].into_iter().collect();
     data.gained_tags = [("dc".into(), "x".into())].into_iter().collect();
-    recording.check("event with annotations and window tags", &annotated);
-    recording.check("origin with annotations and window tags", &annotated.origin());
+    recording.check("event with annotations and gained tags", &annotated);
+    recording.check("origin with annotations and gained tags", &annotated.origin());
     let waiting = Record::Event { event: event.into(), handlers: vec!["h".into()], is_state: true };
     recording.check("event", &waiting);
     recording.check("state", &Record::EventState(state));

@@ -56,8 +56,6 @@ fn what_earlier_releases_wrote_means_the_same() {
     let server = ServerInfo { hostname: "h".into(), cluster_id: "c".into(), server_id: "s".into() };
     recording.check("default details", &Details::Default(server.into()));
     recording.check("rows", &rows_with_all_kinds_of_values());
-    let location = Some(gossip::Location { zone: "a".into(), node: "n".into() });
-    recording.check("hello with a location", &gossip::Hello { location, ..hello() });
     let digests = Digests { specs: 1, ready: true, ..Digests::default() };
     let sync = Request::Sync { digests, pull_back: true, has_dropped: true };
     recording.check("sync after dropped messages", &sync);

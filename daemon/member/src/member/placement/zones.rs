@@ -12,11 +12,8 @@ use model::MemberId;
 pub(super) struct Zones(BTreeMap<MemberId, Location>);
 
 impl Zones {
-    /// A member of an older release has no location, and goes by the hash order alone. While there
-    /// is one, so do all, or two members might each leave a task to the other.
-    pub(super) fn new(members: impl Iterator<Item = (MemberId, Option<Location>)>) -> Self {
-        let locations: Option<_> = members.map(|(id, location)| Some((id, location?))).collect();
-        Self(locations.unwrap_or_default())
+    pub(super) fn new(members: impl Iterator<Item = (MemberId, Location)>) -> Self {
+        Self(members.collect())
     }
 
     /// Splits a hash order into `count` picked members and the others. Each pick is the first
@@ -51,11 +48,11 @@ mod tests {
     use super::*;
     use crate::tests::world::member_id;
 
-    /// Members 0, 1, … at these locations, each `ZONE/NODE`, or `older` for none.
+    /// Members 0, 1, … at these locations, each `ZONE/NODE`.
     fn zones(locations: &str) -> Zones {
         let locations = locations.split(' ').map(|text| {
-            text.split_once('/')
-                .map(|(zone, node)| Location { zone: zone.into(), node: node.into() })
+            let (zone, node) = text.split_once('/').expect("ZONE/NODE");
+            Location { zone: zone.into(), node: node.into() }
         });
         Zones::new((0..).map(member_id).zip(locations))
     }
@@ -73,7 +70,6 @@ mod tests {
             ("a/x a/y b/z", &[0, 2]),
             ("a/x a/x b/y b/z", &[0, 2, 3]),
             ("a/x a/x a/x", &[0, 1]),
-            ("a/ a/ b/ older", &[0, 1]),
         ] {
             let order = (0..locations.split(' ').count()).map(member_id).collect();
             let (picked, _) = zones(locations).split(order, expected.len());

@@ -22,8 +22,9 @@ pub(super) const TABLES: &[SharedTable] = &[Positions, Specs, Reports, Tasks, St
 
 /// XOR of the digests of specs, states, OK states and reports: all zero if two members agree.
 pub(super) fn difference(a: &Digests, b: &Digests) -> [u64; 4] {
-    let if_both = |a: Option<u64>, b| a.zip(b).map_or(0, |(a, b): (u64, u64)| a ^ b);
-    [a.specs ^ b.specs, a.events ^ b.events, if_both(a.ok, b.ok), if_both(a.reports, b.reports)]
+    // OK states are compared only if neither member has dropped any.
+    let ok_states = a.ok.zip(b.ok).map_or(0, |(a, b)| a ^ b);
+    [a.specs ^ b.specs, a.events ^ b.events, ok_states, a.reports ^ b.reports]
 }
 
 impl Member {
@@ -35,7 +36,7 @@ impl Member {
             ok: self.events.states().index().ok_digest(),
             tasks: self.tasks_version,
             ready: self.membership.takes_part(),
-            reports: Some(self.events.group_messages().reporter().digest()),
+            reports: self.events.group_messages().reporter().digest(),
         }
     }
 
