@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Publishes the files of `make release` to a registry on this machine, and installs them on a real Kubernetes: first with
-# the commands that `make publish` prints, then with the Kustomize base. Needs root.
+# Publishes the files of `make release` to a registry on this machine, and installs them on a real
+# Kubernetes: first with the commands that `make publish` prints, then with the Kustomize base.
+# Needs root.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . e2e/kube/lib.sh
@@ -10,8 +11,8 @@ published=target/published-$version
 address=$NODE_IP:15000
 registry=$address/owner/repository
 [ -d "target/release-$version" ] || { echo "target/release-$version does not exist: run make release VERSION=$version" >&2; exit 1; }
-e2e/setup.sh docker-registry skopeo
-e2e/kube/build.sh helm cosign
+e2e/install/packages.sh docker-registry skopeo
+e2e/install/kubernetes.sh helm cosign
 export KUBECONFIG=$KUBE_DIR/admin.conf PATH=$KUBE_BIN:$PATH
 work=$(mktemp -d)
 step() { printf '\n== %s\n' "$*"; }

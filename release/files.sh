@@ -1,11 +1,11 @@
-# Writes the files of a release so that they depend only on the commit. Sourced in the project's root, never run.
-# The caller prepares folders in $work, and the results collect in $files.
+# Writes the files of a release so that they depend only on the commit. Sourced in the project's
+# root, never run. The caller prepares folders in $work, and the results collect in $files.
 version=$(release/version.sh)
 commit=$(git rev-parse HEAD)
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 export SOURCE_DATE_EPOCH LC_ALL=C TZ=UTC
 umask 022
-tools=$(e2e/tools.sh helm)
+tools=$(e2e/install/go_tools.sh helm)
 PATH=$tools:$PATH
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

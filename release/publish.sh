@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# Pushes and signs the images and charts of target/release-VERSION. Standard output is the commands that install them.
+# Pushes and signs the images and charts of target/release-VERSION. Standard output is the commands
+# that install them.
 #   publish.sh REGISTRY    such as ghcr.io/owner/repository
-# The files for download go to target/published-VERSION: charts and Kustomize base name the registry, and the checksums are signed.
-# Signs with COSIGN_KEY (a file or a KMS address). Without it, a GitHub workflow signs with its identity, and others get a new key.
+# The files for download go to target/published-VERSION: charts and Kustomize base name the
+# registry, and the checksums are signed. Signs with COSIGN_KEY (a file or a KMS address). Without
+# it, a GitHub workflow signs with its identity, and others get a new key.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 registry=${1-}
@@ -13,8 +15,8 @@ release=target/release-$version out=target/published-$version
 [ -d "$release" ] || fail "$release does not exist: run make release VERSION=$version"
 (cd "$release" && sha256sum --check --quiet SHA256SUMS >&2) || fail "$release has changed: run make release VERSION=$version again"
 exec 3>&1 >&2
-e2e/setup.sh skopeo
-e2e/tools.sh cosign >/dev/null
+e2e/install/packages.sh skopeo
+e2e/install/go_tools.sh cosign >/dev/null
 
 cp "$release"/* "$files"
 rm "$files/SHA256SUMS"

@@ -26,12 +26,14 @@ use crate::cluster::ask::HISTORY;
 use crate::cluster::call::{CONTENT_TYPE, RETRY_AFTER_MS};
 use crate::cluster::member_handle::MemberHandle;
 use crate::cluster::remote_log::{LOG, RemoteFollowers};
+use crate::end_alerts::{self, END_ALERTS};
 use crate::input::write_body;
-use crate::status::check::{CHECK, Checks};
+use crate::inspect;
+use crate::inspect::live::LIVE;
+use crate::status::doctor::{CHECK, Checks};
 use crate::status::problems::{PROBLEMS, Problems};
 use crate::system::clock;
-use crate::tasks::ending::{END_ALERTS, HAS_TASK};
-use crate::tasks::live::LIVE;
+use crate::tasks::alerts_of_deleted::HAS_TASK;
 
 #[derive(Clone)]
 pub(crate) struct Port {
@@ -65,11 +67,11 @@ async fn answer(
         return respond(&Err(WireError::UnknownPath(path.to_owned()).into()));
     };
     let caller = Caller { address, connection };
-    match admitted(&port, &permits, call, &caller, request).await {
+    match admit(&port, &permits, call, &caller, request).await {
         Ok((_permit, body)) => {
             let answer = match read(&port.app.member, &port.app.rpc_rejections, call, &caller, body)
             {
-                Ok((header, request)) => port.answered(&caller, header, request).await,
+                Ok((header, request)) => port.handle(&caller, header, request).await,
                 Err(refusal) => Err(refusal),
             };
             respond(&answer)
@@ -96,7 +98,7 @@ fn respond(answer: &rpc::Answer) -> Response {
 /// Authorizes a call, takes a permit for it and reads its body. The permit is released if the body
 /// does not arrive within the call's deadline. Writes need no permit: they may wait for tasks and
 /// must not block other calls.
-async fn admitted<'a>(
+async fn admit<'a>(
     port: &Port,
     permits: &'a Semaphore,
     call: Call,
@@ -121,7 +123,7 @@ async fn admitted<'a>(
 impl Port {
     /// Handles a call. The member always checks the caller first, even if the daemon does the
     /// actual work.
-    async fn answered(&self, caller: &Caller, header: Header, request: Request) -> rpc::Answer {
+    async fn handle(&self, caller: &Caller, header: Header, request: Request) -> rpc::Answer {
         let path = request.call().path();
         let for_daemon = matches!(
             request.call(),
@@ -166,10 +168,10 @@ impl Port {
             HISTORY => {
                 json!(app.services.history.read(parse(&json)?, &app.member_id.to_string()).await)
             }
-            LIVE => app.tasks.answer(parse(&json)?).await,
+            LIVE => inspect::live::answer(&app.tasks, parse(&json)?).await,
             HAS_TASK => json!(app.tasks.task(&parse::<String>(&json)?).is_some()),
             END_ALERTS => {
-                app.tasks.end_for_peer(parse(&json)?).await;
+                end_alerts::end_for_peer(&app.tasks, parse(&json)?).await;
                 json!(null)
             }
             LOG => json!(self.followers.poll(&app.log, parse(&json)?)),

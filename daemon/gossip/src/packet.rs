@@ -2,15 +2,16 @@
 //! body.
 //!
 //! ```text
-//! version 1 | flags 1 | sender 16 | boot ≤ 10 | counter ≤ 10 | sealed: random 8, ciphertext, tag 16
-//!                                                            | plain:  cluster id 16, body
+//! header       version 1 | flags 1 | sender 16 | boot ≤ 10 | counter ≤ 10
+//! then sealed  random 8 | ciphertext | tag 16
+//! or plain     cluster id 16 | body
 //! ```
-//! The header is postcard. Boot generation, counter and random bytes form the nonce. The header and
-//! the cluster id are associated data, so a packet for another cluster fails to decrypt. One
-//! counter numbers all packets since the start.
+//! The numbers are sizes in bytes. The header is postcard. Boot generation, counter and random
+//! bytes form the nonce. The header and the cluster id are associated data, so a packet for another
+//! cluster fails to decrypt. One counter numbers all packets since the start.
 
 mod keys;
-mod replay;
+mod replay_window;
 
 #[cfg(test)]
 mod tests;
@@ -25,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 pub use keys::{Key, KeyRing, NonceSource, RANDOM_LEN, SeededNonces};
-pub(crate) use replay::Window;
+pub(crate) use replay_window::Window;
 
 /// Longest datagram, in bytes. It fits the usual MTU with IP and UDP headers.
 pub const PACKET_LIMIT: usize = 1400;

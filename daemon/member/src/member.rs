@@ -1,20 +1,20 @@
 //! The state machine: dispatches each input, runs the inner machines, and collects their outputs.
 
+mod apply_specs;
 mod calls;
 mod commands;
-mod frames;
-mod gate;
+mod dedup_frames;
+mod durability_gate;
+mod getters;
 mod inbound;
 mod membership;
 mod peers;
 mod periodic;
 mod placement;
 mod pump;
-mod replicate;
 mod start;
 mod sync;
 mod tasks;
-mod views;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -33,7 +33,7 @@ use crate::persist::Write;
 use crate::specs::Specs;
 use crate::stall::StallDetector;
 use calls::Calls;
-use gate::Gate;
+use durability_gate::Gate;
 use membership::Membership;
 use peers::Peer;
 use periodic::Periodic;
@@ -87,9 +87,7 @@ impl Member {
             Input::Raise(event) => self.events.raise(event),
             Input::Correct(correction) => self.handle_correction(correction),
             Input::Committed(number) => self.committed(number),
-            Input::Attempted { token, outcome } => {
-                self.events.delivery.handle_outcome(now, token, outcome);
-            }
+            Input::Attempted { token, outcome } => self.events.attempt_ended(token, outcome),
             Input::Datagram { from, bytes } => self.gossip.handle_datagram(now, from, &bytes),
             Input::GossipSync { id, from, bytes } => {
                 let reply = self.gossip.handle_sync(now, from, &bytes);
@@ -123,7 +121,7 @@ impl Member {
             Input::TaskFailed(id) => self.events.task_failed(id),
             Input::HandOverTasks => self.events.set_leaving(true),
             Input::TaskStopped { id, deleted } => self.task_stopped(&id, deleted),
-            Input::SharedTasksStopped => self.events.left_behind.clear(),
+            Input::SharedTasksStopped => self.events.shared_tasks_stopped(),
             Input::Disk(error) => self.disk_changed(error),
             Input::Keys(keys) => {
                 self.config.keys = keys;
@@ -176,7 +174,7 @@ impl Member {
 
     /// Emits an output once all writes so far are durable.
     fn after_writes(&mut self, output: Output) {
-        self.gate.hold(self.gate.written, output);
+        self.gate.hold(self.gate.last_write(), output);
     }
 
     /// Emits a packet or call. These name the boot generation, so they wait for the first write,
@@ -185,7 +183,7 @@ impl Member {
         if self.gate.has_started() {
             self.outputs.push_back(output);
         } else {
-            self.gate.hold(gate::FIRST_WRITE, output);
+            self.gate.hold(durability_gate::FIRST_WRITE, output);
         }
     }
 

@@ -10,7 +10,7 @@ use model::{BootGeneration, ClusterId, MemberId, Str};
 use serde::{Deserialize, Serialize};
 
 use crate::call::Call;
-use crate::compare::{CompareRequest, LogPage};
+use crate::compare_writes::{CompareRequest, LogPage};
 use crate::membership::{HelloReply, Join, RosterEntries};
 use crate::refusal::Refusal;
 use crate::spec::{SpecKey, SpecState};
@@ -51,7 +51,6 @@ pub enum Request {
         digests: Digests,
         pull_back: bool,
         /// The caller has dropped messages for the callee, which must pull its positions.
-        #[serde(default)]
         has_dropped: bool,
     },
     /// Fetches the rows of a shared table that differ from the caller's.

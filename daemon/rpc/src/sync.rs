@@ -1,6 +1,6 @@
 //! Messages of the sync procedure, and the rows of the shared tables. See `daemon/member/SYNC.md`.
 
-use alert::{EventState, Level, Position, Report};
+use alert::{Event, EventState, Level, Position, Report};
 use dedup::QueueId;
 use model::{BootGeneration, Str};
 use serde::{Deserialize, Serialize};
@@ -41,9 +41,7 @@ pub struct Digests {
     pub tasks: u64,
     /// True once the sender has synced, or has given up waiting for a sync.
     pub ready: bool,
-    /// `None` from a member that has no table of reports.
-    #[serde(default)]
-    pub reports: Option<u64>,
+    pub reports: u64,
 }
 
 /// Asks for the rows in all key ranges where the callee's digest differs from the caller's.
@@ -78,7 +76,6 @@ pub struct SharedRows {
     pub specs: Vec<(SpecKey, SpecState)>,
     pub tasks: Option<TaskList>,
     pub states: Vec<TopicState>,
-    #[serde(default)]
     pub reports: Vec<Report>,
 }
 
@@ -100,9 +97,21 @@ impl TopicState {
     }
 
     pub fn version(&self) -> StateVersion {
-        (self.position, self.state.level)
+        StateVersion { position: self.position, level: self.state.level }
     }
 }
 
 /// Orders the states of one event id. The higher version wins.
-pub type StateVersion = (Position, Level);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct StateVersion {
+    pub position: Position,
+    /// Decides between two states with the same position.
+    pub level: Level,
+}
+
+impl StateVersion {
+    /// The version of the state that an event sets.
+    pub fn of(event: &Event) -> Self {
+        Self { position: event.body.position, level: event.body.level }
+    }
+}

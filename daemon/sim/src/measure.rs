@@ -4,9 +4,9 @@
 //! The results depend only on the production code and the seeds, so they are the same on every
 //! machine.
 
-mod life;
+mod broadcast;
+mod liveness;
 mod owners;
-mod spread;
 
 use std::num::NonZero;
 use std::thread;
@@ -46,10 +46,12 @@ impl Measurement {
 pub(crate) fn measure(sizes: &[usize], seeds: u64) -> Vec<Measurement> {
     let mut rows = Vec::new();
     for members in sizes {
-        rows.extend(spread::measure(*members, seeds));
-        rows.extend(life::measure(*members, seeds));
+        rows.extend(broadcast::measure(*members, seeds));
+        rows.extend(liveness::measure(*members, seeds));
     }
-    rows.extend([2, 3, 4, 5, 7, 10, 16, 24, 32].map(|members| life::measure_heal(members, seeds)));
+    rows.extend(
+        [2, 3, 4, 5, 7, 10, 16, 24, 32].map(|members| liveness::measure_heal(members, seeds)),
+    );
     rows.extend(owners::measure());
     rows
 }
@@ -62,7 +64,10 @@ fn for_seeds<T: Send>(count: u64, run: impl Fn(u64) -> T + Sync) -> Vec<T> {
     thread::scope(|scope| {
         let parts = seeds.chunks(seeds.len().div_ceil(cores));
         let threads: Vec<_> = parts.map(|part| scope.spawn(|| run_all(part))).collect();
-        threads.into_iter().flat_map(|it| it.join().expect("a simulation panicked")).collect()
+        threads
+            .into_iter()
+            .flat_map(|thread| thread.join().expect("a simulation panicked"))
+            .collect()
     })
 }
 

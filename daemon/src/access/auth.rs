@@ -4,14 +4,14 @@
 //! All of it is local to the member. Headers and status codes belong to `api/login.rs`.
 
 pub(crate) mod admin;
-pub(crate) mod failures;
-pub(crate) mod host;
+pub(crate) mod exec_permission;
+pub(crate) mod failed_logins;
 pub(crate) mod jwt;
 pub(crate) mod origin;
 pub(crate) mod passwords;
 pub(crate) mod permissions;
-pub(crate) mod proxies;
-pub(crate) mod subscribers;
+pub(crate) mod single_sign_on;
+pub(crate) mod subscription_tokens;
 pub(crate) mod users;
 
 use std::net::IpAddr;
@@ -20,22 +20,22 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 
-use self::failures::{FailureSeries, LoginFailures};
+use self::failed_logins::{FailureSeries, LoginFailures};
 use self::passwords::{Busy, Passwords};
 use self::permissions::Needs;
-use self::proxies::Proxies;
-use self::subscribers::Subscribers;
+use self::single_sign_on::Proxies;
+use self::subscription_tokens::Subscribers;
 use self::users::Users;
 use super::listener::rejections::Tally;
 use crate::config::Config;
 use crate::config::user::{EVERYONE, Kind, Password, Permissions, User};
 use crate::store::{Store, StoreError};
 use crate::system::logging::Secret;
-use crate::system::watched::{POLL_INTERVAL, Watched};
+use crate::system::watched_file::{POLL_INTERVAL, Watched};
 
 pub(crate) struct Auth {
-    /// `[http] auth-enabled`. Without it, a login that is not valid counts as none: clients of
-    /// InfluxDB send theirs.
+    /// `[http] auth-enabled`. Without it, an invalid login counts as no login, because clients of
+    /// InfluxDB send the login that they use there.
     pub(crate) required: bool,
     /// `[auth] anonymous`.
     pub(crate) anonymous: Arc<Permissions>,

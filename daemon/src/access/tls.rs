@@ -2,7 +2,7 @@
 //! cluster keys.
 
 pub(crate) mod certificate;
-mod keyed;
+mod member_certificates;
 
 use std::fs::File;
 use std::io;
@@ -25,7 +25,7 @@ use tokio_rustls::server::TlsStream;
 use self::certificate::Certificate;
 use crate::config::{Config, TlsVersion};
 use crate::system::text_file::without_mark;
-pub(crate) use keyed::keyed;
+pub(crate) use member_certificates::keyed;
 
 /// Maximum size of a PEM file.
 const PEM_LIMIT: u64 = 4 << 20;
@@ -90,8 +90,8 @@ impl Acceptor {
 #[derive(Default)]
 pub(crate) struct ClientCertificates {
     chain: Vec<CertificateDer<'static>>,
-    /// Checking a signature takes longer than most calls. So it is repeated only when the keys, and
-    /// with them the verifier, have changed.
+    /// The verifier that has last accepted the chain. Checking a signature takes longer than most
+    /// calls, so it is repeated only when the keys, and with them the verifier, have changed.
     accepted_by: Mutex<Option<Arc<dyn ClientCertVerifier>>>,
 }
 

@@ -29,31 +29,39 @@ const MAX_SHOWN: usize = 1000;
 
 /// `GET /cluster`
 pub(super) async fn get(app: AppState, caller: Extension<permissions::Caller>) -> ApiResult {
-    let look = |m: &Member| {
-        (m.cluster_view(), m.topics_view(MAX_SHOWN), m.tasks_view(MAX_SHOWN), m.replication_view())
+    let look = |member: &Member| {
+        (
+            member.cluster_view(),
+            member.topics_view(MAX_SHOWN),
+            member.tasks_view(MAX_SHOWN),
+            member.replication_view(),
+        )
     };
     let (view, topics, tasks, replication) = app.member.look(look).await?;
-    let ago = |d: std::time::Duration| view.now.minus(Duration(d.as_nanos() as i64)).to_string();
-    let members = view.members.iter().map(|m| {
+    let ago =
+        |age: std::time::Duration| view.now.minus(Duration(age.as_nanos() as i64)).to_string();
+    let members = view.members.iter().map(|member| {
         json!({
-            "id": m.id,
-            "gossip-address": m.addresses.gossip,
-            "rpc-address": m.addresses.rpc,
-            "api-address": m.addresses.api,
-            "roles": m.roles,
-            "zone": m.location.zone,
-            "node": m.location.node,
-            "status": m.status.as_str(),
-            "since": ago(m.since),
-            "version": m.release,
-            "ready": m.status.is_active().then_some(m.ready),
-            "boot": m.boot.map(|b| b.0),
-            "last-sync": m.sync.map(|s| ago(s.ago)),
-            "digest-equal": m.sync.map(|s| s.equal),
+            "id": member.id,
+            "gossip-address": member.addresses.gossip,
+            "rpc-address": member.addresses.rpc,
+            "api-address": member.addresses.api,
+            "roles": member.roles,
+            "zone": member.location.zone,
+            "node": member.location.node,
+            "status": member.status.as_str(),
+            "since": ago(member.since),
+            "version": member.release,
+            "ready": member.status.is_active().then_some(member.ready),
+            "boot": member.boot.map(|boot| boot.0),
+            "last-sync": member.sync.map(|sync| ago(sync.ago)),
+            "digest-equal": member.sync.map(|sync| sync.equal),
         })
     });
-    let topic =
-        |t: &member::TopicView| json!({"topic": t.topic, "owners": t.owners, "pending": t.pending});
+    let topic = |view: &member::TopicView| {
+        let member::TopicView { topic, owners, pending, .. } = view;
+        json!({"topic": topic, "owners": owners, "pending": pending})
+    };
     let task = |task: &member::TaskView| {
         let runs = task.runs.iter().map(|run| json!({"member": run.member, "warm": run.ready}));
         json!({"id": task.id, "runs": runs.collect::<Json>()})
@@ -157,7 +165,8 @@ pub(super) async fn invite(app: AppState) -> ApiResult {
                     `kapacitorctl member add` on a member with the same keys";
         return Err(ApiError::new(StatusCode::CONFLICT, text));
     }
-    let (state, address) = app.member.look(|m| (m.state(), m.rpc_address().clone())).await?;
+    let (state, address) =
+        app.member.look(|member| (member.state(), member.rpc_address().clone())).await?;
     if state == rpc::ClusterState::Initialized {
         let text = "this member is in a cluster already: run `kapacitorctl member invite` on the new member, or \
                     remove this one first";

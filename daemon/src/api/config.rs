@@ -12,6 +12,7 @@ use receiver::schema::{ConfigKey, ConfigSection, KeyType};
 use serde::Deserialize as _;
 use serde_json::{Map, Value as Json, json};
 
+use super::link::Link;
 use super::response::{ApiError, ApiResult, compact, no_content};
 use crate::app::App;
 use crate::cluster::overrides::OverrideError;
@@ -21,7 +22,6 @@ use crate::config::schema::{self, api_name, is_overridable};
 use crate::config::values::{is_empty, show_duration};
 use crate::system::audit::Actor;
 use crate::system::panics;
-use crate::tasks::link::Link;
 
 /// How long a change waits for the affected subscriptions to be updated.
 const SUBSCRIPTION_TIMEOUT: Duration = Duration::from_secs(3);
@@ -53,7 +53,8 @@ pub(crate) async fn section(State(app): State<Arc<App>>, Path(path): Path<String
     };
     let elements = find(name).map(|section| elements(&app, section)).unwrap_or_default();
     let unknown = || ApiError::missing(format!("unknown section/element: {path}"));
-    Ok(compact(&elements.into_iter().find(|(it, _)| it == id).ok_or_else(unknown)?.1))
+    let (_, element) = elements.into_iter().find(|(other, _)| other == id).ok_or_else(unknown)?;
+    Ok(compact(&element))
 }
 
 /// `/config/`

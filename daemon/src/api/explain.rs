@@ -1,20 +1,20 @@
 //! `GET /explain`: why a task has or has not sent an alert for a series.
 //!
 //! 1. [`points`] or [`queries`] finds the selected series, with their latest data.
-//! 2. A [`copy`] of the task computes the values from that data. Its effects are discarded.
+//! 2. A [`task_copy`] of the task computes the values from that data. Its effects are discarded.
 //! 3. [`rule`] puts them beside the state of the running task, which alone decides the level.
 //! 4. [`ranking`] picks the series to show, and [`handlers`] follows their alerts further.
 //!
-//! For an earlier time, [`past`] puts a replay in the place of the running task.
+//! For an earlier time, [`earlier_time`] puts a replay in the place of the running task.
 
-mod copy;
+mod earlier_time;
 mod handlers;
-mod past;
 mod points;
 mod queries;
 mod ranking;
 mod rule;
 mod sample;
+mod task_copy;
 mod words;
 
 use std::slice;
@@ -27,21 +27,22 @@ use model::{Tags, Time, nearest};
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
-use self::copy::TaskCopy;
 use self::rule::Story;
 pub(crate) use self::rule::closed_filter;
 use self::sample::Samples;
+use self::task_copy::TaskCopy;
 use super::AppState;
 use super::history::parse_time;
 use super::request::Params;
 use super::response::{ApiError, ApiResult, ok};
 use crate::app::App;
+use crate::definition::{TaskDefinition, TaskKind, TaskStatus};
+use crate::inspect;
+use crate::inspect::findings::{Finding, FindingKind};
+use crate::inspect::overview::InspectionRequest;
+use crate::inspect::series_state::{SeriesRequest, SeriesState};
 use crate::status::alerts::AlertSnapshot;
 use crate::system::{audit, clock};
-use crate::tasks::definition::{TaskDefinition, TaskKind, TaskStatus};
-use crate::tasks::findings::{Finding, FindingKind};
-use crate::tasks::inspect::InspectionRequest;
-use crate::tasks::series_state::{SeriesRequest, SeriesState};
 
 /// The least time that each of the two rounds of reading has: the latest data, and the past.
 const MIN_PATIENCE: Duration = Duration::from_millis(900);
@@ -110,7 +111,8 @@ fn parse_at(text: &str) -> ApiResult<Option<Time>> {
     }
 }
 
-/// The result has points, conditions and handlers, so the caller needs the permission `api`.
+/// Explains the selected series of a task. The result has points, conditions and handlers, so the
+/// caller needs the permission `api`.
 pub(crate) async fn explain(
     app: &App,
     id: &str,
@@ -142,6 +144,7 @@ fn unknown_task(app: &App, id: &str) -> ApiError {
     ApiError::missing(format!("there is no task {id:?}: {advice}"))
 }
 
+/// An explanation that has a verdict, but no series.
 fn only(task: &str, verdict: Verdict) -> Explanation {
     Explanation {
         task: task.to_owned(),
@@ -168,7 +171,7 @@ impl Inquiry<'_> {
             return Ok(only(id, Cause::NoAlertNode.because(answer)));
         }
         match self.at {
-            Some(at) => past::explain(&self, &paths, at).await,
+            Some(at) => earlier_time::explain(&self, &paths, at).await,
             None => self.present(&paths).await,
         }
     }
@@ -177,7 +180,8 @@ impl Inquiry<'_> {
         let id = &self.task.id;
         let (samples, findings) = tokio::join!(self.samples(), self.findings());
         let mut samples = samples?;
-        let state = self.app.tasks.series_state(self.state_request(&samples)).await?;
+        let state =
+            inspect::series_state::read(&self.app.tasks, self.state_request(&samples)).await?;
         let with_copy = |state| Ok((state, block_in_place(|| TaskCopy::new(self))?));
         let (mut state, copy) = match state.and_then(with_copy) {
             Ok(both) => both,
@@ -203,7 +207,7 @@ impl Inquiry<'_> {
         });
         let is_active = stories.iter().any(|story| story.active.is_some());
         let mut waits_for = samples.awaited.filter(|_| !is_active);
-        let complete = |story| self.complete(story, &samples, (&copy, &state), &alerts);
+        let complete = |story| self.complete(story, &samples, &copy, &state, &alerts);
         let mut series = Vec::new();
         for completed in join_all(stories.into_iter().map(complete)).await {
             let (explained, missing) = completed?;
@@ -245,13 +249,14 @@ impl Inquiry<'_> {
 
     /// The time limit for a round of reading.
     fn patience(&self) -> Duration {
-        self.wait.max(if self.at.is_some() { past::PATIENCE } else { MIN_PATIENCE })
+        self.wait.max(if self.at.is_some() { earlier_time::PATIENCE } else { MIN_PATIENCE })
     }
 
     /// Without any data, the counts of the running task may show that a filter lets nothing pass.
     async fn closed_filter(&self, paths: &[AlertPath]) -> Option<Verdict> {
         let request = InspectionRequest { task: self.task.id.clone(), ..<_>::default() };
-        let inspection = timeout(MIN_PATIENCE, self.app.tasks.inspect(request)).await.ok()?;
+        let inspection =
+            timeout(MIN_PATIENCE, inspect::overview::read(&self.app.tasks, request)).await.ok()?;
         closed_filter(paths, &inspection)
     }
 
@@ -263,9 +268,12 @@ impl Inquiry<'_> {
     }
 
     async fn findings(&self) -> Vec<Finding> {
-        let inventory = self.app.tasks.inventory_for(slice::from_ref(&self.task));
+        let inventory =
+            inspect::findings::inventory_for(&self.app.tasks, slice::from_ref(&self.task));
         let inventory = timeout(self.patience(), inventory).await.ok().flatten();
-        block_in_place(|| self.app.tasks.findings(&self.task, inventory.as_ref()))
+        block_in_place(|| {
+            inspect::findings::examine(&self.app.tasks, &self.task, inventory.as_ref())
+        })
     }
 
     fn state_request(&self, samples: &Samples) -> SeriesRequest {
@@ -283,7 +291,8 @@ impl Inquiry<'_> {
         }
     }
 
-    /// A task that has lost its state learns the level of an alert only with its next data.
+    /// Adds the alerts that the topics have, but the task does not know. A task that has lost its
+    /// state learns the level of an alert only with its next data.
     fn add_alerts_of_topics(
         &self,
         state: &mut SeriesState,
@@ -324,7 +333,8 @@ impl Inquiry<'_> {
         &self,
         mut story: Story<'a>,
         samples: &Samples,
-        (copy, state): (&TaskCopy, &'a SeriesState),
+        copy: &TaskCopy,
+        state: &'a SeriesState,
         alerts: &AlertSnapshot,
     ) -> ApiResult<(SeriesExplanation, Option<&'static str>)> {
         let Story { sample, path, .. } = story;
@@ -340,7 +350,7 @@ impl Inquiry<'_> {
             story = rule::tell(sample, path, &trace, state, clock::now());
         }
         let missing = deliveries.is_none().then_some("the history of alerts");
-        handlers::follow(self, &mut story, (copy, alerts), deliveries.unwrap_or_default()).await?;
+        handlers::follow(self, &mut story, copy, alerts, deliveries.unwrap_or_default()).await?;
         let Story { steps, verdict, .. } = story;
         Ok((SeriesExplanation { tags: words::tags(&sample.tags), steps, verdict }, missing))
     }

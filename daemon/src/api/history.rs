@@ -41,21 +41,26 @@ pub(crate) async fn read(app: &App, query: HistoryQuery) -> ApiResult<History> {
     let mut responses = BTreeMap::from([(me, own)]);
     for (member, json) in others {
         match json.and_then(|json| serde_json::from_str(&json).map_err(|e| e.to_string())) {
-            Ok(history) => drop(responses.insert(member.to_string(), history)),
+            Ok(history) => {
+                responses.insert(member.to_string(), history);
+            }
             Err(error) => tracing::warn!(service = "http", %member, error, "failed to get history"),
         }
     }
     let members = app.member.look(Member::cluster_view).await?.members.into_iter();
-    let addresses = members.map(|m| (m.id.to_string().into(), m.addresses.api)).collect();
+    let addresses =
+        members.map(|member| (member.id.to_string().into(), member.addresses.api)).collect();
     let history = merge(&query, responses, &addresses);
     Ok(app.member.look(|member| with_current_reasons(member, history)).await?)
 }
 
-/// A record says what a message waited for at first. Since then, someone may have acknowledged or
-/// silenced its alert.
+/// Updates the reasons of waiting messages. A record has the first reason, but someone may have
+/// acknowledged or silenced the alert since.
 fn with_current_reasons(member: &Member, mut history: History) -> History {
     for AlertRecord { id, deliveries, .. } in &mut history.history {
-        for delivery in deliveries.iter_mut().filter(|it| it.state == DeliveryState::Waiting) {
+        for delivery in
+            deliveries.iter_mut().filter(|delivery| delivery.state == DeliveryState::Waiting)
+        {
             let name =
                 HandlerName { topic: delivery.topic.clone(), handler: delivery.handler.clone() };
             if let Some(reason) = member.wait_reason(&name, id) {

@@ -18,7 +18,12 @@ impl Params {
         let offset = usize::try_from(self.number("offset", 0)?).unwrap_or(0);
         let limit = usize::try_from(self.number("limit", DEFAULT_LIMIT)?).unwrap_or(usize::MAX);
         let Ok(pattern) = Glob::parse(self.get("pattern")) else { return Ok(Vec::new()) };
-        Ok(all.into_iter().filter(|it| pattern.matches(id(it))).skip(offset).take(limit).collect())
+        Ok(all
+            .into_iter()
+            .filter(|entry| pattern.matches(id(entry)))
+            .skip(offset)
+            .take(limit)
+            .collect())
     }
 
     fn number(&self, name: &str, default: i64) -> ApiResult<i64> {

@@ -26,7 +26,7 @@ pub(super) async fn follow(
     if fields.iter().map(|(name, _)| name).collect::<BTreeSet<_>>().len() < fields.len() {
         return Err(ApiError::bad("query params cannot contain duplicate params"));
     }
-    // These belong to the login.
+    // The parameters `u` and `p` are a login, not a filter.
     fields.retain(|(name, _)| name != "u" && name != "p");
     let (format, content_type) = match headers.get(header::ACCEPT).and_then(|v| v.to_str().ok()) {
         Some("application/json") => (Format::Json, "application/json; charset=utf-8"),

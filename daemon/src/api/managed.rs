@@ -18,12 +18,13 @@ use serde_json::json;
 
 use super::AppState;
 use super::response::{ApiError, ApiResult, ok, raw};
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::access::auth::permissions::Caller;
+use crate::definition::{TaskError, TaskResult};
+use crate::deploy;
+use crate::deploy::managed::{conflict, rejection};
+use crate::inspect::findings::missing_section;
 use crate::status::problems::{Problem, Problems, RECEIVER, SECTION, TASK_FAILS};
-use crate::tasks::findings::missing_section;
-use crate::tasks::managed::{conflict, rejection};
-use crate::tasks::{TaskError, TaskResult};
 
 #[derive(Serialize)]
 struct Inventory {
@@ -43,15 +44,15 @@ struct FiringCounts {
 }
 
 pub(super) async fn list(app: AppState, problems: Extension<Arc<Problems>>) -> ApiResult {
-    let look = |it: &Member| (handlers(it), inline_handlers(it), count_firing(it));
+    let look = |member: &Member| (handlers(member), inline_handlers(member), count_firing(member));
     let (handlers, inline, firing) = app.member.look(look).await?;
-    let mut managed = app.tasks.managed();
+    let mut managed = deploy::managed::states(&app.tasks);
     let sections = app.services.sections();
     managed.extend(handlers.iter().filter_map(|json| handler_state(json, &sections)));
     let mut by_subject = BTreeMap::<String, Vec<Problem>>::new();
-    // The list lags behind changes by up to a minute for this kind, so the states have checked the
-    // sections themselves.
-    for problem in problems.own().into_iter().filter(|it| it.kind != SECTION) {
+    // Problems with sections lag behind changes by up to a minute, so they are left out. The states
+    // above were checked against the current sections.
+    for problem in problems.own().into_iter().filter(|problem| problem.kind != SECTION) {
         let task = inline.get(&problem.subject).cloned();
         by_subject
             .entry(task.unwrap_or_else(|| problem.subject.clone()))
@@ -69,7 +70,8 @@ pub(super) async fn list(app: AppState, problems: Extension<Arc<Problems>>) -> A
         };
         state.firing = firing.copied().unwrap_or(0);
         if let Some(problems) = by_subject.get(&subject).filter(|_| state.fault.is_none()) {
-            let problem = problems.iter().find(|it| fault_of(it).is_some()).unwrap_or(&problems[0]);
+            let problem =
+                problems.iter().find(|problem| fault_of(problem).is_some()).unwrap_or(&problems[0]);
             state.fault = fault_of(problem);
             state.error.clone_from(&problem.text);
         }
@@ -113,7 +115,7 @@ fn handlers(member: &Member) -> Vec<model::Str> {
 fn inline_handlers(member: &Member) -> BTreeMap<String, String> {
     let subjects = member.deliveries().filter_map(|(name, _)| {
         let task = AnonymousTopic::task_of(&name.topic)?;
-        member.handlers_of(&name.topic).find(|it| it.name().handler == name.handler)?;
+        member.handlers_of(&name.topic).find(|handler| handler.name().handler == name.handler)?;
         Some((format!("handler {} of topic {}", name.handler, name.topic), format!("task {task}")))
     });
     subjects.collect()
@@ -129,7 +131,8 @@ fn count_firing(member: &Member) -> FiringCounts {
 }
 
 pub(super) async fn change(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
-    // The authors are the users of the controller, so its permission `exec` does not count.
+    // The definitions come from the users of the controller, so the controller's own permission
+    // `exec` does not count.
     let right = app.host_right.of(&caller, true);
     // The text of the error could quote a secret.
     let invalid = |e: serde_json::Error| {
@@ -161,7 +164,7 @@ pub(super) async fn change(app: AppState, caller: Extension<Caller>, body: Bytes
         };
         app.member.command(command).await?;
     }
-    rejections.extend(app.tasks.change_managed(others, &right).await?);
+    rejections.extend(deploy::managed::apply_changes(&app.tasks, others, &right).await?);
     Ok(ok(&json!({"rejections": rejections})))
 }
 

@@ -13,20 +13,21 @@ use engine::{DropReason, NodeStats};
 use member::{ClusterView, Counters, Member};
 
 use super::AppState;
-use super::families::Families;
+use super::prometheus_format::Families;
 use super::response::{ApiResult, text};
 use crate::app::App;
 use crate::influxdb::write::WriteStatus;
 use crate::input::feed::Feed;
 use crate::input::udp::UdpCounts;
+use crate::runner::workers::RunningTask;
 use crate::status::alerts::selects_all;
 use crate::status::problems::Problems;
 use crate::system::{clock, cpu, memory};
-use crate::tasks::workers::RunningTask;
 
 pub(super) async fn metrics(app: AppState, problems: Extension<Arc<Problems>>) -> ApiResult {
     let mut out = Families::default();
-    let (view, counters) = app.member.look(|m| (m.cluster_view(), m.counters())).await?;
+    let (view, counters) =
+        app.member.look(|member| (member.cluster_view(), member.counters())).await?;
     process(&mut out, &app, &problems);
     points(&mut out, &app);
     tasks(&mut out, &app).await;
@@ -185,7 +186,9 @@ fn influxdb(out: &mut Families, app: &App) {
 }
 
 async fn alerts(out: &mut Families, app: &App, counters: &Counters) -> ApiResult<()> {
-    let look = |m: &Member| (m.pending_count(), m.done_count(), m.state_count(), m.handler_count());
+    let look = |member: &Member| {
+        (member.pending_count(), member.done_count(), member.state_count(), member.handler_count())
+    };
     let (pending, done, states, handlers) = app.member.look(look).await?;
     out.gauge("kapacitor_alert_pending", "Events held here that are not done yet.").value(pending);
     out.gauge("kapacitor_alert_done", "Known delivery positions, one per alert id and handler.")
@@ -238,7 +241,9 @@ async fn alerts(out: &mut Families, app: &App, counters: &Counters) -> ApiResult
 }
 
 async fn deliveries(out: &mut Families, app: &App) -> ApiResult<()> {
-    let look = |m: &Member| m.deliveries().map(|(name, of)| (name.clone(), of)).collect();
+    let look = |member: &Member| {
+        member.deliveries().map(|(name, counters)| (name.clone(), counters)).collect()
+    };
     let all: Vec<_> = app.member.look(look).await?;
     let outcomes = all.iter().flat_map(|(HandlerName { topic, handler }, counters)| {
         [
@@ -252,10 +257,12 @@ async fn deliveries(out: &mut Families, app: &App) -> ApiResult<()> {
     out.counter("kapacitor_alert_deliveries_total", "Finished deliveries of this member.")
         .series(["handler", "outcome", "topic"], outcomes);
     let handlers = || all.iter().map(|(name, counters)| ([&name.handler, &name.topic], counters));
+    let retries = handlers().map(|(labels, counters)| (labels, counters.retries));
+    let pending = handlers().map(|(labels, counters)| (labels, counters.pending));
     out.counter("kapacitor_alert_delivery_retries_total", "Attempts after a failed attempt.")
-        .series(["handler", "topic"], handlers().map(|(labels, of)| (labels, of.retries)));
+        .series(["handler", "topic"], retries);
     out.gauge("kapacitor_alert_deliveries_pending", "Events that this member has yet to deliver.")
-        .series(["handler", "topic"], handlers().map(|(labels, of)| (labels, of.pending)));
+        .series(["handler", "topic"], pending);
     out.counter(
         "kapacitor_alert_deliveries_set_aside_total",
         "Deliveries not retried after two crashes.",
@@ -273,7 +280,8 @@ fn cluster(out: &mut Families, app: &App, view: &ClusterView, counters: &Counter
     out.gauge("kapacitor_cluster_members", "Members as this one sees them.")
         .by("status", by_status);
     out.gauge("kapacitor_member_ready", "1 if this member is ready.").value(u8::from(view.ready));
-    let differing = view.members.iter().filter(|m| m.sync.is_some_and(|sync| !sync.equal));
+    let differing =
+        view.members.iter().filter(|member| member.sync.is_some_and(|sync| !sync.equal));
     out.gauge("kapacitor_cluster_members_differing", "Members whose data differs since a sync.")
         .value(differing.count());
     let active = view.members.iter().filter(|member| member.status.is_active());

@@ -12,19 +12,19 @@ use model::{Duration, Str, Time};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
+use super::link::Link;
 use super::request::{Params, read};
 use super::response::{ApiError, ApiResult, no_content, ok, with_notes};
 use super::routes::{Route, route};
 use super::{AppState, handler_tests};
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::access::auth::permissions::Caller;
 use crate::access::auth::permissions::Needs::{Api, Read};
 use crate::app::App;
+use crate::definition::check_keys;
+use crate::inspect::findings::missing_section;
 use crate::system::audit;
 use crate::system::text_file::without_mark;
-use crate::tasks::definition::check_keys;
-use crate::tasks::findings::missing_section;
-use crate::tasks::link::Link;
 
 /// Maximum number of operations in a JSON patch.
 const MAX_OPERATIONS: usize = 100;
@@ -61,14 +61,14 @@ pub(super) fn routes() -> Vec<Route> {
 async fn list_topics(app: AppState, params: Params, uri: OriginalUri) -> ApiResult {
     let pattern = pattern(&params)?;
     let min = min_level(&params)?;
-    let look = move |m: &Member| m.topics().list(&pattern, min).collect::<Vec<_>>();
+    let look = move |member: &Member| member.topics().list(&pattern, min).collect::<Vec<_>>();
     let topics: Json = app.member.look_durable(look).await?.iter().map(topic_json).collect();
     Ok(ok(&json!({"link": Link::verbatim(uri.to_string()), "topics": topics})))
 }
 
 async fn get_topic(app: AppState, Path(id): Path<Str>) -> ApiResult {
     let unknown = ApiError::missing(format!("unknown topic: {id:?}"));
-    let topic = app.member.look_durable(move |m| m.topics().topic(&id)).await?;
+    let topic = app.member.look_durable(move |member| member.topics().topic(&id)).await?;
     Ok(ok(&topic_json(&topic.ok_or(unknown)?)))
 }
 
@@ -80,7 +80,7 @@ async fn delete_topic(app: AppState, Path(topic): Path<Str>) -> ApiResult {
 async fn list_events(app: AppState, Path(id): Path<Str>, uri: OriginalUri) -> ApiResult {
     let topic = id.clone();
     let min = min_level(&Params::of(&uri))?;
-    let events = app.member.look_durable(move |m| m.topics().events(&topic, min)).await?;
+    let events = app.member.look_durable(move |member| member.topics().events(&topic, min)).await?;
     let unknown = || ApiError::failed(format!("failed to get topic events: unknown topic {id:?}"));
     let events = events.ok_or_else(unknown)?;
     let events: Json = events.iter().map(|(event, state)| event_json(&id, event, state)).collect();
@@ -88,10 +88,14 @@ async fn list_events(app: AppState, Path(id): Path<Str>, uri: OriginalUri) -> Ap
 }
 
 async fn get_event(app: AppState, Path((topic, id)): InTopic) -> ApiResult {
-    let key = (topic.clone(), id.clone());
-    let state = app.member.look_durable(move |m| m.topics().event(&key.0, &key.1)).await?;
+    let state = app.member.look_durable(event_reader(topic.clone(), id.clone())).await?;
     let unknown = || ApiError::missing(format!("unknown event {id:?} in topic {topic:?}"));
     Ok(ok(&event_json(&topic, &id, &state.ok_or_else(unknown)?)))
+}
+
+/// Returns a function that reads the state of an event on the member's thread.
+fn event_reader(topic: Str, id: Str) -> impl FnOnce(&Member) -> Option<EventState> {
+    move |member| member.topics().event(&topic, &id)
 }
 
 /// The state of an event, in the form that `GET` returns.
@@ -117,8 +121,7 @@ async fn put_event(app: AppState, Path((topic, id)): InTopic, body: Bytes) -> Ap
     let duration =
         if duration.is_empty() { Some(Duration(0)) } else { Duration::parse_go(&duration) };
     let duration = duration.ok_or_else(|| invalid(&"expected a duration such as 5m0s"))?;
-    let key = (topic.clone(), id.clone());
-    let known = app.member.look(move |m| m.topics().event(&key.0, &key.1)).await?;
+    let known = app.member.look(event_reader(topic.clone(), id.clone())).await?;
     if known.is_none_or(|known| known.time < time) {
         let origin = alert::EventOrigin::default();
         let state =
@@ -199,7 +202,7 @@ async fn put_handler(app: AppState, right: Right, path: InTopic, body: Bytes) ->
 async fn patch_handler(app: AppState, right: Right, path: InTopic, body: Bytes) -> ApiResult {
     let old = find_handler(&app, &path).await?;
     if old.has_secrets() {
-        // A patch could copy them to an option that is shown.
+        // A patch could copy a secret to an option that is shown.
         return Err(ApiError::bad(
             "cannot patch a handler that has secrets: change its file or resource",
         ));
@@ -275,13 +278,14 @@ fn read_spec(body: &[u8], topic: &str, context: &str) -> ApiResult<HandlerSpec> 
 async fn replace(app: &App, right: &HostRight, old: &HandlerSpec, new: HandlerSpec) -> ApiResult {
     let is_renamed = new.id != old.id;
     let context = "failed to update handler";
-    // Without its revision, the controller sends the handler again.
+    // Clearing the revision of a managed handler makes its controller send it again.
     let managed = old.managed.as_ref().map(|_| ManagedHandler::default());
     let set = if is_renamed { String::new() } else { old.set.clone() };
     let new = HandlerSpec { managed, set, ..new };
     let response = save(app, check(right, new, context)?, is_renamed, context).await?;
     if is_renamed {
-        let (topic, id) = (old.topic.as_str().into(), old.id.as_str().into());
+        let topic = old.topic.as_str().into();
+        let id = old.id.as_str().into();
         app.member.command(Command::DeleteHandler { topic, id }).await?;
     }
     Ok(response)
@@ -311,8 +315,9 @@ async fn save(app: &App, spec: Arc<HandlerSpec>, create: bool, context: &str) ->
         error => error.into(),
     })?;
     let handler = notify::Handler::compile(spec.clone()).ok();
-    let finding =
-        handler.as_ref().and_then(|it| missing_section(&app.services.sections(), it.action()));
+    let finding = handler
+        .as_ref()
+        .and_then(|handler| missing_section(&app.services.sections(), handler.action()));
     let advice = handler.as_ref().and_then(notify::Handler::advice).map(str::to_owned);
     Ok(with_notes(
         ok(&handler_json(&spec)),

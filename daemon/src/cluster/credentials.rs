@@ -15,7 +15,7 @@ use super::call::Clients;
 use crate::access::tls::{self, Acceptor, ClientCertificates};
 
 /// How long the code of an invitation is valid.
-const INVITATION: Duration = Duration::from_hours(1);
+const INVITATION_LIFETIME: Duration = Duration::from_hours(1);
 
 /// Client and server credentials. A key change applies to all later connections.
 pub(crate) struct Credentials {
@@ -94,7 +94,7 @@ impl Credentials {
     /// Accepts the cluster key, once, from a caller that has this code. Revokes any earlier code.
     pub(crate) fn invite(&self, code: Key) -> anyhow::Result<()> {
         let acceptor = tls::keyed(&[code])?.acceptor;
-        self.acceptor.send_replace(acceptor.for_invitation(Instant::now() + INVITATION));
+        self.acceptor.send_replace(acceptor.for_invitation(Instant::now() + INVITATION_LIFETIME));
         Ok(())
     }
 

@@ -16,7 +16,7 @@ use super::member_handle::MemberHandle;
 use crate::access::auth::admin::AdminAccess;
 use crate::config::keys::{AdminKey, ClusterKey, read_admin_keys, read_cluster_keys};
 use crate::config::{Cluster, Config};
-use crate::system::watched::{POLL_INTERVAL, Watched};
+use crate::system::watched_file::{POLL_INTERVAL, Watched};
 
 /// Passes key changes on to the parts that use the keys.
 pub(crate) struct Keys {
@@ -53,7 +53,8 @@ impl Keys {
         admin_access: Arc<AdminAccess>,
     ) -> Self {
         let files = Mutex::new(Files::new(&config.cluster));
-        let (changes, failures) = Default::default();
+        let changes = AtomicU64::new(0);
+        let failures = AtomicU64::new(0);
         Self { member, credentials, admin_access, files, changes, failures }
     }
 
@@ -95,42 +96,42 @@ impl Keys {
         polls.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             polls.tick().await;
-            tokio::task::block_in_place(|| self.look());
+            tokio::task::block_in_place(|| self.reload_changed_files());
         }
     }
 
-    fn look(&self) {
+    fn reload_changed_files(&self) {
         let mut files = self.files.lock();
         if let Some(path) = files.keys.changed() {
             match cluster_keys(&path, &files.cluster) {
                 Ok(keys) if keys == files.cluster.keys => {}
                 Ok(keys) => {
-                    self.took("cluster", keys.len());
+                    self.note_change("cluster", keys.len());
                     files.cluster.keys = keys;
                     self.use_keys(&files.cluster);
                 }
-                Err(error) => self.failed("cluster", &error),
+                Err(error) => self.note_failure("cluster", &error),
             }
         }
         if let Some(path) = files.admin_keys.changed() {
             match admin_keys(&path, &files.cluster) {
                 Ok(keys) if keys == files.cluster.admin_keys => {}
                 Ok(keys) => {
-                    self.took("admin", keys.len());
+                    self.note_change("admin", keys.len());
                     files.cluster.admin_keys.clone_from(&keys);
                     self.admin_access.set_admin_keys(keys);
                 }
-                Err(error) => self.failed("admin", &error),
+                Err(error) => self.note_failure("admin", &error),
             }
         }
     }
 
-    fn took(&self, kind: &str, keys: usize) {
+    fn note_change(&self, kind: &str, keys: usize) {
         self.changes.fetch_add(1, Ordering::Relaxed);
         tracing::info!(service = "cluster", keys, "the {kind} keys have changed");
     }
 
-    fn failed(&self, kind: &str, error: &str) {
+    fn note_failure(&self, kind: &str, error: &str) {
         self.failures.fetch_add(1, Ordering::Relaxed);
         tracing::error!(service = "cluster", %error, "keeping the previous {kind} keys");
     }

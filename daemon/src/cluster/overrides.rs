@@ -61,7 +61,9 @@ impl Applied {
 
     /// Logs the overrides that have become invalid.
     fn warn(&self, before: &BTreeMap<String, String>) {
-        for (element, why) in self.invalid.iter().filter(|(it, _)| !before.contains_key(*it)) {
+        for (element, why) in
+            self.invalid.iter().filter(|(element, _)| !before.contains_key(*element))
+        {
             tracing::warn!(
                 service = "config",
                 element,
@@ -146,8 +148,8 @@ impl Overrides {
         self.in_effect().guard.for_url(url.unwrap_or_default())
     }
 
-    /// Overrides are also ignored if the API is disabled, because users could neither see nor undo
-    /// them.
+    /// True if overrides are applied. They are also ignored if the API is disabled, because users
+    /// could neither see nor undo them.
     fn has_effect(&self) -> bool {
         self.base.config_override && !self.base.skip_config_overrides
     }
@@ -180,8 +182,8 @@ impl Overrides {
         };
         let changes = difference(&old.stored, &new.stored);
         if rules::is_shared(path) {
-            let changes = changes.map(|(path, it)| {
-                (SpecKey::Override { path: path.as_str().into() }, it.map(to_text))
+            let changes = changes.map(|(path, entry)| {
+                (SpecKey::Override { path: path.as_str().into() }, entry.map(to_text))
             });
             let shared = member.command(Command::Share(changes.collect())).await;
             shared.map_err(|why| failed(why.to_string()))?;
@@ -192,8 +194,8 @@ impl Overrides {
         let followed = if self.has_effect() { &new.config } else { &self.base };
         let switch_influxdbs =
             prepare_influxdbs(&followed.influxdb).map_err(|_| failed(UNUSABLE.to_owned()))?;
-        let changes = changes.map(|(path, it)| match it {
-            Some(it) => Change::put(OVERRIDES, path, it),
+        let changes = changes.map(|(path, entry)| match entry {
+            Some(entry) => Change::put(OVERRIDES, path, entry),
             None => Ok(Change::delete(OVERRIDES, path)),
         });
         let write = || self.store.write(&changes.collect::<Result<Vec<_>, _>>()?);
@@ -231,6 +233,6 @@ fn difference<'a>(
     new: &'a rules::Overrides,
 ) -> impl Iterator<Item = (&'a String, Option<&'a Override>)> {
     let gone = old.keys().filter(|path| !new.contains_key(*path));
-    let changed = new.iter().filter(|(path, it)| old.get(*path) != Some(it));
-    gone.map(|path| (path, None)).chain(changed.map(|(path, it)| (path, Some(it))))
+    let changed = new.iter().filter(|(path, entry)| old.get(*path) != Some(entry));
+    gone.map(|path| (path, None)).chain(changed.map(|(path, entry)| (path, Some(entry))))
 }

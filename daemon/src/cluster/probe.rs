@@ -17,9 +17,9 @@ use super::call::Caller;
 use super::resolve;
 
 /// A port counts as served if a connection stays open for this long.
-const HOLDS: Duration = Duration::from_millis(20);
+const MIN_OPEN_TIME: Duration = Duration::from_millis(20);
 /// Maximum number of connection attempts.
-const DIALS: usize = 5;
+const MAX_DIALS: usize = 5;
 
 const API_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -90,9 +90,9 @@ async fn gossip(address: &str) -> Result<(), Unanswered> {
     let address = resolve(address).await.map_err(unanswered)?;
     // An exiting process closes its ports one by one, so retry if the connection is dropped
     // immediately.
-    for _ in 0..DIALS {
+    for _ in 0..MAX_DIALS {
         let mut stream = TcpStream::connect(address).await.map_err(unanswered)?;
-        if timeout(HOLDS, stream.read_u8()).await.is_err() {
+        if timeout(MIN_OPEN_TIME, stream.read_u8()).await.is_err() {
             break;
         }
     }

@@ -62,17 +62,24 @@ impl<'a> Reader<'a> {
         set.filter_map(|(name, _)| name.strip_prefix(prefix)?.strip_prefix('_')).collect()
     }
 
-    fn element(&mut self, keys: &[ConfigKey], name: &str, path: &str, of: &mut Map<String, Json>) {
+    fn element(
+        &mut self,
+        keys: &[ConfigKey],
+        name: &str,
+        path: &str,
+        values: &mut Map<String, Json>,
+    ) {
         for key in keys {
             let name = join(name, key.name);
             let path = format!("{path}.{}", key.name);
-            self.value(key, &name, &path, &mut of[key.name]);
+            self.value(key, &name, &path, &mut values[key.name]);
         }
     }
 
     fn value(&mut self, key: &ConfigKey, name: &str, path: &str, value: &mut Json) {
         match (key.kind, value) {
-            // As in the original, lists do not grow. It does not have those of `[cluster]`.
+            // As in the original, variables cannot add items to a list. The exception is
+            // `[cluster]`, which the original does not have.
             (_, Json::Array(list)) => self.list(name, path, list, path.starts_with("cluster.")),
             (KeyType::Map, map) => {
                 for entry in self.suffixes(name) {
@@ -80,7 +87,8 @@ impl<'a> Reader<'a> {
                 }
             }
             (KeyType::Lists(_), Json::Object(lists)) => {
-                let items = self.suffixes(name).into_iter().filter_map(|it| it.rsplit_once('_'));
+                let items =
+                    self.suffixes(name).into_iter().filter_map(|suffix| suffix.rsplit_once('_'));
                 for (entry, _) in items.filter(|(_, index)| index.parse::<usize>().is_ok()) {
                     if let Json::Array(list) = lists.entry(entry).or_insert(json!([])) {
                         self.list(&format!("{name}_{entry}"), path, list, true);
@@ -123,7 +131,8 @@ impl<'a> Reader<'a> {
         if self.known.contains(name) || is_service_variable(&name[prefix.len() - 1..]) {
             return None;
         }
-        let known = self.known.iter().map(String::as_str).filter(|it| it.starts_with(&prefix));
+        let known =
+            self.known.iter().map(String::as_str).filter(|known| known.starts_with(&prefix));
         Some(match model::nearest(name, known) {
             Some(near) => format!("{name} matches no option; did you mean {near}?"),
             None => format!("{name} matches no option; variables cannot add items to a list"),

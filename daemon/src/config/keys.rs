@@ -84,7 +84,9 @@ fn each_key<K>(path: &Path, parse: impl Fn(&str) -> Result<K, String>) -> Result
         crate::system::text_file::read_text_within(path, FILE_LIMIT).map_err(|e| about(&e))?;
     let mut lines = text.lines().map(str::trim).zip(1..);
     let mut keys = Vec::new();
-    while let Some((line, number)) = lines.find(|(it, _)| !it.is_empty() && !it.starts_with('#')) {
+    while let Some((line, number)) =
+        lines.find(|(line, _)| !line.is_empty() && !line.starts_with('#'))
+    {
         let about = |e: &str| about(&format!("line {number}: {e}"));
         let mut key = vec![line];
         while line.starts_with("-----BEGIN") && !key[key.len() - 1].starts_with("-----END") {

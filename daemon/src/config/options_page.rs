@@ -28,7 +28,8 @@ fn generated_lists_of_options_are_fresh() {
     for (name, head, is_about_receivers) in
         [("options.md", MEMBER_HEAD, false), ("receiver-options.md", RECEIVER_HEAD, true)]
     {
-        let chosen = sections().filter(|it| is_handler_section(it.name) == is_about_receivers);
+        let chosen =
+            sections().filter(|section| is_handler_section(section.name) == is_about_receivers);
         let tables: String = chosen.map(render_section).collect();
         let page = format!("{head}{tables}");
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(name);

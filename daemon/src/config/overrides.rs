@@ -59,19 +59,24 @@ pub fn update(
     update: Update,
 ) -> Result<(Overrides, Option<String>), String> {
     let invalid = |text: &str| Err(format!("invalid update action: {text}"));
-    let [mut set, add] = [update.set, update.add].map(Option::unwrap_or_default);
-    let [delete, remove] = [update.delete, update.remove].map(Option::unwrap_or_default);
+    let mut set = update.set.unwrap_or_default();
+    let delete = update.delete.unwrap_or_default();
+    let add = update.add.unwrap_or_default();
+    let remove = update.remove.unwrap_or_default();
     let changes_list = !add.is_empty() || !remove.is_empty();
     if changes_list && (!set.is_empty() || !delete.is_empty()) {
         return invalid("cannot provide both set/delete and add/remove actions in the same update");
     }
-    let (name, element) = path.split_once('/').map_or((path, None), |(s, e)| (s, Some(e)));
+    let (name, element) = match path.split_once('/') {
+        Some((name, element)) => (name, Some(element)),
+        None => (path, None),
+    };
     if !name.chars().all(|c| c.is_alphanumeric() || "-_+".contains(c)) {
         return invalid(&format!("invalid section name {name:?}"));
     }
     let mut stored = stored.clone();
     if makes_default(&set) || makes_default(&add) {
-        for (_, other) in stored.iter_mut().filter(|(it, _)| it.split('/').next() == Some(name)) {
+        for (_, other) in stored.iter_mut().filter(|(key, _)| key.split('/').next() == Some(name)) {
             other.options.remove(DEFAULT);
         }
     }
@@ -94,7 +99,8 @@ pub fn update(
         (None | Some(""), true) => {
             if !add.is_empty() {
                 let (path, added) = add_element(base, name, add)?;
-                stored.insert(changed.insert(path).clone(), added);
+                stored.insert(path.clone(), added);
+                changed = Some(path);
             }
             for element in remove {
                 stored.remove(&format!("{name}/{element}"));
@@ -168,7 +174,9 @@ impl Override {
         let mut changed = settings.clone();
         let elements = changed.elements_mut(section.name);
         let index = found.unwrap_or(elements.len());
-        if let (None, Some(id_key)) = (found, section.id_key) {
+        if found.is_none()
+            && let Some(id_key) = section.id_key
+        {
             elements.push(new_element(section));
             elements[index].0[id_key] = id.into();
             if let Some(protocol) = elements[index].0.get_mut("subscription-protocol") {
@@ -213,18 +221,23 @@ impl Config {
         for (path, entry) in stored {
             match entry.apply(path, &settings) {
                 Ok(changed) => settings = changed,
-                Err(why) => drop(invalid.insert(path.clone(), why)),
+                Err(why) => {
+                    invalid.insert(path.clone(), why);
+                }
             }
         }
         if let Ok(config) = self.with(settings) {
             return (config, invalid);
         }
-        // They are not valid together. Keep each one that is compatible with those before it.
+        // The overrides are not valid together. Keep each one that is compatible with those before
+        // it.
         let mut config = self.clone();
         for (path, entry) in stored {
             match entry.apply(path, &config.settings).and_then(|changed| config.with(changed)) {
                 Ok(changed) => config = changed,
-                Err(why) => drop(invalid.entry(path.clone()).or_insert(why)),
+                Err(why) => {
+                    invalid.entry(path.clone()).or_insert(why);
+                }
             }
         }
         (config, invalid)

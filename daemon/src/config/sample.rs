@@ -29,20 +29,27 @@ pub fn render(settings: &Settings) -> String {
         if elements.is_empty() {
             lines.extend(render(&defaults(section.keys), true).map(|line| format!("# {line}")));
         }
-        lines.extend(elements.iter().enumerate().flat_map(|(at, it)| render(&it.0, at == 0)));
+        for (index, element) in elements.iter().enumerate() {
+            lines.extend(render(&element.0, index == 0));
+        }
     }
     lines.join("\n") + "\n"
 }
 
-fn render_keys(keys: &[ConfigKey], of: &Map<String, Json>, path: &str, docs: bool) -> Vec<String> {
+fn render_keys(
+    keys: &[ConfigKey],
+    values: &Map<String, Json>,
+    path: &str,
+    docs: bool,
+) -> Vec<String> {
     let mut lines = Vec::new();
     // In TOML, nested tables must follow the plain keys of a section.
     let mut keys = keys.to_vec();
-    keys.sort_by_key(|key| of[key.name].is_object());
+    keys.sort_by_key(|key| values[key.name].is_object());
     for ConfigKey { name, kind, doc, .. } in keys {
         lines.extend(comment(if docs { doc } else { "" }, "  "));
         let path = format!("{path}.{name}");
-        match (kind, &of[name]) {
+        match (kind, &values[name]) {
             (KeyType::Tables(keys), Json::Object(tables)) => {
                 for (name, table) in tables.iter().filter_map(|(k, v)| Some((k, v.as_object()?))) {
                     let path = format!("{path}.{}", toml_key(name));
@@ -58,7 +65,9 @@ fn render_keys(keys: &[ConfigKey], of: &Map<String, Json>, path: &str, docs: boo
                 lines.push(format!("  [{path}]"));
                 lines.extend(map.iter().map(|(k, v)| format!("    {} = {}", toml_key(k), toml(v))));
             }
-            (KeyType::Duration(_), it) => lines.push(format!("  {name} = {:?}", show_duration(it))),
+            (KeyType::Duration(_), value) => {
+                lines.push(format!("  {name} = {:?}", show_duration(value)));
+            }
             (_, value) => lines.push(format!("  {name} = {}", toml(value))),
         }
     }

@@ -58,7 +58,7 @@ impl From<Vec<Permission>> for Permissions {
         all.remove(&Permission::None);
         let exec = all.take(&Permission::Exec);
         let parts = [Permission::Api, Permission::ConfigApi, Permission::WritePoints];
-        if parts.iter().all(|it| all.contains(it)) || all.contains(&Permission::All) {
+        if parts.iter().all(|part| all.contains(part)) || all.contains(&Permission::All) {
             all = BTreeSet::from([Permission::All]);
         }
         all.extend(exec);

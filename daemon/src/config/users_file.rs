@@ -47,10 +47,10 @@ fn parse(text: &str) -> Result<Vec<User>, String> {
         let named =
             entry.get("name").and_then(Value::as_str).filter(|name| check_name(name).is_ok());
         let named = named.map_or(String::new(), |name| format!(" ({name})"));
-        let mut user = user(entry);
-        if user.as_ref().is_ok_and(|user| !names.insert(user.name.clone())) {
-            user = Err("is listed twice".to_owned());
-        }
+        let user = user(entry).and_then(|user| {
+            let is_new = names.insert(user.name.clone());
+            if is_new { Ok(user) } else { Err("is listed twice".to_owned()) }
+        });
         users.push(user.map_err(|e| format!("user {}{named} {e}", index + 1))?);
     }
     Ok(users)

@@ -66,13 +66,14 @@ impl ClusterWriter {
         let _ = self.messages.send(Message::Write(task.clone(), write));
     }
 
-    /// Another member has copied the state of a task from here. It may be the writer, and will not
-    /// produce the points that led to that state.
+    /// Writes the buffered points of a task whose state another member has copied from here. That
+    /// member may be the writer, and will not produce the points that led to this state.
     pub(crate) fn write_buffered(&self, task: &Str) {
         let _ = self.messages.send(Message::WriteBuffered(task.clone()));
     }
 
-    /// A task has copied a better state, so its buffered points may be wrong.
+    /// Drops the buffered points of a task that has copied a better state, because they may be
+    /// wrong.
     pub(crate) fn forget(&self, task: &Str) {
         let _ = self.messages.send(Message::Forget(task.clone()));
     }
@@ -117,7 +118,7 @@ impl WriteGate {
                     Some(Message::Forget(task)) => drop(self.take_buffered(&task)),
                     Some(Message::Flush(done)) => drop(done.send(())),
                 },
-                _ = polls.tick(), if !self.buffered.is_empty() => self.look().await,
+                _ = polls.tick(), if !self.buffered.is_empty() => self.check_writers().await,
             }
         }
     }
@@ -125,7 +126,8 @@ impl WriteGate {
     async fn take(&mut self, task: Str, write: Write) {
         if is_writer_of(&self.member, &task).await {
             self.write_buffered(&task);
-            return self.writer.write(&task, write);
+            self.writer.write(&task, write);
+            return;
         }
         write.counters.note_accepted();
         self.bytes += write.lines.len();
@@ -133,7 +135,8 @@ impl WriteGate {
         self.expire();
     }
 
-    async fn look(&mut self) {
+    /// Writes the buffered points of the tasks whose writer this member has become.
+    async fn check_writers(&mut self) {
         self.expire();
         let tasks: Vec<Str> = self.buffered.keys().cloned().collect();
         for task in tasks {

@@ -16,7 +16,7 @@ use super::InfluxDbs;
 use crate::system::clock;
 
 /// Interval between pings.
-const PAUSE: Duration = Duration::from_secs(2);
+const PING_INTERVAL: Duration = Duration::from_secs(2);
 
 impl InfluxDbs {
     /// The latest outage of each InfluxDB, by name.
@@ -142,7 +142,7 @@ pub(crate) async fn watch(influxdbs: Weak<InfluxDbs>) {
         }
         drop(all);
         checks.join_all().await;
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(PING_INTERVAL).await;
     }
 }
 
@@ -154,7 +154,9 @@ mod tests {
     fn outages_are_found_by_time() {
         let influxdbs = InfluxDbs::default();
         let name = Str::from("a");
-        let ask = |after| influxdbs.outage(after).map(|it| (it.why.to_string(), it.end.is_some()));
+        let ask = |after| {
+            influxdbs.outage(after).map(|outage| (outage.why.to_string(), outage.end.is_some()))
+        };
         let before = clock::now();
         influxdbs.note(&name, None);
         assert_eq!(ask(before), None);
@@ -186,17 +188,17 @@ mod tests {
         let influxdbs = InfluxDbs::of(
             "[[influxdb]]\nname = 'main'\ndefault = true\n[[influxdb]]\nname = 'far'\ndefault = false",
         );
-        let is_paused = |database: &str| {
+        let is_suspended = |database: &str| {
             let senders = influxdbs.senders_of(&(database.into(), "r".into()));
             influxdbs.outage_of(&senders, Time(0)).is_some()
         };
         let only = |name: &str| [Source { database: name.into(), policy: "r".into() }].into();
         influxdbs.note_subscribed("main", only("a"));
         influxdbs.note(&"far".into(), Some("refused"));
-        assert_eq!(["a", "b", "c"].map(is_paused), [true; 3], "it may have any database");
+        assert_eq!(["a", "b", "c"].map(is_suspended), [true; 3], "it may have any database");
         influxdbs.note_subscribed("far", only("b"));
-        assert_eq!(["a", "b", "c"].map(is_paused), [false, true, false]);
+        assert_eq!(["a", "b", "c"].map(is_suspended), [false, true, false]);
         influxdbs.note(&"main".into(), Some("refused"));
-        assert_eq!(["a", "b", "c"].map(is_paused), [true; 3]);
+        assert_eq!(["a", "b", "c"].map(is_suspended), [true; 3]);
     }
 }

@@ -42,7 +42,9 @@ impl InfluxDbs {
         };
         let mut all = self.contents.lock();
         let contents = all.entry(name.clone()).or_default();
-        if let (Some(error), None) = (&refusal, &contents.refusal) {
+        if contents.refusal.is_none()
+            && let Some(error) = &refusal
+        {
             let text = "InfluxDB refuses the login: check it in [[influxdb]]";
             tracing::warn!(service = "influxdb", cluster = %name, %error, "{text}");
         }

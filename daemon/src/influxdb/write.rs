@@ -148,11 +148,11 @@ impl Writer {
             queue.task = Some(self.runtime.spawn(Arc::clone(self).work(database)));
         }
         // Drop from the longest queue, so that an unreachable database does not affect the others.
-        while *bytes > max_waiting()
-            && let waiting = queues.iter_mut().filter(|(_, queue)| !queue.waiting.is_empty())
-            && let Some((database, queue)) = waiting.max_by_key(|(_, it)| it.status.waiting)
-            && let Some(oldest) = queue.waiting.pop_front()
-        {
+        while *bytes > max_waiting() {
+            let waiting = queues.iter_mut().filter(|(_, queue)| !queue.waiting.is_empty());
+            let longest = waiting.max_by_key(|(_, queue)| queue.status.waiting);
+            let Some((database, queue)) = longest else { break };
+            let Some(oldest) = queue.waiting.pop_front() else { break };
             *bytes -= oldest.bytes();
             queue.lose(database, &oldest, u64::MAX, "the write queue is full");
         }
@@ -161,18 +161,19 @@ impl Writer {
     /// Drains a queue until it is empty, or until a write fails during shutdown.
     async fn work(self: Arc<Self>, database: Database) {
         let mut stopping = self.stopping.subscribe();
-        let mut pause = MIN_BACKOFF;
+        let mut backoff = MIN_BACKOFF;
         while let Some(items) = self.next(&database) {
             let result = self.attempt(&database.influxdb, &items).await;
-            if !self.settle(&database, items, result) {
-                pause = MIN_BACKOFF;
+            let will_retry = self.settle(&database, items, result);
+            if !will_retry {
+                backoff = MIN_BACKOFF;
                 continue;
             }
             if *stopping.borrow() {
                 return;
             }
             tokio::select! {
-                () = sleep(pause) => pause = MAX_BACKOFF.min(pause * 2),
+                () = sleep(backoff) => backoff = MAX_BACKOFF.min(backoff * 2),
                 _ = stopping.changed() => {}
             }
         }
@@ -254,8 +255,9 @@ impl Writer {
             queue.status.trouble = Some(why);
             for mut item in items.into_iter().rev() {
                 if let Item::Lines { write, has_failed, .. } = &mut item
-                    && !std::mem::replace(has_failed, true)
+                    && !*has_failed
                 {
+                    *has_failed = true;
                     write.counters.errors.fetch_add(1, Ordering::Relaxed);
                 }
                 queue.waiting.push_front(item);
@@ -376,7 +378,8 @@ impl Queue {
 /// database exists. A rejection is not retried: a user who may write is not necessarily allowed to
 /// create.
 async fn create(client: &Client, to: &Destination) -> Result<(), Failure> {
-    let (database, policy) = (ident(&to.database), ident(&to.retention_policy));
+    let database = ident(&to.database);
+    let policy = ident(&to.retention_policy);
     let named =
         if to.retention_policy.is_empty() { String::new() } else { format!(" WITH NAME {policy}") };
     let statement = format!("CREATE DATABASE {database}{named}");

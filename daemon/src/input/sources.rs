@@ -16,11 +16,11 @@ use super::ingest::Ingest;
 use super::subscriptions::Subscriptions;
 use crate::influxdb::InfluxDbs;
 
-/// While a survey fails or misses something, the pause after it doubles between these bounds.
-const MIN_PAUSE: Duration = Duration::from_secs(1);
-const MAX_PAUSE: Duration = Duration::from_mins(1);
+/// While surveys fail or miss something, the interval between them doubles within these bounds.
+const MIN_SURVEY_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_SURVEY_INTERVAL: Duration = Duration::from_mins(1);
 
-/// Interval between checks for a reason to end a pause early.
+/// Interval between checks for a reason to survey early.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
@@ -87,22 +87,23 @@ impl Sources {
     /// Surveys the InfluxDBs once a minute, and when they or the needs of tasks change. Runs until
     /// it is aborted.
     pub(crate) async fn survey(self) {
-        let mut pause = MIN_PAUSE;
+        let mut interval = MIN_SURVEY_INTERVAL;
         loop {
             let clients = self.influxdbs.now();
             let needs = self.needs();
             let databases = needs.keys().map(|(database, _)| &**database).collect();
-            if self.influxdbs.survey(&databases).await
+            let have_all_answered = self.influxdbs.survey(&databases).await;
+            if have_all_answered
                 && needs.iter().all(|(dbrp, names)| self.influxdbs.has_all(dbrp, names))
             {
-                pause = MAX_PAUSE;
+                interval = MAX_SURVEY_INTERVAL;
             }
-            let due = Instant::now() + pause;
-            pause = MAX_PAUSE.min(2 * pause);
+            let due = Instant::now() + interval;
+            interval = MAX_SURVEY_INTERVAL.min(2 * interval);
             while Instant::now() < due {
                 sleep(CHECK_INTERVAL).await;
                 if !Arc::ptr_eq(&clients, &self.influxdbs.now()) || needs != self.needs() {
-                    pause = MIN_PAUSE;
+                    interval = MIN_SURVEY_INTERVAL;
                     break;
                 }
             }

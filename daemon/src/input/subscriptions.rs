@@ -8,14 +8,14 @@
 //! With `disable-subscriptions`, and for InfluxDB 2 and 3, which have no subscriptions, a pass only
 //! pings.
 //!
-//! With UDP, each source has a separate port ([`sockets`]).
+//! With UDP, each source has a separate port ([`udp_sockets`]).
 //!
 //! Over HTTP, each subscription gets a separate token, so that no one else can write as InfluxDB.
 //! Its destination URL is therefore a secret, and is never logged.
 
-mod sockets;
+mod failed_sends;
 mod syncs;
-mod unheard;
+mod udp_sockets;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -33,13 +33,13 @@ use rpc::ClusterState;
 use tokio::sync::{mpsc, oneshot};
 
 use super::udp::UdpInputs;
-use crate::access::auth::subscribers::Subscribers;
+use crate::access::auth::subscription_tokens::Subscribers;
 use crate::cluster::member_handle::MemberHandle;
 use crate::config::{Config, InfluxDb, Mode, Protocol, address};
 use crate::influxdb::InfluxDbs;
-use sockets::Sockets;
+use failed_sends::Transfers;
 pub(crate) use syncs::{FirstPasses, SubscriptionSyncs};
-use unheard::Transfers;
+use udp_sockets::Sockets;
 
 /// Bounds of the delay between retries.
 const MIN_BACKOFF: Duration = Duration::from_millis(500);
@@ -124,7 +124,7 @@ enum SyncRequest {
 pub(crate) struct Subscriptions {
     identity: RwLock<SubscriberIdentity>,
     health: Mutex<BTreeMap<String, SubscriptionHealth>>,
-    asks: Mutex<BTreeMap<String, mpsc::Sender<SyncRequest>>>,
+    requests: Mutex<BTreeMap<String, mpsc::Sender<SyncRequest>>>,
 }
 
 /// Syncs the subscriptions of one InfluxDB.
@@ -142,16 +142,20 @@ struct SubscriptionSync {
 }
 
 impl Subscriptions {
-    pub(crate) fn new(names: SubscriberIdentity) -> Self {
-        Self { identity: RwLock::new(names), health: Mutex::default(), asks: Mutex::default() }
+    pub(crate) fn new(identity: SubscriberIdentity) -> Self {
+        Self {
+            identity: RwLock::new(identity),
+            health: Mutex::default(),
+            requests: Mutex::default(),
+        }
     }
 
     /// Updates the identity after a cluster change, and triggers a pass.
     pub(crate) fn set_cluster(&self, cluster: ClusterId, state: ClusterState, joining: bool) {
         let in_cluster = state == ClusterState::Initialized;
-        let member = self.names().member;
+        let member = self.identity().member;
         *self.identity.write() = SubscriberIdentity { cluster, member, in_cluster, joining };
-        for ask in self.asks().values() {
+        for ask in self.requests().values() {
             // If the queue is full, a pass will run anyway.
             let _ = ask.try_send(SyncRequest::Pass(oneshot::channel().0));
         }
@@ -159,10 +163,10 @@ impl Subscriptions {
 
     /// Runs a pass on every InfluxDB and waits for the results.
     pub(crate) async fn sync_now(&self) -> Result<(), String> {
-        let names: Vec<String> = self.asks().keys().cloned().collect();
+        let names: Vec<String> = self.requests().keys().cloned().collect();
         for name in names {
             let (answer, answered) = oneshot::channel();
-            let Some(ask) = self.asks().get(&name).cloned() else { continue };
+            let Some(ask) = self.requests().get(&name).cloned() else { continue };
             // A sync that is ending will not respond, but its replacement starts with a pass.
             let asked = ask.send(SyncRequest::Pass(answer)).await;
             drop(ask);
@@ -175,8 +179,8 @@ impl Subscriptions {
         Ok(())
     }
 
-    fn asks(&self) -> MutexGuard<'_, BTreeMap<String, mpsc::Sender<SyncRequest>>> {
-        self.asks.lock()
+    fn requests(&self) -> MutexGuard<'_, BTreeMap<String, mpsc::Sender<SyncRequest>>> {
+        self.requests.lock()
     }
 
     fn add(
@@ -187,19 +191,19 @@ impl Subscriptions {
     ) {
         self.health_mut()
             .insert(name.to_owned(), SubscriptionHealth { compared, ..<_>::default() });
-        self.asks().insert(name.to_owned(), ask);
+        self.requests().insert(name.to_owned(), ask);
     }
 
     fn remove(&self, name: &str) -> Option<mpsc::Sender<SyncRequest>> {
         self.health_mut().remove(name);
-        self.asks().remove(name)
+        self.requests().remove(name)
     }
 
     fn health_mut(&self) -> MutexGuard<'_, BTreeMap<String, SubscriptionHealth>> {
         self.health.lock()
     }
 
-    fn names(&self) -> SubscriberIdentity {
+    fn identity(&self) -> SubscriberIdentity {
         *self.identity.read()
     }
 
@@ -209,12 +213,15 @@ impl Subscriptions {
         !self.sources(dbrp).is_empty()
     }
 
-    /// The names of those InfluxDBs.
+    /// The names of the InfluxDBs that should send this member the writes to a database and
+    /// retention policy over HTTP.
     pub(crate) fn sources(&self, (database, policy): &(Str, Str)) -> Vec<String> {
         let source = Source { database: database.to_string(), policy: policy.to_string() };
-        let sends = |it: &DesiredSubscriptions| !policy.is_empty() && it.includes(&source);
+        let sends =
+            |desired: &DesiredSubscriptions| !policy.is_empty() && desired.includes(&source);
         let health = self.health_mut();
-        let sending = health.iter().filter(|(_, it)| it.compared.as_ref().is_some_and(sends));
+        let sending =
+            health.iter().filter(|(_, health)| health.compared.as_ref().is_some_and(sends));
         sending.map(|(name, _)| name.clone()).collect()
     }
 
@@ -283,31 +290,34 @@ impl SubscriptionSync {
         mut self,
         all: Arc<Subscriptions>,
         influxdbs: Arc<InfluxDbs>,
-        mut asks: mpsc::Receiver<SyncRequest>,
+        mut requests: mpsc::Receiver<SyncRequest>,
         first: Answer,
     ) {
-        let mut pause = MIN_BACKOFF;
+        let mut backoff = MIN_BACKOFF;
         let mut asked = Some(first);
         loop {
-            let result = self.pass(all.names()).await;
+            let result = self.pass(all.identity()).await;
             all.note(&self.config.name, &result);
             if let Some(answer) = asked.take() {
                 let _ = answer.send(result.as_ref().map(|_| ()).map_err(ToString::to_string));
             }
             let mut wait = self.config.subscriptions_sync_interval;
             if let Ok(sources) = result {
-                pause = MIN_BACKOFF;
+                backoff = MIN_BACKOFF;
                 influxdbs.note_subscribed(&self.config.name, sources);
                 self.check_transfers(&all).await;
             } else {
-                wait = wait.min(pause);
-                pause = MAX_BACKOFF.min(pause * 2);
+                wait = wait.min(backoff);
+                backoff = MAX_BACKOFF.min(backoff * 2);
             }
             tokio::select! {
                 () = tokio::time::sleep(wait) => {}
-                ask = asks.recv() => match ask {
+                ask = requests.recv() => match ask {
                     Some(SyncRequest::Pass(answer)) => asked = Some(answer),
-                    Some(SyncRequest::Leave) => return self.leave(all.names()).await,
+                    Some(SyncRequest::Leave) => {
+                        self.leave(all.identity()).await;
+                        return;
+                    }
                     None => return,
                 },
             }
@@ -319,26 +329,26 @@ impl SubscriptionSync {
         let mut unheard = Vec::new();
         if self.subscribes {
             let writers = writer_stats(&self.client).await;
-            unheard = self.transfers.failing(&writers, &self.desired(all.names()).name);
+            unheard = self.transfers.failing(&writers, &self.desired(all.identity()).name);
         }
         if let Some(health) = all.health_mut().get_mut(&self.config.name) {
             health.unheard = unheard;
-            health.compared = self.compared(all.names());
+            health.compared = self.compared(all.identity());
         }
     }
 
     /// See [`SubscriptionHealth::compared`].
-    fn compared(&self, names: SubscriberIdentity) -> Option<DesiredSubscriptions> {
-        (self.subscribes && !self.is_udp()).then(|| self.desired(names))
+    fn compared(&self, identity: SubscriberIdentity) -> Option<DesiredSubscriptions> {
+        (self.subscribes && !self.is_udp()).then(|| self.desired(identity))
     }
 
-    async fn leave(mut self, names: SubscriberIdentity) {
+    async fn leave(mut self, identity: SubscriberIdentity) {
         self.config.disable_subscriptions = true;
         if self.subscribes
-            && let Err(error) = self.reconcile(names).await
+            && let Err(error) = self.reconcile(identity).await
         {
             let cluster = &self.config.name;
-            let subscription = self.desired(names).name;
+            let subscription = self.desired(identity).name;
             tracing::warn!(
                 service = "influxdb", %cluster, %subscription, %error,
                 "failed to drop subscriptions: drop them in InfluxDB manually"
@@ -347,24 +357,25 @@ impl SubscriptionSync {
     }
 
     /// Runs one pass and returns the sources of our subscriptions.
-    async fn pass(&mut self, names: SubscriberIdentity) -> Result<BTreeSet<Source>, SyncError> {
+    async fn pass(&mut self, identity: SubscriberIdentity) -> Result<BTreeSet<Source>, SyncError> {
         let version = self.client.ping().await?;
         self.subscribes = !self.config.disable_subscriptions && version == Version::One;
         if !self.subscribes {
             return Ok(BTreeSet::new());
         }
-        match self.reconcile(names).await {
-            // This is a race in InfluxDB, and not worth reporting unless it repeats.
-            Err(SyncError::Stale) => self.reconcile(names).await,
+        match self.reconcile(identity).await {
+            // A stale destination comes from a race in InfluxDB, and is reported only if it
+            // repeats.
+            Err(SyncError::Stale) => self.reconcile(identity).await,
             result => result,
         }
     }
 
     async fn reconcile(
         &mut self,
-        names: SubscriberIdentity,
+        identity: SubscriberIdentity,
     ) -> Result<BTreeSet<Source>, SyncError> {
-        let desired = self.desired(names);
+        let desired = self.desired(identity);
         if !desired.disabled {
             let address = address::join(&self.config.kapacitor_hostname, self.port);
             let guard = &self.config.subscription_guard;
@@ -372,14 +383,15 @@ impl SubscriptionSync {
         }
         let (sources, present) = observe(&self.client).await?;
         if self.is_udp() {
-            let ours: Vec<_> = present.iter().filter(|it| it.name == desired.name).collect();
+            let ours: Vec<_> =
+                present.iter().filter(|subscription| subscription.name == desired.name).collect();
             self.sockets.follow(&ours);
         }
-        if names.joining && !desired.disabled {
+        if identity.joining && !desired.disabled {
             return Ok(present
                 .into_iter()
-                .filter(|it| it.name == desired.name)
-                .map(|it| it.source)
+                .filter(|subscription| subscription.name == desired.name)
+                .map(|subscription| subscription.source)
                 .collect());
         }
         let steps = plan(&desired, &sources, &present, |subscription| self.takes(subscription));
@@ -424,7 +436,7 @@ impl SubscriptionSync {
         if present.iter().any(|subscription| subscription.is_stale) {
             return Err(SyncError::Stale);
         }
-        Ok(present.into_iter().map(|it| it.source).collect())
+        Ok(present.into_iter().map(|subscription| subscription.source).collect())
     }
 
     fn is_udp(&self) -> bool {
@@ -491,14 +503,15 @@ impl SubscriptionSync {
         }
     }
 
-    fn desired(&self, names: SubscriberIdentity) -> DesiredSubscriptions {
+    fn desired(&self, identity: SubscriberIdentity) -> DesiredSubscriptions {
         let id = match self.config.subscription_mode {
-            Mode::Cluster if !names.in_cluster => names.cluster.to_string(),
-            Mode::Cluster | Mode::Server | Mode::None => names.member.to_string(),
+            Mode::Cluster if !identity.in_cluster => identity.cluster.to_string(),
+            Mode::Cluster | Mode::Server | Mode::None => identity.member.to_string(),
         };
         DesiredSubscriptions {
             name: format!("kapacitor-{id}"),
-            legacy_names: vec!["kapacitor".to_owned(), names.cluster.to_string()],
+            // Early releases of the original used these names.
+            legacy_names: vec!["kapacitor".to_owned(), identity.cluster.to_string()],
             destination: self.destination(self.port),
             only: self.config.subscriptions.clone(),
             except: self.config.excluded_subscriptions.clone(),

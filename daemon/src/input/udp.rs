@@ -146,7 +146,8 @@ async fn take(
 ) {
     let mut log_limit = LogRateLimit::default();
     while let Some(packet) = waiting.recv().await {
-        let (database, policy) = (&config.database, &config.retention_policy);
+        let database = &config.database;
+        let policy = &config.retention_policy;
         let precision = Precision::default();
         let Written { points, errors } =
             ingest.write(WriteKind::Local, database, policy, precision, clock::now(), packet).await;

@@ -5,12 +5,12 @@ pub(crate) mod crash_guard;
 mod exec;
 pub(crate) mod http;
 pub(crate) mod kafka;
+mod kafka_proxy;
 pub(crate) mod latency;
-pub(crate) mod log;
+pub(crate) mod log_file;
 mod mail;
 pub(crate) mod mqtt;
 pub(crate) mod oauth;
-mod relay;
 pub(crate) mod secrets;
 pub(crate) mod services;
 mod tcp;
@@ -29,7 +29,7 @@ use tokio::runtime::Handle;
 use tracing::Instrument as _;
 
 use crate::cluster::member_handle::MemberHandle;
-use crate::system::{clock, fault, panics};
+use crate::system::{clock, fault_injection, panics};
 use crash_guard::CrashGuard;
 use services::Services;
 
@@ -46,8 +46,8 @@ pub(crate) struct Deliverer {
 }
 
 impl Deliverer {
-    /// The request waits for `saved`, so that the event is not lost if the request crashes the
-    /// member.
+    /// Starts an attempt. Its request waits for `saved`, so that the event is not lost if the
+    /// request crashes the member.
     pub(crate) fn attempt(
         &self,
         attempt: Attempt,
@@ -70,7 +70,7 @@ impl Deliverer {
             attempt,
             handler,
         };
-        fault::point("attempt");
+        fault_injection::point("attempt");
         self.runtime.spawn(running.run(saved).instrument(span));
     }
 }
@@ -92,11 +92,13 @@ impl RunningAttempt {
             && let Err(why) =
                 self.services.write_log.clearance(|log| log.contact.clear_retry(due)).await
         {
-            return self.member.tell(Input::Attempted { token, outcome: retryable(why) });
+            self.member.tell(Input::Attempted { token, outcome: retryable(why) });
+            return;
         }
         let mut outcome = match self.send(saved).await {
             Ok(outcome) => outcome,
-            // Leave it to the next member, which may have the section or may not crash.
+            // Leave the event to the next member, which may have the handler's section in its
+            // configuration, or may not crash.
             Err(text) if self.has_next_member().await => retryable(text),
             Err(text) => permanent(text),
         };
@@ -104,7 +106,7 @@ impl RunningAttempt {
             *text = secrets::redact(self.handler.spec(), text);
         }
         self.report(&outcome);
-        fault::point("attempted");
+        fault_injection::point("attempted");
         self.member.tell(Input::Attempted { token, outcome });
     }
 
@@ -122,7 +124,7 @@ impl RunningAttempt {
             let send = pin!(services.attempt(kind, options, &attempt.event, privileged));
             panics::catch_async(send).await.unwrap_or_else(|panic| retryable(panic.to_string()))
         });
-        let outcome = services.crash_guard.watch(name_of(attempt), send).await;
+        let outcome = services.crash_guard.watch(delivery_id(attempt), send).await;
         outcome.ok_or_else(|| report_set_aside(attempt, &services.crash_guard))
     }
 
@@ -132,13 +134,14 @@ impl RunningAttempt {
         self.member.look(has_next).await.unwrap_or(false)
     }
 
-    /// Tells the log, the metrics and the history.
+    /// Records the outcome in the log, the metrics and the history.
     fn report(&self, outcome: &Outcome) {
         let (again, error) = match outcome {
             Outcome::Delivered => {
                 let latency = clock::elapsed().saturating_sub(self.attempt.since);
                 self.services.latency.observe(self.handler.action().kind.name, latency);
-                return tracing::debug!(?latency, "delivered the event");
+                tracing::debug!(?latency, "delivered the event");
+                return;
             }
             Outcome::Failed { retryable, text } => (*retryable, text),
             Outcome::Busy { text, .. } => (true, text),
@@ -151,7 +154,7 @@ impl RunningAttempt {
 }
 
 /// An id of the delivery that is stable across restarts.
-fn name_of(attempt: &Attempt) -> u128 {
+fn delivery_id(attempt: &Attempt) -> u128 {
     let Position { round, time, number } = attempt.event.body.position;
     // The key is a hash of everything except the position.
     let counts = (u128::from(round) << 96) | (u128::from(number) << 64);

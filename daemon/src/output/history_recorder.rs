@@ -22,13 +22,13 @@ use crate::system::{clock, panics};
 use files::Files;
 
 /// Maximum number of queued updates. Further ones are dropped and counted.
-const WAITING: usize = 10_000;
+const MAX_QUEUED_UPDATES: usize = 10_000;
 
 /// How long updates are collected for one write.
-const PAUSE: Duration = Duration::from_millis(100);
+const BATCH_TIME: Duration = Duration::from_millis(100);
 
 /// How long a reader waits for queued updates.
-const FLUSH: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Records and queries the history.
 pub(crate) struct Recorder {
@@ -50,7 +50,7 @@ impl Recorder {
     pub(crate) fn start(data_dir: &Path, config: &Alert) -> Self {
         let dir = data_dir.join("history");
         let lost = Arc::<AtomicU64>::default();
-        let (jobs, inbox) = sync_channel(WAITING);
+        let (jobs, inbox) = sync_channel(MAX_QUEUED_UPDATES);
         let files = Files::new(dir.clone(), config.history_size, config.history_time);
         let writer = Writer { files, lost: lost.clone(), is_failing: false };
         thread::Builder::new()
@@ -76,7 +76,7 @@ impl Recorder {
     pub(crate) async fn flush(&self) {
         let (written, is_written) = oneshot::channel();
         if self.jobs.try_send(Job::Flush(written)).is_ok() {
-            let _ = tokio::time::timeout(FLUSH, is_written).await;
+            let _ = tokio::time::timeout(FLUSH_TIMEOUT, is_written).await;
         }
     }
 
@@ -111,11 +111,11 @@ impl Writer {
         while let Ok(first) = inbox.recv() {
             if matches!(first, Job::Record(_)) {
                 // Sleeping, unlike a timed receive, spares senders the cost of waking this thread.
-                thread::sleep(PAUSE);
+                thread::sleep(BATCH_TIME);
             }
             let mut updates = Vec::new();
             let mut flushed = Vec::new();
-            for job in std::iter::once(first).chain(inbox.try_iter().take(WAITING)) {
+            for job in std::iter::once(first).chain(inbox.try_iter().take(MAX_QUEUED_UPDATES)) {
                 match job {
                     Job::Record(update) => updates.push(update),
                     Job::Flush(written) => flushed.push(written),

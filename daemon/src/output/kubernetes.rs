@@ -28,8 +28,11 @@ const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// Finds the `[[kubernetes]]` section with this id, or the only one if the id is empty.
 pub(crate) fn find<'a>(all: &'a [Kubernetes], id: &str) -> Result<&'a Kubernetes, String> {
-    let named = all.iter().find(|it| it.id == id);
-    let only = if let ([only], "") = (all, id) { Some(only) } else { None };
+    let named = all.iter().find(|cluster| cluster.id == id);
+    let only = match all {
+        [only] if id.is_empty() => Some(only),
+        _ => None,
+    };
     named.or(only).ok_or_else(|| match id {
         "" => "no [[kubernetes]] is enabled in the configuration, or .cluster() must name one of several"
             .to_owned(),
@@ -94,7 +97,7 @@ async fn replicas_in(response: Response) -> Result<i64, String> {
         .and_then(|body| serde_json::from_slice::<Answer>(&body.text).map_err(|e| e.to_string()));
     if status.is_success() {
         return answer
-            .map(|it| it.spec.replicas)
+            .map(|answer| answer.spec.replicas)
             .map_err(|e| format!("invalid response from the API server: {e}"));
     }
     let message = answer.unwrap_or_default().message;
@@ -113,7 +116,7 @@ impl Access {
     fn of(account: &Account) -> Result<Self, String> {
         match account {
             Account::Pod => {
-                let address = ["HOST", "PORT"].map(|it| format!("KUBERNETES_SERVICE_{it}"));
+                let address = ["HOST", "PORT"].map(|part| format!("KUBERNETES_SERVICE_{part}"));
                 Self::of_pod(Path::new(ACCOUNT), address.map(|name| std::env::var(name).ok()))
             }
             Account::Token { servers, token, ca } => {

@@ -15,8 +15,9 @@ use super::member_outputs::Notice;
 use crate::app::App;
 use crate::cluster::keys::new_cluster;
 use crate::input::subscriptions::warn_of_mode;
+use crate::runner::ClusterInfo;
 use crate::store::files::write_whole;
-use crate::tasks::{ClusterInfo, shared};
+use crate::tasks::shared;
 
 #[derive(Clone)]
 pub(crate) struct MemberNotices {
@@ -33,10 +34,10 @@ impl MemberNotices {
     ) {
         // Restarting tasks takes as long as the slowest one, so do it in the background.
         let (changes, changed) = watch::channel(None);
-        let mut follower = JoinSet::new();
-        follower.spawn(self.clone().follow(changed));
+        let mut background = JoinSet::new();
+        background.spawn(self.clone().follow(changed));
         let tasks = self.app.tasks.clone();
-        follower.spawn(async move { tasks.follow_shared().await });
+        background.spawn(async move { tasks.follow_shared().await });
         let mut stopped = Some(stopped);
         while let Some(notice) = notices.recv().await {
             match notice {
@@ -45,7 +46,7 @@ impl MemberNotices {
                 }
                 Notice::SaveSpecs(specs) => {
                     self.save(&specs);
-                    follower.spawn(self.app.tasks.clone().stop_shared());
+                    background.spawn(self.app.tasks.clone().stop_shared());
                 }
                 Notice::CompareLevels(levels) => self.app.tasks.runner.compare_levels(&levels),
                 Notice::NeedCluster => {

@@ -12,11 +12,11 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::mpsc::UnboundedSender;
 
 use crate::cluster::member_handle::{Disk, Executor, MemberHandle};
-use crate::cluster::{datagram, probe::Dialer, stream};
+use crate::cluster::{gossip_tcp, gossip_udp, probe::Dialer};
 use crate::output::deliver::Deliverer;
-use crate::system::fault;
+use crate::runner::workers::{Job, Worker};
+use crate::system::fault_injection;
 use crate::tasks::shared::SharedChanges;
-use crate::tasks::workers::{Job, Worker};
 
 /// A message from the member to the rest of the daemon.
 pub(crate) enum Notice {
@@ -36,7 +36,7 @@ pub(crate) struct OutputExecutor {
     pub(crate) member: MemberHandle,
     pub(crate) runtime: Handle,
     pub(crate) disk: Disk,
-    pub(crate) packets: datagram::Sender,
+    pub(crate) packets: gossip_udp::Sender,
     /// For calls and probes.
     pub(crate) dialer: Dialer,
     pub(crate) deliverer: Deliverer,
@@ -68,9 +68,9 @@ impl Executor for OutputExecutor {
                 let handle = self.member.clone();
                 let caller = self.dialer.caller.clone();
                 self.runtime.spawn(async move {
-                    fault::calling(&request);
+                    fault_injection::calling(&request);
                     let result = caller.call(&to, &header, &request, deadline).await;
-                    fault::answered(&request);
+                    fault_injection::answered(&request);
                     handle.tell(Input::Answer { id, result });
                 });
             }
@@ -98,7 +98,11 @@ impl Executor for OutputExecutor {
                     shared.add(key);
                 }
             }
-            Output::PlacementChanged => self.shared.iter().for_each(|it| it.placement.notify_one()),
+            Output::PlacementChanged => {
+                if let Some(shared) = &self.shared {
+                    shared.placement.notify_one();
+                }
+            }
             Output::CompareLevels(levels) => self.notice(Notice::CompareLevels(levels)),
             Output::SaveSpecs(specs) => self.notice(Notice::SaveSpecs(specs)),
             Output::ClusterKey(key) => {
@@ -140,7 +144,7 @@ impl OutputExecutor {
     fn sync(&self, to: gossip::Destination, bytes: Vec<u8>) {
         let handle = self.member.clone();
         self.runtime.spawn(async move {
-            let reply = stream::exchange(&to.address, &bytes).await;
+            let reply = gossip_tcp::exchange(&to.address, &bytes).await;
             if let Err(error) = &reply {
                 tracing::debug!(service = "gossip", to = %to.address, %error, "push/pull failed");
             }

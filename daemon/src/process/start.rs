@@ -23,19 +23,20 @@ use crate::access::tls;
 use crate::app::App;
 use crate::cluster::member_handle::Disk;
 use crate::config::{Config, Environment};
-use crate::input::catch_up::probe::Prober;
-use crate::input::compare::Comparison;
+use crate::deploy::load_directory;
+use crate::input::catch_up::gap_probe::Prober;
+use crate::input::compare_writes::Comparison;
 use crate::input::subscriptions::{FirstPasses, warn_of_mode};
 use crate::input::udp::UdpListener;
 use crate::output::history_recorder::chronograf;
+use crate::runner::workers::Job;
 use crate::status::problems::{self, Problems};
 use crate::status::statistics;
 use crate::store::Store;
 use crate::store::crashes::CrashFile;
 use crate::system::logging::Log;
 use crate::system::{clock, open_files};
-use crate::tasks::workers::Job;
-use crate::tasks::{load, shared};
+use crate::tasks::shared;
 use crate::{api, cluster, rpc_port, ui};
 use assemble::Base;
 use sockets::Sockets;
@@ -77,20 +78,21 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
     let config = Arc::new(config);
     let (store, stored) = restore::open_store(&config)?;
     let crash_file = CrashFile::open(&config.data_dir, clock::now());
-    let started = start_parts(config, log, (store.clone(), stored), crash_file.clone()).await;
+    let started = start_parts(config, log, store.clone(), stored, crash_file.clone()).await;
     started.inspect_err(|_| crash_file.start_failed())
 }
 
 async fn start_parts(
     config: Arc<Config>,
     log: Log,
-    (store, stored): (Arc<Store>, member::Stored),
+    store: Arc<Store>,
+    stored: member::Stored,
     crash_file: CrashFile,
 ) -> anyhow::Result<Handle> {
     let sockets = Sockets::bind(&config).await?;
     let addrs = sockets.addrs()?;
     let restored = restore::restore(&config, &store, &stored, addrs.advertised(&config))?;
-    // Its memory is needed for the tasks.
+    // The tasks need the memory of the rows and records that were read.
     drop(stored);
     let cluster = restored.member.cluster();
     let state = restored.member.state();
@@ -118,8 +120,8 @@ async fn start_parts(
     let seeds = config.cluster.seeds.clone();
     let mut background = vec![
         tokio::spawn(MemberNotices { app: app.clone() }.run(notice_inbox, stopped_sender)),
-        tokio::spawn(cluster::datagram::receive(sockets.udp, member.clone())),
-        tokio::spawn(cluster::stream::serve(
+        tokio::spawn(cluster::gossip_udp::receive(sockets.udp, member.clone())),
+        tokio::spawn(cluster::gossip_tcp::serve(
             sockets.gossip,
             member.clone(),
             app.closed_connections.clone(),
@@ -143,7 +145,8 @@ async fn start_parts(
     background.push(tokio::spawn(statistics::feed(app.clone())));
     let inputs = listen_on_udp(&app)?;
     first_passes.done(STARTUP_WAIT).await;
-    background.push(tokio::spawn(problems::watch(app.clone(), problems.clone()).await));
+    let later_checks = problems::watch(app.clone(), problems.clone()).await;
+    background.push(tokio::spawn(later_checks));
 
     let (http_stop, http) = serve_http(&app, problems, sockets.http)?;
     addrs.announce(app.member_id, cluster, state);
@@ -199,20 +202,14 @@ async fn start_tasks(app: &App) -> [JoinHandle<()>; 6] {
     context.functions.wait(STARTUP_WAIT).await;
     app.tasks.start_enabled().await;
     let functions = tokio::spawn(app.tasks.clone().start_when_functions_answer());
-    let loaded = load::fingerprint(&app.config.load);
-    load::load(&app.loader).await;
-    let files = tokio::spawn(load::watch(app.loader.clone(), loaded));
+    let loaded = load_directory::fingerprint(&app.config.load);
+    load_directory::load(&app.loader).await;
+    let files = tokio::spawn(load_directory::watch(app.loader.clone(), loaded));
     let placement = tokio::spawn(app.tasks.clone().follow_placement());
     let snapshots = tokio::spawn(app.tasks.clone().save_periodically(app.config.snapshot_interval));
     let memory = tokio::spawn(app.tasks.clone().enforce_memory_limit());
-    [
-        functions,
-        files,
-        placement,
-        snapshots,
-        memory,
-        tokio::spawn(context.sideloads.clone().watch()),
-    ]
+    let sideloads = tokio::spawn(context.sideloads.clone().watch());
+    [functions, files, placement, snapshots, memory, sideloads]
 }
 
 fn listen_on_udp(app: &App) -> anyhow::Result<Vec<UdpListener>> {
@@ -240,10 +237,9 @@ fn serve_rpc(app: &Arc<App>, problems: &Arc<Problems>, socket: TcpListener) -> S
     let tls = Some(app.credentials.acceptor());
     let grace = Duration::from_secs(1);
     let (stop, stops) = watch::channel(false);
-    (
-        stop,
-        tokio::spawn(serve(socket, router, limits, tls, app.rpc_rejections.clone(), stops, grace)),
-    )
+    let rejections = app.rpc_rejections.clone();
+    let server = serve(socket, router, limits, tls, rejections, stops, grace);
+    (stop, tokio::spawn(server))
 }
 
 fn serve_http(
@@ -293,7 +289,7 @@ impl Handle {
                 tracing::error!(service = "run", %problems, "invalid configuration, keeping the previous one");
             }
         }
-        load::reload(&self.app.loader).await;
+        load_directory::reload(&self.app.loader).await;
         // Failures are logged.
         let _ = tokio::task::block_in_place(|| self.app.tasks.runner.context.sideloads.reload());
     }
@@ -304,11 +300,12 @@ impl Handle {
     pub async fn stop(self) {
         let timeout = self.app.config.http.shutdown_timeout;
         let began = tokio::time::Instant::now();
+        // The deadline of a step, in tenths of the whole timeout.
         let by = |tenths| began + timeout * tenths / 10;
         let crash_file = self.app.crash_file.clone();
-        let forgotten = tokio::task::spawn_blocking(move || crash_file.stop());
+        let crash_file_removed = tokio::task::spawn_blocking(move || crash_file.stop());
         self.app.services.crash_guard.stop(timeout / 20).await;
-        let _ = tokio::time::timeout_at(by(1), forgotten).await;
+        let _ = tokio::time::timeout_at(by(1), crash_file_removed).await;
         if tokio::time::timeout_at(by(2), self.app.tasks.hand_over()).await.is_err() {
             tracing::warn!(
                 service = "run",
@@ -317,7 +314,7 @@ impl Handle {
         }
         let _ = self.http_stop.send(true);
         self.app.log.end_followers();
-        self.app.tasks.end_previews();
+        self.app.previews.stop();
         drop(self.inputs);
         let _ = tokio::time::timeout_at(by(4), self.http).await;
         tokio::task::block_in_place(|| {

@@ -13,6 +13,7 @@ use notify::{Acknowledgements, Selector, Silence};
 
 use crate::app::App;
 use crate::cluster::member_handle::Gone;
+use crate::inspect;
 use crate::system::clock;
 
 /// Maximum number of alerts that are read, highest level first.
@@ -25,7 +26,7 @@ const RECENT: Duration = Duration::from_secs(24 * 3600);
 /// stands for the alerts that are in that group now.
 #[derive(Default)]
 pub(crate) struct Selection {
-    /// Without the id of a group.
+    /// The selector. Its `alert` is empty if it was the id of a group.
     selector: Selector,
     /// The topic and the alert ids of the group.
     group: Option<(Str, BTreeSet<Str>)>,
@@ -50,7 +51,7 @@ pub(crate) struct AlertSnapshot {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ListedAlert<'a> {
     pub(crate) alert: &'a CurrentAlert,
-    /// Set if it is in no topic yet.
+    /// Why the task holds the alert back, if it is in no topic yet.
     pub(crate) hold: Option<Hold>,
     /// The latest end of the active silences that match it, if it is on.
     pub(crate) silenced_until: Option<Time>,
@@ -90,14 +91,15 @@ impl Selection {
 }
 
 impl AlertSnapshot {
-    /// Leaves out the held alerts, for which it would have to wait for tasks and other members.
+    /// Copies the alerts of all topics. It leaves out the held alerts, for which it would have to
+    /// wait for tasks and other members.
     pub(crate) async fn take(app: &App) -> Result<Self, Gone> {
         let disabled = app.tasks.disabled();
         let look = |member: &Member| {
             // The anonymous topics of a disabled task are closed.
             let topics = member.topics();
-            let is_closed = |it: &CurrentAlert| {
-                disabled.contains(&it.origin.task) && topics.topic(&it.topic).is_none()
+            let is_closed = |alert: &CurrentAlert| {
+                disabled.contains(&alert.origin.task) && topics.topic(&alert.topic).is_none()
             };
             let closed = if disabled.is_empty() { Vec::new() } else { member.alerts_on(is_closed) };
             let mut alerts = closed.into_iter().chain(topics.alerts(Level::Ok));
@@ -118,13 +120,13 @@ impl AlertSnapshot {
     /// Adds the held alerts that match a selector, and finds the alerts without data.
     pub(crate) async fn ask_tasks(&mut self, app: &App, selector: &Selector) {
         let tasks = app.tasks.find(usize::MAX, |_| true).ids;
-        let list = app.tasks.live_alerts(&tasks, selector).await;
+        let list = inspect::alerts::read(&app.tasks, &tasks, selector).await;
         self.held = list.held;
         self.is_incomplete |= list.is_incomplete;
         self.without_data = list.without_data.into_iter().collect();
     }
 
-    /// Known only after [`Self::ask_tasks`].
+    /// When the data of an alert stopped. This is known only after [`Self::ask_tasks`].
     pub(crate) fn no_data_since(&self, alert: &CurrentAlert) -> Option<Time> {
         self.without_data.get(&(alert.origin.task.clone(), alert.id.clone())).copied()
     }
@@ -152,14 +154,15 @@ impl AlertSnapshot {
         listed
     }
 
-    /// The alerts that are on and pass a test, with summaries, worst and newest first.
+    /// The alerts that are on and pass a test, worst and newest first. Summaries of `aggregate` are
+    /// included.
     pub(crate) fn matching(
         &self,
         mut matches: impl FnMut(&CurrentAlert) -> bool,
     ) -> Vec<ListedAlert<'_>> {
         let found = self.alerts.iter().filter(|alert| matches(alert));
         let mut found = once_each(found.map(|alert| self.list(alert, None)));
-        found.retain(|it| it.alert.level > Level::Ok);
+        found.retain(|listed| listed.alert.level > Level::Ok);
         found
     }
 
@@ -168,11 +171,14 @@ impl AlertSnapshot {
         alert: &'a CurrentAlert,
         silenced_until: Option<Time>,
     ) -> ListedAlert<'a> {
-        let acknowledgement = self.acknowledgements.get(&alert.id).filter(|it| it.covers(alert));
+        let acknowledgement = self
+            .acknowledgements
+            .get(&alert.id)
+            .filter(|acknowledgement| acknowledgement.covers(alert));
         ListedAlert {
             silenced_until,
             is_disabled: self.disabled.contains(&alert.origin.task),
-            acknowledged_by: acknowledgement.map(|it| &it.author),
+            acknowledged_by: acknowledgement.map(|acknowledgement| &acknowledgement.author),
             ..ListedAlert::plain(alert)
         }
     }
@@ -231,8 +237,10 @@ fn once_each<'a>(alerts: impl Iterator<Item = ListedAlert<'a>>) -> Vec<ListedAle
         (Reverse(alert.time), silenced_until.is_some(), AnonymousTopic::is(&alert.topic))
     });
     let mut seen = BTreeSet::new();
-    alerts.retain(|it| seen.insert(it.alert.key()));
-    alerts.sort_by_key(|it| (Reverse(it.alert.level), Reverse(it.alert.since), &it.alert.id));
+    alerts.retain(|listed| seen.insert(listed.alert.key()));
+    alerts.sort_by_key(|listed| {
+        (Reverse(listed.alert.level), Reverse(listed.alert.since), &listed.alert.id)
+    });
     alerts
 }
 
@@ -291,8 +299,11 @@ pub(crate) mod tests {
         assert_eq!(snapshot.listed(&Selection::default()).len(), 1);
         for (topic, id) in [("t", "host=a"), ("pager", "hosts-down")] {
             let selector = Selector { topic: topic.into(), ..Selector::default() };
-            let ids: Vec<_> =
-                snapshot.matching(selector.matcher()).iter().map(|it| &*it.alert.id).collect();
+            let ids: Vec<_> = snapshot
+                .matching(selector.matcher())
+                .iter()
+                .map(|listed| &*listed.alert.id)
+                .collect();
             assert_eq!(ids, [id]);
         }
     }

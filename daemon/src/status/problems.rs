@@ -13,7 +13,7 @@ mod losses;
 mod memory;
 mod observer;
 mod share;
-mod traffic;
+mod silent_databases;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -32,10 +32,10 @@ use observer::Observer;
 pub(crate) use share::PROBLEMS;
 
 /// Maximum number of problems of one kind that a member lists. It counts the rest.
-const SHOWN: usize = 30;
+const MAX_PER_KIND: usize = 30;
 
-/// Maximum characters of a text. Together with [`SHOWN`], this keeps a report well below the size
-/// limit of a call.
+/// Maximum characters of a text. Together with [`MAX_PER_KIND`], this keeps a report well below the
+/// size limit of a call.
 const MAX_TEXT: usize = 500;
 
 /// How long a member remembers a one-off event, such as an alert that was refused.
@@ -81,7 +81,7 @@ struct Report {
     problems: Vec<Problem>,
     /// The time of this member's last delivery for each handler that fails on other members.
     delivered: BTreeMap<String, Time>,
-    /// See [`HALTED_AFTER`].
+    /// The enabled tasks that this member has not run for [`HALTED_AFTER`].
     halted: Vec<Str>,
 }
 
@@ -95,9 +95,10 @@ struct ProblemList {
     /// The members that are up, with the addresses of their APIs.
     members: BTreeMap<MemberId, Str>,
     me: Option<MemberId>,
-    /// By index in [`KINDS`] and subject. Includes problems that are too young to be reported.
+    /// This member's problems, by index in [`KINDS`] and subject. Includes those that are too young
+    /// to be reported.
     own: BTreeMap<(usize, String), Problem>,
-    /// Those that are reported without a delay.
+    /// The keys of the problems in `own` that are reported without a delay.
     finals: BTreeSet<(usize, String)>,
     delivered: BTreeMap<String, Time>,
     /// The enabled tasks that are stopped or quiet on this member, and since when.
@@ -172,12 +173,13 @@ impl ProblemList {
         let before = std::mem::take(&mut self.own);
         self.finals.clear();
         for (kind, Symptom { subject, count, text, remedy, is_final }) in found {
-            let key = (kind, subject);
-            self.finals.extend(is_final.then(|| key.clone()));
+            let key = (kind, subject.clone());
+            if is_final {
+                self.finals.insert(key.clone());
+            }
             let since = before.get(&key).map_or(now, |problem| problem.since.min(now));
             let text = text.chars().take(MAX_TEXT).collect();
             let kind = KINDS[kind].name.to_owned();
-            let subject = key.1.clone();
             let problem = Problem { kind, subject, since, count, text, remedy };
             self.own.entry(key).or_insert(problem);
         }
@@ -196,10 +198,11 @@ impl ProblemList {
     fn report(&self) -> Report {
         let mut problems = Vec::new();
         let all: Vec<(usize, &Problem)> = self.lasting().collect();
-        for some in all.chunk_by(|a, b| a.0 == b.0) {
-            problems.extend(some.iter().take(SHOWN).map(|(_, problem)| (*problem).clone()));
-            if let Some((_, next)) = some.get(SHOWN) {
-                let more = some.len() - SHOWN;
+        for of_kind in all.chunk_by(|a, b| a.0 == b.0) {
+            problems
+                .extend(of_kind.iter().take(MAX_PER_KIND).map(|(_, problem)| (*problem).clone()));
+            if let Some((_, next)) = of_kind.get(MAX_PER_KIND) {
+                let more = of_kind.len() - MAX_PER_KIND;
                 problems.push(Problem {
                     subject: String::new(),
                     count: more as u64,
@@ -274,13 +277,16 @@ impl ProblemList {
         self.others.retain(|id, _| all.contains(id));
     }
 
-    /// The pairs of this member and another one whose clocks differ: the one that is ahead, the
-    /// other, and the seconds.
-    fn skews(&self) -> Vec<(Str, Str, u64)> {
+    /// The pairs of this member and another one whose clocks differ.
+    fn skews(&self) -> Vec<clocks::Skew> {
         let skews = self.compared().filter_map(|(me, other, clock)| {
             let ahead = clock.ahead?;
             let (fast, slow) = if ahead > 0 { (other, me) } else { (me, other) };
-            Some((fast.clone(), slow.clone(), ahead.unsigned_abs()))
+            Some(clocks::Skew {
+                fast: fast.clone(),
+                slow: slow.clone(),
+                seconds: ahead.unsigned_abs(),
+            })
         });
         skews.collect()
     }
@@ -301,8 +307,9 @@ impl ProblemList {
     /// The address of this member, that of another one, and the comparison of their clocks.
     fn compared(&self) -> impl Iterator<Item = (&Str, &Str, &Comparison)> {
         let clocks = self.clocks.iter();
-        clocks
-            .filter_map(|(id, it)| Some((self.members.get(&self.me?)?, self.members.get(id)?, it)))
+        clocks.filter_map(|(id, clock)| {
+            Some((self.members.get(&self.me?)?, self.members.get(id)?, clock))
+        })
     }
 
     /// The subjects of the handlers that fail on other members.

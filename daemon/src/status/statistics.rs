@@ -16,7 +16,8 @@ pub(crate) async fn feed(app: Arc<App>) {
     if !stats.enabled {
         return;
     }
-    let (database, policy) = (Str::from(stats.database), Str::from(stats.retention_policy));
+    let database = Str::from(stats.database);
+    let policy = Str::from(stats.retention_policy);
     let mut interval = tokio::time::interval(stats.interval);
     interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
@@ -40,7 +41,7 @@ pub(crate) async fn feed(app: Arc<App>) {
 pub(crate) fn totals(app: &App) -> Json {
     let enabled = app.tasks.enabled().count();
     let (_, tasks) = app.tasks.counts();
-    let linked: usize = app.subscriptions.health().values().map(|it| it.linked).sum();
+    let linked: usize = app.subscriptions.health().values().map(|health| health.linked).sum();
     json!({
         "num_enabled_tasks": enabled, "num_subscriptions": linked, "num_tasks": tasks,
         "uptime": clock::elapsed().as_secs_f64(),

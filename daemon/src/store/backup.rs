@@ -8,15 +8,15 @@ use std::path::PathBuf;
 use serde::de::DeserializeOwned;
 
 use super::database::Database;
+use super::file_permissions::FILE_MODE;
 use super::open::OpenError;
-use super::private::FILE_MODE;
 use super::table::{Row, StoreError, Table, decode};
 
 /// A temporary file that receives a backup. Dropping it deletes the file.
 pub(crate) struct Upload(PathBuf);
 
 impl Upload {
-    /// Replaces a file that a crash has left behind.
+    /// Creates the file, and replaces one that a crash has left behind.
     pub(crate) fn create(path: PathBuf) -> io::Result<(Self, File)> {
         let file =
             File::options().write(true).create(true).truncate(true).mode(FILE_MODE).open(&path)?;

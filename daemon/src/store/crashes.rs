@@ -43,7 +43,7 @@ struct Content {
 #[derive(Clone)]
 pub(crate) struct CrashFile {
     path: PathBuf,
-    /// The time of a crash is that of the start after it.
+    /// The crashes before this start. Each has the time of the start that followed it.
     pub(crate) crashes: Crashes,
 }
 
@@ -63,7 +63,7 @@ impl CrashFile {
         file
     }
 
-    /// A start that ends with an error is not a crash.
+    /// Records that the start has ended with an error, which does not count as a crash.
     pub(crate) fn start_failed(&self) {
         self.write(false);
     }
@@ -73,7 +73,7 @@ impl CrashFile {
         let _ = std::fs::remove_file(&self.path);
     }
 
-    /// A full disk must not prevent the start.
+    /// Writes the file. An error is only logged, because a full disk must not prevent the start.
     fn write(&self, is_running: bool) {
         let content = serde_json::to_vec(&Content { is_running, crashes: self.crashes });
         if let Err(error) = write_whole(&self.path, &content.expect("plain data")) {

@@ -12,9 +12,9 @@ use redb::{
     ReadableTableMetadata as _, TableDefinition, TableError, TableHandle as _,
 };
 
+use super::file_permissions;
 use super::journal::Record;
 use super::open::OpenError;
-use super::private;
 use super::table::{Change, Row, StoreError};
 use crate::system::logging::QUIET_THREAD;
 use crate::system::panics;
@@ -55,7 +55,8 @@ impl Database {
         if existed {
             // A restored backup may be world-readable. This fails harmlessly if another user owns
             // the file.
-            let _ = std::fs::set_permissions(path, Permissions::from_mode(private::FILE_MODE));
+            let _ =
+                std::fs::set_permissions(path, Permissions::from_mode(file_permissions::FILE_MODE));
         }
         let redb = if existed { open_checked(path) } else { create(path) }.map_err(failed)?;
         let database = Self { path: path.to_owned(), open: Mutex::new(Some(Arc::new(redb))) };
@@ -63,11 +64,9 @@ impl Database {
         let stored = |key: &[u8]| meta.iter().find(|(k, _)| k == key).map(|(_, v)| number(v));
         match stored(SCHEMA_KEY) {
             Some(SCHEMA) => Ok(database),
-            Some(..SCHEMA) => Err(failed(
-                "it was written by a development build from before release 0.1.0; start with an empty \
-                 data_dir, and copy the definitions from that build with `kapacitor import`"
-                    .to_owned(),
-            )),
+            Some(version @ ..SCHEMA) => Err(failed(format!(
+                "its data version is {version}, but this release reads {SCHEMA}"
+            ))),
             Some(version) => Err(OpenError::TooNew { path: path.to_owned(), version }),
             None => Err(failed("it is not a kapacitord database".to_owned())),
         }
@@ -146,8 +145,8 @@ impl Database {
                     table.insert((n as u64).to_be_bytes().as_slice(), value.as_slice())?;
                 }
                 // A restored journal starts counting from the beginning.
-                let noted = 0u64.to_le_bytes();
-                to.open_table(Bytes::new(META))?.insert(JOURNAL_KEY, noted.as_slice())?;
+                let position = 0u64.to_le_bytes();
+                to.open_table(Bytes::new(META))?.insert(JOURNAL_KEY, position.as_slice())?;
             }
             to.commit()?;
             copy.close()?;
@@ -240,22 +239,26 @@ fn number(bytes: &[u8]) -> u64 {
 
 /// Creates the file atomically.
 fn create(path: &Path) -> Result<Redb, String> {
-    let beside = path.with_extension("redb.tmp");
-    let made = || -> Result<(), redb::Error> {
-        match std::fs::remove_file(&beside) {
+    let temporary = path.with_extension("redb.tmp");
+    let write_file = || -> Result<(), redb::Error> {
+        match std::fs::remove_file(&temporary) {
             Err(e) if e.kind() != std::io::ErrorKind::NotFound => return Err(e.into()),
             _ => {}
         }
-        OpenOptions::new().write(true).create_new(true).mode(private::FILE_MODE).open(&beside)?;
-        let redb = Redb::builder().set_cache_size(CACHE_BYTES).create(&beside)?;
+        OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .mode(file_permissions::FILE_MODE)
+            .open(&temporary)?;
+        let redb = Redb::builder().set_cache_size(CACHE_BYTES).create(&temporary)?;
         write_once(&redb, &[put_meta(SCHEMA_KEY, SCHEMA)])?;
         redb.close()?;
-        std::fs::rename(&beside, path)?;
+        std::fs::rename(&temporary, path)?;
         let dir = path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
         std::fs::File::open(dir)?.sync_all()?;
         Ok(())
     };
-    made().map_err(|e| e.to_string())?;
+    write_file().map_err(|e| e.to_string())?;
     open_file(path, false).map_err(|e| e.to_string())
 }
 
@@ -264,7 +267,7 @@ fn create(path: &Path) -> Result<Redb, String> {
 /// thread whose panics are caught.
 fn open_checked(path: &Path) -> Result<Redb, String> {
     let owned = path.to_owned();
-    let look = move || {
+    let verify = move || {
         let size = std::fs::metadata(&owned).map_err(|e| e.to_string())?.len();
         if size == 0 {
             return Err("it is empty".to_owned());
@@ -278,7 +281,7 @@ fn open_checked(path: &Path) -> Result<Redb, String> {
     };
     let thread = std::thread::Builder::new()
         .name(QUIET_THREAD.to_owned())
-        .spawn(|| panics::catch(look).ok());
+        .spawn(|| panics::catch(verify).ok());
     let opened = thread.map_err(|e| e.to_string())?.join().ok().flatten();
     opened.unwrap_or_else(|| Err("it is corrupt".to_owned()))
 }

@@ -90,7 +90,8 @@ impl IdentityFiles {
     fn read<T: std::str::FromStr>(&self, name: &str) -> Result<Option<T>> {
         let Some(text) = self.read_text(name)? else { return Ok(None) };
         let id = text.trim().parse().ok().with_context(|| {
-let (path, content) = (self.dir.join(name), &text[..text.floor_char_boundary(64)]);
+let path = self.dir.join(name);
+let content = &text[..text.floor_char_boundary(64)];
 format!(
                 "invalid UUID {content:?} in {}: correct the id, or remove the file to generate a new one",
 path.display())

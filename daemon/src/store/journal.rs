@@ -30,7 +30,7 @@ pub const RECORD_LIMIT: usize = 16 * 1024 * 1024;
 pub const SEGMENT_BYTES: u64 = 8 * 1024 * 1024;
 
 /// Attempts to read a segment during concurrent writes, before it counts as damaged.
-const READS: u32 = 5;
+const MAX_READS: u32 = 5;
 
 /// The sequence number of a record. The first record is 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -97,7 +97,7 @@ impl Journal {
     ) -> Result<Self, OpenJournalError> {
         let io = |source| OpenJournalError::Io { dir: dir.to_owned(), source };
         if !dir.is_dir() {
-            super::private::create_dir(dir).map_err(io)?;
+            super::file_permissions::create_dir(dir).map_err(io)?;
             dir.parent().map_or(Ok(()), segment::sync_dir).map_err(io)?;
         }
         Ok(Self {
@@ -164,8 +164,9 @@ impl Journal {
             let size = self.segment_bytes.max((HEADER + bytes + HEADER) as u64);
             let new = Segment::start(&self.dir, segments.next_segment, first, size)?;
             segments.next_segment.0 += 1;
-            let old = segments.current.replace(new);
-            segments.sealed.extend(old.map(|old| old.id));
+            if let Some(full) = segments.current.replace(new) {
+                segments.sealed.push_back(full.id);
+            }
         }
         let current = segments.current.as_mut().expect("made above");
         let mut frame = Vec::with_capacity(bytes);
@@ -247,7 +248,7 @@ impl Journal {
             match found {
                 Ok(_) => return Ok(records),
                 // Two commits during the read can make the first one look damaged.
-                Err(_) if tries < READS => {}
+                Err(_) if tries < MAX_READS => {}
                 Err(damage) => return Err(io::Error::other(damage)),
             }
         }

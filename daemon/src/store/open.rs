@@ -11,10 +11,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::database::{Database, SCHEMA};
+use super::file_permissions::{self, FILE_MODE};
 use super::identity::IdentityFiles;
 use super::journal::{Journal, OpenJournalError, Position, SEGMENT_BYTES};
 use super::lock::lock;
-use super::private::{self, FILE_MODE};
 use super::table::{Change, Row, StoreError, Table, decode};
 
 /// All persistent state of one member.
@@ -78,7 +78,7 @@ impl Store {
         replay: &mut dyn FnMut(Position, u8, &[u8]),
     ) -> Result<Self, OpenError> {
         let data = |source| OpenError::DataDir { dir: data_dir.to_owned(), source };
-        match private::create_dir(data_dir) {
+        match file_permissions::create_dir(data_dir) {
             Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {}
             other => other.map_err(data)?,
         }
@@ -92,8 +92,8 @@ impl Store {
         let expected = database.journal_position().map_err(broken)?;
         let had_journal = dir.is_dir();
         if !had_journal && expected > 0 {
-            // Reset it before a new journal is created, or the next start would report missing
-            // records.
+            // Reset the saved position before a new journal is created, or the next start would
+            // report missing records.
             database.forget_journal().map_err(broken)?;
         }
         let journal = Journal::open(&dir, SEGMENT_BYTES, replay)?;
@@ -170,7 +170,7 @@ impl Store {
     /// database with this file restores both.
     pub fn back_up(&self) -> Result<File, StoreError> {
         let failed = |error: &dyn Display| StoreError::Write(error.to_string());
-        let _one = self.backup.lock();
+        let _backing_up = self.backup.lock();
         let path = self.path.with_extension("backup");
         // A crash may have left the file behind.
         let _ = std::fs::remove_file(&path);
@@ -207,7 +207,7 @@ impl Store {
 
 /// Records per append when unpacking a backup. A segment can hold this many records of the maximum
 /// size.
-const TOGETHER: usize = 200;
+const RECORDS_PER_APPEND: usize = 200;
 
 /// A backup carries the journal in a table. At the first start, that replaces any existing journal.
 fn unpack_journal(database: &Database, dir: &Path) -> Result<(), OpenError> {
@@ -220,8 +220,8 @@ fn unpack_journal(database: &Database, dir: &Path) -> Result<(), OpenError> {
         _ => {}
     }
     let journal = Journal::open(dir, SEGMENT_BYTES, &mut |_, _, _| {})?;
-    for some in records.chunks(TOGETHER) {
-        let written = journal.append(some.iter().map(|(kind, record)| (*kind, record.as_slice())));
+    for chunk in records.chunks(RECORDS_PER_APPEND) {
+        let written = journal.append(chunk.iter().map(|(kind, record)| (*kind, record.as_slice())));
         written.map_err(|e| failed(e.to_string()))?;
     }
     database.forget_saved_journal().map_err(|e| failed(e.to_string()))

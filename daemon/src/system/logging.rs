@@ -8,8 +8,8 @@
 
 mod follow;
 mod line;
-mod pipe;
 mod secret;
+mod writer_thread;
 
 use std::fs::{File, OpenOptions};
 use std::path::Path;
@@ -34,7 +34,7 @@ pub use secret::Secret;
 
 use follow::Followers;
 use line::{Fields, Line};
-use pipe::Pipe;
+use writer_thread::Pipe;
 
 /// `[logging]`.
 #[derive(Clone, Debug)]
@@ -295,9 +295,12 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {
         let span = context.event_span(event);
         let inherited = span.and_then(|span| span.extensions().get::<Fields>().cloned());
         let line = Line::of(event, inherited.unwrap_or_default());
-        if self.shared.followers.is_active() && !self.shared.followers.give(&line, now) {
-            // The last follower has gone: disable the call sites that only followers needed.
-            tracing::callsite::rebuild_interest_cache();
+        if self.shared.followers.is_active() {
+            let has_followers = self.shared.followers.give(&line, now);
+            if !has_followers {
+                // Disable the call sites that only followers needed.
+                tracing::callsite::rebuild_interest_cache();
+            }
         }
         if !Self::shows(event.metadata(), self.level().filter()) {
             return;

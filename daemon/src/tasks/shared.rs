@@ -17,8 +17,9 @@ use serde_json::json;
 use tokio::sync::Notify;
 
 use super::change_lock::Changing;
-use super::definition::{TaskDefinition, TaskStatus, TaskTemplate};
-use super::{Edit, TaskError, TaskResult, Tasks, loaded, script};
+use super::commit::Edit;
+use super::{Tasks, loaded};
+use crate::definition::{TaskDefinition, TaskError, TaskResult, TaskTemplate, script};
 
 /// The keys of shared definitions that have changed in the map, and are not applied here yet.
 #[derive(Default)]
@@ -41,10 +42,10 @@ impl SharedChanges {
 }
 
 /// An entry of the replicated map. `None` is a deletion.
-pub(super) type MapEntry = (SpecKey, Option<Str>);
+pub(crate) type MapEntry = (SpecKey, Option<Str>);
 
 impl Edit {
-    pub(super) fn encode(&self) -> MapEntry {
+    pub(crate) fn encode(&self) -> MapEntry {
         match self {
             Self::PutTask(task) => (SpecKey::task(&task.id), Some(to_text(task))),
             Self::DeleteTask(id) => (SpecKey::task(id), None),
@@ -61,7 +62,9 @@ impl Edit {
             (SpecKey::Task { id }, None) => Ok(Self::DeleteTask(id.to_string())),
             (SpecKey::Task { .. }, Some(text)) => serde_json::from_str(&text).map(Self::PutTask),
             (SpecKey::Template { id }, None) => Ok(Self::DeleteTemplate(id.to_string())),
-            (SpecKey::Template { .. }, Some(t)) => serde_json::from_str(&t).map(Self::PutTemplate),
+            (SpecKey::Template { .. }, Some(text)) => {
+                serde_json::from_str(&text).map(Self::PutTemplate)
+            }
             _ => return None,
         };
         if let Err(error) = &edit {
@@ -105,7 +108,8 @@ impl WriteTimes {
 
     fn get(&self, key: &SpecKey) -> Option<Time> {
         let at = self.0.binary_search_by(|(known, _)| known.cmp(key)).ok()?;
-        Some(self.0[at].1)
+        let (_, written) = self.0[at];
+        Some(written)
     }
 
     fn into_keys(self) -> impl Iterator<Item = SpecKey> {
@@ -115,7 +119,7 @@ impl WriteTimes {
 
 impl Tasks {
     /// Locks the definitions for a change, after applying the changes of other members.
-    pub(super) async fn begin_change(&self) -> Changing<'_> {
+    pub(crate) async fn begin_change(&self) -> Changing<'_> {
         let changing = self.changing.lock().await;
         if let Some(changes) = &self.shared {
             self.pull(changes.take()).await;
@@ -131,8 +135,7 @@ impl Tasks {
         }
     }
 
-    /// After this member has left its cluster: tells it once the tasks of that cluster have
-    /// stopped.
+    /// Stops the tasks of a cluster that this member has left, and then tells the member machine.
     pub(crate) async fn stop_shared(self: Arc<Self>) {
         let _changing = self.begin_change().await;
         self.runner.member.tell(Input::SharedTasksStopped);
@@ -171,8 +174,11 @@ impl Tasks {
     /// The keys of the local definitions that are newer than those in the map.
     fn modified_after(&self, written: &WriteTimes) -> BTreeSet<SpecKey> {
         let known = self.definitions.lock();
-        let tasks = known.tasks.values().map(|(it, _)| (SpecKey::task(&it.id), it.modified));
-        let templates = known.templates.values().map(|it| (SpecKey::template(&it.id), it.modified));
+        let tasks = known.tasks.values().map(|(task, _)| (SpecKey::task(&task.id), task.modified));
+        let templates = known
+            .templates
+            .values()
+            .map(|template| (SpecKey::template(&template.id), template.modified));
         let is_newer = |(key, modified): &(SpecKey, Time)| written.get(key) < Some(*modified);
         tasks.chain(templates).filter(is_newer).map(|(key, _)| key).collect()
     }
@@ -220,26 +226,8 @@ impl Tasks {
         self.apply_and_start(changed.filter_map(Edit::decode).collect(), &[]).await
     }
 
-    /// Applies a change, and starts or stops its tasks. A new `last_enabled` restarts a task.
-    pub(super) async fn apply_and_start(
-        &self,
-        edits: Vec<Edit>,
-        unshared: &[MapEntry],
-    ) -> TaskResult {
-        let mut statuses = Vec::new();
-        for edit in &edits {
-            let Edit::PutTask(new) = edit else { continue };
-            let old = self.task(&new.id).filter(|(_, state)| state.is_started());
-            let goes_on = old.is_some_and(|(old, _)| old.last_enabled == new.last_enabled);
-            let before = if goes_on { TaskStatus::Enabled } else { TaskStatus::Disabled };
-            statuses.push((new.id.clone(), before));
-        }
-        self.apply(edits, unshared).await?;
-        for (task, before) in statuses {
-            if let Err(error) = self.follow_status(&task, before).await {
-                tracing::error!(service = "task_store", %task, %error, "failed to start the task");
-            }
-        }
-        Ok(())
+    /// True with `[cluster] share-definitions`.
+    pub(crate) fn shares_definitions(&self) -> bool {
+        self.shared.is_some()
     }
 }

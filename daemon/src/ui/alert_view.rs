@@ -17,9 +17,9 @@ use notify::{
 
 use super::deliveries::delivery;
 use super::layout::{self, Tab, card, task_address};
+use super::level_strip::{DAY, strip};
 use super::plot::plot;
 use super::rows::{headline, silence_address};
-use super::strip::{DAY, strip};
 use super::text::{
     LINE, NAME, PARAGRAPH, address, badge, count, cut, level_word, literal, moment, pair, period,
 };
@@ -29,8 +29,8 @@ use crate::api::request::Params;
 use crate::api::response::ApiError;
 use crate::api::{AppState, acknowledgements, alerts, history};
 use crate::app::App;
+use crate::inspect::overview::{InspectionRequest, TaskInspection};
 use crate::system::clock;
-use crate::tasks::inspect::{InspectionRequest, TaskInspection};
 
 /// Changes of level that are read from the history.
 const MAX_CHANGES: usize = 200;
@@ -72,7 +72,8 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
     let (inspection, history) =
         tokio::join!(inspect_task(&app, request), read_history(&app, &facts.alert, now));
     let history = history?;
-    let is_deadman = inspection.judged.as_ref().is_some_and(|it| it.deadman_interval.is_some());
+    let is_deadman =
+        inspection.judged.as_ref().is_some_and(|judged| judged.deadman_interval.is_some());
     let token = form::token_field(&app, &caller).await?;
     let content = html! {
         (tokio::task::block_in_place(|| heading(&app, &facts, now, &token)))
@@ -125,7 +126,10 @@ impl AlertFacts {
     fn read(member: &Member, topic: &str, id: &str, now: Time) -> Option<Self> {
         let alert = member.topics().alert(topic, id)?;
         let silences = member.silences().filter(|silence| silence.is_active(now));
-        let acknowledgement = member.acknowledgements().get(id).filter(|it| it.covers(&alert));
+        let acknowledgement = member
+            .acknowledgements()
+            .get(id)
+            .filter(|acknowledgement| acknowledgement.covers(&alert));
         let names = member.handlers_of(topic).map(|handler| handler.name());
         let waiting = names
             .filter_map(|name| Some((name.handler.clone(), member.wait_reason(&name, &alert.id)?)));
@@ -171,7 +175,10 @@ fn changes(alert: &CurrentAlert, records: &[AlertRecord]) -> Vec<(Time, Level)> 
 
 fn heading(app: &App, facts: &AlertFacts, now: Time, token: &Markup) -> Markup {
     let AlertFacts { alert, silences, acknowledgement, .. } = facts;
-    let silence = silences.iter().filter(|it| it.selector.matcher()(alert)).max_by_key(|it| it.end);
+    let silence = silences
+        .iter()
+        .filter(|silence| silence.selector.matcher()(alert))
+        .max_by_key(|silence| silence.end);
     let annotations = &alert.origin.annotations;
     let configured = || app.config.http.alert_link.as_ref().map(|link| link.render(alert));
     let link = annotations.link("dashboard").map(Ok).or_else(configured);
@@ -319,7 +326,8 @@ fn notifications(facts: &AlertFacts, history: &History) -> Markup {
                 li {
                     p { (badge(record.level)) " " span .meta { (moment(record.time)) } }
                     ul {
-                        @for it in record.deliveries.iter().filter(|it| !is_listed_as_waiting(it)).take(MAX_ITEMS) { (delivery(it)) }
+                        @let shown = record.deliveries.iter().filter(|outcome| !is_listed_as_waiting(outcome));
+                        @for outcome in shown.take(MAX_ITEMS) { (delivery(outcome)) }
                     }
                 }
             }

@@ -16,7 +16,7 @@ use super::rows::{group_row, incomplete_notice};
 use super::text::{
     NAME, PARAGRAPH, address, count, cut, element_id, level_word, number, pair, period, term,
 };
-use super::{PageResult, actions, form};
+use super::{PageResult, bulk_actions, form};
 use crate::access::auth::permissions::Caller;
 use crate::api::AppState;
 use crate::api::request::Params;
@@ -29,7 +29,8 @@ const MAX_PROBLEMS: usize = 10;
 /// Tags offered for grouping.
 const MAX_CHOICES: usize = 20;
 
-/// The headline names a group that has this many alerts, and most of all.
+/// The headline names a group that has at least this many alerts, and more than half of all that
+/// are firing.
 const FLOOD: usize = 10;
 
 pub(super) async fn show(
@@ -64,11 +65,11 @@ fn render(
     let now = snapshot.now;
     let all = snapshot.listed(&Selection::default());
     let firing: Vec<_> = all.iter().copied().filter(ListedAlert::is_active).collect();
-    let silenced = all.iter().filter(|it| it.state() == AlertState::Silenced).count();
+    let silenced = all.iter().filter(|listed| listed.state() == AlertState::Silenced).count();
     let mut matching =
         if filter.selector.is_empty() { all.clone() } else { snapshot.listed(selection) };
-    matching.retain(|it| filter.finds(it));
-    let shown: Vec<_> = matching.iter().copied().filter(|it| filter.shows(it)).collect();
+    matching.retain(|listed| filter.finds(listed));
+    let shown: Vec<_> = matching.iter().copied().filter(|listed| filter.shows(listed)).collect();
     let tags = TagCounts::of(&shown);
     let best = Grouping::best(&shown, &tags);
     let groups = match Grouping::parse(&filter.group) {
@@ -90,7 +91,7 @@ fn render(
         @if !problems.is_empty() { (problem_list(problems, now)) }
         (incomplete_notice(snapshot))
         (controls(filter, &matching, &tags, best))
-        (actions::buttons(filter, selection, &shown, token))
+        (bulk_actions::buttons(filter, selection, &shown, token))
         div #list {
             @if groups.is_empty() {
                 p .card .empty {
@@ -109,7 +110,7 @@ fn render(
 /// `300 critical, 2 warnings`
 fn headline(firing: &[ListedAlert<'_>], problems: usize) -> String {
     let parts = Level::ALL.into_iter().rev().filter_map(|level| {
-        match (firing.iter().filter(|it| it.alert.level == level).count(), level) {
+        match (firing.iter().filter(|listed| listed.alert.level == level).count(), level) {
             (0, _) => None,
             (n, Level::Warning) => Some(count(n, "warning")),
             (n, _) => Some(format!("{} {}", number(n as u64), level_word(level))),
@@ -125,8 +126,9 @@ fn headline(firing: &[ListedAlert<'_>], problems: usize) -> String {
 /// The line below the headline. It does not depend on the filter.
 fn explanation(firing: &[ListedAlert<'_>], silenced: usize) -> Markup {
     let groups = Grouping::best(firing, &TagCounts::of(firing)).apply(firing);
-    let is_flood = |it: &&ListedGroup<'_>| it.alerts.len() >= FLOOD.max(firing.len() / 2 + 1);
-    let flood = groups.iter().find(is_flood).map(|it| (it.key, count(it.alerts.len(), "alert")));
+    let is_flood = |group: &&ListedGroup<'_>| group.alerts.len() >= FLOOD.max(firing.len() / 2 + 1);
+    let flood =
+        groups.iter().find(is_flood).map(|group| (group.key, count(group.alerts.len(), "alert")));
     html! {
         @match flood {
             Some((GroupedBy::Tag(name, value), alerts)) => { (alerts) " share " b { (pair(name, value)) } "." }
@@ -138,7 +140,8 @@ fn explanation(firing: &[ListedAlert<'_>], silenced: usize) -> Markup {
     }
 }
 
-/// One line until it is opened, so that the alerts stay on the first screen.
+/// The list of problems. It takes one line until it is opened, so that the alerts stay on the first
+/// screen.
 fn problem_list(problems: &[ClusterProblem], now: Time) -> Markup {
     html! {
         details #problems .notice .warning {
@@ -211,11 +214,11 @@ fn chips(filter: &AlertFilter, matching: &[ListedAlert<'_>]) -> Markup {
     let is_cause =
         |alert: &alert::CurrentAlert| alert.level > Level::Ok && !alert.origin.inhibits.is_empty();
     let has_cause = matching.iter().any(|listed| is_cause(listed.alert));
-    let has_acknowledged = matching.iter().any(|it| it.state() == AlertState::Acknowledged);
+    let has_acknowledged = matching.iter().any(|listed| listed.state() == AlertState::Acknowledged);
     html! {
         nav .chips aria-label="Levels and states" {
             @for chip in levels.iter().chain(&states) {
-                @let count = matching.iter().filter(|it| chip.shows(it)).count();
+                @let count = matching.iter().filter(|listed| chip.shows(listed)).count();
                 @let is_current = chip_name(chip) == chip_name(filter);
                 @let is_useful = match (chip.state, chip.selector.level) {
                     (None, None) | (Some(AlertState::Pending), _) => true,

@@ -10,7 +10,8 @@ use crate::api::request::Params;
 use crate::api::response::ApiResult;
 use crate::app::App;
 
-/// Longer than Telegraf's default interval, and shorter than the time limit in `page.js`.
+/// How long the link "Wait for …" waits: longer than Telegraf's default interval, and shorter than
+/// the time limit in `page.js`.
 const WAIT: &str = "12s";
 
 /// The form, and the answer if there is one.

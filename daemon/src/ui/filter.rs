@@ -67,7 +67,8 @@ impl AlertFilter {
     /// True if an alert has all the words.
     pub(super) fn finds(&self, ListedAlert { alert, .. }: &ListedAlert<'_>) -> bool {
         let tags = alert.origin.alert_tags();
-        let has_tag = |name: &str, value: &str| tags.get(name).is_some_and(|it| **it == *value);
+        let has_tag =
+            |name: &str, value: &str| tags.get(name).is_some_and(|actual| **actual == *value);
         self.words.split_whitespace().all(|word| {
             let texts = [&alert.message, &alert.id, &alert.topic];
             let mut texts = texts.into_iter().chain(tags.iter().map(|(_, value)| value));

@@ -45,8 +45,8 @@ pub(super) fn data_tags(alert: &CurrentAlert) -> impl Iterator<Item = (&Str, &St
 impl<'a> TagCounts<'a> {
     pub(super) fn of(alerts: &[ListedAlert<'a>]) -> Self {
         let mut counts: BTreeMap<&str, BTreeMap<&str, usize>> = BTreeMap::new();
-        let tags = alerts.iter().flat_map(|it| data_tags(it.alert).take(MAX_TAGS));
-        // Addresses name a tag as NAME=VALUE, which would be ambiguous.
+        let tags = alerts.iter().flat_map(|listed| data_tags(listed.alert).take(MAX_TAGS));
+        // A URL names a tag as NAME=VALUE, so a name that contains `=` would be ambiguous.
         for (name, value) in tags.filter(|(name, _)| !name.contains('=')) {
             *counts.entry(name).or_default().entry(value).or_default() += 1;
         }
@@ -138,8 +138,8 @@ impl ListedGroup<'_> {
 
     /// The start of its oldest alert of the highest level.
     pub(super) fn since(&self) -> Time {
-        let worst = self.alerts.iter().filter(|it| it.alert.level == self.level());
-        worst.map(|it| it.alert.since).min().unwrap_or_default()
+        let worst = self.alerts.iter().filter(|listed| listed.alert.level == self.level());
+        worst.map(|listed| listed.alert.since).min().unwrap_or_default()
     }
 }
 
@@ -177,7 +177,7 @@ mod tests {
             let listed: Vec<_> = alerts.iter().map(ListedAlert::plain).collect();
             let best = Grouping::best(&listed, &TagCounts::of(&listed));
             let found: Vec<_> =
-                best.apply_to_each_task(&listed).iter().map(|it| it.alerts.len()).collect();
+                best.apply_to_each_task(&listed).iter().map(|group| group.alerts.len()).collect();
             assert_eq!((best, &*found), (expect, sizes), "{lines:?}");
         }
     }

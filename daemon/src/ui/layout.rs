@@ -31,7 +31,7 @@ pub(super) enum Tab {
 pub(super) async fn page(app: &App, tab: Tab, title: &str, content: Markup) -> PageResult {
     let now = clock::now();
     let look = move |member: &Member| {
-        (member.cluster_view(), member.silences().filter(|it| it.is_active(now)).count())
+        (member.cluster_view(), member.silences().filter(|silence| silence.is_active(now)).count())
     };
     let (cluster, silences) = app.member.look(look).await?;
     let down = cluster.members.iter().filter(|member| !member.status.is_active()).count();
@@ -46,11 +46,11 @@ pub(super) async fn page(app: &App, tab: Tab, title: &str, content: Markup) -> P
     ];
     let navigation = html! {
         nav aria-label="Sections" {
-            @for (it, view, name, count, meaning) in tabs {
-                a href=(view) aria-current=[(it == tab).then_some("page")] {
+            @for (section, view, name, count, meaning) in tabs {
+                a href=(view) aria-current=[(section == tab).then_some("page")] {
                     (name)
                     @if count > 0 {
-                        " " span .count .critical[it != Tab::Silences] {
+                        " " span .count .critical[section != Tab::Silences] {
                             (count) span .unseen { " " (meaning) }
                         }
                     }

@@ -79,10 +79,10 @@ pub(super) async fn create(
     };
     let begin = match fields.get("from").trim() {
         "" => clock::now(),
-        time => time.parse().or_else(|_| duration("from").map(|it| clock::now().plus(it)))?,
+        time => time.parse().or_else(|_| duration("from").map(|delay| clock::now().plus(delay)))?,
     };
     let length = duration(if fields.get("length").is_empty() { "for" } else { "length" })?;
-    let during = fields.get("during").split(';').map(str::trim).filter(|it| !it.is_empty());
+    let during = fields.get("during").split(';').map(str::trim).filter(|period| !period.is_empty());
     let silence = Silence {
         selector: parse_selector(&fields)?,
         begin,
@@ -165,7 +165,7 @@ fn confirmation(
                 @if alerts.is_empty() {
                     p .card .empty { "No firing alert matches. If you expected one, check the patterns." }
                 } @else {
-                    @let rows = alerts[from..].iter().map(|it| alert_row(it, snapshot.now, false));
+                    @let rows = alerts[from..].iter().map(|listed| alert_row(listed, snapshot.now, false));
                     (paged(rows, from, alerts.len(), &preview_address(selector)))
                 }
             }

@@ -21,11 +21,10 @@ const MAX_VALUE: f64 = 1e300;
 pub(super) fn plot(field: &JudgedField) -> Markup {
     let mut values = field.values.clone();
     values.sort_by_key(|(time, _)| *time);
-    let (Some(&(start, _)), Some(&(end, latest))) = (values.first(), values.last()) else {
-        return html! {};
-    };
+    let Some(&(start, _)) = values.first() else { return html! {} };
+    let Some(&(end, latest)) = values.last() else { return html! {} };
     let thresholds = &field.thresholds[..field.thresholds.len().min(MAX_THRESHOLDS)];
-    let (lowest, highest) = range(values.iter().map(|it| it.1));
+    let (lowest, highest) = range(values.iter().map(|(_, value)| *value));
     let scale =
         Scale::enclosing(thresholds.iter().map(|(_, value)| *value).chain([lowest, highest]));
     let x =
@@ -101,8 +100,10 @@ fn ticks((low, high): (f64, f64)) -> Vec<f64> {
     let least = if size < 1.0 / MAX_VALUE { 1.0 } else { size / 50.0 };
     let rough = (high - low).max(least) / 4.0;
     let unit = 10_f64.powf(rough.log10().floor());
-    let step = unit * [1.0, 2.0, 5.0].into_iter().find(|it| it * unit >= rough).unwrap_or(10.0);
-    let (first, last) = ((low / step).floor() as i64, (high / step).ceil() as i64);
+    let step =
+        unit * [1.0, 2.0, 5.0].into_iter().find(|factor| factor * unit >= rough).unwrap_or(10.0);
+    let first = (low / step).floor() as i64;
+    let last = (high / step).ceil() as i64;
     let margin = i64::from(first == last);
     (first - margin..=last + margin).map(|n| n as f64 * step).collect()
 }

@@ -26,16 +26,16 @@ use self::editor::Editor;
 use super::layout::{self, Tab, task_address};
 use super::text::{LINE, NAME, PARAGRAPH, cut};
 use super::{PageResult, form, with_headers};
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::access::auth::permissions::Caller;
 use crate::api::AppState;
 use crate::api::request::Params;
 use crate::api::response::{ApiError, Streamed};
 use crate::app::App;
+use crate::definition::TaskDefinition;
+use crate::preview::Preview;
+use crate::preview::draft::{Mistake, Place};
 use crate::system::audit;
-use crate::tasks::definition::TaskDefinition;
-use crate::tasks::preview::Preview;
-use crate::tasks::preview::draft::{Mistake, Place};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -78,7 +78,7 @@ impl View {
         Ok(Self { app, task, editor, token })
     }
 
-    /// Also returns the card with the text for Git.
+    /// Starts the preview of a submitted form. Also returns the card with the text for Git.
     async fn start(
         &mut self,
         fields: &Params,
@@ -87,7 +87,7 @@ impl View {
         let Self { app, task, editor, .. } = self;
         let draft = block_in_place(|| editor.read(fields, &app.tasks, task, right))?;
         let files = files::render(task, &draft.task);
-        Ok((app.tasks.preview(task.clone(), draft, editor.length).await?, files))
+        Ok((app.previews.start(task.clone(), draft, editor.length).await?, files))
     }
 
     fn follow(self, preview: Preview, files: Markup) -> Response {

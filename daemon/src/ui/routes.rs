@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 
 use super::filter::AlertFilter;
 use super::{
-    PageError, PageResult, actions, alert_view, alerts_view, handlers_view, members_view,
+    PageError, PageResult, alert_view, alerts_view, bulk_actions, handlers_view, members_view,
     new_silence_view, preview_view, silences_view, task_view, tasks_view, with_headers,
 };
 use crate::access::auth::permissions::Needs::{Api, Read, Silence};
@@ -23,8 +23,8 @@ pub(crate) fn routes() -> Vec<Route> {
     let routes = [
         route("GET /", Read, start),
         route("GET /ui/alerts", Read, alerts_view::show),
-        route("POST /ui/acknowledge-alerts", Silence, actions::acknowledge),
-        route("POST /ui/end-alerts", Api, actions::end),
+        route("POST /ui/acknowledge-alerts", Silence, bulk_actions::acknowledge),
+        route("POST /ui/end-alerts", Api, bulk_actions::end),
         route("GET /ui/alert", Read, alert_view::show),
         route("POST /ui/end-alert", Api, alert_view::end),
         route("POST /ui/acknowledge", Silence, alert_view::acknowledge),
@@ -36,7 +36,7 @@ pub(crate) fn routes() -> Vec<Route> {
         route("POST /ui/end-silence", Silence, silences_view::end),
         route("GET /ui/tasks", Read, tasks_view::show),
         route("GET /ui/task", Read, task_view::show),
-        // The same page. It makes the browser ask for a login.
+        // The same page as `/ui/task`. Its permission makes the browser ask for a login.
         route("GET /ui/script", Api, task_view::show),
         route("GET /ui/explain", Api, task_view::explain),
         route("GET /ui/preview", Api, preview_view::show),

@@ -71,8 +71,8 @@ pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time
     }
     let mut silenced = all.selector.clone();
     if !silenced.matcher()(alerts[0].alert) {
-        // It is the id of a group's messages, which a silence does not know. The tags that the
-        // alerts share come closest to it.
+        // The selector has the id of a group's messages, by which a silence cannot select. The tags
+        // that the alerts share come closest to it.
         silenced.alert.clear();
         let shared = shared.clone().take(MAX_TAGS.saturating_sub(silenced.tags.len()));
         silenced.tags.extend(shared.map(|(name, value, _)| (name.to_owned(), literal(value))));
@@ -125,7 +125,7 @@ pub(super) fn incomplete_notice(snapshot: &AlertSnapshot) -> Markup {
 pub(super) fn level_counts(alerts: &[ListedAlert<'_>]) -> Markup {
     html! {
         @for level in Level::ALL.into_iter().rev() {
-            @let count = alerts.iter().filter(|it| it.alert.level == level).count();
+            @let count = alerts.iter().filter(|listed| listed.alert.level == level).count();
             @if count > 0 {
                 span .badge .(level_word(level)) { (number(count as u64)) " " (level.name()) } " "
             }
@@ -141,8 +141,8 @@ pub(super) fn headline(alert: &CurrentAlert) -> String {
 /// The address of the preview of a silence for one alert, in all of its topics.
 pub(super) fn silence_address(alert: &CurrentAlert) -> String {
     let task = &*alert.origin.task;
-    let scope = if task.is_empty() { ("topic", &*alert.topic) } else { ("task", task) };
-    address("new-silence", [(scope.0, &*literal(scope.1)), ("alert", &*literal(&alert.id))])
+    let (scope, name) = if task.is_empty() { ("topic", &*alert.topic) } else { ("task", task) };
+    address("new-silence", [(scope, &*literal(name)), ("alert", &*literal(&alert.id))])
 }
 
 fn silence_button(address: &str, subject: &str) -> Markup {

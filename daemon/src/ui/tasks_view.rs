@@ -16,9 +16,10 @@ use super::{PageResult, inspect_task};
 use crate::api::AppState;
 use crate::api::request::Params;
 use crate::app::App;
+use crate::definition::{TaskDefinition, TaskKind, TaskStatus};
+use crate::inspect;
+use crate::inspect::overview::{InspectionRequest, TaskInspection};
 use crate::status::alerts::{AlertSnapshot, ListedAlert, Selection};
-use crate::tasks::definition::{TaskDefinition, TaskKind, TaskStatus};
-use crate::tasks::inspect::{InspectionRequest, TaskInspection};
 
 pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     let words = search_words(&params);
@@ -33,7 +34,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     working.sort_by_key(|id| Reverse(alerts_of(id).first().map(|worst| worst.alert.level)));
     let from = first_row(&params, found.matching);
     let ids = &found.ids[from..found.matching.min(from + PAGE_ROWS)];
-    let live = app.tasks.live_alerts(ids, &Selector::default()).await;
+    let live = inspect::alerts::read(&app.tasks, ids, &Selector::default()).await;
     let pending_of =
         |id: &str| live.pending().filter(|held| *held.alert.origin.task == *id).count();
     let rows = join_all(ids.iter().map(|id| row(&app, id, alerts_of(id), pending_of(id)))).await;
@@ -72,7 +73,7 @@ async fn row(app: &App, id: &str, active: &[ListedAlert<'_>], pending: usize) ->
         inspect_task(app, InspectionRequest { task: id.to_owned(), ..<_>::default() }).await;
     let (task, _) = app.tasks.task(id)?;
     let activities =
-        || inspection.nodes.iter().filter_map(|it| Some((&*it.kind, it.activity.as_ref()?)));
+        || inspection.nodes.iter().filter_map(|node| Some((&*node.kind, node.activity.as_ref()?)));
     let sources = activities().filter(|(kind, _)| ["stream", "query"].contains(kind));
     let received: u64 = sources.map(|(_, activity)| activity.emitted).sum();
     let errors: u64 = activities().map(|(_, activity)| activity.errors).sum();
@@ -114,7 +115,7 @@ pub(super) fn state_badge(task: &TaskDefinition, inspection: &TaskInspection) ->
 /// `Stream from telegraf.autogen`
 pub(super) fn source(task: &TaskDefinition) -> String {
     let kind = if task.kind == TaskKind::Stream { "Stream" } else { "Batch" };
-    let dbrps: Vec<_> = task.dbrps.iter().map(|it| format!("{}.{}", it.db, it.rp)).collect();
+    let dbrps: Vec<_> = task.dbrps.iter().map(|dbrp| format!("{}.{}", dbrp.db, dbrp.rp)).collect();
     format!("{kind} from {}", cut(&dbrps.join(", "), NAME))
 }
 

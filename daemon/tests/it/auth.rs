@@ -6,8 +6,8 @@ use ed25519_dalek::SigningKey;
 use serde_json::{Value as Json, json};
 
 use crate::daemon::{Daemon, quoted, same, until};
-use crate::http::{Answer, request};
-use crate::permission::{LATER, jwt};
+use crate::http_client::{Answer, request};
+use crate::membership_permission::{LATER, jwt};
 
 const USERS: &str = "
 - {name: adm, password: pw, type: admin}
@@ -280,7 +280,8 @@ async fn the_shared_secret_signs_for_a_user() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_that_ask_for_logins_find_one_another() {
-    let (one, other) = (running(USERS).await, running(USERS).await);
+    let one = running(USERS).await;
+    let other = running(USERS).await;
     let body = json!({"rpc-address": other.rpc().to_string()});
     let added = ask(&one, &basic("adm:pw"), "POST", "/cluster/members", &body).await;
     assert_eq!(added.status, 204, "{}", added.text());

@@ -14,13 +14,13 @@ use kapacitord::start::{Handle, start};
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;
 
-use crate::http::{Answer, request};
+use crate::http_client::{Answer, request};
 
 /// How long to wait for a condition, allowing for a busy machine.
 const LIMIT: Duration = Duration::from_secs(30);
 
 /// Polling interval.
-const PAUSE: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A script whose points are served at `/tasks/ID/out`.
 pub(crate) const MIRROR: &str =
@@ -319,7 +319,7 @@ pub(crate) async fn until<T>(what: &str, mut look: impl AsyncFnMut() -> Result<T
             Err(seen) if tokio::time::Instant::now() >= deadline => {
                 panic!("not within {LIMIT:?}: {what}; last seen: {seen}")
             }
-            Err(_) => tokio::time::sleep(PAUSE).await,
+            Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     }
 }

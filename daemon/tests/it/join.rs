@@ -12,7 +12,7 @@ use serde_json::Value as Json;
 
 use crate::cluster::{add, add_invited, all_see, change, invite, remove};
 use crate::daemon::{ALERT, Daemon, KEY, OWN_KEY, alerts_in, metric, quoted, same, until};
-use crate::http::{call, rpc_client};
+use crate::http_client::{call, rpc_client};
 use crate::influxdb::Influx;
 
 /// Events that wait on a member.
@@ -94,7 +94,8 @@ async fn a_code_permits_a_single_call() {
         let code = STANDARD.decode(invitation["code"].as_str().expect("a code")).expect("base64");
         rpc_client(Some(code.try_into().expect("32 bytes")))
     };
-    let (old, new) = (client().await, client().await);
+    let old = client().await;
+    let new = client().await;
     let take_key = Request::TakeKey(Key::new(KEY));
     for (client, request, expected) in [
         (&old, &take_key, None),
@@ -201,7 +202,8 @@ async fn a_member_with_seeds_takes_no_part_before_it_is_in_the_cluster() {
         statements.iter().any(|statement| statement.contains("CREATE+SUBSCRIPTION"))
     };
     let rpc = free(2);
-    let (mut first, mut second) = (with_seeds(&rpc[0], &rpc), with_seeds(&rpc[1], &rpc));
+    let mut first = with_seeds(&rpc[0], &rpc);
+    let mut second = with_seeds(&rpc[1], &rpc);
     second.set("[[influxdb]]", "enabled", "true");
     second.set("[[influxdb]]", "urls", &format!("[{:?}]", influx.start().await));
     second.run().await;

@@ -110,8 +110,9 @@ async fn secrets_of_a_handler_are_not_shown() {
 /// The fault of each definition, by id.
 async fn faults(member: &Daemon) -> Json {
     let states = member.get("/managed").await["managed"].take();
-    let fault =
-        |it: &Json| (it["key"]["id"].as_str().expect("an id").to_owned(), it["fault"].clone());
+    let fault = |state: &Json| {
+        (state["key"]["id"].as_str().expect("an id").to_owned(), state["fault"].clone())
+    };
     states.as_array().expect("a list").iter().map(fault).collect()
 }
 

@@ -9,9 +9,9 @@ use crate::daemon::{ALERT, Daemon, metric, same, until};
 async fn problems(member: &Daemon) -> Vec<(String, String, usize)> {
     let shown = member.get("/problems").await;
     let text = |json: &Json| json.as_str().unwrap_or("?").to_owned();
-    let row = |it: &Json| {
-        let members = it["members"].as_array().map_or(0, Vec::len);
-        (text(&it["kind"]), text(&it["subject"]), members)
+    let row = |problem: &Json| {
+        let members = problem["members"].as_array().map_or(0, Vec::len);
+        (text(&problem["kind"]), text(&problem["subject"]), members)
     };
     shown["problems"].as_array().expect("a list").iter().map(row).collect()
 }

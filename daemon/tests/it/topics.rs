@@ -180,7 +180,8 @@ async fn events_show_their_level_and_the_topic_the_highest() {
 async fn handlers_get_what_matches_and_a_deleted_topic_keeps_them() {
     let daemon = Daemon::start().await;
     daemon.define("t", ALERT).await;
-    let (all, some) = (daemon.path("all"), daemon.path("some"));
+    let all = daemon.path("all");
+    let some = daemon.path("some");
     daemon.define_log_handler("cpu", "all", &all).await;
     let spec = json!({
         "id": "some", "kind": "log", "options": {"path": some}, "match": "level() == CRITICAL",

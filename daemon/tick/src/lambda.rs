@@ -5,16 +5,14 @@
 //! change its type between points. A mismatch is an [`EvalError`] for that point only, worded like
 //! Kapacitor's.
 //!
-//! Each family of functions has a file: `convert`, `math`, `text`, `clock`, `stateful`, `rate`,
+//! Each family of functions has a file: `convert`, `math`, `text`, `time`, `stateful`, `rate`,
 //! `choose`.
 
-mod check;
 mod choose;
-mod clock;
 mod compile;
-mod condition;
 mod convert;
 mod evaluate;
+mod fast_path;
 mod function;
 mod math;
 mod operator;
@@ -24,6 +22,8 @@ mod stateful;
 #[cfg(test)]
 mod tests;
 mod text;
+mod time;
+mod type_check;
 mod value;
 
 use std::collections::BTreeSet;
@@ -41,7 +41,7 @@ use crate::ast::Call;
 use crate::limit::Work;
 use evaluate::Evaluation;
 
-/// No function has more arguments.
+/// The most arguments that any function takes.
 const MAX_ARGS: usize = 4;
 
 /// The result type that the user of a lambda needs.
@@ -117,7 +117,7 @@ pub struct Compiled {
     is_stateful: bool,
     line: u32,
     references: Box<[Arc<str>]>,
-    /// The arguments of its calls of `rate`.
+    /// The arguments of the lambda's calls of `rate`.
     counters: Box<[rate::Counter]>,
 }
 
@@ -164,12 +164,12 @@ impl Compiled {
         self.is_stateful || self.has_counters()
     }
 
-    /// True if it calls `rate`.
+    /// True if the lambda calls `rate`.
     pub fn has_counters(&self) -> bool {
         !self.counters.is_empty()
     }
 
-    /// Shows a point to `rate`, although the lambda may not be evaluated for it.
+    /// Records the point's counters for `rate`, without evaluating the lambda.
     pub fn read_counters(&self, state: &mut FunctionState, scope: &impl Scope) {
         let _ = self.rates(state, scope);
     }
@@ -191,7 +191,7 @@ impl Compiled {
         env: &Env<'_>,
     ) -> Result<LValue, EvalError> {
         if self.is_stateful {
-            check::all(&self.root, scope)?;
+            type_check::all(&self.root, scope)?;
         }
         let rates = &self.rates(state, scope)?;
         let value = Evaluation { state, scope, env, rates }.eval(&self.root)?;
@@ -213,7 +213,7 @@ impl Compiled {
         env: &Env<'_>,
     ) -> Result<bool, EvalError> {
         if self.is_stateful {
-            check::all(&self.root, scope)?;
+            type_check::all(&self.root, scope)?;
         }
         let rates = &self.rates(state, scope)?;
         let mut evaluation = Evaluation { state, scope, env, rates };

@@ -8,7 +8,7 @@ use client::task::{DbRp, DefinitionChange, Task, Template};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::{compile, dbrp, excerpt};
+use super::{compile, dbrp, error_excerpt};
 use crate::command::{Call, Command, CommandResult, Failure, Output};
 use crate::file;
 use crate::flags::Flag;
@@ -49,7 +49,8 @@ pub(crate) const HANDLER: Command = Command {
 const TICK: Flag = Flag::value("tick", "FILE", "the TICKscript");
 const TYPE: Flag = Flag::value("type", "TYPE", "stream or batch (default: taken from the script)");
 
-/// Plain or with types. The member knows the script, and so gives plain ones their types.
+/// Values of vars, plain or with their types. The member adds the types of plain values, because it
+/// knows the script.
 type Vars = BTreeMap<String, Json>;
 
 /// The content of `-file`.
@@ -127,7 +128,7 @@ fn refused(call: &Call, change: &DefinitionChange, error: client::Error) -> Fail
         .filter_map(Result::err)
         .find(|found| found.line > 0 && text.contains(&found.message));
     match same {
-        Some(found) => format!("{text}\n{}", excerpt::point_at(name, script, &found)).into(),
+        Some(found) => format!("{text}\n{}", error_excerpt::point_at(name, script, &found)).into(),
         None => error.into(),
     }
 }

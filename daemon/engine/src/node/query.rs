@@ -1,11 +1,11 @@
 //! `query`: queries InfluxDB for a time range on a schedule, and emits a batch for each series.
 //!
 //! A failed query counts as an error, and the next one runs on schedule, unless InfluxDB has an
-//! [`outage`]. Only this node waits while a query is running. In a replay, the node makes no
-//! queries and receives recorded batches instead.
+//! outage: see [`missed_queries`]. Only this node waits while a query is running. In a replay, the
+//! node makes no queries and receives recorded batches instead.
 
-mod outage;
-mod past;
+mod missed_queries;
+mod past_queries;
 mod read_only;
 mod schedule;
 mod select;
@@ -14,8 +14,8 @@ mod statement;
 use model::{Batch, Duration, Str, Tags, Time};
 use tick::{ArgType, Signature, Value};
 
-use self::outage::Recovery;
-pub use self::past::{PastQueries, UserQuery};
+use self::missed_queries::Recovery;
+pub use self::past_queries::{PastQueries, UserQuery};
 use self::schedule::Schedule;
 use self::statement::Statement;
 use super::{NodeDefinition, NodeKind, Placement, Property, RunningNode, StartContext};
@@ -33,7 +33,9 @@ const NO_INFLUXDB: &str = "InfluxDB not configured, cannot query InfluxDB for ba
 pub(super) static KIND: NodeKind = NodeKind {
     placement: Placement::On(&["BatchNode"]),
     properties: &PROPERTIES,
-    define: |args| Ok(Box::new(QueryDefinition { text: args.str(0), ..<_>::default() })),
+    define: |args| {
+        Ok(Box::new(QueryDefinition { text: args.str(0), ..QueryDefinition::default() }))
+    },
     ..NodeKind::new(Signature::method("query", &[ArgType::String]), "QueryNode")
 };
 
@@ -72,7 +74,7 @@ impl QueryDefinition {
         self.text.split_whitespace().skip_while(|word| !word.eq_ignore_ascii_case("FROM")).nth(1)
     }
 
-    /// The tags that it is grouped by; `None` for `*`, or if the text has a clause of its own.
+    /// The tags that the query is grouped by; `None` for `*`, or if its text has a `GROUP BY`.
     pub(crate) fn tag_names(&self) -> Option<impl Iterator<Item = Str>> {
         let has_clause =
             self.text.split_whitespace().any(|word| word.eq_ignore_ascii_case("GROUP"));
@@ -245,7 +247,8 @@ impl RunningNode for QueryNode {
             Answer::Series(series) => series,
             Answer::Failed(why) => {
                 self.next = self.recovery.after_failure(&self.schedule, tick, sent, out);
-                return out.error(why);
+                out.error(why);
+                return;
             }
             Answer::Http { .. } | Answer::Replicas(_) => Vec::new(),
         };

@@ -4,7 +4,7 @@ use model::{Str, Time};
 
 use super::{ClockStep, Task};
 use crate::snapshot::{self, Resumption, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
-use crate::split::SplitPoints;
+use crate::split_points::SplitPoints;
 
 impl Task {
     /// Copies the state of all nodes. Statistics, and messages that are queued behind an open
@@ -53,8 +53,7 @@ impl Task {
         Ok(self)
     }
 
-    /// Adapts the state to a time in which the task has missed all points. The state is from
-    /// `taken`.
+    /// Adapts the state to a gap from `taken` until `now`, which is not going to be filled.
     pub fn skip(&mut self, origin: SnapshotOrigin, taken: Time, now: Time) {
         let resumption = Resumption { origin, taken, now, groups: &[] };
         self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));

@@ -8,9 +8,9 @@ use rand::seq::{IndexedRandom, SliceRandom};
 
 use super::inbound::NOTICE_INTERVAL;
 use super::{Gossip, Phase};
-use crate::formulas::push_pull_period;
 use crate::output::Output;
 use crate::timers::TimerTask;
+use crate::timing_by_size::push_pull_period;
 
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(5);
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(1);
@@ -88,7 +88,8 @@ impl Gossip {
         self.scan_suspects();
         self.declare_removed_down(now);
         self.retune();
-        if self.roster.collect_tombstones() {
+        let has_dropped_any = self.roster.collect_tombstones();
+        if has_dropped_any {
             self.outputs.push_back(Output::RosterChanged);
         }
         self.noticed.retain(|_, at| now < *at + NOTICE_INTERVAL);

@@ -27,7 +27,13 @@ impl Gossip {
         from: SocketAddr,
         bytes: &[u8],
     ) -> Option<Vec<u8>> {
-        self.read_request(now, from, bytes).map_err(|refusal| self.refuse(now, from, refusal)).ok()
+        match self.read_request(now, from, bytes) {
+            Ok(reply) => Some(reply),
+            Err(refusal) => {
+                self.refuse(now, from, refusal);
+                None
+            }
+        }
     }
 
     fn read_request(
@@ -47,8 +53,7 @@ impl Gossip {
                 return Ok(self.envelope.wrap(PacketKind::Notice, &encode(&(sender, notice))));
             }
         };
-        let PushPull { roster_digest, entries, members, digests, locations_digest } =
-            self.body(&packet)?;
+        let PushPull { roster_digest, entries, members, digests } = self.body(&packet)?;
         // A sender that is not in the roster must introduce itself with its entry.
         if is_stranger && !entries.iter().any(|(id, entry)| *id == sender && !entry.removed) {
             return Err(Refusal::UnknownSender);
@@ -57,7 +62,7 @@ impl Gossip {
         if is_stranger {
             self.check_sender(&packet)?;
         }
-        let differs = self.roster_differs(roster_digest, locations_digest);
+        let differs = roster_digest != self.roster.digest();
         let reply = self.push_pull(sender, if differs { self.roster.to_records() } else { vec![] });
         let reply = self.envelope.wrap(PacketKind::SyncReply, &reply);
         self.apply_peer_state(now, sender, members, digests);
@@ -77,11 +82,10 @@ impl Gossip {
             return self.read_notice(now, &packet);
         }
         self.check_sender(&packet)?;
-        let PushPull { roster_digest, entries, members, digests, locations_digest } =
-            self.body(&packet)?;
+        let PushPull { roster_digest, entries, members, digests } = self.body(&packet)?;
         self.merge_roster(now, entries);
         self.apply_peer_state(now, packet.sender, members, digests);
-        if self.roster_differs(roster_digest, locations_digest) {
+        if roster_digest != self.roster.digest() {
             self.sync_roster(now, packet.sender);
         }
         Ok(())
@@ -110,19 +114,13 @@ impl Gossip {
     /// Encodes the body of a request or a reply.
     fn push_pull(&self, to: MemberId, entries: Vec<(MemberId, Entry)>) -> Vec<u8> {
         let others = self.detector.iter_membership_state().cloned();
-        let mut members: Vec<_> = others.filter(|m| m.id().id != self.config.member).collect();
+        let mut members: Vec<_> =
+            others.filter(|member| member.id().id != self.config.member).collect();
         members.push(Member::alive(*self.detector.identity()));
         members.sort_by_key(|member| *member.id());
         let roster_digest = self.roster.digest();
         let digests = self.digests.clone();
-        let locations_digest = Some(self.roster.locations_digest());
-        encode(&(to, PushPull { roster_digest, entries, members, digests, locations_digest }))
-    }
-
-    /// True if a peer with these digests has another roster.
-    fn roster_differs(&self, digest: u128, locations_digest: Option<u128>) -> bool {
-        digest != self.roster.digest()
-            || locations_digest.is_some_and(|theirs| theirs != self.roster.locations_digest())
+        encode(&(to, PushPull { roster_digest, entries, members, digests }))
     }
 
     fn apply_peer_state(
@@ -134,7 +132,8 @@ impl Gossip {
     ) {
         let own = members.iter().map(Member::id).filter(|own| own.id == self.config.member);
         self.adopt_boot_above(own.map(|own| own.boot).max().unwrap_or_default());
-        let updates: Vec<_> = members.into_iter().filter_map(|m| self.local_update(m)).collect();
+        let updates: Vec<_> =
+            members.into_iter().filter_map(|member| self.local_update(member)).collect();
         self.detect(now, |detector, effects| {
             detector.apply_many(updates.into_iter(), true, effects)
         });

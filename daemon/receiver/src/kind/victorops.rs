@@ -4,7 +4,7 @@ use alert::Level;
 use serde_json::{Value, json};
 
 use crate::parameter::text;
-use crate::sample::{Sets, empty, sample};
+use crate::service_test::{Sets, empty, sample};
 use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Rejection, Script, fit};
 
 pub(super) static VICTOROPS: HandlerKind = HandlerKind {
@@ -76,7 +76,11 @@ mod tests {
                 Some("VictorOps did not accept the alert: no"),
             ),
         ] {
-            assert_eq!(super::check(body).map(|it| it.text).as_deref(), expect, "{body}");
+            assert_eq!(
+                super::check(body).map(|rejection| rejection.text).as_deref(),
+                expect,
+                "{body}"
+            );
         }
     }
 }

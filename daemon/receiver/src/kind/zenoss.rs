@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::parameter::{int, template, text, values};
-use crate::sample::{Sets, empty, sample};
+use crate::service_test::{Sets, empty, sample};
 use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Rejection, Script, fit};
 
 pub(super) static ZENOSS: HandlerKind = HandlerKind {
@@ -157,7 +157,11 @@ mod tests {
             (r#"{"result":{"success":false,"msg":"Failed to create event: down"}}"#, Some(true)),
             (r#"{"type":"exception","message":"TypeError"}"#, Some(false)),
         ] {
-            assert_eq!(super::check(body).map(|it| it.is_temporary), expect, "{body}");
+            assert_eq!(
+                super::check(body).map(|rejection| rejection.is_temporary),
+                expect,
+                "{body}"
+            );
         }
     }
 }

@@ -45,8 +45,8 @@ impl Origins {
         headers: &HeaderMap,
     ) -> bool {
         let changes = !matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
-        let of = origin.to_str().ok().and_then(|origin| origin.split_once("://"));
-        let is_same_address = of.is_some_and(|(_, of)| of.eq_ignore_ascii_case(host));
+        let parts = origin.to_str().ok().and_then(|origin| origin.split_once("://"));
+        let is_same_address = parts.is_some_and(|(_, address)| address.eq_ignore_ascii_case(host));
         let is_passed_on = needs_preflight(method, headers) || is_for_own_server(headers);
         let is_safe = if is_same_address { self.is_ours(host) } else { is_passed_on };
         !changes || self.allows(origin) || is_safe
@@ -67,9 +67,10 @@ impl Origins {
 
 /// True only for requests that a browser would not send to another address without asking.
 fn needs_preflight(method: &Method, headers: &HeaderMap) -> bool {
-    let kind = headers.get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok());
-    let is_json = kind
-        .is_some_and(|it| it.split(';').next() == Some("application/json") && !it.contains(','));
+    let kind = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    let is_json = kind.is_some_and(|value| {
+        value.split(';').next() == Some("application/json") && !value.contains(',')
+    });
     method != Method::POST || is_json || headers.contains_key("x-requested-with")
 }
 

@@ -26,7 +26,8 @@ const MAX_WAITING: usize = 64;
 
 /// Different pending logins of one address. A wrong password counts as pending for [`PENALTY`].
 const MAX_PER_ADDRESS: usize = 16;
-/// With this, an address can try fewer than two passwords per second, however many it sends.
+/// How long a wrong password counts as pending. So an address can try fewer than two passwords per
+/// second, however many it sends.
 const PENALTY: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -109,13 +110,13 @@ impl Passwords {
         if let Some(is_correct) = known {
             return Ok(is_correct);
         }
-        let check = share(&self.checks, digest, OnceCell::new);
+        let check = get_or_create(&self.checks, digest, OnceCell::new);
         check.get_or_try_init(|| self.run_bcrypt(&login)).await.copied()
     }
 
     async fn run_bcrypt(&self, login: &Login) -> Result<bool, Busy> {
         // An address that sends many logins delays other addresses by at most one.
-        let queue = share(&self.addresses, login.network, || Semaphore::new(1));
+        let queue = get_or_create(&self.addresses, login.network, || Semaphore::new(1));
         if Arc::strong_count(&queue) > MAX_PER_ADDRESS {
             return Err(Busy);
         }
@@ -133,6 +134,7 @@ impl Passwords {
             self.verdicts.lock().add_right(Instant::now(), login);
         } else {
             self.verdicts.lock().add_wrong(Instant::now(), login);
+            // Holding on to the queue makes this login count towards `MAX_PER_ADDRESS`.
             tokio::spawn(async move {
                 tokio::time::sleep(PENALTY).await;
                 drop(queue);
@@ -171,7 +173,11 @@ impl Passwords {
 }
 
 /// Returns the value that others with this key are holding, or else a new one.
-fn share<K: Ord, V>(held: &Mutex<BTreeMap<K, Weak<V>>>, key: K, new: impl FnOnce() -> V) -> Arc<V> {
+fn get_or_create<K: Ord, V>(
+    held: &Mutex<BTreeMap<K, Weak<V>>>,
+    key: K,
+    new: impl FnOnce() -> V,
+) -> Arc<V> {
     let mut held = held.lock();
     held.retain(|_, value| value.strong_count() > 0);
     let entry = held.entry(key).or_default();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use influx::subscription::SUBSCRIBER;
 
-use super::subscribers::Grant;
+use super::subscription_tokens::Grant;
 use crate::config::user::{Kind, Permission, Permissions, User};
 
 /// What a caller needs for a route.
@@ -24,7 +24,8 @@ pub(crate) enum Needs {
     Subscription,
     Api,
     ConfigApi,
-    /// No permission is enough, because the route leads to all others, and to running programs.
+    /// An admin. No permission is enough, because with such a route a caller could gain all
+    /// permissions, and run programs.
     Admin,
 }
 
@@ -43,7 +44,7 @@ impl Needs {
 
     pub(crate) fn is_met_by(self, permissions: &Permissions) -> bool {
         let meets = |permission| match permission {
-            // `exec` limits handlers, not routes: see `host.rs`.
+            // `exec` limits handlers, not routes: see `exec_permission.rs`.
             Permission::None | Permission::Exec => false,
             Permission::Read => matches!(self, Self::Any | Self::Read),
             Permission::Silence => matches!(self, Self::Any | Self::Silence),
@@ -121,7 +122,8 @@ impl Caller {
 
     /// True if the login has the permission `exec`.
     pub(crate) fn may_run_programs(&self) -> bool {
-        let has_exec = |user: &User| user.permissions.iter().any(|it| it == Permission::Exec);
+        let has_exec =
+            |user: &User| user.permissions.iter().any(|granted| granted == Permission::Exec);
         self.has(Needs::Admin) || matches!(&self.identity, Identity::User(user) if has_exec(user))
     }
 
@@ -151,7 +153,9 @@ mod tests {
     }
 
     fn subscriber() -> Identity {
-        let (influxdb, database, policy) = ("main".into(), "d".into(), "r".into());
+        let influxdb = "main".into();
+        let database = "d".into();
+        let policy = "r".into();
         Identity::Subscriber(Arc::new(Grant { influxdb, database, policy }))
     }
 
@@ -191,7 +195,8 @@ mod tests {
         ];
         for (identity, anonymous, expect) in cases {
             let caller = caller(identity, anonymous);
-            let met = all.iter().filter(|it| caller.has(**it)).map(|it| format!("{it:?}"));
+            let met =
+                all.iter().filter(|needs| caller.has(**needs)).map(|needs| format!("{needs:?}"));
             assert_eq!(met.collect::<Vec<_>>().join(" "), expect, "{caller:?}");
             assert!(caller.has(Needs::Nothing));
         }

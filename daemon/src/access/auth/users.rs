@@ -99,7 +99,7 @@ impl Users {
         let _changing = self.begin_change(name)?;
         let old = Arc::unwrap_or_clone(self.find(name).ok_or(UserError::Missing)?);
         let permissions = match change.kind {
-            // Admins need none, and old ones must not return if the user is demoted.
+            // Admins need no permissions, and old ones must not return if the user is demoted.
             Some(Kind::Admin) => Permissions::default(),
             _ => change.permissions.unwrap_or(old.permissions),
         };

@@ -15,8 +15,8 @@ use notify::{
 use tokio::time::timeout;
 
 use super::Inquiry;
-use super::copy::TaskCopy;
 use super::rule::Story;
+use super::task_copy::TaskCopy;
 use super::words::{self, time};
 use crate::api::history;
 use crate::api::response::ApiResult;
@@ -98,7 +98,8 @@ pub(super) async fn recorded(
 pub(super) async fn follow(
     inquiry: &Inquiry<'_>,
     story: &mut Story<'_>,
-    (copy, alerts): (&TaskCopy, &AlertSnapshot),
+    copy: &TaskCopy,
+    alerts: &AlertSnapshot,
     deliveries: Deliveries,
 ) -> ApiResult<()> {
     let Some(active) = story.active else {
@@ -228,7 +229,8 @@ fn routes(
     routes
 }
 
-/// There is no cause if the handler tells no one of the alert.
+/// What a handler has done with an alert, or will do. There is no cause if it tells no one of the
+/// alert.
 fn outcome(route: &Route, record: Option<&DeliveryRecord>, is_on: bool) -> (Option<Cause>, String) {
     let Route { handler, is_matched, waits } = route;
     if let Some((cause, mut result)) = record.and_then(attempt) {

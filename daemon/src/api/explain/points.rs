@@ -16,10 +16,10 @@ use super::sample::{MAX_SERIES, NEXT_POINT, Samples, shared_tags};
 use super::words::{self, TagValues};
 use crate::input::feed::Feed;
 use crate::input::ingest::{Inbox, Tap, Target};
-use crate::input::query_results::{Extent, Measurements};
+use crate::input::stored_points::{Extent, Measurements};
+use crate::inspect::findings::suggest;
+use crate::inspect::series_state::has_tags;
 use crate::system::clock;
-use crate::tasks::findings::suggest;
-use crate::tasks::series_state::has_tags;
 
 /// How far back the latest points are looked for. Series that have ended count only if no other
 /// one is selected.
@@ -50,7 +50,7 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> Samples {
         _ = timeout(inquiry.patience(), ask_influxdb) => {}
         () = listener.has_points.notified() => {}
     }
-    // This waits until the task has got the same write.
+    // Removing the tap waits until the task has got the write that the listener has heard.
     drop(tap);
     let heard = std::mem::take(&mut *listener.heard.lock());
     let is_subscribed = |dbrp| inquiry.app.subscriptions.includes(dbrp);
@@ -110,7 +110,7 @@ pub(super) async fn before(
 enum Stored {
     /// Never empty.
     Points(Vec<Arc<Point>>),
-    /// With the reason.
+    /// InfluxDB has no such points, for this reason.
     Nothing(String),
 }
 
@@ -147,13 +147,13 @@ async fn read(
     for (measurements, client) in sources(inquiry) {
         let integers = measurements.integer_fields(&client).await?;
         if integers.has_measurements() {
-            measurements.read(&client, (extent, &integers), limit, &mut points).await?;
+            measurements.read(&client, extent, &integers, limit, &mut points).await?;
         }
     }
     Ok(points)
 }
 
-/// What the task reads.
+/// The measurements that the task reads.
 fn measurements(inquiry: &Inquiry<'_>) -> BTreeSet<Measurements> {
     let mut all = BTreeSet::new();
     for filter in inquiry.plan.measurements() {
@@ -164,8 +164,8 @@ fn measurements(inquiry: &Inquiry<'_>) -> BTreeSet<Measurements> {
     all
 }
 
-/// Where it is stored. Without a subscription, Telegraf usually writes to the default InfluxDB,
-/// too.
+/// Each of the task's measurements, with each InfluxDB that stores it. Without a subscription,
+/// Telegraf usually writes to the default InfluxDB, too.
 fn sources(inquiry: &Inquiry<'_>) -> Vec<(Measurements, Arc<Client>)> {
     let clients = inquiry.app.tasks.runner.context.influxdbs.now();
     let mut sources = Vec::new();
@@ -266,7 +266,7 @@ struct Listener {
 
 #[derive(Default)]
 struct Heard {
-    /// Those of the selected series.
+    /// The points of the selected series.
     points: Vec<Arc<Point>>,
     /// The tags of the first `compared` points of other series.
     tag_values: TagValues,
@@ -296,6 +296,6 @@ impl Inbox for Listener {
         }
     }
 
-    // Its feed is never full.
+    // The listener releases each write at once, so its feed never drops one.
     fn note_dropped(&self, _: TaskKey) {}
 }

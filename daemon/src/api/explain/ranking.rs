@@ -28,7 +28,7 @@ pub(super) fn choose(mut stories: Vec<Story<'_>>) -> (Vec<Story<'_>>, Vec<String
         ));
     }
 
-    // Of the series that lead to the same alert, the latest one speaks for all.
+    // Of the series that lead to the same alert, only the latest one is shown.
     stories.sort_by_key(|story| {
         let time = story.sample.point().map(|point| point.time);
         Reverse((story.active.is_some(), story.passes_filters, time, story.verdict.cause))

@@ -13,11 +13,11 @@ use engine::{
 use model::{Fields, Str, Tags, Time};
 use tick::ast::ExprKind;
 
-use super::copy::Trace;
 use super::sample::{Data, Sample};
+use super::task_copy::Trace;
 use super::words::{self, age, count, time};
-use crate::tasks::inspect::TaskInspection;
-use crate::tasks::series_state::{SeriesState, has_tags};
+use crate::inspect::overview::TaskInspection;
+use crate::inspect::series_state::{SeriesState, has_tags};
 
 /// What has become of one series at one alert node.
 pub(super) struct Story<'a> {
@@ -28,7 +28,7 @@ pub(super) struct Story<'a> {
     pub(super) passes_filters: bool,
     pub(super) active: Option<&'a ActiveAlert>,
     pub(super) steps: Vec<Step>,
-    /// For an alert that is on, `handlers` completes it.
+    /// The answer so far. For an alert that is on, `handlers` completes it.
     pub(super) verdict: Verdict,
 }
 
@@ -217,7 +217,8 @@ impl<'a, 'b> Walk<'a, 'b> {
         // Another part of the same point may have passed.
         let passed = trace.output.as_ref().map(|output| output.time);
         if test.result == Some(true) || passed == Some(test.point.time) {
-            return self.step(line, subject, "passes");
+            self.step(line, subject, "passes");
+            return;
         }
         let outcome = outcome(filter, test);
         self.step(line, subject, &outcome);
@@ -345,7 +346,8 @@ impl<'a, 'b> Walk<'a, 'b> {
         }
     }
 
-    /// Returns `None` from the first node on whose results the copy could not compute.
+    /// The trace of a node. Returns `None` if the copy could not compute the results of this node,
+    /// or of one before it.
     fn trace_of(&mut self, node: &PathNode) -> Option<&'b NodeTrace> {
         self.is_computed &= !self.trace.lacks_past_of(node);
         self.trace.of(node).filter(|_| self.is_computed)
@@ -372,7 +374,8 @@ impl<'a, 'b> Walk<'a, 'b> {
     }
 }
 
-/// A lambda from before its node is a var, which may come from outside the script.
+/// The line of a condition. A lambda that is defined before its node is a var, which may come from
+/// outside the script, so it gets the node's line.
 fn line_of(condition: &Condition, node: &PathNode) -> u32 {
     condition.lambda.expr.pos.line.max(node.line)
 }

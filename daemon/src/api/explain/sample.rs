@@ -8,7 +8,7 @@ use engine::{AlertPath, Filter, GroupState, Plan, tags_agree};
 use model::{Batch, Point, Tags, Time};
 
 use super::words;
-use crate::tasks::series_state::{SeriesState, has_tags, known_tags};
+use crate::inspect::series_state::{SeriesState, has_tags, known_tags};
 
 /// Maximum number of series that are examined.
 pub(super) const MAX_SERIES: usize = 300;
@@ -46,7 +46,7 @@ pub(super) struct Samples {
     pub(super) is_stored: bool,
     /// The reason why no series has data.
     pub(super) absence: Option<Verdict>,
-    /// What may yet bring data.
+    /// What the caller could wait for to get data, such as [`NEXT_POINT`].
     pub(super) awaited: Option<&'static str>,
     pub(super) notes: Vec<String>,
 }

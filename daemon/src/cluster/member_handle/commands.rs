@@ -21,7 +21,8 @@ pub(super) struct RunningCommand {
 }
 
 impl RunningCommand {
-    /// Definitions change at once, and some may change even though the command fails.
+    /// Passes a command to the member. Changes of definitions are recorded here, not on completion:
+    /// they apply at once, and some apply even though the command fails.
     pub(super) fn start(
         member: &mut Member,
         ticket: Ticket,

@@ -18,10 +18,10 @@ use tokio::time::timeout;
 
 use self::compaction::Compaction;
 use super::MemberHandle;
-use crate::store::health::{DISK_WAIT, DiskHealth};
+use crate::store::disk_health::{DISK_WAIT, DiskHealth};
 use crate::store::journal::RECORD_LIMIT;
 use crate::store::{Change, Store};
-use crate::system::{clock, fault};
+use crate::system::{clock, fault_injection};
 
 /// The kind of the member's records in the journal.
 pub(crate) const RECORD_KIND: u8 = 1;
@@ -29,11 +29,11 @@ pub(crate) const RECORD_KIND: u8 = 1;
 /// The member stops accepting events while this many bytes of writes are pending.
 const MAX_PENDING: usize = 8 << 20;
 
-/// Maximum bytes per journal append. After a full disk, the backlog can be much larger.
+/// Maximum bytes per journal append. After a full disk, far more than this may be pending.
 const MAX_APPEND: usize = 16 << 20;
 
 /// Delay before retrying a failed write.
-const RETRY: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// The writes of one round of the member, and the time at which the round ended.
 type Round = (Vec<(WriteNumber, Write)>, Duration);
@@ -89,7 +89,7 @@ impl Disk {
 
     /// Adds a write to the current round.
     pub(crate) fn write(&mut self, number: WriteNumber, write: Write) {
-        self.member.load.writes.fetch_add(weight(&write), Ordering::Relaxed);
+        self.member.load.writes.fetch_add(size_in_memory(&write), Ordering::Relaxed);
         self.waiting.push((number, write));
     }
 
@@ -118,7 +118,7 @@ impl Disk {
     }
 }
 
-fn weight(write: &Write) -> usize {
+fn size_in_memory(write: &Write) -> usize {
     64 + match write {
         Write::Put(row, value) => row.key.len() + value.len(),
         Write::Delete(row) => row.key.len(),
@@ -146,10 +146,13 @@ impl Writer {
                 batch.extend(writes);
                 until = end;
             }
-            let bytes = batch.iter().map(|(_, write)| weight(write)).sum();
+            let bytes = batch.iter().map(|(_, write)| size_in_memory(write)).sum();
             let highest = batch.last().map(|(number, _)| *number).unwrap_or_default();
-            let commit = health.time(|| fault::commit(&batch));
-            self.persist(batch, &|| _ = self.written.send_replace(until));
+            let commit = health.time(|| fault_injection::commit(&batch));
+            let report_written = || {
+                self.written.send_replace(until);
+            };
+            self.persist(batch, &report_written);
             commit.durable();
             self.member.load.writes.fetch_sub(bytes, Ordering::Relaxed);
             self.member.tell(Input::Committed(highest));
@@ -228,7 +231,7 @@ impl Writer {
             self.health.set_error(result.as_ref().err().cloned());
             match result {
                 Ok(value) => return value,
-                Err(_) => thread::sleep(RETRY),
+                Err(_) => thread::sleep(RETRY_DELAY),
             }
         }
     }

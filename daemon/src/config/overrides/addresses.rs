@@ -33,20 +33,22 @@ pub(super) const ADDRESSES: [&str; 19] = [
 /// Sets the guards of `config`, which is `file` with its overrides.
 pub(super) fn restrict(config: &mut Config, file: &Config) {
     // Disabling an InfluxDB over the API must not expose it.
-    let influxdbs = file.influxdb.iter().chain(&config.influxdb).filter(|it| it.enabled);
-    config.guard = file.guard.clone().with_influxdbs(influxdbs.flat_map(|it| &it.urls));
+    let influxdbs =
+        file.influxdb.iter().chain(&config.influxdb).filter(|influxdb| influxdb.enabled);
+    config.guard = file.guard.clone().with_influxdbs(influxdbs.flat_map(|influxdb| &influxdb.urls));
     for influxdb in &mut config.influxdb {
-        let in_file = || file.influxdb.iter().filter(|it| it.enabled);
-        if !in_file().any(|it| it.urls == influxdb.urls) {
+        let in_file = || file.influxdb.iter().filter(|known| known.enabled);
+        if !in_file().any(|known| known.urls == influxdb.urls) {
             influxdb.guard = file.guard.clone();
         }
         let is_here = influxdb.kapacitor_hostname == file.hostname && influxdb.http_port.is_none();
-        if !is_here && !in_file().any(|it| destination(it) == destination(influxdb)) {
+        if !is_here && !in_file().any(|known| destination(known) == destination(influxdb)) {
             influxdb.subscription_guard = config.guard.clone();
         }
     }
     for cluster in &mut config.kubernetes {
-        if !file.kubernetes.iter().any(|it| servers(&it.account) == servers(&cluster.account)) {
+        if !file.kubernetes.iter().any(|known| servers(&known.account) == servers(&cluster.account))
+        {
             cluster.guard = config.guard.clone();
         }
     }
@@ -74,7 +76,8 @@ pub(crate) fn is_from_file(file: &Config, element: &Options, url: Option<&str>) 
         let mut addresses = ADDRESSES.iter().map(|key| element.text(key));
         addresses.any(|address| !address.is_empty() && origin(address) == origin(url))
     };
-    let mut elements = receiver::sections().flat_map(|it| file.settings.elements(it.name));
+    let mut elements =
+        receiver::sections().flat_map(|section| file.settings.elements(section.name));
     elements.any(is_same) && url.is_none_or(has_origin)
 }
 

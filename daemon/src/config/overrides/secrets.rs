@@ -18,7 +18,8 @@ pub(super) fn check(
 ) -> Result<(), String> {
     let given = |key: &ConfigKey| options.get(api_name(key));
     let is_changed = |key: &&ConfigKey| {
-        let (old, mut new) = (&current.0[key.name], current.0[key.name].clone());
+        let old = &current.0[key.name];
+        let mut new = current.0[key.name].clone();
         // An invalid value is rejected later, with the reason.
         let is_set = given(key).is_some_and(|given| super::set(&mut new, key, given).is_ok());
         is_set && !is_empty(key, &new) && new != *old
@@ -54,7 +55,7 @@ fn is_address(key: &ConfigKey) -> bool {
     ADDRESSES.contains(&key.name)
 }
 
-/// Headers may contain tokens.
+/// True for secret keys, and for maps, because headers may contain tokens.
 fn is_secret(key: &ConfigKey) -> bool {
     key.is_secret() || matches!(key.kind, KeyType::Map)
 }
@@ -74,7 +75,7 @@ mod tests {
 
     #[test]
     fn each_section_with_a_secret_says_where_it_goes() {
-        for section in sections().filter(|it| is_overridable(it)) {
+        for section in sections().filter(|section| is_overridable(section)) {
             let has = |what: fn(&ConfigKey) -> bool| section.keys.iter().any(what);
             assert!(
                 !has(is_secret) || has(is_address),

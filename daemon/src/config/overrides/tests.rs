@@ -172,8 +172,8 @@ fn the_last_default_wins() {
         json!({"add": {"name": "a", "enabled": true, "urls": ["http://b:8086"], "default": true}});
     let (kept, config) = change(&base, &Overrides::new(), "influxdb", &add).expect("taken");
     let defaults = |config: &Config| {
-        let all = config.influxdb.iter().filter(|it| it.default);
-        all.map(|it| it.name.clone()).collect::<Vec<_>>()
+        let all = config.influxdb.iter().filter(|influxdb| influxdb.default);
+        all.map(|influxdb| influxdb.name.clone()).collect::<Vec<_>>()
     };
     assert_eq!(defaults(&config), ["a"]);
     let back = json!({"set": {"default": true}});
@@ -262,8 +262,9 @@ fn elements_are_added_and_removed() {
     let base = file(FILE);
     let add = json!({"add": {"name": "b", "enabled": true, "urls": ["http://b:8086"]}});
     let (kept, config) = change(&base, &Overrides::new(), "influxdb", &add).expect("taken");
-    let names =
-        |config: &Config| config.influxdb.iter().map(|it| it.name.clone()).collect::<Vec<_>>();
+    let names = |config: &Config| {
+        config.influxdb.iter().map(|influxdb| influxdb.name.clone()).collect::<Vec<_>>()
+    };
     assert_eq!(names(&config), ["main", "b"]);
     assert_eq!(config.influxdb[1].excluded_subscriptions["_kapacitor"], ["autogen"], "a default");
     let (_, config) = change(&base, &kept, "influxdb", &json!({"remove": ["b"]})).expect("taken");

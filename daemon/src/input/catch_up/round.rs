@@ -14,7 +14,7 @@ use tokio::task::block_in_place;
 use tokio::time::Instant;
 
 use super::{Reader, Request};
-use crate::input::query_results::{Extent, IntegerFields, Measurements, QUICK_LIMIT};
+use crate::input::stored_points::{Extent, IntegerFields, Measurements, QUICK_LIMIT};
 use crate::system::clock;
 
 /// The length of the first slice, and the bounds of the others.
@@ -43,7 +43,7 @@ pub(super) struct Round<'a> {
     active: BTreeMap<TaskKey, Request>,
     /// Selects the points of the active requests.
     index: Index,
-    /// One for each InfluxDB that has the measurements.
+    /// The integer fields of the measurements, for each InfluxDB that has them, by its index.
     integers: BTreeMap<(Measurements, usize), IntegerFields>,
 }
 
@@ -72,7 +72,8 @@ impl<'a> Round<'a> {
     pub(super) async fn run(mut self) {
         let mut start = Time(i64::MIN);
         let mut length = FIRST_LENGTH;
-        let mut end = self.later.iter().map(|(_, it)| it.read.until.plus(Duration(1))).max();
+        let mut end =
+            self.later.iter().map(|(_, request)| request.read.until.plus(Duration(1))).max();
         let now = clock::now();
         let target = self.reader.slice_points;
         let mut attempt = None;
@@ -81,11 +82,15 @@ impl<'a> Round<'a> {
                 let Some((_, next)) = self.later.last() else { return };
                 start = start.max(next.read.from);
             }
+            // End the slice where a request begins that is too late to join it.
             let waits = self.later.iter().map(|(_, request)| request.read.from.since(start));
             length = waits.filter(|wait| *wait > MAX_EARLY).fold(length, Duration::min);
+            // Near the end, the slice takes all that is left: see `LAST_LENGTH`.
             let last = end.filter(|end| now.min(*end).minus(LAST_LENGTH) < start.plus(length));
             let times = start..last.unwrap_or(start.plus(length));
-            while let Some((key, request)) = self.later.pop_if(|(_, it)| it.read.from < times.end) {
+            while let Some((key, request)) =
+                self.later.pop_if(|(_, request)| request.read.from < times.end)
+            {
                 self.index.insert(key, &request.dbrps, &request.wanted);
                 self.active.insert(key, request);
             }
@@ -100,8 +105,10 @@ impl<'a> Round<'a> {
                 self.distribute(found, times.end).await;
                 start = times.end;
             } else if last.is_some() && length <= LAST_LENGTH {
+                // The rest has too many points for one slice, so read it like any other time.
                 end = None;
             }
+            // Aim at `target` points in the next slice.
             let factor = (target as f64 / count as f64).min(8.0);
             length = Duration((length.0 as f64 * factor) as i64).clamp(MIN_LENGTH, MAX_LENGTH);
         }
@@ -140,7 +147,7 @@ impl<'a> Round<'a> {
                 };
                 if integers.has_measurements() {
                     let extent = Extent { times, tags: &Tags::empty(), only_latest: false };
-                    measurements.read(client, (extent, integers), limit, &mut points).await?;
+                    measurements.read(client, extent, integers, limit, &mut points).await?;
                 }
             }
         }
@@ -160,13 +167,18 @@ impl<'a> Round<'a> {
                         shares.entry(key).or_default().push(share);
                     }
                 }
-                Err(why) => _ = failed.insert(dbrp, why),
+                Err(why) => {
+                    failed.insert(dbrp, why);
+                }
             }
         }
         let sends = self.active.iter().map(|(key, request)| {
             let share = shares.remove(key).map(merged);
             let failure = request.dbrps.iter().find_map(|dbrp| failed.get(dbrp));
-            async move { (!request.pass_on(share, failure, end).await).then_some(*key) }
+            async move {
+                let goes_on = request.pass_on(share, failure, end).await;
+                (!goes_on).then_some(*key)
+            }
         });
         for key in join_all(sends).await.into_iter().flatten() {
             self.active.remove(&key);

@@ -11,7 +11,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{MAX_REQUESTS, SubscriptionSync, Subscriptions, SyncRequest};
-use crate::access::auth::subscribers::Subscribers;
+use crate::access::auth::subscription_tokens::Subscribers;
 use crate::cluster::member_handle::MemberHandle;
 use crate::config::{InfluxDb, Mode};
 use crate::influxdb::{Clients, InfluxDbs};
@@ -99,8 +99,9 @@ impl SubscriptionSyncs {
         let is_same = |config: &&InfluxDb| {
             running.get(&config.name).is_some_and(|running| running.config == **config)
         };
-        let subscribing =
-            configs.iter().filter(|it| it.enabled && it.subscription_mode != Mode::None);
+        let subscribing = configs
+            .iter()
+            .filter(|config| config.enabled && config.subscription_mode != Mode::None);
         let (same, new): (Vec<_>, Vec<_>) = subscribing.partition(is_same);
         let sync = |config: &InfluxDb| {
             let (_, client) = clients.get(&config.name)?;
@@ -120,9 +121,11 @@ impl SubscriptionSyncs {
         let begin = new.into_iter().filter_map(sync).collect();
         let stays = |name: &String| same.iter().any(|config| config.name == *name);
         let end = running.keys().filter(|name| !stays(name)).cloned().collect();
-        let has_none =
-            |it: &&InfluxDb| it.disable_subscriptions || it.subscription_mode == Mode::None;
-        let unsubscribed = configs.iter().filter(has_none).map(|it| it.name.clone()).collect();
+        let has_none = |config: &&InfluxDb| {
+            config.disable_subscriptions || config.subscription_mode == Mode::None
+        };
+        let unsubscribed =
+            configs.iter().filter(has_none).map(|config| config.name.clone()).collect();
         Ok(Change { clients, begin, end, unsubscribed })
     }
 
@@ -151,7 +154,7 @@ impl SubscriptionSyncs {
             if let Some(leaving) = tasks.leaving.remove(&config.name) {
                 leaving.abort();
             }
-            let compared = sync.compared(self.subscriptions.names());
+            let compared = sync.compared(self.subscriptions.identity());
             self.subscriptions.add(&config.name, compared, ask);
             let task = tokio::spawn(sync.run(
                 self.subscriptions.clone(),

@@ -24,8 +24,8 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use crate::store::health::DISK_WAIT;
-use crate::system::{clock, fault};
+use crate::store::disk_health::DISK_WAIT;
+use crate::system::{clock, fault_injection};
 
 /// The file in the data directory. It is never synced, because a delivery cannot crash the host.
 const FILE: &str = "attempts";
@@ -82,7 +82,8 @@ impl CrashGuard {
         (&file).take(MAX_BYTES).read_to_end(&mut left)?;
         let mut all: Vec<Slot> = left.as_chunks().0.to_vec();
         for [.., crashes, is_running] in &mut all {
-            *crashes = crashes.saturating_add(std::mem::take(is_running));
+            *crashes = crashes.saturating_add(*is_running);
+            *is_running = 0;
         }
         all.retain(|[.., crashes, _]| *crashes > 0);
         // A full disk must not prevent the start.
@@ -93,11 +94,19 @@ impl CrashGuard {
         let of_thread = slots.clone();
         let write = move || write_changes(&file, &of_thread, &wakes, &done);
         thread::Builder::new().name(FILE.to_owned()).spawn(write)?;
-        let (retry_lock, set_aside, reported) = Default::default();
-        Ok(Self { began, slots, wake, written, retry_lock, set_aside, reported })
+        Ok(Self {
+            began,
+            slots,
+            wake,
+            written,
+            retry_lock: tokio::sync::Mutex::default(),
+            set_aside: AtomicU64::new(0),
+            reported: Mutex::default(),
+        })
     }
 
-    /// Has all changes written. Waits for that until a write has taken longer than `limit`.
+    /// Wakes the thread, and waits until it has written all changes, or until its current write has
+    /// taken longer than `limit`.
     async fn flush(&self, limit: Duration) {
         let (version, since) = {
             let slots = self.slots.lock();
@@ -135,11 +144,11 @@ impl CrashGuard {
         let index = self.slots.lock().begin(name, crashes);
         self.flush(DISK_WAIT).await;
         let mut attempt = pin!(attempt);
-        let soon = timeout(GRACE_PERIOD, &mut attempt).await;
+        let within_grace_period = timeout(GRACE_PERIOD, &mut attempt).await;
         self.slots.lock().put(index, Slot::default());
         let _ = self.wake.try_send(());
         drop(retry_lock);
-        Some(match soon {
+        Some(match within_grace_period {
             Ok(outcome) => outcome,
             Err(_) => attempt.await,
         })
@@ -204,7 +213,8 @@ impl Slots {
     }
 }
 
-/// Ignores write errors, which must not prevent alerts from being sent.
+/// The thread that writes changed slots to the file. It ignores errors, which must not prevent
+/// alerts from being sent.
 fn write_changes(
     file: &File,
     slots: &Mutex<Slots>,
@@ -213,7 +223,7 @@ fn write_changes(
 ) {
     for () in wakes {
         let (version, changed) = slots.lock().begin_write();
-        fault::point("write:attempts");
+        fault_injection::point("write:attempts");
         for (index, slot) in changed {
             let _ = file.write_all_at(&slot, (index * slot.len()) as u64);
         }

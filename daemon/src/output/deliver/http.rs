@@ -45,7 +45,8 @@ pub(crate) struct Clients {
 struct ClientKey {
     guard: Guard,
     any_certificate: bool,
-    /// Then the client keeps no connections open. See [`replica::Contact::may_be_offline`].
+    /// True if the member may have no network, so that the client keeps no connections open. See
+    /// [`replica::Contact::may_be_offline`].
     may_be_offline: bool,
 }
 
@@ -83,7 +84,7 @@ impl Clients {
     }
 }
 
-/// The client keeps at most `idle` connections open to each host.
+/// Builds a client that keeps at most `idle` connections open to each host.
 fn open(
     tls: &Tls,
     guard: &Guard,
@@ -177,8 +178,8 @@ async fn send(client: &reqwest::Client, http: Http, secrets: Secrets) -> Result<
         let body = head(&mut response, CAPTURE_LIMIT).await;
         let body = String::from_utf8_lossy(&body);
         let Some(rejection) = check(&body) else { return Ok(()) };
-        // The text also has words of ours, such as the name of the service, which may be in the
-        // URL.
+        // Screen the body first. The rejection's text also has our own words, such as the name of
+        // the service, which would look like a quotation of the URL.
         let is_safe = secrets.screen(&body) == body;
         let text = if is_safe { rejection.text } else { secrets.screen(&rejection.text) };
         return Err(Outcome::Failed { retryable: rejection.is_temporary, text });

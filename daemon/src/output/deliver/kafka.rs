@@ -16,7 +16,7 @@ use rskafka::client::{Client, ClientBuilder, Credentials, OauthBearerCredentials
 use tokio::sync::Mutex as AsyncMutex;
 
 use super::http::tls_config;
-use super::relay::Relay;
+use super::kafka_proxy::Relay;
 use super::{ATTEMPT_LIMIT, permanent, retryable, within};
 use crate::system::clock;
 
@@ -31,7 +31,8 @@ const MAX_RESPONSE: usize = 4 << 20;
 
 #[derive(Default)]
 pub(crate) struct Producers {
-    /// By the options of their section, so that a changed section gets new connections.
+    /// The clusters by the options of their section, so that a changed section gets new
+    /// connections.
     clusters: Mutex<Vec<(Options, Arc<Cluster>)>>,
 }
 
@@ -78,11 +79,11 @@ impl Producers {
 
     fn cluster(&self, section: &Options) -> Arc<Cluster> {
         let mut clusters = self.clusters.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, cluster)) = clusters.iter().find(|(of, _)| of == section) {
+        if let Some((_, cluster)) = clusters.iter().find(|(options, _)| options == section) {
             return cluster.clone();
         }
         // Drop the previous version of this section.
-        clusters.retain(|(of, _)| of.text("id") != section.text("id"));
+        clusters.retain(|(options, _)| options.text("id") != section.text("id"));
         let cluster = Arc::<Cluster>::default();
         clusters.push((section.clone(), cluster.clone()));
         cluster

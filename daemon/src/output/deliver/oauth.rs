@@ -29,7 +29,8 @@ struct CachedToken {
 }
 
 impl TokenCache {
-    /// All failures are retried, because an admin can mend them meanwhile.
+    /// Returns a cached token, or fetches one. All failures are retryable, because an admin may fix
+    /// their cause meanwhile.
     pub(super) async fn get(
         &self,
         client: &reqwest::Client,
@@ -39,9 +40,9 @@ impl TokenCache {
         let get = async {
             let key = (request.url.clone(), request.body.clone());
             let mut cached = self.0.lock().await;
-            cached.retain(|it| clock::elapsed() < it.renew_at);
-            if let Some(it) = cached.iter().find(|it| it.request == key) {
-                return Ok(it.token.clone());
+            cached.retain(|entry| clock::elapsed() < entry.renew_at);
+            if let Some(entry) = cached.iter().find(|entry| entry.request == key) {
+                return Ok(entry.token.clone());
             }
             let (token, lifetime) = fetch(client, request, secrets).await?;
             let renew_at = clock::elapsed() + lifetime / 2;

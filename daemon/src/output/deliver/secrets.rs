@@ -13,10 +13,11 @@ use serde_json::Value;
 /// Shorter secrets would match ordinary text.
 const MIN_SECRET_BYTES: usize = 4;
 
-/// The same for the runs of letters and digits within a secret, which survive escaping.
+/// The least length of a word of a secret. Words are runs of letters and digits, which survive
+/// escaping.
 const MIN_WORD_BYTES: usize = 6;
 
-/// Of a longer run, this many consecutive bytes count as a quotation.
+/// Of a longer word, this many consecutive bytes count as a quotation.
 const PIECE_BYTES: usize = 8;
 
 /// Secrets that a request contains.
@@ -36,11 +37,14 @@ impl Secrets {
         secrets
     }
 
-    /// The arguments of a program. One with spaces is a command line for a shell, and quotes its
-    /// own messages.
+    /// The arguments of a program. Those with spaces are left out: they are scripts for a shell,
+    /// and contain the messages that they print.
     pub(super) fn of_arguments(arguments: &[String]) -> Self {
         let mut secrets = Self::default();
-        arguments.iter().filter(|it| !it.contains(' ')).for_each(|it| secrets.add(it));
+        arguments
+            .iter()
+            .filter(|argument| !argument.contains(' '))
+            .for_each(|argument| secrets.add(argument));
         secrets
     }
 
@@ -61,7 +65,7 @@ impl Secrets {
         self
     }
 
-    /// The host of a URL may be shown.
+    /// Adds a secret. Of a URL, only the part after the host is secret.
     fn add(&mut self, secret: &str) {
         let is_url = secret.starts_with("http://") || secret.starts_with("https://");
         let start = if is_url { origin(secret).len() } else { 0 };
@@ -77,7 +81,8 @@ impl Secrets {
         text.to_owned()
     }
 
-    /// Describes a failed request. The server chooses the address that a redirect names.
+    /// Describes a failed request. The path of a redirect is screened, because the server chooses
+    /// it.
     pub(crate) fn describe(&self, error: reqwest::Error) -> String {
         if !error.is_redirect() {
             return super::http::causes(error);

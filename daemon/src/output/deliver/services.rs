@@ -16,11 +16,11 @@ use super::latency::DeliveryLatency;
 use super::mqtt::Publisher;
 use super::oauth::TokenCache;
 use super::secrets::Secrets;
-use super::{ATTEMPT_LIMIT, exec, http, log, mail, permanent, retryable, tcp, udp};
+use super::{ATTEMPT_LIMIT, exec, http, log_file, mail, permanent, retryable, tcp, udp};
 use crate::cluster::overrides::Overrides;
 use crate::config::address::join;
 use crate::output::history_recorder::Recorder;
-use crate::system::{clock, fault};
+use crate::system::{clock, fault_injection};
 
 /// The clients and other resources for outgoing requests.
 pub(crate) struct Services {
@@ -33,7 +33,7 @@ pub(crate) struct Services {
     pub(crate) mqtt: Publisher,
     pub(crate) tokens: TokenCache,
     pub(crate) crash_guard: CrashGuard,
-    pub(crate) files: Arc<log::Files>,
+    pub(crate) files: Arc<log_file::Files>,
     pub(crate) history: Recorder,
     pub(crate) latency: DeliveryLatency,
     /// Base URL of this member's HTTP API.
@@ -56,7 +56,7 @@ impl Services {
         event: &Arc<Event>,
         privileged: bool,
     ) -> Outcome {
-        fault::point("render");
+        fault_injection::point("render");
         let sections = self.sections();
         let attempt = async {
             let section = sections.element(kind, options)?;
@@ -99,7 +99,7 @@ impl Services {
             }
             HandlerRequest::Mail(mut mail) => {
                 guard.check_address(&format!("{}:{}", mail.host, mail.port)).await?;
-                let request = mail.login.as_mut().and_then(|it| it.token_request.take());
+                let request = mail.login.as_mut().and_then(|login| login.token_request.take());
                 match self.token(request, section, &secrets).await {
                     // Boxed because this future is much larger than the others.
                     Ok(token) => Box::pin(mail::attempt(&self.hostname, mail, token, guard)).await,
@@ -127,7 +127,8 @@ impl Services {
                 exec::attempt(&program, &arguments, input.as_bytes()).await
             }
             HandlerRequest::File { path, mode, text } => {
-                log::attempt(&self.files, (path, privileged), mode, text).await
+                log_file::attempt(&self.files, log_file::Target { path, privileged }, mode, text)
+                    .await
             }
         })
     }
@@ -140,7 +141,7 @@ impl Services {
         secrets: &Secrets,
     ) -> Result<Option<String>, Outcome> {
         let Some(request) = request else { return Ok(None) };
-        // The TLS options of the section are for its own server.
+        // The TLS options of the section are for the receiver, not for the server of tokens.
         let guard = self.overrides.guard_for(section, Some(&request.url));
         guard.check_url(&request.url).await.map_err(permanent)?;
         let client = self.clients.client(&request, Options::none(), guard).map_err(permanent)?;

@@ -30,8 +30,11 @@ pub(crate) fn points(events: &[alert::Event]) -> Option<Write> {
     // An alert with inline handlers and a topic is two events.
     bodies.dedup_by(|a, b| Arc::ptr_eq(a, b));
     let mut lines = String::new();
-    let points =
-        bodies.iter().filter(|body| !body.quiet && render(body, &mut lines)).count() as u64;
+    let mut points = 0;
+    for body in bodies.iter().filter(|body| !body.quiet) {
+        let is_rendered = render(body, &mut lines);
+        points += u64::from(is_rendered);
+    }
     let node = "history".into();
     let to = DESTINATION.clone();
     (points > 0).then(|| Write { node, to, lines, points, counters: Arc::default() })

@@ -33,7 +33,7 @@ struct Current {
     size: u64,
 }
 
-struct Found {
+struct HistoryFile {
     began: Time,
     path: PathBuf,
 }
@@ -88,11 +88,11 @@ impl Files {
         let last = found.last().map_or(Time(i64::MIN), |found| found.began);
         let mut room = self.size - self.part();
         let mut ended = now;
-        for Found { began, path } in found.into_iter().rev() {
-            let is_over = now.since(ended).to_std() > self.time;
+        for HistoryFile { began, path } in found.into_iter().rev() {
+            let is_expired = now.since(ended).to_std() > self.time;
             let rest = room.checked_sub(path.metadata()?.len());
-            room = rest.filter(|_| !is_over).unwrap_or(0);
-            if is_over || rest.is_none() {
+            room = rest.filter(|_| !is_expired).unwrap_or(0);
+            if is_expired || rest.is_none() {
                 std::fs::remove_file(path)?;
             }
             ended = began;
@@ -106,12 +106,12 @@ impl Files {
 }
 
 /// All files, oldest first.
-fn find(dir: &Path) -> io::Result<Vec<Found>> {
+fn find(dir: &Path) -> io::Result<Vec<HistoryFile>> {
     let mut all = Vec::new();
     for entry in std::fs::read_dir(dir)? {
         let path = entry?.path();
         let began = path.file_stem().and_then(|name| name.to_str()?.parse().ok());
-        all.extend(began.map(|began| Found { began: Time(began), path }));
+        all.extend(began.map(|began| HistoryFile { began: Time(began), path }));
     }
     all.sort_by_key(|found| found.began);
     Ok(all)
@@ -152,7 +152,8 @@ mod tests {
 
     /// The seconds of all alerts that are found.
     fn found(dir: &Path, since: i64) -> Vec<i64> {
-        let (since, until) = (at(since), Time(i64::MAX));
+        let since = at(since);
+        let until = Time(i64::MAX);
         let query = HistoryQuery { since, until, limit: 10_000, ..HistoryQuery::default() };
         let history = read(dir, &query).history;
         history.into_iter().map(|record| record.time.0 / 1_000_000_000).collect()
@@ -171,7 +172,7 @@ mod tests {
         let taken: u64 = all().iter().map(|file| file.path.metadata().expect("there").len()).sum();
         assert!(taken <= size && taken > size / 2, "{taken}");
         let kept = found(&dir, 0);
-        assert_eq!(kept, (kept[0]..200).collect::<Vec<_>>(), "the newest, without a gap");
+        assert_eq!(kept, (kept[0]..200).collect::<Vec<_>>(), "the newest, with none missing");
         assert_eq!(found(&dir, 190), (190..200).collect::<Vec<_>>());
         // After a restart.
         let mut files = Files::new(dir.clone(), size, HOUR);

@@ -18,7 +18,8 @@ async fn api_server() -> (String, Arc<Mutex<Vec<String>>>) {
     let notes = asked.clone();
     let answer = async move |method: Method, uri: Uri, headers: HeaderMap, body: Bytes| {
         let header = |name| headers.get(name).and_then(|v| v.to_str().ok()).unwrap_or("-");
-        let (kind, token) = (header("content-type"), header("authorization"));
+        let kind = header("content-type");
+        let token = header("authorization");
         let body = String::from_utf8_lossy(&body);
         notes.lock().expect("no panic").push(format!("{method} {uri} {token} {kind} {body}"));
         match (uri.path().contains("/secret/"), &method) {
@@ -83,7 +84,8 @@ async fn a_scale_is_read_and_set_at_the_first_server_that_answers() {
 
 #[test]
 fn a_script_means_the_named_cluster_or_the_only_one() {
-    let (one, two) = ([cluster("a", &[])], [cluster("a", &[]), cluster("b", &[])]);
+    let one = [cluster("a", &[])];
+    let two = [cluster("a", &[]), cluster("b", &[])];
     for (all, id, expect) in [
         (&one[..], "", Some("a")),
         (&one, "a", Some("a")),
@@ -92,7 +94,7 @@ fn a_script_means_the_named_cluster_or_the_only_one() {
         (&two, "c", None),
         (&[], "", None),
     ] {
-        assert_eq!(find(all, id).ok().map(|it| &*it.id), expect, "{id:?} of {}", all.len());
+        assert_eq!(find(all, id).ok().map(|found| &*found.id), expect, "{id:?} of {}", all.len());
     }
 }
 

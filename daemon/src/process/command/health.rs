@@ -60,7 +60,7 @@ pub(super) fn ask_configured(flags: &Flags, question: Question) -> ExitCode {
 async fn ask(url: &str, question: Question) -> Result<String, String> {
     let client =
         connect::http_client_builder(&Trust::All.into(), "kapacitord health", &Guard::default());
-    let client = client.and_then(|it| Ok(it.no_proxy().timeout(CALL_TIMEOUT).build()?));
+    let client = client.and_then(|builder| Ok(builder.no_proxy().timeout(CALL_TIMEOUT).build()?));
     let client = client.map_err(|e| connect::causes(&e))?;
     let answer = client.get(format!("{url}{}", question.path())).send().await;
     let mut answer = answer.map_err(|e| format!("request failed: {}", connect::causes(&e)))?;
@@ -107,7 +107,7 @@ mod tests {
             match (answering(answer).await, expect) {
                 (Ok(text), expect) => assert_eq!(Ok(&*text), expect),
                 (Err(text), expect) => {
-                    assert!(expect.is_err_and(|it| text.starts_with(it)), "{text}");
+                    assert!(expect.is_err_and(|start| text.starts_with(start)), "{text}");
                 }
             }
         }

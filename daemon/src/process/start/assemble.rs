@@ -15,24 +15,25 @@ use tokio::sync::mpsc::UnboundedSender;
 use super::restore::Restored;
 use crate::access::auth::Auth;
 use crate::access::auth::admin::AdminAccess;
-use crate::access::auth::host::HostRight;
+use crate::access::auth::exec_permission::HostRight;
 use crate::access::auth::origin::Origins;
 use crate::access::listener::rejections::{Rejections, Tally};
 use crate::app::App;
 use crate::cluster::call::Caller;
 use crate::cluster::credentials::Credentials;
-use crate::cluster::datagram;
-use crate::cluster::forward::Forwarder;
+use crate::cluster::forward_writes::Forwarder;
+use crate::cluster::gossip_udp;
 use crate::cluster::keys::{self, Keys};
 use crate::cluster::member_handle::{self, Disk, MemberHandle};
 use crate::cluster::overrides::Overrides;
 use crate::cluster::probe::{Dialer, api_client};
 use crate::config::Config;
+use crate::deploy::load_directory::Loader;
 use crate::influxdb::cluster_writer::ClusterWriter;
 use crate::influxdb::write::Writer;
 use crate::influxdb::{InfluxDbs, outage};
 use crate::input::catch_up::Reader;
-use crate::input::catch_up::attempt::Attempts;
+use crate::input::catch_up::crash_guard::Attempts;
 use crate::input::ingest::Ingest;
 use crate::input::sources::Sources;
 use crate::input::subscriptions::{SubscriberIdentity, SubscriptionSyncs, Subscriptions};
@@ -43,27 +44,28 @@ use crate::output::deliver::crash_guard::CrashGuard;
 use crate::output::deliver::http::Clients;
 use crate::output::deliver::kafka::Producers;
 use crate::output::deliver::latency::DeliveryLatency;
-use crate::output::deliver::log::Files;
+use crate::output::deliver::log_file::Files;
 use crate::output::deliver::mqtt::Publisher;
 use crate::output::deliver::oauth::TokenCache;
 use crate::output::deliver::services::Services;
 use crate::output::history_recorder::Recorder;
+use crate::preview::Previews;
 use crate::process::member_outputs::{Notice, OutputExecutor, outbound_runtime};
+use crate::recordings::Recordings;
+use crate::replays::Replays;
+use crate::runner::effects::TaskHost;
+use crate::runner::sideload::Sideloads;
+use crate::runner::snapshot_files::SnapshotFiles;
+use crate::runner::udf::Functions;
+use crate::runner::workers::{CrashedTask, Worker};
+use crate::runner::{ClusterInfo, Runner, TaskContext};
 use crate::store::Store;
 use crate::store::crashes::CrashFile;
-use crate::store::health::DiskHealth;
+use crate::store::disk_health::DiskHealth;
 use crate::system::logging::Log;
 use crate::system::{clock, memory};
-use crate::tasks::host::TaskHost;
-use crate::tasks::load::Loader;
-use crate::tasks::recordings::Recordings;
-use crate::tasks::replays::Replays;
-use crate::tasks::runner::snapshots::SnapshotFiles;
+use crate::tasks::Tasks;
 use crate::tasks::shared::SharedChanges;
-use crate::tasks::sideload::Sideloads;
-use crate::tasks::udf::Functions;
-use crate::tasks::workers::{CrashedTask, Worker};
-use crate::tasks::{ClusterInfo, Runner, TaskContext, Tasks};
 
 /// Maximum number of task threads. There is at most one per core.
 const MAX_WORKERS: usize = 8;
@@ -158,7 +160,7 @@ impl Base {
             member: self.member.clone(),
             runtime: outbound_runtime(),
             disk: Disk::start(self.store.clone(), self.member.clone(), self.disk_health.clone()),
-            packets: datagram::Sender::new(Runtime::current(), gossip),
+            packets: gossip_udp::Sender::new(Runtime::current(), gossip),
             dialer: self.dialer.clone(),
             deliverer: Deliverer {
                 runtime: outbound_runtime(),
@@ -207,7 +209,9 @@ impl Base {
             lateness: model::Duration(config.lateness.as_nanos() as i64),
             subscriptions,
             delay_per_member: config.alert.delay_per_member,
-            disabled_handlers: Arc::new(disabled.iter().map(|it| Str::from(it.as_str())).collect()),
+            disabled_handlers: Arc::new(
+                disabled.iter().map(|kind| Str::from(kind.as_str())).collect(),
+            ),
             zone: clock::zone(),
             functions: Functions::open(&config.functions, runs_programs, interval, store.clone()),
             global_deadman: config.deadman.global,
@@ -227,9 +231,10 @@ impl Base {
         };
         let workers = self.workers.clone();
         let ingest = self.ingest.clone();
-        let member = (self.member.clone(), self.dialer.caller.clone());
+        let member = self.member.clone();
+        let caller = self.dialer.caller.clone();
         let snapshots = SnapshotFiles::open(&config.data_dir);
-        let runner = Runner::new(workers, ingest, member, cluster, context, snapshots);
+        let runner = Runner::new(workers, ingest, member, caller, cluster, context, snapshots);
         let spreads = config.cluster.task_members > 0;
         Ok(Arc::new(Tasks::open(store.clone(), runner, self.shared.clone(), spreads)?))
     }
@@ -267,6 +272,7 @@ impl Base {
         let may_be_up = Arc::new(move |member| write_log.read().contact.may_be_up(member));
         Ok(App {
             cluster_writer: task_host.cluster_writer.clone(),
+            previews: Previews::new(tasks.runner.clone()),
             replays: Replays::open(store, tasks.clone(), recordings.clone(), task_host)?,
             keys: Arc::new(Keys::new(
                 &config,

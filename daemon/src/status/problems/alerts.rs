@@ -57,7 +57,8 @@ impl ProblemAlerts {
             self.ends.insert(id, now + QUIET_TIME);
         }
         for alert in &on {
-            // Another member raised it, and this one may need a while to find the same problem.
+            // An alert without an end was raised by another member. This one may need a while to
+            // find the same problem.
             let end = *self.ends.entry(alert.id.clone()).or_insert(now + RESTART + QUIET_TIME);
             if end <= now {
                 events.push(recovery(alert));
@@ -75,7 +76,7 @@ impl ProblemAlerts {
 /// An alert about a handler of this topic would be sent by that handler, and could keep making it
 /// fail. The heartbeat stops instead.
 fn would_loop(ClusterProblem { problem, .. }: &ClusterProblem) -> bool {
-    let is_own = problem.subject.strip_suffix(TOPIC).is_some_and(|it| it.ends_with("topic "));
+    let is_own = problem.subject.strip_suffix(TOPIC).is_some_and(|start| start.ends_with("topic "));
     is_own && (problem.kind == RECEIVER || problem.kind == "no-handler")
 }
 

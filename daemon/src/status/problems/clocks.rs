@@ -43,6 +43,13 @@ impl Zone {
     }
 }
 
+/// Two members whose clocks differ, by the addresses of their APIs.
+pub(super) struct Skew {
+    pub(super) fast: model::Str,
+    pub(super) slow: model::Str,
+    pub(super) seconds: u64,
+}
+
 /// What is known of another member's clock.
 #[derive(Clone, Debug)]
 pub(super) struct Comparison {
@@ -57,9 +64,11 @@ pub(super) struct Comparison {
 impl Comparison {
     /// `asked` and `answered` are the times of this member's clock around the reading.
     pub(super) fn new(theirs: Reading, asked: Time, answered: Time) -> Self {
-        let (from, to) = (asked.min(answered), asked.max(answered));
-        let least = theirs.time.since(theirs.time.clamp(from, to)).as_secs_f64();
-        let ahead = (least.abs() > MAX_SKEW.as_secs_f64()).then_some(least.round() as i64);
+        let from = asked.min(answered);
+        let to = asked.max(answered);
+        let least_difference = theirs.time.since(theirs.time.clamp(from, to)).as_secs_f64();
+        let ahead = (least_difference.abs() > MAX_SKEW.as_secs_f64())
+            .then_some(least_difference.round() as i64);
         let agrees = ahead.is_none() && to.since(from).to_std() <= MAX_SKEW;
         Self { zone: theirs.zone, ahead, agrees }
     }

@@ -6,13 +6,13 @@ use std::time::Duration;
 use futures::future::join_all;
 use model::Str;
 
+use crate::runner::workers::{Load, Worker};
 use crate::system::{clock, cpu};
-use crate::tasks::workers::{Load, Worker};
 
 /// A shortage begins at this part of a limit.
 const SHORT_FROM: f64 = 0.8;
 
-/// It ends below this part, so that it does not come and go with each flush of the writers.
+/// A shortage ends below this part, so that it does not come and go with each flush of the writers.
 const SHORT_UNTIL: f64 = 0.6;
 
 /// The time constant of the averages.
@@ -123,7 +123,9 @@ mod tests {
     /// of its two, and how busy the first worker is. Returns the text at the end.
     fn after(phases: &[(usize, u64, f64, f64)]) -> Option<String> {
         let mut watch = CpuWatch::default();
-        let [mut at, mut used, mut idle] = [Duration::ZERO; 3];
+        let mut at = Duration::ZERO;
+        let mut used = Duration::ZERO;
+        let mut idle = Duration::ZERO;
         let mut shortage = None;
         for &(samples, seconds, cores, busy) in phases {
             for passed in std::iter::repeat_n(Duration::from_secs(seconds), samples) {

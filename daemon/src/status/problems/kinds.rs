@@ -11,11 +11,13 @@ use notify::Silence;
 use replica::{Cause, Gap};
 
 use super::REMEMBERED;
+use super::clocks::Skew;
 use super::cpu::Limit;
+use super::losses::Loss;
 use super::observer::Observation;
-use crate::tasks::crashes::TaskCrashes;
-use crate::tasks::findings::FindingKind;
-use crate::tasks::load::LoadError;
+use crate::deploy::load_directory::LoadError;
+use crate::inspect::findings::FindingKind;
+use crate::tasks::restart_crashed::TaskCrashes;
 
 /// Long enough to ignore a failure that the next attempt fixes.
 const RETRY: Duration = Duration::from_secs(5);
@@ -166,7 +168,8 @@ fn crashed_member(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "look for a panic in its log, and for a lack of memory in that of its host; a planned restart clears this";
     let crashes = seen.app.crash_file.crashes;
     let count = crashes.count(seen.now);
-    let own = seen.member.members.iter().filter(|it| it.id == seen.app.member_id && count > 0);
+    let own =
+        seen.member.members.iter().filter(|member| member.id == seen.app.member_id && count > 0);
     let found = own.map(|member| {
         let name = format!("member {}", member.addresses.api);
         let text = format!(
@@ -200,10 +203,13 @@ fn times(count: u64) -> String {
 }
 
 fn sections(seen: &Observation<'_>) -> Vec<Symptom> {
-    let tasks = seen.audit.tasks.iter().filter(|(_, it)| it.kind == FindingKind::MissingSection);
+    let tasks =
+        seen.audit.tasks.iter().filter(|(_, finding)| finding.kind == FindingKind::MissingSection);
     let all = tasks.chain(&seen.audit.handlers);
-    all.map(|(subject, it)| symptom(subject, format!("{subject}: {}", it.text), &it.remedy))
-        .collect()
+    all.map(|(subject, finding)| {
+        symptom(subject, format!("{subject}: {}", finding.text), &finding.remedy)
+    })
+    .collect()
 }
 
 fn disk(seen: &Observation<'_>) -> Vec<Symptom> {
@@ -229,8 +235,8 @@ fn influxdbs(seen: &Observation<'_>) -> Vec<Symptom> {
     failing.chain(logins).collect()
 }
 
-/// Some databases get points only once a day. So a restart alone reports none of them, unless
-/// InfluxDB has got points since.
+/// Finds the databases whose points have no way to come here. Some get points only once a day, so
+/// after a restart a database is reported only if InfluxDB has got points for it since.
 fn unconnected_databases(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy =
         "give Telegraf an output for /cluster, or replicate the database: see docs/influxdb.md";
@@ -286,9 +292,11 @@ fn failing_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
 
 fn definitions(seen: &Observation<'_>) -> Vec<Symptom> {
     let others = [FindingKind::MissingSection, FindingKind::NoDataYet];
-    let all = seen.audit.tasks.iter().filter(|(_, it)| !others.contains(&it.kind));
-    all.map(|(subject, it)| symptom(subject, format!("{subject}: {}", it.text), &it.remedy))
-        .collect()
+    let all = seen.audit.tasks.iter().filter(|(_, finding)| !others.contains(&finding.kind));
+    all.map(|(subject, finding)| {
+        symptom(subject, format!("{subject}: {}", finding.text), &finding.remedy)
+    })
+    .collect()
 }
 
 fn missing_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
@@ -303,7 +311,7 @@ fn missing_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
 
 fn losses(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "see docs/monitoring.md for the metric that counts them";
-    let found = seen.losses.iter().map(|(what, lost, why)| {
+    let found = seen.losses.iter().map(|Loss { what, lost, why }| {
         let text = format!("{lost} {what} were lost, most recently within the last hour: {why}");
         Symptom { count: *lost, ..symptom(what, text, remedy) }
     });
@@ -313,11 +321,14 @@ fn losses(seen: &Observation<'_>) -> Vec<Symptom> {
 fn invalid_lines(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "fix the program that writes them; this clears ten minutes after the last one";
     let last = seen.app.ingest.invalid_lines.last();
-    let found = last.filter(|it| seen.now.since(it.at).to_std() < INVALID_LINE_SHOWN).map(|it| {
-        let text =
-            format!("invalid lines are dropped, {} so far; the last came {}", it.total, it.text);
-        Symptom { count: it.total, ..symptom("invalid lines", text, remedy) }
-    });
+    let found =
+        last.filter(|last| seen.now.since(last.at).to_std() < INVALID_LINE_SHOWN).map(|last| {
+            let text = format!(
+                "invalid lines are dropped, {} so far; the last came {}",
+                last.total, last.text
+            );
+            Symptom { count: last.total, ..symptom("invalid lines", text, remedy) }
+        });
     found.into_iter().collect()
 }
 
@@ -404,7 +415,7 @@ fn point_times(seen: &Observation<'_>) -> Vec<Symptom> {
 fn clocks(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy =
         "synchronize the clocks with NTP: deadman, barrier, queries and now() depend on them";
-    let found = seen.skews.iter().map(|(fast, slow, seconds)| {
+    let found = seen.skews.iter().map(|Skew { fast, slow, seconds }| {
         let text = format!("the clock of {fast} is {seconds} s ahead of that of {slow}");
         symptom(format!("members {fast} and {slow}"), text, remedy)
     });

@@ -1,4 +1,5 @@
-//! The problem `memory`: which limit is nearly reached, who takes the most, and who suffers.
+//! The problem `memory`: which limit is nearly reached, which task takes the most, and which tasks
+//! leave out groups.
 
 use model::{ByteSize, Duration};
 

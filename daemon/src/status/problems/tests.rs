@@ -23,9 +23,9 @@ fn symptom(subject: &str) -> Symptom {
 /// The list on a member: subject, first second, members.
 fn shown(list: &ProblemList) -> Vec<(String, i64, String)> {
     let all = list.all().into_iter();
-    let row = |it: ClusterProblem| {
-        let since = it.problem.since.since(second(0)).as_secs_f64() as i64;
-        (it.problem.subject, since, it.members.join(" "))
+    let row = |found: ClusterProblem| {
+        let since = found.problem.since.since(second(0)).as_secs_f64() as i64;
+        (found.problem.subject, since, found.members.join(" "))
     };
     all.map(row).collect()
 }
@@ -38,7 +38,8 @@ fn up(members: &[u128]) -> BTreeMap<MemberId, Str> {
 fn a_problem_keeps_its_time_while_it_lasts_and_short_ones_are_not_shown() {
     let mut list = ProblemList::default();
     list.set_members(id(1), up(&[1]), &[id(1)]);
-    let (disk, receiver) = (kind("disk"), kind("receiver"));
+    let disk = kind("disk");
+    let receiver = kind("receiver");
     for (now, found, expect) in [
         (0, vec![disk, receiver], vec![("disk", 0)]),
         (4, vec![disk, receiver], vec![("disk", 0)]),
@@ -119,8 +120,11 @@ fn of_many_problems_of_one_kind_the_first_are_shown() {
     let all = (0..10_000).map(|n| (kind("task-fails"), symptom(&format!("task {n:05}"))));
     list.update(second(0), all);
     let all = list.all();
-    assert_eq!(all.len(), SHOWN + 1);
-    assert!(all.iter().any(|it| it.problem.text.starts_with("9970 more problems")), "{all:?}");
+    assert_eq!(all.len(), MAX_PER_KIND + 1);
+    assert!(
+        all.iter().any(|found| found.problem.text.starts_with("9970 more problems")),
+        "{all:?}"
+    );
     let problems = Problems(Mutex::new(list));
     assert_eq!((problems.counts()["task-fails"], problems.of_tasks().len()), (10_000, 10_000));
 }

@@ -9,8 +9,8 @@ use serde_json::{Value as Json, json};
 
 use crate::app::App;
 use crate::cluster::member_handle::Gone;
+use crate::inspect::stats::with_node_counters;
 use crate::system::clock;
-use crate::tasks::view::with_node_counters;
 
 pub(crate) struct Statistics {
     pub(crate) cluster: ClusterId,
@@ -19,8 +19,12 @@ pub(crate) struct Statistics {
 }
 
 pub(crate) async fn collect(app: &App) -> Result<Statistics, Gone> {
-    let look = |m: &Member| {
-        (m.cluster(), m.counters(), m.topics().list(&Glob::any(), Level::Ok).collect::<Vec<_>>())
+    let look = |member: &Member| {
+        (
+            member.cluster(),
+            member.counters(),
+            member.topics().list(&Glob::any(), Level::Ok).collect::<Vec<_>>(),
+        )
     };
     let (cluster, counters, topics) = app.member.look(look).await?;
     let mut sets = Vec::new();
@@ -47,20 +51,23 @@ pub(crate) async fn collect(app: &App) -> Result<Statistics, Gone> {
         add("udp", json!({"bind": address.to_string()}), values);
     }
     let runner = &app.tasks.runner;
-    let running = runner.look_at(&runner.running(), |it| it.task().stats(clock::now())).await;
+    let running =
+        runner.look_at(&runner.running(), |running| running.task().stats(clock::now())).await;
     tokio::task::block_in_place(|| {
         for (id, stats) in running {
             let Some((task, _)) = app.tasks.task(&id) else { continue };
-            for e in &stats.edges {
-                let tags =
-                    json!({"task": id, "parent": e.parent, "child": e.child, "type": e.edge});
-                add("edges", tags, json!({"collected": e.collected, "emitted": e.emitted}));
+            for edge in &stats.edges {
+                let tags = json!({
+                    "task": id, "parent": edge.parent, "child": edge.child, "type": edge.edge,
+                });
+                add("edges", tags, json!({"collected": edge.collected, "emitted": edge.emitted}));
             }
-            for n in &stats.nodes {
-                let tags = json!({"task": id, "node": n.name, "type": task.kind, "kind": n.kind});
+            for node in &stats.nodes {
+                let tags =
+                    json!({"task": id, "node": node.name, "type": task.kind, "kind": node.kind});
                 // Telegraf expects a string here.
-                let average = model::Duration(n.avg_exec_time_ns).to_go_string();
-                add("nodes", tags, with_node_counters(json!({"avg_exec_time_ns": average}), n));
+                let average = model::Duration(node.avg_exec_time_ns).to_go_string();
+                add("nodes", tags, with_node_counters(json!({"avg_exec_time_ns": average}), node));
             }
         }
     });

@@ -8,7 +8,7 @@
 //! | 0 | `KAPJRNL1` | `KJF1`, body length u32 |
 //! | 8 | segment number u64 | records u32, CRC32 u32 |
 //! | 16 | position of its first record u64 | position of its first record u64 |
-//! | 24 | size of the file u32, CRC32 of the 28 bytes u32 | position of the first record of its commit u64 |
+//! | 24 | file size u32, CRC32 of the 28 bytes u32 | position of its commit's first record u64 |
 //! | 32 | frames | body: per record length u32, kind u8, bytes |
 //!
 //! A file is allocated at full size before it is written to. The next start truncates the unused
@@ -69,15 +69,15 @@ pub(super) struct Scan {
 }
 
 pub(super) fn encode_header(header: SegmentHeader) -> [u8; HEADER] {
-    checked(SEGMENT_MAGIC, header.number, header.first, header.size)
+    encode_with_crc(SEGMENT_MAGIC, header.number, header.first, header.size)
 }
 
 /// The end mark of a truncated segment. `next` is the position after its last record.
 pub(super) fn encode_end(number: u64, next: Position) -> [u8; HEADER] {
-    checked(END_MAGIC, number, next.0, 0)
+    encode_with_crc(END_MAGIC, number, next.0, 0)
 }
 
-fn checked(magic: [u8; 8], first: u64, second: u64, third: u32) -> [u8; HEADER] {
+fn encode_with_crc(magic: [u8; 8], first: u64, second: u64, third: u32) -> [u8; HEADER] {
     let mut bytes = [0; HEADER];
     bytes[..8].copy_from_slice(&magic);
     bytes[8..16].copy_from_slice(&first.to_le_bytes());

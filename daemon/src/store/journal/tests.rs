@@ -100,7 +100,7 @@ fn a_lost_tail_of_the_last_segment_costs_only_what_was_not_committed_after() {
         put(&journal, "after");
         drop(journal);
         let (_, found) = open(&dir);
-        assert_eq!(found.len(), kept + 1, "what came after the crash follows without a gap");
+        assert_eq!(found.len(), kept + 1, "what came after the crash follows directly");
         std::fs::remove_file(segment::path(&dir, SegmentId(2))).expect("removed");
     }
 }
@@ -113,7 +113,8 @@ fn damage_is_reported_with_file_offset_and_remedy() {
         put(&journal, &"x".repeat(700));
     }
     drop(journal);
-    let (one, two) = (segment::path(&dir, SegmentId(1)), segment::path(&dir, SegmentId(2)));
+    let one = segment::path(&dir, SegmentId(1));
+    let two = segment::path(&dir, SegmentId(2));
     let whole = std::fs::read(&one).expect("a segment");
 
     let mut flipped = whole.clone();

@@ -12,7 +12,7 @@ use super::Format;
 use super::line::{Line, level_name};
 
 /// Lines buffered per follower. Further lines are dropped.
-const WAITING: usize = 1_000;
+const MAX_BUFFERED_LINES: usize = 1_000;
 
 /// Matches lines that have all of these fields.
 #[derive(Debug)]
@@ -58,7 +58,7 @@ impl Followers {
     }
 
     pub(super) fn add(&self, format: Format, filter: Filter) -> mpsc::Receiver<String> {
-        let (lines, receiver) = mpsc::channel(WAITING);
+        let (lines, receiver) = mpsc::channel(MAX_BUFFERED_LINES);
         let mut all = self.all.lock();
         all.push(Follower { format, filter, lines });
         self.is_active.store(true, Ordering::Relaxed);

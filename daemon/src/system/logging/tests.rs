@@ -31,7 +31,8 @@ fn lists_and_objects_are_nested_in_json_and_flat_in_logfmt() {
         (Format::Logfmt, r#" "tag_a b"=x tag_n=1 dimension_0=h"#),
     ] {
         let text = log_to_file(format, Level::Info, |_| {
-            let (tags, dimensions) = (r#"{"a b": "x", "n": 1}"#, r#"["h"]"#);
+            let tags = r#"{"a b": "x", "n": 1}"#;
+            let dimensions = r#"["h"]"#;
             tracing::info!(service = "s", json.tag = %tags, json.dimension = %dimensions, "point");
         });
         assert!(text.trim_end().ends_with(expect), "{text}");

@@ -67,7 +67,7 @@ pub(crate) fn available_memory() -> Option<u64> {
     system_limit(|path| std::fs::read_to_string(path).ok())
 }
 
-/// `read` returns the text of a file.
+/// The lowest of the host's memory and the cgroups' limits. `read` returns the text of a file.
 fn system_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     let host = read("/proc/meminfo".as_ref()).and_then(|text| {
         let total = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;

@@ -11,12 +11,12 @@ use model::{Duration, Str, Time};
 use replay::{Curve, Plot, SLOTS, Track};
 
 use super::results::Version;
+use crate::ui::level_strip::DAY;
 use crate::ui::plot::{HEIGHT, MAX_THRESHOLDS, Scale, short};
-use crate::ui::strip::DAY;
 use crate::ui::text::{NAME, cut, hour_and_minute, level_word, weekday_and_time};
 
 /// A curve is interrupted where its values are this many times further apart than usual.
-const GAP_FACTOR: usize = 3;
+const MAX_SPACING_FACTOR: usize = 3;
 
 /// What a chart shows besides the series of its alerts.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -120,7 +120,8 @@ fn outline(curve: &Curve, scale: &Scale) -> String {
     let slots: Vec<_> = curve.slots().collect();
     let usual_step = slots.windows(2).map(|pair| pair[1].0 - pair[0].0).min().unwrap_or(1);
     let mut path = String::new();
-    for run in slots.chunk_by(|(one, ..), (next, ..)| next - one <= GAP_FACTOR * usual_step) {
+    for run in slots.chunk_by(|(one, ..), (next, ..)| next - one <= MAX_SPACING_FACTOR * usual_step)
+    {
         let highs = run.iter().map(|(slot, _, high)| (slot, high));
         let lows = run.iter().rev().map(|(slot, low, _)| (slot, low));
         path.push('M');

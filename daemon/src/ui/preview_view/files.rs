@@ -4,8 +4,7 @@ use maud::{Markup, html};
 use serde_json::{Map, Value as Json, json};
 
 use super::vars;
-use crate::tasks::definition::{Dbrp, TaskDefinition, TaskStatus};
-use crate::tasks::script;
+use crate::definition::{Dbrp, TaskDefinition, TaskStatus, script};
 
 struct File {
     name: String,
@@ -13,7 +12,7 @@ struct File {
     text: String,
 }
 
-/// Is empty if the draft changes nothing.
+/// The card with the files. It is empty if the draft changes nothing.
 pub(super) fn render(current: &TaskDefinition, draft: &TaskDefinition) -> Markup {
     let has_template = !draft.template_id.is_empty();
     let has_new_script = draft.script != current.script;
@@ -87,7 +86,7 @@ fn task_file(task: &TaskDefinition) -> File {
     File { name: format!("tasks/{}.yaml", task.id), advice, text: yaml(&fields.into()) }
 }
 
-/// The short form is split at its first dot.
+/// Writes `db.rp`, unless the database has a dot: readers split the short form at its first dot.
 fn dbrp(dbrp @ Dbrp { db, rp }: &Dbrp) -> Json {
     if db.contains('.') { json!(dbrp) } else { format!("{db}.{rp}").into() }
 }

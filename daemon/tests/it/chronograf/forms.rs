@@ -13,7 +13,7 @@ use tokio::net::{TcpListener, TcpStream};
 use super::rules::create_with_handler;
 use super::{JSON, SCRIPTED, TEXT, from_page, page_reads, prepare};
 use crate::daemon::{Daemon, alerts_in, same, until};
-use crate::http::Answer;
+use crate::http_client::Answer;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -173,7 +173,8 @@ async fn each_form_is_saved_read_back_tested_and_used_by_a_rule() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_handlers_without_a_form_get_the_alert_of_a_rule() {
     let heard = Heard::default();
-    let (url, address) = (heard.over_http().await, heard.over_tcp(false).await);
+    let url = heard.over_http().await;
+    let address = heard.over_tcp(false).await;
     let mut member = prepare().await;
     member.run().await;
     let [log, copy] = ["alerts.log", "copy"].map(|name| member.path(name));

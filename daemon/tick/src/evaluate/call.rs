@@ -3,7 +3,7 @@
 use crate::ast::{ChainOp, Pos};
 use crate::builder::{ArgType, Description, Shape, Signature};
 use crate::value::Value;
-use crate::{Diagnostic, advice};
+use crate::{Diagnostic, promql_advice};
 
 /// `time(length [, offset])`
 pub(super) const TIME: Signature =
@@ -12,10 +12,10 @@ pub(super) const TIME: Signature =
 /// Finds a method. The case of the first letter is ignored.
 pub(super) fn find(tables: &[&'static [Signature]], name: &str) -> Option<&'static Signature> {
     let (initial, rest) = name.split_at_checked(1)?;
-    let is_it = |it: &&Signature| {
-        it.name.strip_suffix(rest).is_some_and(|it| it.eq_ignore_ascii_case(initial))
+    let has_name = |signature: &&Signature| {
+        signature.name.strip_suffix(rest).is_some_and(|first| first.eq_ignore_ascii_case(initial))
     };
-    tables.iter().flat_map(|table| table.iter()).find(is_it)
+    tables.iter().flat_map(|table| table.iter()).find(has_name)
 }
 
 /// Checks the number and types of arguments. `called` names the method: `period of WindowNode`.
@@ -74,7 +74,7 @@ pub(super) fn unknown(
     let object = kind.go_type;
     let Some((other, _)) = exists.into_iter().find(|(other, found)| *found && *other != op) else {
         let error = Diagnostic::at(pos, format!("no method or property {name:?} on {object}"));
-        if let Some(advice) = advice::for_promql(name) {
+        if let Some(advice) = promql_advice::for_promql(name) {
             return error.with_hint(advice);
         }
         let tables = match op {

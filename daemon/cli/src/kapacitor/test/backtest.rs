@@ -13,11 +13,11 @@ use model::{Duration, Str, Time};
 use replay::{Receiver, SentAlert, Tally};
 use serde_json::Value as Json;
 
-use super::past::InfluxDb;
+use super::influxdb_data::InfluxDb;
 use super::script::Script;
-use super::sentence;
 use super::subject::{Origin, Subject};
 use super::suite::Vars;
+use super::timing;
 use crate::command::{Call, CommandResult, Failure, Output};
 use crate::kapacitor::{define, handler_file};
 use crate::table::{left, render, right};
@@ -56,7 +56,7 @@ pub(super) async fn run(call: &Call, name: &str) -> CommandResult {
 
 /// The time range for a value of `-since`.
 pub(in crate::kapacitor) fn range(since: &str) -> Result<(Time, Time), Failure> {
-    let length = sentence::duration(since).filter(|length| length.0 > 0).ok_or_else(|| {
+    let length = timing::duration(since).filter(|length| length.0 > 0).ok_or_else(|| {
         Failure::Usage(format!(
             "invalid value {since:?} for flag -since: expected a duration such as 24h or 7d"
         ))
@@ -183,7 +183,7 @@ fn show(title: &str, tally: &Tally, (from, to): (Time, Time)) -> String {
     }
     if !tally.messages.is_empty() {
         let rows = tally.messages.iter().map(|(name, count)| [name.clone(), count.to_string()]);
-        let messages = render([left("Handler", 0).gap(2), right("Messages", 8)], rows);
+        let messages = render([left("Handler", 0).spacing(2), right("Messages", 8)], rows);
         let _ = write!(text, "\n{messages}\nFirst messages:\n");
         text.extend(tally.first_messages.iter().map(|sent| in_full(sent, from)));
     }
@@ -195,7 +195,7 @@ fn show(title: &str, tally: &Tally, (from, to): (Time, Time)) -> String {
 
 /// The number of alerts by id and level.
 fn table(counts: &BTreeMap<Str, [u64; 4]>) -> String {
-    let id = left("ID", 3).gap(2);
+    let id = left("ID", 3).spacing(2);
     let columns = [id, right("CRITICAL", 8), right("WARNING", 9), right("INFO", 6), right("OK", 6)];
     let row = |(id, counts): (&Str, &[u64; 4])| {
         let [ok, info, warning, critical] = counts.map(|count| count.to_string());

@@ -8,8 +8,8 @@ use client::folder::{self, TASKS};
 use super::script::Script;
 use crate::command::{Call, Failure};
 use crate::file;
-use crate::kapacitor::check::{place, read_template};
-use crate::kapacitor::{excerpt, search};
+use crate::kapacitor::check::{error_position, read_template};
+use crate::kapacitor::{error_excerpt, find_files};
 
 /// What a name on the command line or in a test file stands for.
 #[derive(Clone, Copy, Debug)]
@@ -34,14 +34,14 @@ pub(super) struct Subject {
     /// The id of the task, which the ids of alerts often contain.
     pub(super) id: String,
     pub(super) rule: Rule,
-    /// What errors call the script.
+    /// The name of the script in error messages.
     pub(super) name: String,
     /// The file of the script, if a task file names a template.
     pub(super) template: Option<PathBuf>,
 }
 
 impl Subject {
-    /// A member's task may still have values for the vars of an earlier script.
+    /// A task of a member. Its values for the vars of an earlier script are dropped.
     pub(super) fn of_task(id: &str, rule: Rule) -> Self {
         Self { id: id.to_owned(), rule, name: format!("task {id}"), template: None }
             .without_unknown_vars()
@@ -55,10 +55,12 @@ impl Subject {
     }
 
     pub(super) fn read(path: &Path) -> Result<Self, String> {
-        let name = search::shown(path);
+        let name = find_files::shown(path);
         let root = folder::locate(path).map(|(root, _)| root);
         match &root {
-            Some(root) => drop(folder::confine(root, path)?),
+            Some(root) => {
+                folder::confine(root, path)?;
+            }
             None if folder::is_script(path) => file::require_extension(path, &["tick"])?,
             None => {
                 return Err(format!(
@@ -67,7 +69,7 @@ impl Subject {
             }
         }
         let text = file::read(&name)?;
-        let invalid = |error| excerpt::headline(&name, &place::locate(&text, error));
+        let invalid = |error| error_excerpt::headline(&name, &error_position::locate(&text, error));
         let task = folder::parse_task(path, &text).map_err(invalid)?;
         let mut rule = Rule { script: task.script, vars: task.vars, dbrps: task.dbrps };
         let mut template = None;
@@ -82,8 +84,9 @@ impl Subject {
     pub(super) fn plan(&self) -> Result<Script, String> {
         let Rule { script, vars, dbrps } = &self.rule;
         Script::plan(&self.id, script, vars, dbrps).map_err(|error| {
-            let template = self.template.as_deref().filter(|_| error.line > 0).map(search::shown);
-            excerpt::describe(template.as_ref().unwrap_or(&self.name), script, &error)
+            let template =
+                self.template.as_deref().filter(|_| error.line > 0).map(find_files::shown);
+            error_excerpt::describe(template.as_ref().unwrap_or(&self.name), script, &error)
         })
     }
 

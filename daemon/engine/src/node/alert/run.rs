@@ -1,42 +1,40 @@
 //! The running alert node: keeps the level of each alert id and raises events.
 
 mod barrier;
-mod compare;
+mod compare_levels;
+mod evaluator;
 mod event;
 mod expire;
-pub(super) mod held;
 mod inhibit;
 mod mistakes;
+pub(super) mod pending_and_inhibited;
 mod topics;
 mod withheld;
 
 use std::sync::Arc;
 
-use alert::{Body, HandlerSpec, Level, Position, Positions, ServerInfo, Source, TopicLevels};
+use alert::{HandlerSpec, Level, Position, Positions, ServerInfo, Source, TopicLevels};
 use model::{Batch, Duration, Group, Str, Tags, Time};
 
-use self::compare::Differences;
-use self::held::HeldAlert;
+use self::compare_levels::Differences;
 use self::mistakes::Mistakes;
+use self::pending_and_inhibited::HeldAlert;
 use self::withheld::Withheld;
+use super::conditions::{ConditionState, Conditions, Judgement};
 use super::expiry::Expiry;
-use super::judged::{JudgedValues, ValueLog};
-use super::keeping::Keeping;
-use super::last_data::LastData;
-use super::level_history::{LevelHistory, Rules};
-use super::levels::{ConditionState, Conditions, Judgement};
-use super::outage::OutageWatch;
+use super::influxdb_outage::OutageWatch;
+use super::judged_values::JudgedValues;
+use super::keep_for::Keeping;
+use super::level_history::Rules;
 use super::pending::Delay;
 use super::shared_tags::SharedTags;
 use super::states::{AlertState, StateSlot, States, Tracked};
-use super::text::{GroupTexts, TemplateData, Templates};
+use super::templates::Templates;
 use super::{Alert, handlers};
-use crate::effect::Effect;
-use crate::graph::{Doubt, Out, Sending};
+use crate::graph::{Out, Sending};
 use crate::group::Grouper;
 use crate::message::{GroupedPoint, PointView, views};
 use crate::node::{RunningNode, StartContext, ensure};
-use crate::order::Timing;
 use crate::size::{self, Measurement};
 use crate::snapshot::codec::{Codec as _, Decoded, Decoder, plain_codec};
 use crate::snapshot::{Resumption, SavedFields, SnapshotOrigin};
@@ -48,21 +46,22 @@ const MAX_HISTORY: i64 = 100_000;
 
 pub(super) struct AlertNode {
     states: States,
-    /// `None` while the topics have the same levels. It concerns only this member, and is not
-    /// saved.
+    /// The alerts that have another level in their topics; `None` if there are none. They concern
+    /// only this member, and are not saved.
     differences: Option<Box<Differences>>,
     outage: Option<Box<OutageWatch>>,
     /// `None` without `.expire()`.
     expiry: Option<Box<Expiry>>,
     mistakes: Option<Box<Mistakes>>,
-    /// It gets computed results, and observes the points behind them.
+    /// The node gets computed results, and observes the points behind them.
     is_observer: bool,
     /// Finds the group of an observed point, if a `groupBy` lies in between.
     grouper: Option<Box<Grouper>>,
-    /// It belongs to a `deadman`, and its next count has to look for an alert that there is no data
-    /// at all.
+    /// For a `deadman`: the next count with tags must call [`Evaluator::end_no_data`], in case the
+    /// alert that there is no data at all is still on.
     checks_no_data: bool,
-    /// Barriers let the time of `.for()` and `.keepFor()` pass. Those that end their group do not.
+    /// Barriers let the time of `.for()` and `.keepFor()` pass. False if the only barriers are
+    /// those that delete their group.
     follows_barriers: bool,
     evaluator: Evaluator,
 }
@@ -75,7 +74,7 @@ pub(super) struct Evaluator {
     blank: Box<ConditionState>,
     pub(super) delay: Option<Delay>,
     keeping: Option<Keeping>,
-    /// `None` until it observes a point.
+    /// `None` until the node observes a point.
     shared_tags: Option<Box<SharedTags>>,
     rules: Rules,
     pub(super) templates: Templates,
@@ -86,7 +85,7 @@ pub(super) struct Evaluator {
     inhibitors: Inhibitors,
     /// `None` until the first event.
     positions: Option<Box<Positions>>,
-    /// `None` unless the task sends nothing.
+    /// The events that are held back while the task reads its history; otherwise `None`.
     withheld: Option<Box<Withheld>>,
     /// The children that can get the data of a withheld event again without counting it twice.
     stateless_children: Box<[usize]>,
@@ -106,7 +105,7 @@ struct Subject<'a> {
     /// For a batch: the tags of its group, and the fields of its worst point.
     point: PointView<'a>,
     batch: Option<&'a Batch>,
-    /// The alert has had newer data, so this can only raise its level.
+    /// The alert has had newer data, so this data can only raise its level.
     is_late: bool,
 }
 
@@ -175,16 +174,20 @@ impl RunningNode for AlertNode {
     }
 
     fn save(&self) -> SavedFields {
-        let mut fields = self.outage.as_ref().map(|it| it.alert.save()).unwrap_or_default();
-        fields.push(Box::new((self.states.clone(), self.evaluator.positions.clone())));
-        fields.push(Box::new((self.expiry.clone(), self.evaluator.shared_tags.clone())));
+        let mut fields = self.outage.as_ref().map(|outage| outage.alert.save()).unwrap_or_default();
+        fields.push(Box::new(self.states.clone()));
+        fields.push(Box::new(self.evaluator.positions.clone()));
+        fields.push(Box::new(self.expiry.clone()));
+        fields.push(Box::new(self.evaluator.shared_tags.clone()));
         fields
     }
 
     fn restore(&mut self, from: &mut Decoder<'_>) -> Decoded<()> {
         self.outage.iter_mut().try_for_each(|outage| outage.alert.restore(from))?;
-        (self.states, self.evaluator.positions) = from.read()?;
-        (self.expiry, self.evaluator.shared_tags) = from.read()?;
+        self.states = from.read()?;
+        self.evaluator.positions = from.read()?;
+        self.expiry = from.read()?;
+        self.evaluator.shared_tags = from.read()?;
         Ok(())
     }
 
@@ -206,17 +209,25 @@ impl RunningNode for AlertNode {
             }
         }
         self.adapt_expiry();
-        self.evaluator.shared_tags.take_if(|_| !self.is_observer);
+        if !self.is_observer {
+            self.evaluator.shared_tags = None;
+        }
         let Evaluator { alert, rules, .. } = &self.evaluator;
         let calls = alert.function_calls().into_iter().zip(old.function_calls());
         let keeps: Vec<bool> = calls.map(|(new, old)| new == old).collect();
         let has_new_topic = !alert.topic.is_empty() && alert.topic != old.topic;
         for state in self.states.iter_mut().filter_map(|tracked| tracked.slot.as_mut()) {
             state.conditions.retain(&keeps);
-            state.pending.take_if(|_| alert.delay.is_none());
-            state.kept.take_if(|_| alert.keep.is_none());
+            if alert.delay.is_none() {
+                state.pending = None;
+            }
+            if alert.keep.is_none() {
+                state.kept = None;
+            }
             state.history.adapt(rules, has_new_topic);
-            state.inhibition.take_if(|_| alert.inhibits.is_empty());
+            if alert.inhibits.is_empty() {
+                state.inhibition = None;
+            }
         }
     }
 
@@ -362,7 +373,7 @@ impl RunningNode for AlertNode {
         self.states.is_on_or_pending(group)
     }
 
-    /// The topics and handlers of the member need this memory.
+    /// The memory that the member's topics and handlers need for the alerts that are on or pending.
     fn reserved(&self) -> usize {
         self.states.count_on_or_pending() * crate::node::stats::ALERT_BYTES
     }
@@ -418,169 +429,5 @@ impl RunningNode for AlertNode {
 
     fn handlers(&self) -> Option<(Str, Vec<HandlerSpec>)> {
         Some((self.evaluator.anonymous()?.clone(), self.evaluator.handlers.to_vec()))
-    }
-}
-
-impl Evaluator {
-    /// The alert id of this data. Template errors are reported later, with the event.
-    pub(super) fn id(&self, point: PointView<'_>) -> Str {
-        let mut texts = GroupTexts::new(point.group);
-        let group = texts.group.clone();
-        self.templates.id(&self.template_data(point, &group), &mut texts, &mut Vec::new())
-    }
-
-    fn template_data<'a>(&'a self, point: PointView<'a>, group: &'a str) -> TemplateData<'a> {
-        let Self { task, server, .. } = self;
-        TemplateData { point, task, group, server, event: None, message: None }
-    }
-
-    fn new_state(&self, point: PointView<'_>, now: Time) -> Box<AlertState> {
-        Box::new(AlertState {
-            conditions: ConditionState::default(),
-            pending: None,
-            kept: None,
-            last: LastData::new(point, now),
-            gained: Tags::empty(),
-            history: LevelHistory::new(&self.rules, None),
-            texts: GroupTexts::new(point.group),
-            inhibition: None,
-            values: ValueLog::default(),
-        })
-    }
-
-    /// Returns the level after a point, or `None` if it cannot be determined. Creates the state for
-    /// `owner`, the point itself or its batch, once it is needed.
-    fn judge(
-        &mut self,
-        point: PointView<'_>,
-        slot: &mut StateSlot,
-        owner: PointView<'_>,
-        out: &mut Out<'_>,
-    ) -> Option<Judgement> {
-        if let Some(state) = slot {
-            return self.conditions.judge(point, state.history.level(), &mut state.conditions, out);
-        }
-        let judgement = self.conditions.judge(point, Level::Ok, &mut self.blank, out);
-        if judgement.is_some_and(|it| it.level != Level::Ok) || !self.blank.is_empty() {
-            slot.insert(self.new_state(owner, out.now())).conditions =
-                std::mem::take(&mut *self.blank);
-        }
-        judgement
-    }
-
-    /// Records the new level and raises the resulting event. Returns it if the data is to be
-    /// forwarded.
-    fn advance(
-        &mut self,
-        slot: &mut StateSlot,
-        judgement: Judgement,
-        subject: Subject<'_>,
-        out: &mut Out<'_>,
-    ) -> Option<Arc<Body>> {
-        let state = slot.as_mut()?;
-        let mut time = out.plausible(subject.point.time);
-        let current = state.history.level();
-        let mut level = judgement.level;
-        state.last.update(subject.point, out.now());
-        if level != Level::Ok && current.max(state.history.published()) == Level::Ok {
-            state.gained = self.gained_tags(subject.point);
-        }
-        match out.doubt() {
-            Doubt::Incomplete if level != current => return None,
-            Doubt::LowerBound if level < current => return None,
-            _ => {}
-        }
-        let point = subject.point;
-        if subject.is_late {
-            if level < current && out.timing() == Timing::LateInSeries {
-                out.report_late(point);
-            }
-            if level < current || self.delay.as_ref().is_some_and(|delay| delay.duration.0 > 0) {
-                return None;
-            }
-            time = time.max(state.history.last());
-        } else {
-            let end = subject.batch.map_or(time, |batch| out.plausible(batch.tmax));
-            if let Some(delay) = &self.delay {
-                let id = || self.id(point);
-                level = delay.apply(&mut state.pending, current, (judgement, end), id, out);
-            }
-            if let Some(keeping) = &self.keeping {
-                level = keeping.apply(&mut state.kept, current, (level, end), out);
-            }
-        }
-        let names = self.conditions.references();
-        if state.inhibition.is_none() && !self.alert.inhibits.is_empty() {
-            // An edit may have added `inhibit` to an alert that is on.
-            self.inhibit(state, current != Level::Ok);
-        }
-        state.values.record(level, point, names, || self.id(point));
-        state.history.note_time(time, out.now());
-        let change = state.history.step(&self.rules, time, level);
-        let fires = if subject.batch.is_some() {
-            change.fires_on_batch()
-        } else {
-            change.fires_on_stream()
-        };
-        if fires || (state.history.holds_back(change) && !self.is_inhibited(state)) {
-            let duration = state.history.fire(change, time);
-            self.inhibit(state, level != Level::Ok);
-            if !self.alert.no_recoveries || level != Level::Ok {
-                let body = self.body(state, duration, subject, out);
-                let quiet = self.is_inhibited(state);
-                return Some(self.fire(state, Body { quiet, ..body }, out));
-            }
-        }
-        if state.history.recovery_is_unpublished() {
-            let body = self.body(state, state.history.duration(time), subject, out);
-            self.raise(Body { quiet: true, ..body }, out);
-            state.history.mark_published(self.alert.no_recoveries);
-        }
-        let is_idle = state.conditions.is_empty() && state.pending.is_none();
-        if change.previous == Level::Ok && state.history.is_settled() && is_idle {
-            *slot = None;
-        }
-        None
-    }
-
-    /// Raises an event. An inhibited (`quiet`) event reaches its topics only if it is a recovery.
-    fn fire(&mut self, state: &mut AlertState, body: Body, out: &mut Out<'_>) -> Arc<Body> {
-        if body.quiet {
-            self.inhibited += 1;
-            if let Some(topic) = self.named().or(self.anonymous()).cloned() {
-                out.effect(Effect::Inhibited { topic, body: Arc::new(body.clone()) });
-            }
-            if !state.history.recovery_is_unpublished() {
-                return Arc::new(body);
-            }
-        } else if self.withheld.is_none() {
-            self.triggered[body.level as usize] += 1;
-        }
-        let is_repeat = body.level == state.history.published();
-        state.history.mark_published(!body.quiet);
-        if is_repeat
-            && matches!(out.sending(), Sending::Late | Sending::Changes)
-            && body.level != Level::Ok
-        {
-            return Arc::new(body);
-        }
-        self.raise(body, out)
-    }
-
-    /// The anonymous topic, if there are inline handlers.
-    fn anonymous(&self) -> Option<&Str> {
-        (!self.handlers.is_empty()).then(|| self.source.name())
-    }
-
-    fn last_position(&self, id: &str) -> Option<Position> {
-        self.positions.as_ref()?.last(id)
-    }
-
-    fn named(&self) -> Option<&Str> {
-        Some(&self.alert.topic).filter(|topic| !topic.is_empty())
-    }
-
-    fn topics(&self) -> impl Iterator<Item = &Str> {
-        self.anonymous().into_iter().chain(self.named())
     }
 }

@@ -1,6 +1,6 @@
 //! Remembers which logins were right and which were wrong, so that bcrypt checks each only once.
 //!
-//! This memory answers at once, so it must not help a guesser: an address may ask it about only a
+//! This cache answers at once, so it must not speed up guessing: an address may ask it about only a
 //! few different unknown passwords of a user. Repeating a password is no guess.
 
 use std::collections::{BTreeMap, BTreeSet};

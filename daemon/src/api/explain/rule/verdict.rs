@@ -8,8 +8,9 @@ use model::Duration;
 use super::Walk;
 use crate::api::explain::words::{self, age, count, length, sentence, time};
 
-/// A point that is repeated later than this is not a retry: the clock of its writer stands still.
-/// A point that InfluxDB has, and the task still lacks after this time, is not under way either.
+/// The longest time that a point is under way. If it is repeated later, that is not a retry: the
+/// clock of its writer stands still. If InfluxDB has it and the task still lacks it, the task has
+/// missed it.
 const IN_TRANSIT: Duration = Duration::from_secs(60);
 
 /// The age of a series' last point is worth a mention after this time.

@@ -1,11 +1,11 @@
-//! Tests of large write backlogs, as after a full disk, and of waiting for writes.
+//! Tests of many pending writes, as after a full disk, and of waiting for writes.
 
 use futures::FutureExt as _;
 
 use super::*;
 
 #[test]
-fn a_large_backlog_and_an_oversized_record_block_nothing() {
+fn many_pending_writes_and_an_oversized_record_block_nothing() {
     let dir = tempfile::tempdir().expect("a directory");
     let database = dir.path().join("kapacitor.redb");
     let open = |found: &mut Vec<usize>| {

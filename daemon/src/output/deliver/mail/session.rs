@@ -49,7 +49,7 @@ pub(super) struct Server {
     guard: Guard,
 }
 
-/// No recipient has the mail.
+/// An error after which no recipient has the mail.
 pub(super) struct Failure {
     pub(super) is_temporary: bool,
     pub(super) text: String,
@@ -160,8 +160,8 @@ impl Server {
         // lettre forgets the mechanisms that it does not have, so ask again.
         let extensions = connection.command(Ehlo::new(self.hello.clone())).await?;
         let offer =
-            extensions.message().find_map(|it| it.strip_prefix("AUTH ")).unwrap_or_default();
-        if self.token.is_none() && offer.split(' ').any(|it| it == "CRAM-MD5") {
+            extensions.message().find_map(|line| line.strip_prefix("AUTH ")).unwrap_or_default();
+        if self.token.is_none() && offer.split(' ').any(|mechanism| mechanism == "CRAM-MD5") {
             cram_md5(connection, user, password).await?;
             return Ok(None);
         }
@@ -198,9 +198,9 @@ async fn transfer(
     to: &[Address],
     text: &[u8],
 ) -> Result<Vec<Refused>, Error> {
-    let is_wide = to.iter().any(|to| !AsRef::<str>::as_ref(to).is_ascii())
+    let uses_utf8 = to.iter().any(|to| !AsRef::<str>::as_ref(to).is_ascii())
         && connection.server_info().supports_feature(Extension::SmtpUtfEight);
-    let parameters = if is_wide { vec![MailParameter::SmtpUtfEight] } else { Vec::new() };
+    let parameters = if uses_utf8 { vec![MailParameter::SmtpUtfEight] } else { Vec::new() };
     connection.command(MailFrom::new(Some(from.clone()), parameters)).await?;
     let mut refused = Vec::new();
     for address in to.iter().cloned() {
@@ -214,7 +214,7 @@ async fn transfer(
     }
     if refused.len() == to.len() {
         // Report a temporary error if there is one, so that the mail is retried.
-        refused.sort_by_key(|it| !it.is_temporary);
+        refused.sort_by_key(|recipient| !recipient.is_temporary);
         return Err(refused.swap_remove(0).error.into());
     }
     connection.command(Data).await?;

@@ -26,8 +26,9 @@ async fn converse(mut stream: impl AsyncBufRead + AsyncWrite + Unpin, offer: &st
         let said = std::mem::take(&mut line).trim_end().to_owned();
         heard.lock().unwrap().push(said.clone());
         while offer == ENDLESS && stream.write_all(&[b'2'; 4096]).await.is_ok() {}
-        let count =
-            |start: &str| heard.lock().unwrap().iter().filter(|it| it.starts_with(start)).count();
+        let count = |start: &str| {
+            heard.lock().unwrap().iter().filter(|line| line.starts_with(start)).count()
+        };
         let answer = match said.split(' ').next().unwrap_or_default() {
             "." => "250 taken",
             _ if in_text => continue,
@@ -65,7 +66,7 @@ fn acceptor(version: u8) -> TlsAcceptor {
     const VERSION_3: [u8; 5] = [0xa0, 3, 2, 1, 2];
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
     let mut certificate = made.cert.der().to_vec();
-    let at = certificate.windows(VERSION_3.len()).position(|it| it == VERSION_3).unwrap();
+    let at = certificate.windows(VERSION_3.len()).position(|bytes| bytes == VERSION_3).unwrap();
     certificate[at + 4] = version - 1;
     let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
     let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -175,7 +176,8 @@ async fn the_login_is_one_that_the_server_offers_or_else_the_error_says_why_not(
 async fn only_a_deferred_recipient_gets_the_mail_again() {
     let (outcome, heard) = send_to(true, "AUTH PLAIN", &["a@x", "late@x"], "hot").await;
     assert_eq!(outcome, Outcome::Delivered);
-    let steps: Vec<_> = heard.iter().filter(|it| it.starts_with("RCPT") || *it == ".").collect();
+    let steps: Vec<_> =
+        heard.iter().filter(|line| line.starts_with("RCPT") || *line == ".").collect();
     assert_eq!(steps, ["RCPT TO:<a@x>", "RCPT TO:<late@x>", ".", "RCPT TO:<late@x>", "."]);
 }
 

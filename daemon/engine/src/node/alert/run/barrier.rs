@@ -6,7 +6,7 @@ use model::{BatchPoint, Time};
 use super::{Evaluator, Subject};
 use crate::graph::Out;
 use crate::message::GroupedPoint;
-use crate::node::alert::levels::Judgement;
+use crate::node::alert::conditions::Judgement;
 use crate::node::alert::states::StateSlot;
 
 /// Keeps the point for which an alert is pending, or waits to leave its level.
@@ -27,8 +27,9 @@ impl Evaluator {
         let mut previous = None;
         while let Some((point, judgement)) = self.next_due(slot)
             && point.point.time <= until
-            && previous.replace(point.point.time) < Some(point.point.time)
+            && previous < Some(point.point.time)
         {
+            previous = Some(point.point.time);
             let subject = Subject { point: point.view(), batch: None, is_late: false };
             if let Some(event) = self.advance(slot, judgement, subject, out) {
                 self.forward(&point, &event, out);

@@ -9,9 +9,9 @@ use super::{Evaluator, Subject};
 use crate::effect::Effect;
 use crate::graph::{Out, Sending};
 use crate::message::{GroupedPoint, MessageRef, PointView};
-use crate::node::alert::forward::Additions;
+use crate::node::alert::output_fields::Additions;
 use crate::node::alert::states::AlertState;
-use crate::node::alert::text::EventData;
+use crate::node::alert::templates::EventData;
 
 impl Evaluator {
     /// The tags that an alert gains if it begins with this point. They include those of the point,
@@ -68,19 +68,25 @@ impl Evaluator {
             tags: tags.clone(),
             fields: fields.clone(),
             recoverable: !self.alert.no_recoveries,
-            series: of
-                .batch
-                .map_or(Series::Point, |it| Series::Rows(Arc::new([SeriesRow::of_batch(it)]))),
+            series: of.batch.map_or(Series::Point, |batch| {
+                Series::Rows(Arc::new([SeriesRow::of_batch(batch)]))
+            }),
             annotations,
             gained_tags: state.gained.clone(),
         };
-        let source = self.source.clone();
-        let position = Position::default();
-        let quiet = false;
-        (
-            Body { id, message, details, time, duration, level, data, quiet, source, position },
-            errors,
-        )
+        let body = Body {
+            id,
+            message,
+            details,
+            time,
+            duration,
+            level,
+            data,
+            quiet: false,
+            source: self.source.clone(),
+            position: Position::default(),
+        };
+        (body, errors)
     }
 
     /// Sends an event to the node's topics.

@@ -1,0 +1,66 @@
+//! Runs backtests on the data of an InfluxDB, which it reaches directly or through a member.
+
+use std::sync::Arc;
+
+use alert::HandlerSpec;
+use backtest::Reads;
+use engine::{NoSideloads, Query};
+use influx::Parts;
+use model::{Duration, Time};
+use replay::{Backtest, Tally};
+
+use super::script::Script;
+use crate::terminal;
+
+/// The progress line is updated each time this much past data has been replayed.
+const PROGRESS_STEP: Duration = Duration::from_secs(60);
+
+/// How InfluxDB is reached.
+pub(super) enum InfluxDb {
+    Direct(Box<influx::Client>),
+    OfMember(Box<client::Client>),
+}
+
+impl InfluxDb {
+    /// Runs scripts, each with its topic handlers, on the same data. Returns a tally for each.
+    pub(super) async fn backtest(
+        &self,
+        rules: &[(&Script, &[HandlerSpec])],
+        (from, to): (Time, Time),
+    ) -> Result<Vec<Tally>, String> {
+        let mut backtests = Vec::new();
+        for (script, handlers) in rules {
+            let (player, receivers) = script.start(handlers, Arc::new(NoSideloads), from)?;
+            backtests.push(Backtest::new(player, receivers));
+        }
+        let reads = Reads::of(rules.iter().map(|(script, _)| (&script.plan, script.dbrps())));
+        let mut shown = from;
+        let show_progress = |now: Time, _: &[Backtest]| {
+            if now.since(shown) >= PROGRESS_STEP {
+                terminal::progress(&format!("up to {}", now.truncate(PROGRESS_STEP)));
+                shown = now;
+            }
+            Ok(())
+        };
+        backtest::run(self, &reads, backtests, (from, to), show_progress).await
+    }
+}
+
+impl backtest::InfluxDb for InfluxDb {
+    async fn start(&self, query: Query, chunked: bool) -> Result<Parts, String> {
+        let statement = &*query.statement;
+        match self {
+            Self::Direct(influx) => {
+                let response = influx.start_select(statement, chunked).await;
+                Ok(response.map_err(|error| error.to_string())?.into())
+            }
+            Self::OfMember(member) => {
+                let chunked = chunked.to_string();
+                let query =
+                    [("cluster", &*query.influxdb), ("q", statement), ("chunked", &chunked)];
+                let download = member.download(&["influxdb", "query"], &query).await;
+                Ok(download.map_err(|error| error.to_string())?.into_response().into())
+            }
+        }
+    }
+}

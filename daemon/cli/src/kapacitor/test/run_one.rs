@@ -1,0 +1,198 @@
+//! Runs one test and compares the result with its expectations.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use alert::HandlerSpec;
+use model::line_protocol::Interner;
+use model::{Duration, Point, Str, Time, nearest};
+use replay::{LogLine, Simulation};
+
+use super::compare::{self, TimelineRow};
+use super::data_reached::{self, InputSummary};
+use super::input_points;
+use super::point_line::Line;
+use super::query_answers::Answers;
+use super::script::Script;
+use super::suite::{Named, Suite, Test};
+use super::timing::When;
+use crate::kapacitor::dbrp;
+
+/// A Monday at midnight, so that the start is a multiple of weeks, days and hours.
+const START: &str = "2024-01-01T00:00:00Z";
+
+/// The result of a test that ran.
+#[derive(Debug, Default)]
+pub(super) struct Verdict {
+    /// In order of time.
+    pub(super) rows: Vec<TimelineRow>,
+    /// Reasons why the test proves nothing, even if all rows match.
+    pub(super) causes: Vec<String>,
+    /// Possible explanations of a failure.
+    pub(super) hints: Vec<String>,
+    pub(super) log: Vec<LogLine>,
+}
+
+impl Verdict {
+    pub(super) fn is_match(&self) -> bool {
+        self.causes.is_empty() && self.rows.iter().all(|row| row.is_match)
+    }
+}
+
+/// Fails if the test itself is invalid.
+pub(super) fn check(
+    suite: &Suite,
+    test: &Test,
+    script: &Script,
+    handlers: &[HandlerSpec],
+    folder: &Path,
+) -> Result<Verdict, String> {
+    if test.is_empty() {
+        return Err(
+            "the test has neither `points` nor `alerts`: add one of them, or `until`".to_owned()
+        );
+    }
+    let start = suite.start.unwrap_or_else(|| START.parse().expect("a time"));
+    let mut given = InputSummary::default();
+    let mut points = Vec::new();
+    let mut length = test.until.unwrap_or_default();
+    for (place, sources) in &test.points.0 {
+        let place = place_of(place.as_deref(), script)?;
+        let (more, end) = input_points::read(sources, folder, start, &place)?;
+        points.extend(more);
+        length = length.max(end);
+    }
+    points.sort_by_key(|arrival| arrival.at);
+    let input: Vec<_> = points.iter().map(|arrival| arrival.point.clone()).collect();
+    given.points(&input);
+    let mut answers = Answers::default();
+    for (part, sources) in &test.answers.0 {
+        let (lines, end) = input_points::read(sources, folder, start, &script.dbrps()[0])?;
+        let lines: Vec<_> = lines.into_iter().map(|arrival| arrival.point).collect();
+        given.answers(&lines);
+        answers.0.push((part.clone(), lines));
+        length = length.max(end);
+    }
+    let last = |when: When| when.times().last().unwrap_or_default();
+    length = test.alerts.iter().map(|alert| last(alert.when)).fold(length, Duration::max);
+    let written = test.written.iter().flat_map(|written| &written.0).flat_map(|(_, lines)| lines);
+    length = written.map(|line| last(line.when)).fold(length, Duration::max);
+    length = test.acknowledge.iter().map(|ack| ack.at).fold(length, Duration::max);
+    let checks = checks(test, script, start, &mut length)?;
+
+    let sideloads = Arc::new(suite.sideload.with(&test.sideload));
+    let (player, receivers) = script.start(handlers, sideloads, start)?;
+    let answers = Box::new(move |statement: &str| answers.to(statement));
+    let mut simulation = Simulation::new(player, receivers, Some(answers));
+    simulation.preview(&input);
+    for (number, planned) in (1..).zip(&test.silences) {
+        simulation.add_silence(planned.to_silence(number, start)?);
+    }
+    let mut rows = Vec::new();
+    let mut points = points.iter().peekable();
+    let acknowledgements = test.acknowledge.iter().map(|ack| (ack.at, Step::Acknowledge(&ack.id)));
+    let mut steps: Vec<_> =
+        checks.iter().map(|check| (check.at, Step::Check(check))).chain(acknowledgements).collect();
+    steps.sort_by_key(|(at, _)| *at);
+    for (at, step) in steps {
+        while let Some(arrival) = points.next_if(|arrival| arrival.at <= start.plus(at)) {
+            simulation.point(arrival.at, &arrival.point)?;
+        }
+        match step {
+            Step::Acknowledge(id) => simulation.acknowledge(start.plus(at), id)?,
+            Step::Check(check) => {
+                simulation.pass(start.plus(at))?;
+                let served = simulation.served(&check.name).unwrap_or_default();
+                rows.extend(compare::served(at, &check.name, &check.expected, &served));
+            }
+        }
+    }
+    points.try_for_each(|arrival| simulation.point(arrival.at, &arrival.point))?;
+    simulation.pass(start.plus(length))?;
+    let (observed, stats) = simulation.end();
+
+    rows.extend(compare::alerts(&test.alerts, &observed.alerts));
+    if let Some(written) = &test.written {
+        rows.extend(compare_written(written, script, &observed.written, start)?);
+    }
+    rows.sort_by_key(|row| row.at);
+    let is_silent = rows.is_empty();
+    let causes = data_reached::causes(&given, script, &observed, &stats, is_silent);
+    let hints =
+        if causes.is_empty() { data_reached::hints(script, &observed, &stats) } else { Vec::new() };
+    Ok(Verdict { rows, causes, hints, log: observed.log })
+}
+
+/// Parses the database and retention policy that a test names. Defaults to those of the script.
+fn place_of(name: Option<&str>, script: &Script) -> Result<(Str, Str), String> {
+    let Some(name) = name else { return Ok(script.dbrps()[0].clone()) };
+    let place = dbrp::parse(name).map_err(|why| format!("{name:?} {why}"))?;
+    Ok((place.db.into(), place.rp.into()))
+}
+
+/// Something that a test does between its points.
+enum Step<'a> {
+    Acknowledge(&'a str),
+    Check(&'a HttpOutCheck),
+}
+
+/// The expected content of an `httpOut` at one time.
+struct HttpOutCheck {
+    at: Duration,
+    name: Str,
+    /// Empty if it should serve nothing.
+    expected: Vec<Arc<Point>>,
+}
+
+/// The checks of `httpOut` nodes, in order of time. Lines without a time are checked at the end of
+/// the test. Extends `length` to the last check.
+fn checks(
+    test: &Test,
+    script: &Script,
+    start: Time,
+    length: &mut Duration,
+) -> Result<Vec<HttpOutCheck>, String> {
+    let served = script.served();
+    let last = |line: &Line| line.when.times().last().unwrap_or_default();
+    *length = test.served.values().flatten().map(last).fold(*length, Duration::max);
+    let mut checks: Vec<HttpOutCheck> = Vec::new();
+    for (name, lines) in &test.served {
+        let Some(name) = served.iter().find(|served| ***served == **name) else {
+            let near = nearest(name, served.iter().map(|name| &**name));
+            let hint = near.map(|near| format!(": did you mean {near}?")).unwrap_or_default();
+            return Err(format!("the script has no httpOut('{name}'){hint}"));
+        };
+        if lines.is_empty() {
+            checks.push(HttpOutCheck { at: *length, name: name.clone(), expected: Vec::new() });
+        }
+        for line in lines {
+            let is_timed = line.when != When::default();
+            let nowhere = ("".into(), "".into());
+            for point in line.points(start, &mut Interner::default(), &nowhere)? {
+                let at = if is_timed { point.time.since(start) } else { *length };
+                match checks.iter_mut().find(|check| check.at == at && check.name == *name) {
+                    Some(check) => check.expected.push(point),
+                    None => {
+                        checks.push(HttpOutCheck { at, name: name.clone(), expected: vec![point] });
+                    }
+                }
+            }
+        }
+    }
+    checks.sort_by_key(|check| check.at);
+    Ok(checks)
+}
+
+fn compare_written(
+    written: &Named<Line>,
+    script: &Script,
+    got: &[Arc<Point>],
+    start: Time,
+) -> Result<Vec<TimelineRow>, String> {
+    let mut rows = Vec::new();
+    for (place, lines) in &written.0 {
+        let place = place.as_deref().map(|name| place_of(Some(name), script)).transpose()?;
+        rows.extend(compare::points(lines, place.as_ref(), got, start)?);
+    }
+    Ok(rows)
+}

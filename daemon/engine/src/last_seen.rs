@@ -1,0 +1,227 @@
+//! The last point that a task has had of each series, and how far its clock is off.
+//!
+//! InfluxDB does not know when a point arrived. So points that are read from it overlap with those
+//! that came live, and this tells them apart.
+
+use std::num::NonZeroU64;
+
+use model::{Duration, Point, Time};
+use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
+
+use crate::snapshot::codec::{codec, plain_codec};
+use crate::task::MAX_AHEAD;
+
+/// How late a point may reach InfluxDB and still be found there.
+pub const READ_OVERLAP: Duration = Duration::from_secs(300);
+
+/// Bounds the product of a read's overlap and its number of series, and so the number of points
+/// that are read although the task has had them.
+const OVERLAP_BUDGET: Duration = Duration::from_secs(100_000);
+
+/// How long after a read its points may still arrive live. InfluxDB gives up on sending a write
+/// after half this time.
+const IN_TRANSIT: Duration = Duration::from_secs(60);
+
+/// A point that is older than this on arrival was delayed, or comes from a slow clock.
+const USUAL_AGE: Duration = Duration::from_secs(30);
+
+/// A skew is steady once it has varied by less than half of this time, for this time.
+const STEADY: Duration = Duration::from_secs(40);
+
+/// The memory of a series, with the spare room of its tables.
+const SERIES_BYTES: usize = 48;
+
+/// Identifies the database, measurement and tags of a point.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct SeriesKey(NonZeroU64);
+
+plain_codec!(SeriesKey);
+
+impl SeriesKey {
+    #[inline]
+    pub fn of(point: &Point) -> Self {
+        Self::from_bits(point.series_hash())
+    }
+
+    pub(crate) fn from_bits(bits: u64) -> Self {
+        Self(NonZeroU64::new(bits).unwrap_or(NonZeroU64::MIN))
+    }
+}
+
+/// The series that a task has had points of. This is part of the task's state, but the task's
+/// driver keeps it up to date.
+#[derive(Clone, Default)]
+pub struct Seen {
+    /// InfluxDB is not known to have the task's last points, and so cannot fill the task's gaps.
+    pub is_fed_directly: bool,
+    last: FxHashMap<SeriesKey, Time>,
+    /// The size of `last` after old series were last dropped.
+    kept: usize,
+    read: Option<Box<ReadPoints>>,
+    /// The series whose last point arrived before its time, or long after it.
+    skews: FxHashMap<SeriesKey, Skew>,
+    /// Memory is short, so new series are not recorded.
+    is_full: bool,
+}
+
+codec!(Seen { is_fed_directly, last, kept, read, skews; ..Self::default() });
+
+#[derive(Clone, Copy)]
+struct Skew {
+    /// The time of the last point minus that of its arrival.
+    by: Duration,
+    /// The value of `by` for the first point with about this skew. That point arrived at `since`.
+    first: Duration,
+    since: Time,
+    /// The skew has lasted for [`STEADY`], which that of a backlog does not.
+    is_steady: bool,
+}
+
+codec!(Skew { by, first, since, is_steady });
+
+/// The points that were read from InfluxDB, and may still arrive live.
+#[derive(Clone, Default)]
+struct ReadPoints {
+    /// The first and last time of each series.
+    times: FxHashMap<SeriesKey, (Time, Time)>,
+    /// When the last read ended.
+    ended: Option<Time>,
+}
+
+codec!(ReadPoints { times, ended });
+
+impl Seen {
+    /// The time of the newest point of a series, if that is recent.
+    pub fn last(&self, series: SeriesKey) -> Option<Time> {
+        self.last.get(&series).copied()
+    }
+
+    /// How far the times of a series are ahead of their arrival. Zero for an ordinary series.
+    pub fn skew(&self, series: SeriesKey) -> Duration {
+        let skew = self.skews.get(&series).filter(|skew| skew.by.0 > 0 || skew.is_steady);
+        skew.map_or(Duration(0), |skew| skew.by)
+    }
+
+    /// The skew of the series that is furthest ahead, or zero.
+    pub fn max_skew(&self) -> Duration {
+        self.skews.values().map(|skew| skew.by).fold(Duration(0), Duration::max)
+    }
+
+    /// The time from which to read the points that InfluxDB has got since `since`.
+    pub fn read_from(&self, since: Time) -> Time {
+        let newest = self.last.values().copied().max().unwrap_or(since).min(since);
+        let overlap = Duration(OVERLAP_BUDGET.0 / (self.last.len() as i64 + 1)).max(USUAL_AGE);
+        let steady = self.skews.values().filter(|skew| skew.is_steady);
+        let slowest = steady.map(|skew| since.plus(skew.by)).fold(newest, Time::min);
+        slowest.minus(overlap).max(since.minus(READ_OVERLAP))
+    }
+
+    /// Records a live point.
+    pub fn add(&mut self, series: SeriesKey, time: Time, now: Time) {
+        let is_newest = self.advance(series, time, now);
+        if !is_newest {
+            return;
+        }
+        if (now.minus(USUAL_AGE)..=now).contains(&time) {
+            self.skews.remove(&series);
+            return;
+        }
+        let by = time.since(now);
+        let fresh = Skew { by, first: by, since: now, is_steady: false };
+        let skew = self.skews.entry(series).or_insert(fresh);
+        if by.0.abs_diff(skew.first.0) < STEADY.0.unsigned_abs() / 2 {
+            skew.by = by;
+            skew.is_steady = now.since(skew.since) >= STEADY;
+        } else {
+            *skew = fresh;
+        }
+    }
+
+    /// Records the time of a point. Returns true if it is the newest one of its series.
+    fn advance(&mut self, series: SeriesKey, time: Time, now: Time) -> bool {
+        if time > now.plus(MAX_AHEAD) || !self.has_room_for(series) {
+            return false;
+        }
+        let last = self.last.entry(series).or_insert(time);
+        *last = time.max(*last);
+        let is_newest = *last == time;
+        if self.last.len() > 2 * self.kept {
+            self.forget_old(now);
+        }
+        is_newest
+    }
+
+    fn has_room_for(&self, series: SeriesKey) -> bool {
+        !self.is_full || self.last.contains_key(&series)
+    }
+
+    pub(crate) fn set_full(&mut self, is_full: bool) {
+        self.is_full = is_full;
+    }
+
+    pub(crate) fn rough_bytes(&self) -> usize {
+        (self.last.len() + self.skews.len()) * SERIES_BYTES
+    }
+
+    /// Forgets the series whose last point no read can return any more.
+    pub(crate) fn forget_old(&mut self, now: Time) {
+        let oldest = now.minus(READ_OVERLAP).minus(READ_OVERLAP);
+        self.last.retain(|_, last| *last >= oldest);
+        self.skews.retain(|series, _| self.last.contains_key(series));
+        self.kept = self.last.len();
+        self.last.shrink_to(2 * self.kept + 1);
+        self.skews.shrink_to(2 * self.kept + 1);
+    }
+
+    /// Records a point that was read from InfluxDB.
+    pub fn add_read(&mut self, series: SeriesKey, time: Time, now: Time) {
+        if !self.has_room_for(series) {
+            return;
+        }
+        self.advance(series, time, now);
+        let read = self.read.get_or_insert_default();
+        let (_, last) = read.times.entry(series).or_insert((time, time));
+        *last = time.max(*last);
+    }
+
+    pub fn end_read(&mut self, now: Time) {
+        if let Some(read) = &mut self.read {
+            read.ended = Some(now);
+        }
+    }
+
+    /// True if a point that was read from InfluxDB may still arrive live.
+    pub fn expects_copies(&mut self, now: Time) -> bool {
+        self.read.take_if(|read| read.ended.is_some_and(|at| now > at.plus(IN_TRANSIT)));
+        self.read.is_some()
+    }
+
+    /// True if the task has had this live point from InfluxDB.
+    pub fn was_read(&self, series: SeriesKey, time: Time) -> bool {
+        let times = self.read.as_ref().and_then(|read| read.times.get(&series));
+        times.is_some_and(|(first, last)| (*first..=*last).contains(&time))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_read_for_many_series_is_short_but_reaches_back_to_the_slowest_clock() {
+        let second = |n| Time(0).plus(Duration::from_secs(n));
+        for (series, behind, from) in
+            [(10, 0, 700), (5000, 0, 970), (5000, 60, 910), (5000, 400, 700)]
+        {
+            let mut seen = Seen::default();
+            for now in [950, 1000] {
+                seen.add(SeriesKey::from_bits(1), second(now - behind), second(now));
+                for key in (2..=series).map(SeriesKey::from_bits) {
+                    seen.add(key, second(now), second(now));
+                }
+            }
+            assert_eq!(seen.read_from(second(1000)), second(from), "{series}, {behind} s");
+        }
+    }
+}

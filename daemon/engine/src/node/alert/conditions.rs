@@ -1,0 +1,159 @@
+//! The conditions of an alert node, and how they determine the next level.
+
+use std::ops::Range;
+
+use alert::Level;
+use model::Str;
+use tick::Lambda;
+
+use super::Alert;
+use crate::graph::Out;
+use crate::lambda::{Expected, Expression, FunctionState};
+use crate::message::PointView;
+use crate::snapshot::codec::codec;
+use crate::task::Settings;
+
+const CONTEXT: &str = "error evaluating expression for level";
+
+/// The compiled conditions and reset conditions for INFO, WARNING and CRITICAL.
+#[derive(Default)]
+pub(super) struct Conditions {
+    enter: [Option<Box<Expression>>; 3],
+    reset: [Option<Box<Expression>>; 3],
+    /// One of the conditions calls `rate`.
+    has_counters: bool,
+}
+
+/// The level that the conditions give to a point or a batch.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Judgement {
+    pub(super) level: Level,
+    /// For INFO, WARNING and CRITICAL: true if the condition had no result.
+    pub(super) undecided: [bool; 3],
+}
+
+/// The state of the stateful functions in the conditions, for one alert.
+#[derive(Clone, Default)]
+pub(super) struct ConditionState {
+    enter: [FunctionState; 3],
+    reset: [FunctionState; 3],
+}
+
+codec!(ConditionState { enter, reset });
+
+impl ConditionState {
+    pub(super) fn is_empty(&self) -> bool {
+        self.enter.iter().chain(&self.reset).all(FunctionState::is_empty)
+    }
+
+    /// Drops the state of each condition for which `keeps` is false, in the order of
+    /// [`Alert::function_calls`].
+    pub(super) fn retain(&mut self, keeps: &[bool]) {
+        let states = self.enter.iter_mut().chain(&mut self.reset);
+        for (state, is_kept) in states.zip(keeps) {
+            if !is_kept {
+                *state = FunctionState::default();
+            }
+        }
+    }
+}
+
+impl Conditions {
+    /// A reset condition is ignored if its level has no condition.
+    pub(super) fn compile(alert: &Alert, settings: &Settings) -> Result<Self, String> {
+        let mut conditions = Self::default();
+        for (i, name) in ["info", "warn", "crit"].into_iter().enumerate() {
+            let compile = |lambda: &Lambda, suffix: &str| {
+                Expression::compile(lambda, Expected::Bool, settings).map(Box::new).map_err(|e| {
+                    format!("Failed to compile stateful expression for {name}{suffix}: {e}")
+                })
+            };
+            let Some(lambda) = &alert.conditions[i] else { continue };
+            conditions.enter[i] = Some(compile(lambda, "")?);
+            conditions.reset[i] =
+                alert.resets[i].as_ref().map(|reset| compile(reset, "Reset")).transpose()?;
+        }
+        let mut all = conditions.enter.iter().chain(&conditions.reset).flatten();
+        conditions.has_counters = all.any(|condition| condition.has_counters());
+        Ok(conditions)
+    }
+
+    /// The fields and tags that the conditions refer to, highest level first, with repetitions.
+    pub(super) fn references(&self) -> impl Iterator<Item = &Str> {
+        self.enter.iter().rev().flatten().flat_map(|condition| condition.references())
+    }
+
+    /// Like [`Self::next_level`], and tells which conditions had no result.
+    pub(super) fn judge(
+        &self,
+        point: PointView<'_>,
+        current: Level,
+        state: &mut ConditionState,
+        out: &mut Out<'_>,
+    ) -> Option<Judgement> {
+        out.note_judged(point);
+        if self.has_counters {
+            let states = state.enter.iter_mut().chain(&mut state.reset);
+            for (condition, state) in self.enter.iter().chain(&self.reset).zip(states) {
+                if let Some(condition) = condition
+                    && !condition.skips(out)
+                {
+                    condition.read_counters(point, state);
+                }
+            }
+        }
+        let mut undecided = [false; 3];
+        let level = self.next_level(point, current, state, &mut undecided, out)?;
+        Some(Judgement { level, undecided })
+    }
+
+    /// Returns the level after a point. Returns `None` if the condition or reset of the current
+    /// level fails, so that the level stays. Any other condition that fails counts as false.
+    ///
+    /// If the current level's condition is false, it is evaluated twice: before and after the
+    /// reset. Stateful functions depend on that (recorded case `alert__stateful_condition`).
+    fn next_level(
+        &self,
+        point: PointView<'_>,
+        current: Level,
+        state: &mut ConditionState,
+        undecided: &mut [bool; 3],
+        out: &mut Out<'_>,
+    ) -> Option<Level> {
+        // The condition of level number n has the index n - 1.
+        let above = current as usize;
+        let higher = self.highest_true(above..self.enter.len(), point, state, undecided, out);
+        if higher.is_some() || current == Level::Ok {
+            return higher.or(Some(Level::Ok));
+        }
+        let mut test =
+            |condition: &Option<Box<Expression>>, state: &mut FunctionState, unset: bool| {
+                condition
+                    .as_ref()
+                    .map_or(Some(unset), |condition| condition.test(point, state, CONTEXT, out))
+            };
+        let i = above - 1;
+        if test(&self.enter[i], &mut state.enter[i], false)?
+            || !test(&self.reset[i], &mut state.reset[i], true)?
+        {
+            return Some(current);
+        }
+        self.highest_true(0..above, point, state, undecided, out).or(Some(Level::Ok))
+    }
+
+    fn highest_true(
+        &self,
+        indexes: Range<usize>,
+        point: PointView<'_>,
+        state: &mut ConditionState,
+        undecided: &mut [bool; 3],
+        out: &mut Out<'_>,
+    ) -> Option<Level> {
+        let mut test = |i: usize| {
+            let result = self.enter[i].as_ref()?.test(point, &mut state.enter[i], CONTEXT, out);
+            undecided[i] = result.is_none();
+            result
+        };
+        indexes.rev().find(|i| test(*i) == Some(true)).map(|i| Level::ALL[i + 1])
+    }
+}

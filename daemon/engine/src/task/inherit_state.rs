@@ -1,0 +1,108 @@
+//! Carries the state of a task over to its next version, and gives the other nodes their history.
+
+use std::collections::BTreeMap;
+
+use model::Time;
+
+use super::Task;
+use crate::graph::{Sending, Slot};
+use crate::node::alert::Alert;
+use crate::plan::Lookback;
+use crate::snapshot::{Resumption, Snapshot, SnapshotOrigin, SnapshotTimes};
+use crate::split_points::SplitPoints;
+use crate::{World, snapshot};
+
+impl Task {
+    /// Gives a task that has just started the state of those nodes of an `old` version that it
+    /// continues.
+    ///
+    /// A node continues another if it and all nodes before it compute the same. An alert keeps its
+    /// levels as long as it has the same ids.
+    pub fn inherit(&mut self, old: &Self, now: Time) {
+        let is_same_input = self.dbrps == old.dbrps;
+        let predecessors = self.plan.predecessors(&old.plan, is_same_input);
+        let pairs = || predecessors.iter().enumerate().filter_map(|(id, old)| Some((id, (*old)?)));
+        // Nodes can exchange their state only in its encoded form.
+        let nodes = pairs().map(|(_, id)| ("".into(), old.graph.slots[id].save())).collect();
+        let times = SnapshotTimes { gap: (now, now), taken: now };
+        let parts = old.graph.context.split.parts();
+        let bytes = Snapshot {
+            times,
+            seen: old.seen.clone(),
+            parts,
+            input_since: BTreeMap::new(),
+            nodes,
+            _sharing: old.account.sharing(),
+        }
+        .encode();
+        let needs = self.plan.lookbacks();
+        let needed = old.plan.lookbacks();
+        let is_out_of_reach = self.plan.out_of_reach(&old.plan);
+        let mut read = || -> Result<_, snapshot::SnapshotError> {
+            let (_, mut from) = snapshot::open(&bytes)?;
+            from.read::<usize>()?;
+            self.seen = from.read()?;
+            self.graph.context.split = SplitPoints::new(from.read()?, &self.plan);
+            self.input_since = from.read()?;
+            for (id, old_id) in pairs() {
+                self.input_since.extend(old.input_since.get(&old_id).map(|since| (id, *since)));
+                from.read::<model::Str>()?;
+                let slot = &mut self.graph.slots[id];
+                slot.restore(&mut from)?;
+                // A streak was only followed back as far as the old thresholds needed.
+                let is_streak =
+                    matches!(self.plan.nodes[id].definition.lookback(), Lookback::Streak { .. });
+                slot.info.is_empty = old.graph.slots[old_id].info.is_empty
+                    || (is_streak && needs[id] > needed[old_id]);
+                if let Some(alert) = old.plan.nodes[old_id].get::<Alert>() {
+                    let name = &old.plan.nodes[old_id].name;
+                    slot.node.succeed(alert, &|tags| is_out_of_reach(name, tags));
+                    // A condition whose calls have changed has lost the readings of its `rate`.
+                    let new = &self.plan.nodes[id];
+                    slot.info.is_empty |= new.rate_period > Some(model::Duration(0))
+                        && new.get().map(Alert::function_calls) != Some(alert.function_calls());
+                }
+            }
+            Ok(from.groups)
+        };
+        let groups = read().expect("a node can read the state of one that it continues");
+        let resumption =
+            Resumption { origin: SnapshotOrigin::Peer, taken: now, now, groups: &groups };
+        self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));
+    }
+
+    /// Replaces the nodes that have no state with those of `past`, a task of the same plan that has
+    /// read the history. With `None`, they go on without a history.
+    pub fn take_history(&mut self, past: Option<Self>) {
+        for (slot, past) in
+            self.graph.slots.iter_mut().zip(past.into_iter().flat_map(|task| task.graph.slots))
+        {
+            if slot.info.is_empty {
+                slot.node = past.node;
+                slot.stages = past.stages;
+            }
+        }
+        self.graph.slots.iter_mut().for_each(|slot| slot.info.is_empty = false);
+        // The history may have had other groups.
+        if self.graph.context.activity.take().is_some() {
+            self.graph.track_groups();
+        }
+    }
+
+    /// Sets what the task sends for its next input. After [`Sending::Nothing`], each alert sends
+    /// its level if that differs from the one in its topic.
+    pub fn set_sending(&mut self, sending: Sending, now: Time, world: &dyn World) {
+        self.graph.begin_call(now);
+        self.graph.context.sending = sending;
+        self.graph.context.marks.is_backlog = sending == Sending::Late;
+        for id in 0..self.graph.slots.len() {
+            let (node, mut out) = self.graph.node(id, world);
+            node.sending_changed(&mut out);
+        }
+    }
+
+    /// True while a node waits for a response.
+    pub fn is_waiting(&self) -> bool {
+        self.graph.slots.iter().any(Slot::is_busy)
+    }
+}

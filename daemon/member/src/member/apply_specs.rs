@@ -1,0 +1,274 @@
+//! Writes specs, merges those of other members, and puts them into effect.
+
+use std::sync::Arc;
+
+use alert::{HandlerName, HandlerSpec};
+use model::wire::encode;
+use model::{Duration, Str};
+use notify::Handler;
+use rpc::{SharedTable, SpecKey, SpecState};
+
+use super::Member;
+use crate::error::CommandError;
+use crate::input::SpecFile;
+use crate::output::Severity::{Error, Info, Warn};
+use crate::output::{Done, Output};
+use crate::persist::{StoreKey, Write};
+use crate::specs::{Conflict, FileVerdict, Specs, row_key};
+
+/// An expired silence stays listed for this long.
+const SILENCE_AGE: Duration = Duration::from_secs(24 * 3600);
+
+type EditResult = Result<Done, CommandError>;
+
+impl Member {
+    pub(super) fn put_handler(
+        &mut self,
+        spec: Arc<HandlerSpec>,
+        create: bool,
+        file: Option<SpecFile>,
+    ) -> EditResult {
+        spec.validate().map_err(|e| CommandError::InvalidSpec(e.to_string()))?;
+        let key = SpecKey::handler(&spec.topic, &spec.id);
+        match file.map(|file| self.specs.file_verdict(&key, file)) {
+            Some(FileVerdict::Current) => return Ok(Done::Unchanged),
+            Some(FileVerdict::Replaced) => return Ok(Done::FileReplaced),
+            Some(FileVerdict::Load) | None => {}
+        }
+        if create && self.specs.value(&key).is_some() {
+            let topic = spec.topic.as_str().into();
+            let id = spec.id.as_str().into();
+            return Err(CommandError::HandlerExists { topic, id });
+        }
+        let json = spec.to_json().into();
+        Handler::compile(spec).map_err(|e| CommandError::InvalidSpec(e.to_string()))?;
+        self.write_spec(key, Some(json), file.map(|file| file.hash))
+    }
+
+    pub(super) fn delete_handler(&mut self, topic: Str, id: Str) -> EditResult {
+        let key = SpecKey::Handler { topic, id };
+        if self.specs.value(&key).is_none() {
+            return Ok(Done::Unchanged);
+        }
+        self.write_spec(key, None, None)
+    }
+
+    /// Writes the definitions that differ from the current ones. `None` deletes.
+    pub(super) fn share(&mut self, definitions: Vec<(SpecKey, Option<Str>)>) -> EditResult {
+        let mut result = Ok(Done::Ok);
+        for (key, value) in definitions {
+            if self.specs.value(&key) == value.as_ref() {
+                continue;
+            }
+            if let Err(why) = self.write_spec(key.clone(), value, None) {
+                self.log(Error, "failed to share a definition", &[("key", &key), ("reason", &why)]);
+                result = Err(why);
+            }
+        }
+        result
+    }
+
+    pub(super) fn write_spec(
+        &mut self,
+        key: SpecKey,
+        value: Option<Str>,
+        file: Option<u64>,
+    ) -> EditResult {
+        self.specs.write(self.now.wall, key.clone(), value, file)?;
+        self.persist_spec(&key);
+        self.apply_spec(&key);
+        self.push_to_all(SharedTable::Specs, row_key(&key));
+        Ok(Done::Ok)
+    }
+
+    pub(super) fn merge_spec(&mut self, key: &SpecKey, state: SpecState) {
+        let merged = match self.specs.merge(key, state) {
+            Ok(merged) => merged,
+            Err(why) => {
+                self.log(Error, "refused a shared definition", &[("key", key), ("reason", &why)]);
+                return;
+            }
+        };
+        if merged.changed {
+            self.persist_spec(key);
+        }
+        if merged.replaced {
+            self.apply_spec(key);
+        }
+        if let Some(Conflict { winner, loser, .. }) = merged.conflict {
+            self.counters.conflicts += 1;
+            // The losing value may contain secrets, so it is not logged.
+            let message = "an edit was overwritten by a concurrent one";
+            self.log(
+                Warn,
+                message,
+                &[("key", key), ("winner", &winner.member), ("loser", &loser.member)],
+            );
+        }
+    }
+
+    fn persist_spec(&mut self, key: &SpecKey) {
+        self.persist(match self.specs.state(key) {
+            Some(state) => Write::Put(StoreKey::spec(key), encode(&(key, state))),
+            None => Write::Delete(StoreKey::spec(key)),
+        });
+    }
+
+    /// Puts the current value of `key` into effect.
+    pub(super) fn apply_spec(&mut self, key: &SpecKey) {
+        let value = self.specs.value(key).cloned();
+        let result = match key {
+            SpecKey::Handler { topic, id } => {
+                let name = HandlerName { topic: topic.clone(), handler: id.clone() };
+                // Only a tombstone means that the handler was deleted. A member that leaves its
+                // cluster drops its handlers, too, but must not resolve their alerts.
+                if value.is_none() && self.specs.state(key).is_some() {
+                    self.events.resolve_reported_alerts(&name);
+                }
+                self.apply_handler(&name, value)
+            }
+            SpecKey::Silence { id } => self.apply_silence(id, value),
+            SpecKey::Acknowledgement { alert } => self.apply_acknowledgement(alert, value),
+            SpecKey::Deletion { topic } => {
+                self.events.drop_topic(topic);
+                return;
+            }
+            SpecKey::Template { .. } | SpecKey::Task { .. } | SpecKey::Override { .. } => {
+                self.outputs.push_back(Output::DefinitionChanged(key.clone()));
+                return;
+            }
+            SpecKey::Unknown { .. } => {
+                let message = "a shared definition of a later release has no effect here";
+                self.log(Info, message, &[("key", key)]);
+                return;
+            }
+        };
+        if let Err(why) = result {
+            self.log(
+                Error,
+                "failed to load a shared definition",
+                &[("key", key), ("reason", &why)],
+            );
+        }
+    }
+
+    /// Removes the handler if it was deleted or does not compile.
+    fn apply_handler(&mut self, name: &HandlerName, json: Option<Str>) -> Result<(), String> {
+        let put = json
+            .map(|json| self.events.put_handler(name, HandlerSpec::from_json(json.as_bytes())?));
+        if put != Some(Ok(())) {
+            self.events.remove_handler(name);
+        }
+        put.unwrap_or(Ok(()))
+    }
+
+    /// Removes the silence if it was deleted or cannot be read. Ignoring a field of a later release
+    /// could silence more than its author meant.
+    fn apply_silence(&mut self, id: &Str, json: Option<Str>) -> Result<(), String> {
+        let read = json.map(|json| serde_json::from_str(&json).map_err(|e| e.to_string()));
+        self.events.set_silence(id, read.clone().and_then(Result::ok));
+        read.transpose().map(drop)
+    }
+
+    fn apply_acknowledgement(&mut self, alert: &Str, json: Option<Str>) -> Result<(), String> {
+        let read = json.map(|json| serde_json::from_str(&json).map_err(|e| e.to_string()));
+        self.events.set_acknowledgement(alert, read.clone().and_then(Result::ok));
+        read.transpose().map(drop)
+    }
+
+    /// Adopts the specs of the cluster that this member joins, and returns the ones that it
+    /// contributes. Those are written again, so that their versions are above all of the cluster's.
+    pub(super) fn join_specs(
+        &mut self,
+        theirs: Vec<(SpecKey, SpecState)>,
+        highest: u64,
+    ) -> Vec<(SpecKey, SpecState)> {
+        let empty = Specs::new(self.id, highest.max(self.specs.highest()));
+        let own = std::mem::replace(&mut self.specs, empty);
+        self.specs.expire(self.now.wall);
+        for (key, state) in theirs {
+            self.merge_spec(&key, state);
+        }
+        let mut contributed = Vec::new();
+        for (key, SpecState { value, history, .. }) in own.iter() {
+            let file = history.first().and_then(|past| past.file);
+            if self.specs.state(key).is_some() {
+                if value.is_some() {
+                    self.log(
+                        Warn,
+                        "the cluster's definition replaced the local one",
+                        &[("key", key)],
+                    );
+                }
+                continue;
+            }
+            if value.is_none() {
+                self.spec_dropped(key);
+                continue;
+            }
+            match self.write_spec(key.clone(), value.clone(), file) {
+                Ok(_) => contributed.extend(self.specs.row(row_key(key))),
+                Err(_) => self.spec_dropped(key),
+            }
+        }
+        contributed
+    }
+
+    /// Drops all specs after this member has left its cluster. The daemon saves copies.
+    pub(super) fn forget_specs(&mut self) {
+        let old = std::mem::replace(&mut self.specs, Specs::new(self.id, 0));
+        for (key, state) in old.iter() {
+            if let SpecKey::Task { id } = key {
+                // Nothing will confirm the events that the task raised while this member was cut
+                // off.
+                self.events.withdraw(id);
+                if state.value.is_some() {
+                    self.events.leave_task_behind(id.clone());
+                }
+            }
+            self.spec_dropped(key);
+        }
+        let values =
+            old.iter().filter_map(|(key, state)| Some((key.clone(), state.value.clone()?)));
+        self.outputs.push_back(Output::SaveSpecs(values.collect()));
+    }
+
+    fn spec_dropped(&mut self, key: &SpecKey) {
+        self.persist_spec(key);
+        if !matches!(key, SpecKey::Deletion { .. }) {
+            self.apply_spec(key);
+        }
+    }
+
+    /// Deletes the silences that expired long ago.
+    pub(super) fn collect_silences(&mut self) {
+        let old = self.silences().filter(|silence| self.now.wall.since(silence.end) > SILENCE_AGE);
+        let deletions =
+            old.map(|silence| (SpecKey::Silence { id: silence.id.as_str().into() }, None));
+        // A failure is logged, and the next round tries again.
+        let _ = self.share(deletions.collect());
+    }
+
+    /// Deletes the acknowledgements of alerts that have ended or got worse. One member does this.
+    pub(super) fn collect_acknowledgements(&mut self) {
+        let void = self.events.void_acknowledgements();
+        if !void.is_empty() && self.membership.is_ready() && self.is_first_for("acknowledgements") {
+            // A failure is logged, and the next round tries again.
+            let _ = self.share(
+                void.into_iter().map(|alert| (SpecKey::Acknowledgement { alert }, None)).collect(),
+            );
+        }
+    }
+
+    /// Drops the expired tombstones that all members have.
+    pub(super) fn collect_tombstones(&mut self) {
+        let dropped = self.specs.collect_tombstones(self.now.wall, &self.peer_ids());
+        if !dropped.is_empty() {
+            // The highest version must outlive the tombstones.
+            self.persist_identity();
+        }
+        for key in &dropped {
+            self.persist_spec(key);
+        }
+    }
+}

@@ -1,0 +1,240 @@
+//! Decides if a task is behind, or has to wait until that is known.
+
+use std::cmp::Reverse;
+
+use std::time::Duration;
+
+use member::{Confirmation, Input};
+use model::Time;
+use rpc::{Standing, StateRequest, WriteKind};
+
+use super::{Event, Output, Phase, Replica};
+use crate::Instant;
+use crate::contact::Stall;
+use crate::lag::Cause;
+use crate::state_search::{Ask, Search};
+use crate::timing::{GRACE, HELD_UP, MAX_WAIT, NO_ANSWER, STALL_PATIENCE};
+use crate::write_log::{Dbrp, Overdue, Trust, WriteLog};
+
+impl Replica {
+    /// Decides what the task may do next, by what its member knows about writes.
+    pub fn check(&mut self, now: Instant, log: &WriteLog) {
+        if log.contact.stalls.is_overdue(now) && !self.is_quiet() {
+            self.cleared_until = Instant::START;
+            return;
+        }
+        self.cleared_until = Instant::NEVER;
+        self.trust = if self.fills_gaps() { log.trust(self.dbrps()) } else { Trust::FULL };
+        self.blind = self.blind_time(log);
+        self.inbox.sort(log);
+        if let Some(overflow) = self.inbox.overflow
+            && !self.is_quiet()
+            && self.delay(now) > MAX_WAIT
+        {
+            // The task needs a repair anyway, and these writes would keep it from the present.
+            self.inbox.drop_until(overflow.until);
+        }
+        while let Some(next) =
+            self.inbox.first().filter(|_| !self.is_quiet() && !self.inbox.has_begun())
+            && log.known.is_before(next.fingerprint, &self.state.includes)
+        {
+            self.inbox.pop();
+        }
+        if !self.is_quiet() && (self.is_compared(log) || self.has_gap(log) || self.reads_overflow())
+        {
+            match self.cause(now, log) {
+                Some(cause) => self.transition(Event::FellBehind(now, cause, log)),
+                None => self.wait_for_comparison(log),
+            }
+        }
+        if log.contact.is_cut_off() && self.needs_confirmation() && !self.is_unconfirmed {
+            self.is_unconfirmed = true;
+            self.tell(|id| Input::TaskConfirmed(id, Confirmation::Pending));
+        }
+        if self.is_quiet() {
+            self.cleared_until = Instant::START;
+            self.ask(now, log);
+            return;
+        }
+        if !log.contact.is_cut_off() {
+            self.confirm(Confirmation::Confirmed);
+        }
+    }
+
+    /// Holds the task before the writes that are logged but have not reached its inbox, which
+    /// happens if the driver logs them on another thread. Call it after [`Replica::check`], with
+    /// the number of the last write that has certainly been passed on.
+    pub fn wait_for_writes_after(&mut self, number: u64, log: &WriteLog) {
+        for (write, _) in log.own.after(number.max(self.inbox.last_write)) {
+            if write.kind != WriteKind::Gap {
+                self.cleared_until = self.cleared_until.min(log.known.first_seen(*write));
+            }
+        }
+    }
+
+    /// The value of [`Replica::blind`].
+    fn blind_time(&self, log: &WriteLog) -> Option<Stall> {
+        let stall = log.contact.stall.as_ref()?;
+        let is_blind = Instant::from(self.clock) < stall.times.end
+            && stall.length() >= NO_ANSWER
+            && !(stall.is_witnessed && self.is_compared(log));
+        is_blind.then(|| stall.clone())
+    }
+
+    /// True if the task cannot make up for the last stall: InfluxDB has given up on the writes of
+    /// that time, or queries were due in it.
+    fn has_stalled(&self, log: &WriteLog) -> bool {
+        let recent = log.contact.stall.as_ref().filter(|stall| stall.times.end > self.settled);
+        recent.is_some_and(|stall| self.spec.is_batch() || stall.length() > MAX_WAIT)
+    }
+
+    /// True if the task has reached the writes that its queue dropped, and InfluxDB has them.
+    fn reads_overflow(&self) -> bool {
+        self.inbox.reached_overflow().is_some() && self.fills_gaps()
+    }
+
+    pub(super) fn dbrps(&self) -> &[Dbrp] {
+        &self.spec.settings.dbrps
+    }
+
+    /// False if no other member is known to have the same input.
+    fn is_compared(&self, log: &WriteLog) -> bool {
+        let is_shared = !self.inbox.is_fed_locally() && log.is_shared(self.dbrps());
+        log.contact.has_peers() && (self.spec.is_batch() || is_shared)
+    }
+
+    /// True if InfluxDB has the points that the task misses while it runs.
+    fn fills_gaps(&self) -> bool {
+        self.spec.catch_up.0 > 0 && !self.spec.is_batch() && !self.state.task.seen.is_fed_directly
+    }
+
+    fn has_gap(&self, log: &WriteLog) -> bool {
+        self.lacking(log).any(|write| log.known.is_gap(write.fingerprint))
+    }
+
+    /// The writes that other members got, and that this task lacks.
+    pub(super) fn lacking(&self, log: &WriteLog) -> impl Iterator<Item = Overdue> {
+        self.dbrps().iter().flat_map(|dbrp| self.lacking_of(dbrp, log))
+    }
+
+    /// The writes to one database that this task lacks, oldest first.
+    fn lacking_of(&self, dbrp: &Dbrp, log: &WriteLog) -> impl Iterator<Item = Overdue> {
+        // Writes that were under way when the task settled count: other members will handle them.
+        log.overdue(dbrp, self.settled - GRACE).filter(|write| {
+            !log.known.is_before(write.fingerprint, &self.state.includes)
+                && (self.fills_gaps() || !log.known.is_gap(write.fingerprint))
+        })
+    }
+
+    fn cause(&self, now: Instant, log: &WriteLog) -> Option<Cause> {
+        let has_returned = log.contact.returned > Some(self.settled);
+        if log.contact.has_peers() && self.has_stalled(log) {
+            Some(Cause::Stall)
+        } else if log.contact.has_peers() && has_returned {
+            Some(Cause::CutOff)
+        } else if self.inbox.reached_overflow().is_some() {
+            Some(Cause::DroppedPoints)
+        } else {
+            self.dbrps().iter().find_map(|dbrp| self.missed_write(now, dbrp, log))
+        }
+    }
+
+    fn missed_write(&self, now: Instant, dbrp: &Dbrp, log: &WriteLog) -> Option<Cause> {
+        let oldest =
+            self.lacking_of(dbrp, log).next().filter(|write| log.is_missed(now, *write))?;
+        let cause =
+            if log.known.is_gap(oldest.fingerprint) { Cause::Gap } else { Cause::MissedWrite };
+        let (database, _) = dbrp;
+        Some(cause(database.clone()))
+    }
+
+    pub(super) fn fall_behind(&mut self, now: Instant, cause: Cause, log: &WriteLog) -> Phase {
+        let are_writes_held_up = matches!(cause, Cause::Stall | Cause::CutOff);
+        let begin = if are_writes_held_up { now + HELD_UP } else { now };
+        let extra = if matches!(cause, Cause::Stall) { STALL_PATIENCE } else { Duration::ZERO };
+        // Members start a task at different moments, so the first one may lack a write that another
+        // one has.
+        let is_part_of_start = matches!(cause, Cause::MissedWrite(_))
+            && self.loaded.is_some_and(|at| now <= at + GRACE + NO_ANSWER);
+        if !is_part_of_start {
+            self.lag.fell_behind(now, cause.clone());
+            self.outputs.push_back(Output::FellBehind(cause));
+        }
+        Phase::Behind {
+            search: Search::repairing(begin, extra, log.last_shared(self.dbrps())).into(),
+            gap_began: log.gap_began(self.dbrps()).filter(|_| self.has_gap(log)),
+        }
+    }
+
+    /// Holds whatever came after a write that is overdue, or after the last comparison has expired.
+    fn wait_for_comparison(&mut self, log: &WriteLog) {
+        if self.has_gap(log) {
+            // The write that has ended a gap may seem older than the gap, if another member got it
+            // first.
+            self.cleared_until = Instant::START;
+            return;
+        }
+        let overdue =
+            self.dbrps().iter().filter_map(|dbrp| Some(self.lacking_of(dbrp, log).next()?.since));
+        self.cleared_until = overdue.fold(log.contact.cleared_until(), Instant::min);
+    }
+
+    /// True if the events that the task raises now may be false, should its member be cut off.
+    /// Those from a gap come from its own state and the points in InfluxDB, and no other member may
+    /// ever raise them.
+    fn needs_confirmation(&self) -> bool {
+        match self.phase {
+            Phase::Running => true,
+            Phase::CatchingUp(_) => self.state.missed.is_none(),
+            _ => false,
+        }
+    }
+
+    pub(super) fn confirm(&mut self, confirmation: Confirmation) {
+        if self.is_unconfirmed {
+            self.is_unconfirmed = false;
+            self.tell(|id| Input::TaskConfirmed(id, confirmation));
+        }
+    }
+
+    fn ask(&mut self, now: Instant, log: &WriteLog) {
+        let Some(search) = self.phase.search() else { return };
+        let Some(asked) = search.ask(now) else { return };
+        if log.contact.is_reconnecting(now) {
+            search.expect_more_members();
+        }
+        let needs = (self.lag.copy_after <= now).then_some(search.needs);
+        let deadline = search.deadline();
+        let own = self.standing(now, log);
+        let is_whole =
+            (self.is_behind() || self.phase.has_inherited()) && own.missed == 0 && !own.has_stalled;
+        let request = StateRequest {
+            task: self.spec.settings.task_id.clone(),
+            key: self.spec.key,
+            needs,
+            read: None,
+            since: is_whole.then_some(own.since),
+        };
+        self.outputs.push_back(Output::Ask(Ask { request, asked, deadline }));
+    }
+
+    pub(super) fn standing(&self, now: Instant, log: &WriteLog) -> Standing {
+        let lacking = self.lacking(log);
+        let is_starting = matches!(self.phase, Phase::Starting { .. });
+        let was_cut_off = self.is_behind() && log.contact.returned > Some(self.settled);
+        let missed = lacking.filter(|write| self.is_behind() && write.since + GRACE < now).count();
+        Standing {
+            is_starting,
+            missed: missed as u64
+                + u64::from(self.state.missed.is_some() || self.inbox.overflow.is_some()),
+            has_stalled: self.is_behind() && self.has_stalled(log),
+            got_apart: Reverse(if was_cut_off { log.got_while_cut_off(self.dbrps()) } else { 0 }),
+            since: if self.has_state() || self.phase.has_inherited() {
+                self.state.unbroken_since()
+            } else {
+                Time(i64::MAX)
+            },
+            member: self.spec.member,
+        }
+    }
+}
