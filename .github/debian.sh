@@ -5,8 +5,8 @@
 # The container is privileged, so a job that may publish or sign must not use it.
 set -euo pipefail
 if ! docker container inspect debian >/dev/null 2>&1; then
-    # The builds need the space of these toolchains, and the Kubernetes of the tests needs the module
-    # and the host's cgroups.
+    # The builds need the space of these toolchains, and the Kubernetes of the tests needs the
+    # module and the host's cgroups.
     sudo rm -rf /usr/local/lib/android /usr/share/dotnet
     sudo modprobe br_netfilter
     docker run --detach --init --name debian --privileged --cgroupns=host --tmpfs /run:exec \

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Builds the docs into a site with search in target/docs/site, and checks the links of the result.
 
-mdBook takes only Markdown from one folder. So this copies the pages of SUMMARY.md into one, in the layout of the
-repository, and adds a page for each file or folder that they link to.
+mdBook takes only Markdown from one folder. So this copies the pages of SUMMARY.md into one, in the
+layout of the repository, and adds a page for each file or folder that they link to.
 """
 
 import html

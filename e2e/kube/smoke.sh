@@ -45,7 +45,7 @@ diagnose() {
     done
 }
 
-# --- the commands that checks run - ----------------------------------------------------------
+# --- the commands that checks run ------------------------------------------------------------
 members() { k exec "demo-$1" -- kapacitorctl member list; }
 # sees POD N: the member lists exactly the first N by their stable names, all alive.
 sees() {
