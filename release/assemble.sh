@@ -2,8 +2,7 @@
 # Makes all files of a release from compiled programs. The same programs and commit give the same
 # bytes.
 #   assemble.sh OUT ARCH=PROGRAMS...
-# OUT is replaced; ARCH: amd64 or arm64;
-#                                       PROGRAMS: the folder that programs.sh printed
+# OUT is replaced. ARCH is amd64 or arm64, and PROGRAMS the folder that programs.sh printed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . release/files.sh

@@ -2,8 +2,7 @@
 # Makes charts name their repository on GitHub, since Artifact Hub shows them without it: home,
 # sources, icon, and the links of their READMEs.
 #   link_charts.sh REPOSITORY TAG CHART...
-# REPOSITORY is a URL;
-#                                             each CHART is a folder, and is changed in place
+# REPOSITORY is a URL. Each CHART is a folder, and is changed in place.
 set -euo pipefail
 repository=$1 tag=$2
 shift 2
