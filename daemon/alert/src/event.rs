@@ -41,7 +41,6 @@ pub struct Event {
     pub forced: Option<Forced>,
     /// The time of the event that brought the alert to this level; `None` if this event did. Set by
     /// [`Topics::collect`](crate::Topics::collect).
-    #[serde(default)]
     pub level_since: Option<Time>,
     /// The alerts that a message of a handler with `notify` is about. Each member composes its own
     /// messages, so this field is never stored or sent to other members.
@@ -96,13 +95,10 @@ pub struct Data {
     pub recoverable: bool,
     /// The rows that handlers receive.
     pub series: Series,
-    #[serde(default)]
     pub annotations: Annotations,
     /// The tags that the latest points of its group shared when the alert began, other than those
     /// of the group. Read them with [`Data::alert_tags`].
-    #[serde(default)]
     pub gained_tags: Tags,
-    #[serde(default)]
     pub inhibits: Arc<[Inhibit]>,
 }
 
@@ -127,17 +123,12 @@ pub struct EventOrigin {
     pub tags: Tags,
     /// True if the node does not send recoveries.
     pub no_recoveries: bool,
-    #[serde(default)]
     pub annotations: Annotations,
     /// See [`Data::gained_tags`].
-    #[serde(default)]
     pub gained_tags: Tags,
-    #[serde(default)]
     pub category: Str,
-    #[serde(default)]
     pub inhibits: Arc<[Inhibit]>,
     /// See [`Event::hops`].
-    #[serde(default)]
     pub hops: u8,
 }
 

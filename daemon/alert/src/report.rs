@@ -27,10 +27,8 @@ pub struct Report {
     pub alerts: Vec<ReportedAlert>,
     /// For each member, the time of its last message that this report is or is known to follow.
     /// Sorted by member. Entries that are [`Report::MAX_AGE`] older than the report are dropped.
-    #[serde(default)]
     pub senders: Vec<(MemberId, Time)>,
     /// True if the receiver has got different messages in an unknown order, so it needs another.
-    #[serde(default)]
     pub is_uncertain: bool,
 }
 
@@ -43,7 +41,6 @@ pub struct ReportedAlert {
     /// When the alert was last in a message.
     pub at: Time,
     /// The tags that the alert was sent with, if the receiver identifies alerts by their tags.
-    #[serde(default)]
     pub tags: Option<Tags>,
 }
 

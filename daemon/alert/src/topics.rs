@@ -42,7 +42,6 @@ pub struct EventState {
     /// Empty for a state that was imported from another Kapacitor.
     pub origin: EventOrigin,
     /// The time of the event that brought the alert to this level; `None` if the last event did.
-    #[serde(default)]
     pub level_since: Option<Time>,
 }
 

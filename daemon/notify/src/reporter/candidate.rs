@@ -28,13 +28,10 @@ pub struct Candidate {
     /// True if the alert has ended while it was due. It is kept until a message has reported it.
     pub(super) has_ended: bool,
     /// True while `after` and `wait` do not run, so that `since` follows the clock.
-    #[serde(default)]
     pub(super) is_suspended: bool,
     /// When `wait` began to run, in event time.
-    #[serde(default)]
     began: Time,
     /// For a fallback: the handlers whose receivers have not taken the alert.
-    #[serde(default)]
     pub(super) failed: Vec<HandlerName>,
 }
 
