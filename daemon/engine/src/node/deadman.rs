@@ -24,7 +24,9 @@ type Chain = [(&'static NodeKind, Box<dyn NodeDefinition>); 3];
 pub(crate) fn expand(args: Args<'_>, watched: &Str) -> Result<Chain, String> {
     let threshold = args.float(0);
     let interval = args.duration(1);
-    let silent = tick::parse_lambda(&format!("\"emitted\" <= {threshold:?}"));
+    // TICKscript has no exponents, and a float needs its point.
+    let point = if threshold.fract() == 0.0 { ".0" } else { "" };
+    let silent = tick::parse_lambda(&format!("\"emitted\" <= {threshold}{point}"));
     let dead = args.lambdas().into_iter().fold(silent.map_err(|e| e.to_string())?, conjunction);
     let field = "emitted".into();
     let name = "emitted".into();
@@ -62,5 +64,18 @@ impl DeadmanTexts {
 impl Default for DeadmanTexts {
     fn default() -> Self {
         Self { id: Self::ID.into(), message: Self::MESSAGE.into() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    #[test]
+    fn any_float_can_be_a_threshold() {
+        for threshold in ["0.0", "2.5", "0.00001", "100000000000000000000.0"] {
+            let script = format!("stream|from()|deadman({threshold}, 1m)");
+            crate::plan(&script, &BTreeMap::new()).expect(threshold);
+        }
     }
 }
