@@ -193,6 +193,8 @@ fn check_handler(handler: &KapacitorHandlerSpec) -> Result<Needs, String> {
             return Err(format!("spec.kind: {error}"));
         }
         Err(error @ HandlerError::Match(_)) => return Err(format!("spec.match: {error}")),
+        // Its text begins with the name of its field.
+        Err(error @ HandlerError::Policy(_)) => return Err(format!("spec.{error}")),
         Err(error) => return Err(format!("spec.options: {error}")),
     }
     Ok(Needs { secrets, ..Needs::default() })

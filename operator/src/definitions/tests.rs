@@ -92,6 +92,7 @@ fn mistakes_name_their_field_and_position() {
             r#"{script: "var warn float\nstream|from()|alert().warn(lambda: \"v\" > warn)"}"#
                 .to_owned(),
         ),
+        ("Handler", "{topic: a, kind: publish, options: {topics: [b]}, notify: {}}".to_owned()),
         ("Handler", "{topic: a, kind: slak}".to_owned()),
         ("Handler", "{topic: a, kind: slack, match: 'level() >'}".to_owned()),
         ("Handler", format!("{{topic: a, kind: slack, options: {{uri: {secret}}}}}")),
@@ -111,6 +112,7 @@ fn mistakes_name_their_field_and_position() {
         set either spec.dbrps, or dbrp statements in the script
         valid
         valid
+        spec.notify: publish and aggregate send nothing; put it on the handlers of the topic that they lead to
         spec.kind: unsupported action kind "slak"
         spec.match: invalid match expression: parser: unexpected EOF line 1 char 10 in "level() >". expected: "number","string","duration","identifier","TRUE","FALSE","==","(","-","!"
         spec.options: failed to decode options into *slack.HandlerConfig: unknown option "uri" (known: workspace, channel, username, icon-emoji, url, token)
