@@ -161,7 +161,9 @@ class System:
         seconds = time.monotonic() - self.began
         due = self.hosts.count * seconds / EVERY
         check(self.name + ' gets its samples', self.hosts.samples > 0.98 * due, (self.hosts.samples, due))
-        cpu = {name: 100 * (process.cpu() - self.cpu_before[name]) / seconds for name, process in self.processes.items()}
+        cpu = {
+            name: 100 * (process.cpu() - self.cpu_before[name]) / seconds for name, process in self.processes.items()
+        }
         memory = {name: statistics.mean(values) for name, values in self.memory.items()}
         return Result(self.name, self.delays(), cpu, memory)
 

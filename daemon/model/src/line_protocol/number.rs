@@ -157,7 +157,8 @@ pub(super) fn any(text: &str) -> Result<Value, String> {
         let error = |error| format!("unable to parse integer {integer}: {error}");
         return parse_int(integer).map(Value::Int).map_err(error);
     }
-    if let Some(digits) = text.strip_suffix('u').filter(|it| !it.is_empty() && all_digits(it)) {
+    if let Some(digits) = text.strip_suffix('u').filter(|rest| !rest.is_empty() && all_digits(rest))
+    {
         let error = |_| format!("unable to parse unsigned {digits}: value out of range");
         let number: u64 = digits.parse().map_err(error)?;
         // TICKscript has no unsigned integers.

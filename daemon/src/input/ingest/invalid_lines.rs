@@ -30,7 +30,7 @@ impl InvalidLines {
             [&error.line, &error.reason].map(|text| text.chars().take(SHOWN).collect::<String>());
         let text = format!("from {sender} for database {database:?}: {reason} in {line:?}");
         let mut last = self.0.lock();
-        let total = last.as_ref().map_or(0, |it| it.total) + errors.count() as u64;
+        let total = last.as_ref().map_or(0, |last| last.total) + errors.count() as u64;
         *last = Some(LastInvalidLine { at: clock::now(), text, total });
     }
 

@@ -37,14 +37,15 @@ pub(crate) fn log_entry(
             db = &*point.database,
             rp = &*point.retention_policy,
             group = group.id(),
-            json.dimension = %group.dimensions().tags.iter().map(|it| &**it).collect::<Json>(),
+            json.dimension = %group.dimensions().tags.iter().map(|tag| &**tag).collect::<Json>(),
             json.tag = %tags_json(&point.tags),
             json.field = %fields_json(&point.fields),
             time = %point.time,
             "point"
         ),
         LogEntry::Batch(batch) => {
-            let (name, group) = (&*batch.name, batch.group.id());
+            let name = &*batch.name;
+            let group = batch.group.id();
             let edge = |message: &str| {
                 let tags = batch.group.tags();
                 line!(prefix, name, group, json.tag = %tags_json(tags), time = %batch.tmax, "{message}");

@@ -214,7 +214,8 @@ async fn a_task_whose_agent_is_full_keeps_its_points() {
     let configured = BTreeMap::from([("f".to_owned(), function)]);
     let store = Arc::new(store.expect("a store"));
     let functions = crate::runner::udf::Functions::open(&configured, true, Duration::ZERO, store);
-    let (node, function) = ("f2".into(), "f".into());
+    let node = "f2".into();
+    let function = "f".into();
     let spec = engine::AgentSpec { node, function, options: Vec::new() };
     let wake: crate::runner::udf::Wake = Arc::new(|| {});
     start.agents = functions.start(&"t".into(), vec![spec], &wake).into();
