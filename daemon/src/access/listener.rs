@@ -164,6 +164,12 @@ pub(crate) async fn serve(
     let _ = timeout(grace, limiter.until_empty()).await;
 }
 
+fn catch_panic(
+    response: BoxFuture<'static, Response>,
+) -> impl Future<Output = Result<Response, Infallible>> + Send + 'static {
+    panics::catch_async(response).map(|caught| Ok(caught.unwrap_or_else(|panic| failure(&panic))))
+}
+
 /// The response to a request that has panicked, in the shape of the API's errors.
 fn failure(panic: &Panic) -> Response {
     let text = format!("{panic}; report it as a bug, with the log");
@@ -239,11 +245,7 @@ impl Server {
             request.extensions_mut().insert(info.clone());
             let in_flight = permit.begin_request();
             let response = self.responder.clone().respond(request.map(Body::new));
-            async move {
-                let response = panics::catch_async(response).await;
-                drop(in_flight);
-                Ok::<_, Infallible>(response.unwrap_or_else(|panic| failure(&panic)))
-            }
+            catch_panic(response).inspect(|_| drop(in_flight))
         });
         let stream = TimedStream::new(stream, &self.limits);
         let mut builder = auto::Builder::new(TokioExecutor::new());

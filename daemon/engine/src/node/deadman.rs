@@ -75,7 +75,7 @@ mod tests {
     fn any_float_can_be_a_threshold() {
         for threshold in ["0.0", "2.5", "0.00001", "100000000000000000000.0"] {
             let script = format!("stream|from()|deadman({threshold}, 1m)");
-            crate::plan(&script, &BTreeMap::new()).expect(threshold);
+            crate::tests::plan(&script, &BTreeMap::new()).expect(threshold);
         }
     }
 }

@@ -33,10 +33,10 @@ impl Wake for Relay {
 }
 
 /// Runs a future to its end.
-pub(super) async fn absorb<F: Future>(mut future: Pin<&mut F>) -> F::Output {
+pub(super) fn absorb<F: Future>(mut future: Pin<&mut F>) -> impl Future<Output = F::Output> {
     let relay = Arc::new(Relay(Mutex::new(State::Woken)));
     let waker = Waker::from(relay.clone());
-    poll_fn(|task| {
+    poll_fn(move |task| {
         for _ in 0..MAX_POLLS {
             *relay.0.lock() = State::Polling;
             let poll = future.as_mut().poll(&mut Context::from_waker(&waker));
@@ -52,7 +52,6 @@ pub(super) async fn absorb<F: Future>(mut future: Pin<&mut F>) -> F::Output {
         task.waker().wake_by_ref();
         Poll::Pending
     })
-    .await
 }
 
 #[cfg(test)]
