@@ -216,6 +216,24 @@ fn without_influxdb_each_member_waits_for_the_next_point() {
     }
 }
 
+#[test]
+fn series_are_looked_up_in_the_influxdb_that_has_their_database() {
+    let Some(default) = Influxd::start() else { return };
+    let Some(other) = Influxd::start() else { return };
+    other.query("CREATE DATABASE telegraf");
+    other.write("telegraf", "load,host=db1 v=1");
+    let Some(mut member) = Member::prepare() else { return };
+    follow(&mut member, &default);
+    member.set("[[influxdb]]", "default", "true");
+    member.set_variable("KAPACITOR_INFLUXDB_1_NAME", "other");
+    member.set_variable("KAPACITOR_INFLUXDB_1_ENABLED", "true");
+    member.set_variable("KAPACITOR_INFLUXDB_1_URLS_0", &other.url());
+    member.set_variable("KAPACITOR_INFLUXDB_1_DISABLE_SUBSCRIPTIONS", "true");
+    member.run();
+    member.define("load", &script("load", "ALERT"));
+    explains(&member, "load", "host=bd1", "no-data", r#"did you mean "db1"?"#);
+}
+
 fn site() -> Option<(Member, Influxd)> {
     let influxd = Influxd::start()?;
     influxd.query("CREATE DATABASE telegraf");

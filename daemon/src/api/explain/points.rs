@@ -167,10 +167,11 @@ fn measurements(inquiry: &Inquiry<'_>) -> BTreeSet<Measurements> {
 /// Each of the task's measurements, with each InfluxDB that stores it. Without a subscription,
 /// Telegraf usually writes to the default InfluxDB, too.
 fn sources(inquiry: &Inquiry<'_>) -> Vec<(Measurements, Arc<Client>)> {
-    let clients = inquiry.app.tasks.runner.context.influxdbs.now();
+    let context = &inquiry.app.tasks.runner.context;
+    let clients = context.influxdbs.now();
     let mut sources = Vec::new();
     for measurements in measurements(inquiry) {
-        let mut names = inquiry.app.subscriptions.sources(&measurements.dbrp);
+        let mut names = context.reader.sources.names(&measurements.dbrp);
         if names.is_empty() {
             names.push(String::new());
         }
