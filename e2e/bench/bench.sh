@@ -21,7 +21,7 @@ in_memory() { step "e2e/bench/$1" "${@:2}" --programs "$programs" --data /dev/sh
 part site 8 'a usual site, compared with InfluxDB and Prometheus'
 part_site() {
     packages influxdb prometheus prometheus-alertmanager
-    build kapacitord kapacitor
+    build kapacitord
     on_disk usual_site.py
 }
 

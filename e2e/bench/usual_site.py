@@ -8,9 +8,10 @@ write to an influxd that kapacitord subscribes to, or to kapacitord alone. Prome
 once with the intervals of Debian's configuration and once tuned for latency. With --baseline, the
 first system runs only beside another build of kapacitord.
 
-kapacitord has its default options and the library, and Prometheus has those of the library's rules
-that get data. Two more rules are timed: a value is above 90, and its mean over a minute is above
-80. Once their windows are full, `busy` hosts become busy, one after another over `seconds`.
+kapacitord and InfluxDB have their default options. kapacitord runs the library, and Prometheus
+those of its rules that get data. Two more rules are timed: a value is above 90, and its mean over a
+minute is above 80. Once their windows are full, `busy` hosts become busy, one after another over
+`seconds`.
 
 The time runs from when the sample that makes a rule true leaves its host. CPU and memory are means
 over the time after the windows are full. Takes five minutes. Fails if a system misses samples or
@@ -26,7 +27,6 @@ import os
 import pathlib
 import resource
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
@@ -67,13 +67,13 @@ LIBRARY_IN_PROMQL = {
     'disk_full': 'disk_used_percent{mode!="ro"} > 90',
     'disk_inodes': 'disk_inodes_used{mode!="ro"} / disk_inodes_total > 0.9',
     'host_down': 'up == 0',
-    'memory_by_host': 'mem_used_percent > 90',
     'memory_low': 'mem_available_percent < 10',
     'network_errors': 'rate(net_err_in[2m]) + rate(net_err_out[2m])'
     ' > 0.01 * (rate(net_packets_recv[2m]) + rate(net_packets_sent[2m]))',
 }
-# The harness turns the access log off, but it is on by default.
-DEFAULT_LOGGING = {'http': {'log-enabled': True}}
+# The harness turns these off, but they are on by default.
+ACCESS_LOG = {'http': {'log-enabled': True}}
+SELF_MONITORING = {'monitor': {'store-enabled': True}}
 
 
 class System:
@@ -89,20 +89,20 @@ class System:
         self.memory = collections.defaultdict(list)
 
     def start_kapacitord(self, programs, library, *options):
-        member = Member(kapacitord(programs), self.dir + '/kapacitord', DEFAULT_LOGGING, *options)
+        load = {'load': {'enabled': True, 'dir': os.path.abspath(library)}}
+        member = Member(kapacitord(programs), self.dir + '/kapacitord', ACCESS_LOG, load, *options)
         self.processes['kapacitord'] = self.stack.enter_context(member)
         member.run()
         until('kapacitord is ready', member.is_ready)
-        apply = [os.path.join(programs, 'kapacitor'), '-url', member.url, '-config', member.config, 'apply', library]
-        applied = subprocess.run(apply, capture_output=True, text=True)
-        check('the library is applied', applied.returncode == 0, applied.stderr)
+        rules = len(os.listdir(os.path.join(library, 'tasks')))
+        until('the library is loaded', lambda: member.metric('kapacitor_tasks') == rules)
         member.define_handler('t', self.receiver.handler)
         for rule, script in TICKSCRIPTS.items():
             member.define(rule, script, 'telegraf')
         return member
 
     def start_kapacitord_with_influxd(self, programs, library):
-        influxd = self.stack.enter_context(Influxd(self.dir + '/influxd'))
+        influxd = self.stack.enter_context(Influxd(self.dir + '/influxd', ACCESS_LOG, SELF_MONITORING))
         influxd.run()
         influxd.query('CREATE DATABASE telegraf')
         self.start_kapacitord(programs, library, {'influxdb': [{'enabled': True, 'urls': [influxd.url]}]})
