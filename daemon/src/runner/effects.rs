@@ -1,7 +1,6 @@
 //! Connects task workers to the rest of the daemon: the async runtime for requests, the member for
 //! events and topic states, and ingest for loopback points.
 
-use std::sync::mpsc::Sender;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -14,7 +13,7 @@ use notify::{AlertUpdate, DeliveryRecord, DeliveryState};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
-use super::workers::{CrashedTask, Host, Job, RequestId, RunningTask};
+use super::workers::{CrashedTask, Host, Job, RequestId, RunningTask, Worker};
 use crate::cluster::member_handle::{MemberHandle, QueuedEvents};
 use crate::influxdb::InfluxDbs;
 use crate::influxdb::cluster_writer::{ClusterWriter, is_writer_of};
@@ -210,7 +209,7 @@ impl World for TaskHost {
 }
 
 impl Host for TaskHost {
-    fn request(&self, request_id: RequestId, request: NodeRequest, reply: Sender<Job>) {
+    fn request(&self, request_id: RequestId, request: NodeRequest, reply: Worker) {
         let host = self.clone();
         self.runtime.spawn(async move {
             let failed = |panic: panics::Panic| {
@@ -218,7 +217,7 @@ impl Host for TaskHost {
             };
             let (answer, reservation) =
                 panics::catch_async(host.answer(request)).await.unwrap_or_else(failed);
-            let _ = reply.send(Job::Answer { request_id, answer, reservation });
+            reply.give(Job::Answer { request_id, answer, reservation });
         });
     }
 

@@ -6,6 +6,7 @@
 
 mod account;
 mod crash;
+mod job_queue;
 mod levels;
 mod log;
 mod running;
@@ -13,7 +14,6 @@ mod turns;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-use std::sync::mpsc::{Sender, channel};
 use std::thread;
 use std::time::Duration;
 
@@ -32,6 +32,7 @@ pub(crate) use running::{Need, Remains, RunningTask, StartSupplier, Supply};
 pub(crate) use turns::Load;
 
 use self::account::{Round, Stopwatch};
+use self::job_queue::{JobQueue, REST};
 use self::turns::Reader;
 use super::udf::Agent;
 use crate::input::feed::Feed;
@@ -120,7 +121,7 @@ pub(crate) struct RequestId {
 /// A worker's interface to the rest of the daemon.
 pub(crate) trait Host: World + Send + Sync {
     /// Starts a request without blocking. The result is sent to `reply` as [`Job::Answer`].
-    fn request(&self, request_id: RequestId, request: NodeRequest, reply: Sender<Job>);
+    fn request(&self, request_id: RequestId, request: NodeRequest, reply: Worker);
     /// False while too many events of the task wait to be accepted: it gets no points meanwhile.
     fn has_room(&self, task: &RunningTask) -> bool;
     /// Accepts the events that a task raised in one slice.
@@ -147,34 +148,19 @@ pub(crate) trait Host: World + Send + Sync {
 /// A handle on a worker thread; it ends with [`Job::End`].
 #[derive(Clone)]
 pub(crate) struct Worker {
-    jobs: Arc<Sender<Job>>,
-}
-
-/// Sending fails only when the member has stopped.
-impl Inbox for Sender<Job> {
-    fn take(&self, key: TaskKey, points: Points) {
-        self.take_all(vec![(key, points)]);
-    }
-
-    fn take_all(&self, shares: Vec<(TaskKey, Points)>) {
-        let _ = self.send(Job::Points(shares));
-    }
-
-    fn note_dropped(&self, key: TaskKey) {
-        let _ = self.send(Job::Dropped { key });
-    }
+    jobs: Arc<JobQueue>,
 }
 
 impl Worker {
     /// Starts worker number `n`.
     pub(crate) fn start(n: usize, host: Arc<dyn Host>) -> Self {
-        let (jobs, inbox) = channel();
-        let own = jobs.clone();
+        let worker = Self { jobs: Arc::new(JobQueue::new(REST)) };
+        let own = worker.clone();
         thread::Builder::new()
             .name(format!("tasks-{n}"))
-            .spawn(move || Loop::new(host, own).run(&inbox))
+            .spawn(move || Loop::new(host, own).run())
             .expect("a thread can be started at start-up");
-        Self { jobs: Arc::new(jobs) }
+        worker
     }
 
     /// The inbox that all tasks of this worker share.
@@ -184,8 +170,7 @@ impl Worker {
 
     /// Queues a job. Jobs run in order.
     pub(crate) fn give(&self, job: Job) {
-        // The thread is gone only when the member has stopped.
-        let _ = self.jobs.send(job);
+        self.jobs.push(job);
     }
 
     /// Waits until a task has handled the points that are queued now, unless it is held up or late.
@@ -255,12 +240,12 @@ struct Loop {
     /// The number of task starts so far.
     runs: u64,
     host: Arc<dyn Host>,
-    own: Sender<Job>,
+    own: Worker,
     ended: bool,
 }
 
 impl Loop {
-    fn new(host: Arc<dyn Host>, own: Sender<Job>) -> Self {
+    fn new(host: Arc<dyn Host>, own: Worker) -> Self {
         Self {
             tasks: RunningTasks::new(),
             busy: BTreeSet::new(),

@@ -67,7 +67,7 @@ async fn listen_with(
             "/drips",
             get(|| async {
                 let now = Box::pin(tokio::time::sleep(Duration::ZERO));
-                axum::body::Body::new(Slow(0, now))
+                Body::new(Slow(0, now))
             }),
         )
         .route("/started", get(started));

@@ -78,7 +78,7 @@ impl Loop {
         release(&running.replica.into_parts().1, &running.feed);
         self.held.insert(key, (VecDeque::new(), running.feed.clone()));
         let start = running.start;
-        let worker = Worker { jobs: self.own.clone().into() };
+        let worker = self.own.clone();
         self.host.crashed(CrashedTask { id, key, start, worker, panic });
     }
 }

@@ -10,6 +10,7 @@ use replica::{Replica, TaskSpec, WriteLog};
 use rpc::WriteKind;
 
 use super::account::MAX_SLICE;
+use super::job_queue::WORTH_WAKING_BYTES;
 use super::*;
 use crate::cluster::member_handle::MemberHandle;
 use crate::runner::script;
@@ -30,7 +31,7 @@ impl StalledHost {
 impl World for StalledHost {}
 
 impl Host for StalledHost {
-    fn request(&self, _: RequestId, _: NodeRequest, _: Sender<Job>) {}
+    fn request(&self, _: RequestId, _: NodeRequest, _: Worker) {}
 
     fn has_room(&self, task: &RunningTask) -> bool {
         task.queued_events.has_room()
@@ -224,4 +225,46 @@ async fn a_task_whose_agent_is_full_keeps_its_points() {
     let taken = collected(&worker, key, 2).await;
     assert!((5000..=5000 + MAX_SLICE).contains(&taken), "5 000 and what is begun: {taken}");
     worker.give(Job::End);
+}
+
+#[test]
+fn only_a_few_points_wait_for_the_end_of_a_rest() {
+    const LONG: Duration = Duration::from_secs(30);
+    const SHORT: Duration = Duration::from_millis(20);
+    let feed = Feed::default();
+    let write = |bytes| Job::Points(vec![(TaskKey(1), points(1, bytes, &feed))]);
+    let half = WORTH_WAKING_BYTES / 2;
+    for (case, rest, previous, jobs, wakes) in [
+        ("the first write", LONG, Job::Wake, vec![write(1)], true),
+        ("a small write", LONG, write(half), vec![write(half)], false),
+        ("the end of the rest", SHORT, write(1), vec![write(1)], true),
+        ("many points", LONG, write(1), vec![write(half), write(half)], true),
+        ("another job", LONG, write(1), vec![write(1), Job::Check], true),
+    ] {
+        let queue = JobQueue::new(rest);
+        queue.push(previous);
+        queue.pop();
+        let deadline = clock::elapsed() + if wakes { LONG / 2 } else { SHORT };
+        thread::scope(|scope| {
+            scope.spawn(|| {
+                for job in jobs {
+                    queue.push(job);
+                }
+            });
+            queue.wait_until(deadline);
+        });
+        assert_eq!(clock::elapsed() < deadline, wakes, "{case}");
+    }
+}
+
+#[tokio::test]
+async fn no_one_waits_for_a_worker_that_has_ended() {
+    let (member, _mailbox) = MemberHandle::mailbox();
+    let worker = Worker::start(0, StalledHost::new(member));
+    worker.give(Job::End);
+    while Arc::strong_count(&worker.jobs) > 1 {
+        tokio::task::yield_now().await;
+    }
+    let answer = tokio::time::timeout(Duration::from_secs(10), worker.look(TaskKey(1), |_| ()));
+    assert_eq!(answer.await, Ok(None));
 }

@@ -2,7 +2,6 @@
 //!
 //! No job waits for a queue to drain. A reader that needs its own writes waits outside the thread.
 
-use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
 use engine::TaskKey;
@@ -10,7 +9,7 @@ use model::Str;
 use replica::Instant;
 use tokio::sync::oneshot;
 
-use super::{Job, Loop};
+use super::Loop;
 use crate::system::clock;
 
 /// No reader waits for a task whose oldest write has waited for this long.
@@ -41,7 +40,7 @@ enum TurnEnd {
 }
 
 impl Loop {
-    pub(super) fn run(mut self, inbox: &Receiver<Job>) {
+    pub(super) fn run(mut self) {
         while !self.ended {
             self.follow_clock();
             self.round = self.round.next();
@@ -51,15 +50,16 @@ impl Loop {
                 self.release_readers(key, end);
                 if end == TurnEnd::OutOfTime {
                     has_work = true;
-                    self.take_jobs(inbox);
+                    self.take_jobs();
                 }
             }
             if !has_work {
-                self.wait_for_job(inbox);
+                self.wait_for_job();
             }
-            self.take_jobs(inbox);
+            self.take_jobs();
             self.wake_tasks();
         }
+        self.own.jobs.close();
     }
 
     fn run_turn(&mut self, key: TaskKey) -> TurnEnd {
@@ -91,21 +91,16 @@ impl Loop {
         }
     }
 
-    /// Takes the next job, unless a timeout comes first.
-    fn wait_for_job(&mut self, inbox: &Receiver<Job>) {
+    /// Returns early if the timeout of a task is due.
+    fn wait_for_job(&mut self) {
         let began = clock::elapsed();
-        let wait =
-            self.timeouts.first().map_or(Duration::MAX, |(due, _)| due.saturating_sub(began));
-        let job = inbox.recv_timeout(wait);
+        self.own.jobs.wait_until(self.timeouts.first().map_or(Duration::MAX, |(due, _)| *due));
         self.idle += clock::elapsed().saturating_sub(began);
-        if let Ok(job) = job {
-            self.take_guarded(job);
-        }
     }
 
-    fn take_jobs(&mut self, inbox: &Receiver<Job>) {
+    fn take_jobs(&mut self) {
         let distributed = self.host.log().distributed();
-        for job in inbox.try_iter() {
+        while let Some(job) = self.own.jobs.pop() {
             self.take_guarded(job);
         }
         self.distributed = distributed;
