@@ -1,5 +1,6 @@
 //! The HTTP API on port 9092: one file per resource, all routes in `api/routes.rs`.
 
+mod access_log;
 pub(crate) mod acknowledgements;
 pub(crate) mod alerts;
 mod apply;

@@ -9,7 +9,7 @@ use crate::access::auth::origin::Origins;
 use crate::access::listener::ClosedConnections;
 use crate::access::listener::bodies::Bodies;
 use crate::access::listener::rejections::{Rejections, Tally};
-use crate::access::listener::unread::UnreadResponses;
+use crate::access::listener::unread_responses::UnreadResponses;
 use crate::cluster::credentials::Credentials;
 use crate::cluster::forward_writes::Forwarder;
 use crate::cluster::keys::Keys;

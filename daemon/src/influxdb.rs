@@ -16,7 +16,7 @@ use std::sync::atomic::AtomicBool;
 
 use connect::{Tls, Trust};
 use engine::Outage;
-use influx::subscription::Source;
+use influx::subscription_plan::Source;
 use influx::{Client, Login, Settings};
 use model::Str;
 use parking_lot::{Mutex, RwLock};

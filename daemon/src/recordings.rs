@@ -24,8 +24,8 @@ use tokio::runtime::Handle;
 
 use self::runs::{BackgroundRun, RunControl, RunResult, RunStatus, Runs};
 use crate::definition::{TaskDefinition, TaskError, TaskKind, TaskResult, check_id};
-use crate::input::feed::Feed;
 use crate::input::ingest::Target;
+use crate::input::task_queue::TaskQueue;
 use crate::store::{Store, StoreError, Table};
 use crate::tasks::Tasks;
 
@@ -112,13 +112,13 @@ impl Recordings {
         let dbrps = runner.settings(&task).dbrps;
         let wanted = runner.plan(&task)?.measurements();
         let (sender, points) = channel();
-        let feed = Arc::<Feed>::default();
+        let queue = Arc::<TaskQueue>::default();
         // Connect now, so that points wait in the channel until the thread has started.
-        let target = Target { inbox: Arc::new(stream::Channel(sender)), feed: feed.clone() };
+        let target = Target { inbox: Arc::new(stream::Channel(sender)), queue: queue.clone() };
         let tap = runner.ingest.tap(runner.new_key(), &dbrps, &wanted, target);
         self.begin(id, TaskKind::Stream, move |_, path, control| {
             let _tap = tap;
-            stream::record(path, stop, stream::GRACE, &points, &feed, control)
+            stream::record(path, stop, stream::GRACE, &points, &queue, control)
         })
     }
 

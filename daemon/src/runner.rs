@@ -42,9 +42,9 @@ use crate::definition::{TaskDefinition, TaskError, TaskKind, TaskResult, namespa
 use crate::influxdb::InfluxDbs;
 use crate::influxdb::cluster_writer::ClusterWriter;
 use crate::input::catch_up::Reader;
-use crate::input::feed::Feed;
 use crate::input::ingest::Ingest;
 use crate::input::subscriptions::Subscriptions;
+use crate::input::task_queue::TaskQueue;
 use crate::output::deliver::services::Services;
 use crate::output::kubernetes;
 use crate::system::{clock, panics};
@@ -70,7 +70,7 @@ pub(crate) struct TaskHandle {
     /// See [`RunningTask::start`].
     pub(crate) start: u64,
     pub(crate) worker: Worker,
-    feed: Arc<Feed>,
+    queue: Arc<TaskQueue>,
     pub(crate) spec: Arc<TaskSpec>,
     /// See [`TaskDefinition::reloads`].
     reloads: u32,

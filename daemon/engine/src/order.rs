@@ -5,10 +5,10 @@
 //! repeat or stale. [`timeline`] makes both decisions. `docs/time.md` describes the rules.
 
 mod cadence;
+mod fingerprints;
 mod holding;
 mod output;
-mod repeats;
-mod series;
+mod repeated_or_stale;
 mod stamp;
 mod timeline;
 
@@ -21,7 +21,7 @@ use self::cadence::NEVER;
 pub(crate) use self::holding::Held;
 use self::holding::{Holding, Lane};
 pub(crate) use self::output::Output;
-pub(crate) use self::series::Lag;
+pub(crate) use self::repeated_or_stale::Lag;
 use self::stamp::Occurrences;
 pub(crate) use self::stamp::Stamp;
 use self::timeline::{Timeline, Verdict};

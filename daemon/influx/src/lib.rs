@@ -1,13 +1,13 @@
 //! The HTTP API of InfluxDB 1, which versions 2 and 3 serve, too: ping, query, write, quoting, and
 //! the subscriptions a member keeps.
 //!
-//! This crate knows HTTP and TLS, but nothing about tasks or clusters. [`subscription::plan`] is
-//! pure: it compares the desired subscriptions with the existing ones and returns the changes. The
-//! daemon and the operator both use it.
+//! This crate knows HTTP and TLS, but nothing about tasks or clusters. [`subscription_plan::plan`]
+//! is pure: it compares the desired subscriptions with the existing ones and returns the changes.
+//! The daemon and the operator both use it.
 
 mod client;
 mod quote;
-pub mod subscription;
+pub mod subscription_plan;
 
 pub use client::{Client, Destination, Error, Login, Parts, Series, Settings, Version};
 pub use quote::{ident, literal};

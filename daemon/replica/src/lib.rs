@@ -9,7 +9,6 @@
 //! Start with [`Replica`]. The [`WriteLog`] of its member tells it if it has missed points.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
-mod backlog;
 mod catch_up;
 mod contact;
 mod inbox;
@@ -19,6 +18,7 @@ mod state;
 mod state_search;
 mod timing;
 mod write_log;
+mod writer_backlog;
 
 #[cfg(test)]
 mod tests;

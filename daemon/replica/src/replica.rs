@@ -18,7 +18,6 @@ use rpc::TaskProgress;
 
 use self::phase::{Event, Phase};
 pub use self::serve_state::StateOffer;
-use crate::backlog::Backlog;
 use crate::catch_up::{CatchUp, Gap, Read};
 use crate::contact::Stall;
 use crate::inbox::{Inbox, Points};
@@ -27,6 +26,7 @@ use crate::state::{State, TaskSpec};
 use crate::state_search::{Ask, Response, Search};
 use crate::timing::{HELD_UP, NO_ANSWER};
 use crate::write_log::Trust;
+use crate::writer_backlog::Backlog;
 use crate::{Instant, WriteLog};
 
 /// How a task stops.

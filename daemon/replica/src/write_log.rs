@@ -4,8 +4,8 @@
 //! ([`Contact`]). That shows which writes are overdue here ([`known`]). Probes of InfluxDB show
 //! those that came to no member ([`gaps`]). This file passes each input to the parts it concerns.
 
-mod gaps;
-mod known;
+mod gaps_of_all_members;
+mod overdue_writes;
 mod own;
 
 use std::collections::BTreeMap;
@@ -15,11 +15,11 @@ use model::{MemberId, Str};
 use rpc::{CompareRequest, LogPage, LogPosition, WriteKind};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-pub use self::gaps::Probe;
-pub(crate) use self::gaps::Trust;
-use self::gaps::Watch;
-use self::known::KnownWrites;
-pub(crate) use self::known::Overdue;
+pub use self::gaps_of_all_members::Probe;
+pub(crate) use self::gaps_of_all_members::Trust;
+use self::gaps_of_all_members::Watch;
+use self::overdue_writes::KnownWrites;
+pub(crate) use self::overdue_writes::Overdue;
 pub use self::own::Logged;
 use self::own::OwnWrites;
 use crate::timing::{GRACE, MAX_WAIT, NO_ANSWER, RETENTION};

@@ -5,10 +5,10 @@
 
 pub(crate) mod admin;
 pub(crate) mod exec_permission;
-pub(crate) mod failed_logins;
 pub(crate) mod jwt;
+pub(crate) mod login_problems;
 pub(crate) mod origin;
-pub(crate) mod passwords;
+pub(crate) mod password_throttle;
 pub(crate) mod permissions;
 pub(crate) mod single_sign_on;
 pub(crate) mod subscription_tokens;
@@ -20,8 +20,8 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 
-use self::failed_logins::{FailureSeries, LoginFailures};
-use self::passwords::{Busy, Passwords};
+use self::login_problems::{FailureSeries, LoginFailures};
+use self::password_throttle::{Busy, Passwords};
 use self::permissions::Needs;
 use self::single_sign_on::Proxies;
 use self::subscription_tokens::Subscribers;

@@ -8,7 +8,7 @@ mod limiter;
 pub(crate) mod rejections;
 mod self_wake;
 mod timeouts;
-pub(crate) mod unread;
+pub(crate) mod unread_responses;
 
 use std::convert::Infallible;
 use std::io::{self, ErrorKind};

@@ -1,8 +1,7 @@
-//! The parts that all responses share: headers, CORS, the shape of errors, and the access log.
+//! The parts that all responses share: headers, CORS, and the shape of errors.
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use axum::extract::Request;
 use axum::http::uri::Authority;
@@ -10,9 +9,9 @@ use axum::http::{HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse as _, Response};
 use uuid::Uuid;
 
-use super::ErrorPage;
 use super::response::{ApiError, ApiResult, raw};
-use super::routes::{is_page, needs_of_write};
+use super::routes::is_page;
+use super::{ErrorPage, access_log};
 use crate::access::listener::bodies;
 use crate::app::App;
 use crate::system::{clock, fault_injection};
@@ -73,7 +72,12 @@ pub(super) async fn frame<F: Future<Output = Response>>(
     }
     app.responses.add(response.status().as_u16());
     if app.config.http.log_enabled {
-        log(&method, &uri, response.status(), clock::elapsed().saturating_sub(started));
+        access_log::write(
+            &method,
+            &uri,
+            response.status(),
+            clock::elapsed().saturating_sub(started),
+        );
     }
     response
 }
@@ -86,24 +90,6 @@ fn request_id() -> HeaderValue {
     let id = Uuid::from_u128(FIRST.as_u128().wrapping_add(number.into()));
     let mut buffer = Uuid::encode_buffer();
     HeaderValue::from_str(id.hyphenated().encode_lower(&mut buffer)).expect("a UUID is ASCII")
-}
-
-/// Writes a line of the access log.
-fn log(method: &Method, uri: &Uri, status: StatusCode, duration: Duration) {
-    let is_routine = is_routine(method, uri.path(), status);
-    let status = status.as_u16();
-    let shown = || without_password(uri);
-    if is_routine {
-        tracing::debug!(service = "http", %method, uri = shown(), status, ?duration, "http request");
-    } else {
-        tracing::info!(service = "http", %method, uri = shown(), status, ?duration, "http request");
-    }
-}
-
-/// True for what a healthy member answers all day: writes, and the reads of probes, Prometheus, the
-/// operator and the status page.
-fn is_routine(method: &Method, path: &str, status: StatusCode) -> bool {
-    status < StatusCode::BAD_REQUEST && (method.is_safe() || needs_of_write(method, path).is_some())
 }
 
 /// Converts axum's plain-text rejections (an invalid path, an oversized body) to API errors.
@@ -127,17 +113,6 @@ pub(super) fn error_for(uri: &Uri, error: ApiError) -> Response {
     error.into_response()
 }
 
-/// Returns the URI with the value of `p` redacted.
-fn without_password(uri: &Uri) -> String {
-    let Some(query) = uri.query() else { return uri.path().to_owned() };
-    let parts = query.split('&').map(|part| match part.split_once('=') {
-        // An escaped name may be `p`, too.
-        Some((name, _)) if name == "p" || name.contains('%') => "p=[REDACTED]",
-        _ => part,
-    });
-    format!("{}?{}", uri.path(), parts.collect::<Vec<_>>().join("&"))
-}
-
 /// Serves `/kapacitor/v1preview/X` as `/kapacitor/v1/X`.
 pub(super) fn without_preview<B>(mut request: axum::http::Request<B>) -> axum::http::Request<B> {
     let path_and_query = request.uri().path_and_query().map_or("", |p| p.as_str());
@@ -152,37 +127,4 @@ pub(super) fn without_preview<B>(mut request: axum::http::Request<B>) -> axum::h
 /// A known path with an unsupported method gets 404, as in the original.
 pub(super) async fn other_method(method: Method) -> ApiResult<StatusCode> {
     if method == Method::OPTIONS { Ok(StatusCode::OK) } else { Err(ApiError::no_route()) }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_changes_and_failures_are_logged_by_default() {
-        for (method, path, status, is_logged) in [
-            (Method::POST, "/subscription/write", 204, false),
-            (Method::POST, "/api/v2/write", 204, false),
-            (Method::HEAD, "/kapacitor/v1/ping", 204, false),
-            (Method::GET, "/metrics", 200, false),
-            (Method::GET, "/kapacitor/v1/cluster", 200, false),
-            (Method::GET, "/ui/page.css", 304, false),
-            (Method::POST, "/subscription/write", 400, true),
-            (Method::GET, "/metrics", 401, true),
-            (Method::GET, "/kapacitor/v1/ready", 503, true),
-            (Method::POST, "/kapacitor/v1/tasks", 200, true),
-            (Method::DELETE, "/kapacitor/v1/tasks/write", 204, true),
-        ] {
-            let status = StatusCode::from_u16(status).unwrap();
-            assert_eq!(!is_routine(&method, path, status), is_logged, "{method} {path} {status}");
-        }
-    }
-
-    #[test]
-    fn passwords_do_not_reach_the_log() {
-        let uri = "/write?db=d&u=me&p=secret&rp=r".parse().unwrap();
-        assert_eq!(without_password(&uri), "/write?db=d&u=me&p=[REDACTED]&rp=r");
-        let uri = "/write?%70=secret&db=p%20q".parse().unwrap();
-        assert_eq!(without_password(&uri), "/write?p=[REDACTED]&db=p%20q");
-    }
 }

@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use influx::subscription::SUBSCRIBER;
+use influx::subscription_plan::SUBSCRIBER;
 
 use super::request::Params;
 use super::response::{ApiError, ApiResult};

@@ -17,7 +17,7 @@ use super::prometheus_format::Families;
 use super::response::{ApiResult, text};
 use crate::app::App;
 use crate::influxdb::write::WriteStatus;
-use crate::input::feed::Feed;
+use crate::input::task_queue::TaskQueue;
 use crate::input::udp::UdpCounts;
 use crate::runner::workers::RunningTask;
 use crate::status::alerts::selects_all;
@@ -86,7 +86,7 @@ fn points(out: &mut Families, app: &App) {
 /// What the metrics need of a running task.
 struct TaskSample {
     nodes: Vec<NodeStats>,
-    feed: Arc<Feed>,
+    queue: Arc<TaskQueue>,
     cpu_seconds: f64,
     delay_seconds: f64,
     is_behind: bool,
@@ -98,11 +98,11 @@ async fn tasks(out: &mut Families, app: &App) {
     let (executing, all) = app.tasks.counts();
     out.gauge("kapacitor_tasks", "Tasks that run on this member, and those that do not.")
         .by("executing", [(true, executing), (false, all - executing)]);
-    let look = |RunningTask { replica, feed, account, .. }: &RunningTask| {
+    let look = |RunningTask { replica, queue, account, .. }: &RunningTask| {
         let task = replica.task();
         TaskSample {
             nodes: task.stats(clock::now()).nodes,
-            feed: feed.clone(),
+            queue: queue.clone(),
             cpu_seconds: account.total.as_secs_f64(),
             delay_seconds: replica.delay(clock::instant()).as_secs_f64(),
             is_behind: replica.is_behind(),
@@ -118,7 +118,7 @@ async fn tasks(out: &mut Families, app: &App) {
     };
     tokio::task::block_in_place(|| {
         out.counter("kapacitor_task_points_dropped_total", "Points dropped by a full task queue.")
-            .by("task", tasks.iter().map(|(id, task)| (id, task.feed.dropped())));
+            .by("task", tasks.iter().map(|(id, task)| (id, task.queue.dropped())));
         let left_out = tasks.iter().flat_map(|(id, task)| {
             task.left_out.iter().map(move |(reason, count)| ([reason.name(), &**id], *count))
         });
@@ -132,9 +132,9 @@ async fn tasks(out: &mut Families, app: &App) {
         out.gauge("kapacitor_task_delay_seconds", "Age of the oldest write in the task's queue.")
             .by("task", tasks.iter().map(|(id, task)| (id, task.delay_seconds)));
         out.gauge("kapacitor_task_queue_bytes", "Bytes of points in the task's queue.")
-            .by("task", tasks.iter().map(|(id, task)| (id, task.feed.waiting())));
+            .by("task", tasks.iter().map(|(id, task)| (id, task.queue.waiting())));
         out.counter("kapacitor_task_processed_bytes_total", "Bytes that left the task's queue.")
-            .by("task", tasks.iter().map(|(id, task)| (id, task.feed.released())));
+            .by("task", tasks.iter().map(|(id, task)| (id, task.queue.released())));
         out.gauge("kapacitor_task_memory_bytes", "Estimated memory of the task's state.")
             .by("task", app.tasks.sizes());
         out.gauge("kapacitor_task_memory_limit_bytes", "Memory that all tasks may take together.")

@@ -19,7 +19,7 @@ use super::response::{ApiError, Streamed};
 use super::routes::{self, Route, RouteNeeds};
 use super::{ErrorPage, frame, login, write};
 use crate::access::auth::permissions::{Caller, Needs};
-use crate::access::listener::{BODY_LIMIT, Responder, bodies, unread};
+use crate::access::listener::{BODY_LIMIT, Responder, bodies, unread_responses};
 use crate::app::App;
 use crate::status::problems::Problems;
 
@@ -90,7 +90,7 @@ impl Stages {
         let app = &*self.app;
         frame::frame(app, self.error_page, request, move |request| {
             login::authorize(app, needs, request, move |caller, request| {
-                unread::limit(&app.unread, request, move |request| {
+                unread_responses::limit(&app.unread, request, move |request| {
                     bodies::charge(&app.bodies, request, move |request| handler(caller, request))
                 })
             })

@@ -11,7 +11,7 @@ use super::AppState;
 use super::link::Link;
 use super::request::{Params, read};
 use super::response::{ApiError, ApiResult, no_content, ok};
-use crate::access::auth::passwords::HashError;
+use crate::access::auth::password_throttle::HashError;
 use crate::access::auth::users::{UserChange, UserError, Users};
 use crate::app::App;
 use crate::config::user::{Kind, Password, Permissions, User, check_name};

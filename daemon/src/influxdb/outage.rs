@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use engine::Outage;
 use influx::Error;
-use influx::subscription::Source;
+use influx::subscription_plan::Source;
 use model::{Str, Time};
 use parking_lot::MutexGuard;
 use tokio::task::JoinSet;

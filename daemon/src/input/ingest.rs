@@ -21,9 +21,9 @@ use tokio::time::timeout;
 use self::invalid_lines::InvalidLines;
 use self::newest::NewestPoints;
 use self::received::{PointCounts, Received};
-use super::feed::{Admission, Feed, WRITE_TIMEOUT};
 use super::loopback::quota::LoopbackQuota;
 use super::loopback::{LoopbackPoints, POINT_BYTES};
+use super::task_queue::{Admission, TaskQueue, WRITE_TIMEOUT};
 use super::write_log::SharedLog;
 use crate::system::clock;
 
@@ -33,7 +33,7 @@ static INTERNERS: LazyLock<usize> =
 
 /// Takes the points of tasks: a worker, or a recording. Its methods must not block.
 pub(crate) trait Inbox: Send + Sync {
-    /// Takes points that the feed of the task has admitted.
+    /// Takes points that the queue of the task has admitted.
     fn take(&self, key: TaskKey, points: Points);
     /// Takes the points of one write for several tasks, so that a thread need only be woken once.
     fn take_all(&self, shares: Vec<(TaskKey, Points)>) {
@@ -41,7 +41,7 @@ pub(crate) trait Inbox: Send + Sync {
             self.take(key, points);
         }
     }
-    /// Notes that the feed of the task has dropped points.
+    /// Notes that the queue of the task has dropped points.
     fn note_dropped(&self, key: TaskKey);
 }
 
@@ -49,7 +49,7 @@ pub(crate) trait Inbox: Send + Sync {
 #[derive(Clone)]
 pub(crate) struct Target {
     pub(crate) inbox: Arc<dyn Inbox>,
-    pub(crate) feed: Arc<Feed>,
+    pub(crate) queue: Arc<TaskQueue>,
 }
 
 /// A reader of points that is not a task. It is disconnected when this is dropped.
@@ -177,7 +177,8 @@ impl Ingest {
         written
     }
 
-    /// The part of [`Self::write`] that waits for no task. It also returns the feeds that are full.
+    /// The part of [`Self::write`] that waits for no task. It also returns the queues that are
+    /// full.
     fn route(
         &self,
         kind: WriteKind,
@@ -186,7 +187,7 @@ impl Ingest {
         precision: Precision,
         now: Time,
         body: impl AsRef<[u8]>,
-    ) -> (Written, Vec<Arc<Feed>>) {
+    ) -> (Written, Vec<Arc<TaskQueue>>) {
         let _under_way = self.under_way.read();
         let policy = match retention_policy {
             "" => self.default_retention_policy.as_str(),
@@ -332,7 +333,7 @@ impl Ingest {
 
     /// Logs a write and passes its points to the tasks that want them. `bytes` is their
     /// approximate size as line protocol, which is used to estimate their size in memory. Returns
-    /// the feeds that are full.
+    /// the queues that are full.
     fn distribute(
         &self,
         dbrp: &Dbrp,
@@ -340,7 +341,7 @@ impl Ingest {
         fingerprint: u64,
         points: Vec<Arc<Point>>,
         bytes: usize,
-    ) -> Vec<Arc<Feed>> {
+    ) -> Vec<Arc<TaskQueue>> {
         let each = POINT_BYTES.max(bytes / points.len().max(1));
         let routes = self.routes.read();
         let matches = routes.index.matches(&dbrp.0, &dbrp.1);
@@ -351,11 +352,11 @@ impl Ingest {
         let mut full = Vec::new();
         let mut parcels: Vec<Parcel<'_>> = Vec::new();
         for (key, points) in shares {
-            let Some(Target { inbox, feed }) = routes.targets.get(&key) else { continue };
+            let Some(Target { inbox, queue }) = routes.targets.get(&key) else { continue };
             let bytes = points.len() * each;
-            match feed.admit(bytes, points.len(), now) {
+            match queue.admit(bytes, points.len(), now) {
                 Admission::Queued => {}
-                Admission::Full => full.push(feed.clone()),
+                Admission::Full => full.push(queue.clone()),
                 Admission::Dropped => {
                     inbox.note_dropped(key);
                     continue;
@@ -399,9 +400,9 @@ impl Ingest {
 }
 
 /// Slows a writer down while tasks have too many points waiting.
-async fn wait_for_room(full: Vec<Arc<Feed>>) {
+async fn wait_for_room(full: Vec<Arc<TaskQueue>>) {
     if !full.is_empty() {
-        let rooms = futures::future::join_all(full.iter().map(|feed| feed.room()));
+        let rooms = futures::future::join_all(full.iter().map(|queue| queue.room()));
         let _ = timeout(WRITE_TIMEOUT, rooms).await;
     }
 }
@@ -442,7 +443,7 @@ mod tests {
     fn a_task_that_is_connected_while_writes_are_held_gets_them() {
         let ingest = Ingest::new("", Arc::default());
         let (inbox, taken) = channel::<TaskKey>();
-        let target = Target { inbox: Arc::new(inbox), feed: Arc::default() };
+        let target = Target { inbox: Arc::new(inbox), queue: Arc::default() };
         let (finish, finished) = channel();
         std::thread::scope(|scope| {
             let _held = ingest.hold_writes();
@@ -467,7 +468,7 @@ mod tests {
         };
         assert_eq!(logged_after("m v=1 1"), 0, "no task has read this database");
         let (inbox, _taken) = channel::<TaskKey>();
-        let target = Target { inbox: Arc::new(inbox), feed: Arc::default() };
+        let target = Target { inbox: Arc::new(inbox), queue: Arc::default() };
         let wanted = [engine::Filter::default()];
         ingest.connect(TaskKey(1), &[("d".into(), "r".into())], &wanted, target);
         assert_eq!(logged_after("m v=2 2"), 1);

@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use influx::subscription::{
+use influx::subscription_plan::{
     DesiredSubscriptions, DropReason, Source, Subscription, SubscriptionChange, drop_statement,
     observe, plan, writer_stats,
 };

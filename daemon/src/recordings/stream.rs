@@ -9,8 +9,8 @@ use replica::Points;
 
 use super::runs::{POLL, RunControl, RunResult};
 use super::stream_file::PointWriter;
-use crate::input::feed::Feed;
 use crate::input::ingest::Inbox;
+use crate::input::task_queue::TaskQueue;
 use crate::system::clock;
 
 /// Time that a recording waits past its end for points that are still in transit.
@@ -28,7 +28,7 @@ impl Inbox for Channel {
         let _ = self.0.send(points);
     }
 
-    // `record` reads the count of the feed.
+    // `record` reads the count of the queue.
     fn note_dropped(&self, _: TaskKey) {}
 }
 
@@ -39,7 +39,7 @@ pub(super) fn record(
     stop: Time,
     grace: Duration,
     arrivals: &Receiver<Points>,
-    feed: &Feed,
+    queue: &TaskQueue,
     control: &RunControl,
 ) -> RunResult {
     let mut file = PointWriter::create(path)?;
@@ -50,7 +50,7 @@ pub(super) fn record(
             file.flush()?;
             flush_at = clock::elapsed() + FLUSH_INTERVAL;
         }
-        if let missing @ 1.. = feed.dropped() {
+        if let missing @ 1.. = queue.dropped() {
             break Err(format!("{missing} points are missing: the disk was too slow").into());
         }
         if let Ok(Points { points, bytes, .. }) = arrivals.recv_timeout(POLL) {
@@ -60,10 +60,10 @@ pub(super) fn record(
                 }
                 file.write(point)?;
             }
-            feed.release(bytes);
+            queue.release(bytes);
         }
         // Points that arrived before the deadline are still written.
-        if deadline.is_some_and(|deadline| clock::now() >= deadline) && feed.waiting() == 0 {
+        if deadline.is_some_and(|deadline| clock::now() >= deadline) && queue.waiting() == 0 {
             break Ok(());
         }
         if let Err(stopped) = control.check() {
@@ -83,7 +83,7 @@ mod tests {
 
     use super::super::stream_file::PointReader;
     use super::*;
-    use crate::input::feed::{MAX_FULL, QUEUE_BYTES};
+    use crate::input::task_queue::{MAX_FULL, QUEUE_BYTES};
 
     fn points(lines: &str) -> Points {
         let name = "x".into();
@@ -121,7 +121,7 @@ mod tests {
             if expect.is_err() {
                 control.stop();
             }
-            let result = record(&path, stop, Duration(0), &inbox, &Feed::default(), &control);
+            let result = record(&path, stop, Duration(0), &inbox, &TaskQueue::default(), &control);
             let result = result.map(|()| read_all(&path).len());
             assert_eq!(result.map_err(|e| e.to_string()), expect.map_err(str::to_owned));
             std::fs::remove_file(&path).expect("removed");
@@ -131,14 +131,14 @@ mod tests {
     #[test]
     fn a_recording_with_a_gap_has_failed() {
         let dir = tempfile::tempdir().expect("a directory");
-        let feed = Feed::default();
+        let queue = TaskQueue::default();
         for n in 0..3 {
-            feed.admit(QUEUE_BYTES, 7, n * MAX_FULL);
+            queue.admit(QUEUE_BYTES, 7, n * MAX_FULL);
         }
         let (_sender, inbox) = channel();
         let path = dir.path().join("r.srpl");
         let control = RunControl::default();
-        let result = record(&path, Time(50), Duration(0), &inbox, &feed, &control);
+        let result = record(&path, Time(50), Duration(0), &inbox, &queue, &control);
         let error = result.expect_err("points are missing").to_string();
         assert!(error.starts_with("7 points are missing"), "{error}");
     }

@@ -68,12 +68,12 @@ impl Runner {
         }
         // A task that restarts keeps its key and its queue, and so the points that are waiting.
         let key = interrupted.as_ref().map_or_else(|| self.new_key(), |old| old.handle.key);
-        let feed = interrupted.as_ref().map_or_else(Arc::default, |old| old.handle.feed.clone());
+        let queue = interrupted.as_ref().map_or_else(Arc::default, |old| old.handle.queue.clone());
         let handle = Arc::new(TaskHandle {
             key,
             start: self.next_start.fetch_add(1, Ordering::Relaxed),
             worker: self.workers[self.worker_index(key)].clone(),
-            feed: feed.clone(),
+            queue: queue.clone(),
             spec: spec.clone(),
             reloads: definition.reloads,
             agents: Mutex::default(),
@@ -88,7 +88,7 @@ impl Runner {
         let has_state = has_inherited || is_alone;
         let phase = if has_state { Supplying::Running } else { occasion.into() };
         let supplier = self.supplier(handle.clone(), phase);
-        let mut running = RunningTask::new(key, replica, feed.clone(), supplier);
+        let mut running = RunningTask::new(key, replica, queue.clone(), supplier);
         running.start = handle.start;
         running.version = version;
         running.is_saved.set(!has_inherited);
@@ -105,7 +105,7 @@ impl Runner {
             key,
             &spec.settings.dbrps,
             &spec.plan.wanted(),
-            Target { inbox: worker.inbox(), feed },
+            Target { inbox: worker.inbox(), queue },
         );
         drop(held_writes);
         self.handles.lock().insert(definition.id.clone(), handle);

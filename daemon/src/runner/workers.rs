@@ -35,9 +35,9 @@ use self::account::{Round, Stopwatch};
 use self::job_queue::{JobQueue, REST};
 use self::turns::Reader;
 use super::udf::Agent;
-use crate::input::feed::Feed;
 use crate::input::ingest::Inbox;
 use crate::input::loopback::LoopbackPoints;
+use crate::input::task_queue::TaskQueue;
 use crate::input::write_log::SharedLog;
 use crate::system::clock;
 use crate::system::panics::{self, Panic};
@@ -76,9 +76,9 @@ pub(crate) enum Job {
         last: LogPosition,
         served: Served,
     },
-    /// The points of one write, which the feeds of their tasks have admitted.
+    /// The points of one write, which the queues of their tasks have admitted.
     Points(Vec<(TaskKey, Points)>),
-    /// The feed of a task has dropped points.
+    /// The queue of a task has dropped points.
     Dropped { key: TaskKey },
     /// See [`member::Output::CompareLevels`].
     CompareLevels(Arc<alert::TopicLevels>),
@@ -236,7 +236,7 @@ struct Loop {
     timeouts: BTreeSet<(Duration, TaskKey)>,
     steps: clock::Steps,
     /// Points held for tasks that are restarting.
-    held: BTreeMap<TaskKey, (VecDeque<Points>, Arc<Feed>)>,
+    held: BTreeMap<TaskKey, (VecDeque<Points>, Arc<TaskQueue>)>,
     /// The number of task starts so far.
     runs: u64,
     host: Arc<dyn Host>,
@@ -387,8 +387,8 @@ impl Loop {
             Job::Abort { key } => self.end(key),
             Job::Crash { key, panic } => self.crash(key, panic),
             Job::Forget { key } => {
-                if let Some((inbox, feed)) = self.held.remove(&key) {
-                    release(&inbox, &feed);
+                if let Some((inbox, queue)) = self.held.remove(&key) {
+                    release(&inbox, &queue);
                 }
             }
             Job::Check => self.busy.extend(self.tasks.keys()),
@@ -409,8 +409,8 @@ impl Loop {
             running.replica.wait_for_writes_after(self.distributed, &log);
         }
         if running.replica.is_catching_up() {
-            running.feed.extend_patience(now.elapsed);
-            if running.feed.is_running_out() {
+            running.queue.extend_patience(now.elapsed);
+            if running.queue.is_running_out() {
                 running.replica.handle_full();
             }
         }
@@ -445,7 +445,7 @@ impl Loop {
     fn settle(&mut self, key: TaskKey) {
         let Some(running) = self.tasks.get_mut(&key) else { return };
         if let freed @ 1.. = running.replica.take_freed() {
-            running.feed.release(freed);
+            running.queue.release(freed);
         }
         let mut raised = Vec::new();
         let mut written = Vec::new();
@@ -524,13 +524,13 @@ impl Loop {
         let (how, done) = running.stopping.unzip();
         let is_suspended = how == Some(Stop::Suspend);
         let snapshot = is_suspended.then(|| running.replica.snapshot(clock::now())).flatten();
-        running.feed.release(running.replica.take_freed());
+        running.queue.release(running.replica.take_freed());
         let (state, inbox) = running.replica.into_parts();
         let remains = if how == Some(Stop::Restart) {
-            self.held.insert(key, (inbox, running.feed));
+            self.held.insert(key, (inbox, running.queue));
             state.map(|state| Remains::State(Box::new(state)))
         } else {
-            release(&inbox, &running.feed);
+            release(&inbox, &running.queue);
             snapshot.map(|snapshot| Remains::Snapshot(Box::new(snapshot)))
         };
         if let Some(done) = done {
@@ -574,8 +574,8 @@ impl RunningTask {
 }
 
 /// Releases the queue space of points that will not be processed.
-fn release(inbox: &VecDeque<Points>, feed: &Feed) {
-    feed.release(inbox.iter().map(|points| points.bytes).sum());
+fn release(inbox: &VecDeque<Points>, queue: &TaskQueue) {
+    queue.release(inbox.iter().map(|points| points.bytes).sum());
 }
 
 #[cfg(test)]

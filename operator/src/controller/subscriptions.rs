@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use connect::{Tls, Trust};
 use futures::future::join_all;
-use influx::subscription::{drop_statement, list};
+use influx::subscription_plan::{drop_statement, list};
 use influx::{Login, Settings, Version};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;

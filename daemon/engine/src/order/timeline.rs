@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 
 use super::cadence::{Cadence, NEVER};
 use super::holding::Lane;
-use super::series::{Lag, Series};
+use super::repeated_or_stale::{Lag, Series};
 use super::{Arrival, Held, Policy, Stamp, Timing};
 use crate::last_seen::SeriesKey;
 use crate::message::MessageRef;

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use influx::subscription::SUBSCRIBER;
+use influx::subscription_plan::SUBSCRIBER;
 
 use super::subscription_tokens::Grant;
 use crate::config::user::{Kind, Permission, Permissions, User};

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use influx::subscription::Source;
+use influx::subscription_plan::Source;
 use parking_lot::RwLock;
 use ring::digest;
 use serde::{Deserialize, Serialize};

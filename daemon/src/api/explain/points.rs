@@ -14,9 +14,9 @@ use tokio::time::timeout;
 use super::Inquiry;
 use super::sample::{MAX_SERIES, NEXT_POINT, Samples, shared_tags};
 use super::words::{self, TagValues};
-use crate::input::feed::Feed;
 use crate::input::ingest::{Inbox, Tap, Target};
 use crate::input::stored_points::{Extent, Measurements};
+use crate::input::task_queue::TaskQueue;
 use crate::inspect::findings::suggest;
 use crate::inspect::series_state::has_tags;
 use crate::system::clock;
@@ -260,7 +260,7 @@ fn not_arrived(inquiry: &Inquiry<'_>, heard: &Heard) -> String {
 #[derive(Default)]
 struct Listener {
     selected: Tags,
-    feed: Arc<Feed>,
+    queue: Arc<TaskQueue>,
     heard: Mutex<Heard>,
     has_points: Notify,
 }
@@ -277,14 +277,14 @@ struct Heard {
 impl Listener {
     fn connect(self: &Arc<Self>, inquiry: &Inquiry<'_>) -> Tap {
         let key = inquiry.app.tasks.runner.new_key();
-        let target = Target { inbox: self.clone(), feed: self.feed.clone() };
+        let target = Target { inbox: self.clone(), queue: self.queue.clone() };
         inquiry.app.ingest.tap(key, &inquiry.settings.dbrps, &inquiry.plan.measurements(), target)
     }
 }
 
 impl Inbox for Listener {
     fn take(&self, _: TaskKey, Points { points, bytes, .. }: Points) {
-        self.feed.release(bytes);
+        self.queue.release(bytes);
         let mut heard = self.heard.lock();
         for point in points.iter() {
             if has_tags(&point.tags, &self.selected) && heard.points.len() < MAX_PAST_POINTS {
@@ -297,6 +297,6 @@ impl Inbox for Listener {
         }
     }
 
-    // The listener releases each write at once, so its feed never drops one.
+    // The listener releases each write at once, so its queue never drops one.
     fn note_dropped(&self, _: TaskKey) {}
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use influx::subscription::WriterStats;
+use influx::subscription_plan::WriterStats;
 
 /// InfluxDB's counters for one of this member's subscriptions, since InfluxDB started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -42,7 +42,7 @@ impl Transfers {
 
 #[cfg(test)]
 mod tests {
-    use influx::subscription::Source;
+    use influx::subscription_plan::Source;
 
     use super::*;
 

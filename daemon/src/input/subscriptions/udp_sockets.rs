@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
-use influx::subscription::{Source, Subscription};
+use influx::subscription_plan::{Source, Subscription};
 
 use crate::config::address::Listen;
 use crate::config::{InfluxDb, Udp};

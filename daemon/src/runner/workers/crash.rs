@@ -74,9 +74,9 @@ impl Loop {
         let id = running.id().clone();
         self.busy.remove(&key);
         self.timeouts.retain(|(_, task)| *task != key);
-        running.feed.release(running.replica.take_freed());
-        release(&running.replica.into_parts().1, &running.feed);
-        self.held.insert(key, (VecDeque::new(), running.feed.clone()));
+        running.queue.release(running.replica.take_freed());
+        release(&running.replica.into_parts().1, &running.queue);
+        self.held.insert(key, (VecDeque::new(), running.queue.clone()));
         let start = running.start;
         let worker = self.own.clone();
         self.host.crashed(CrashedTask { id, key, start, worker, panic });

@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use super::account::Account;
 use super::turns::Reader;
 use crate::cluster::member_handle::QueuedEvents;
-use crate::input::feed::Feed;
+use crate::input::task_queue::TaskQueue;
 use crate::runner::udf::Agent;
 
 /// Something that a quiet task needs, and that takes I/O.
@@ -54,7 +54,7 @@ pub(crate) struct RunningTask {
     /// Distinguishes successive starts with the same key.
     pub(crate) start: u64,
     pub(crate) replica: Replica,
-    pub(crate) feed: Arc<Feed>,
+    pub(crate) queue: Arc<TaskQueue>,
     pub(crate) queued_events: Arc<QueuedEvents>,
     /// The agents of its user-defined functions.
     pub(crate) agents: Box<[Agent]>,
@@ -82,14 +82,14 @@ impl RunningTask {
     pub(crate) fn new(
         key: TaskKey,
         replica: Replica,
-        feed: Arc<Feed>,
+        queue: Arc<TaskQueue>,
         start_supplier: StartSupplier,
     ) -> Self {
         Self {
             key,
             start: 0,
             replica,
-            feed,
+            queue,
             queued_events: Arc::default(),
             agents: Box::default(),
             version: 0,

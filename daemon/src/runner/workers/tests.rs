@@ -63,7 +63,7 @@ impl Host for StalledHost {
     }
 }
 
-fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask) {
+fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<TaskQueue>, RunningTask) {
     let wants = engine::Edge::Stream;
     let provides = engine::Edge::Stream;
     let options = BTreeMap::new();
@@ -72,19 +72,19 @@ fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask
     let plan = script::check(script, &serde_json::Map::new(), &functions).expect("a script").plan;
     let settings = Settings::new(id.into(), Vec::new());
     let key = TaskKey(key);
-    let feed = Arc::<Feed>::default();
+    let queue = Arc::<TaskQueue>::default();
     let member = MemberId::from_uuid(uuid::Uuid::nil());
     let spec = Arc::new(TaskSpec::new(plan, settings, member));
     let replica =
         Replica::running(spec.clone(), spec.start().expect("it starts"), None, clock::both());
     let supplier = Box::new(|_| tokio::task::JoinSet::new());
-    (key, feed.clone(), RunningTask::new(key, replica, feed, supplier))
+    (key, queue.clone(), RunningTask::new(key, replica, queue, supplier))
 }
 
-/// Admits `n` points to a feed.
-fn points(n: i64, bytes: usize, feed: &Feed) -> Points {
+/// Admits `n` points to a queue.
+fn points(n: i64, bytes: usize, queue: &TaskQueue) -> Points {
     static LOG: LazyLock<Mutex<WriteLog>> = LazyLock::new(|| Mutex::new(WriteLog::new(0)));
-    feed.admit(bytes, 1, clock::elapsed());
+    queue.admit(bytes, 1, clock::elapsed());
     let point = |at| Point {
         database: "d".into(),
         retention_policy: "r".into(),
@@ -114,13 +114,13 @@ async fn collected(worker: &Worker, key: TaskKey, node: usize) -> usize {
 async fn a_slow_task_holds_up_no_other_while_it_is_awaited_saved_and_stopped() {
     let (member, _mailbox) = MemberHandle::mailbox();
     let worker = Worker::start(0, StalledHost::new(member));
-    let (slow, feed, start) =
+    let (slow, queue, start) =
         running(1, "slow", "stream|from()|window().periodCount(50000).everyCount(1)|median('v')");
     worker.give(Job::Start(Box::new(start)));
     let (cheap, of_cheap, start) = running(2, "cheap", "stream|from()|httpOut('o')");
     worker.give(Job::Start(Box::new(start)));
     // These take minutes.
-    worker.inbox().take(slow, points(100_000, 1, &feed));
+    worker.inbox().take(slow, points(100_000, 1, &queue));
     let others = async {
         let snapshot = worker.look(slow, |running| running.replica.snapshot(clock::now()));
         assert!(snapshot.await.flatten().is_some());
@@ -133,7 +133,7 @@ async fn a_slow_task_holds_up_no_other_while_it_is_awaited_saved_and_stopped() {
         assert!(matches!(stopped.await, Ok(Remains::State(_))));
     };
     tokio::join!(worker.wait_for_points(slow), others);
-    assert_eq!(feed.waiting(), 1, "its points are held for the next start");
+    assert_eq!(queue.waiting(), 1, "its points are held for the next start");
     worker.give(Job::End);
 }
 
@@ -143,18 +143,18 @@ async fn a_task_with_too_many_queued_events_keeps_its_points_and_others_go_on() 
     let around = StalledHost::new(member);
     let worker = Worker::start(0, around.clone());
     let alerts = "stream|from()|alert().crit(lambda: TRUE).topic('t')";
-    let (alerting, feed, start) = running(1, "alerting", alerts);
+    let (alerting, queue, start) = running(1, "alerting", alerts);
     worker.give(Job::Start(Box::new(start)));
     let (other, of_other, start) = running(2, "other", "stream|from()|httpOut('o')");
     worker.give(Job::Start(Box::new(start)));
     let bytes = 1000;
-    for (key, feed) in [(alerting, &feed), (other, &of_other)] {
-        worker.inbox().take(key, points(5000, bytes, feed));
+    for (key, queue) in [(alerting, &queue), (other, &of_other)] {
+        worker.inbox().take(key, points(5000, bytes, queue));
     }
     assert_eq!(collected(&worker, other, 1).await, 5000);
     assert_eq!(collected(&worker, alerting, 1).await, MAX_SLICE);
     assert_eq!(around.raised.load(Ordering::Relaxed), MAX_SLICE);
-    assert_eq!((feed.waiting(), of_other.waiting()), (bytes, 0));
+    assert_eq!((queue.waiting(), of_other.waiting()), (bytes, 0));
     worker.give(Job::End);
 }
 
@@ -162,14 +162,14 @@ async fn a_task_with_too_many_queued_events_keeps_its_points_and_others_go_on() 
 async fn looking_at_many_tasks_waits_for_none_of_their_points() {
     let (member, _mailbox) = MemberHandle::mailbox();
     let worker = Worker::start(0, StalledHost::new(member));
-    let (key, feed, start) = running(1, "t", "stream|from()|httpOut('o')");
+    let (key, queue, start) = running(1, "t", "stream|from()|httpOut('o')");
     worker.give(Job::Start(Box::new(start)));
     // Keep the worker busy until both the points and the read are queued.
     let (ends, end) = channel::<()>();
     let busy = worker.look_at(vec![key], move |_| end.recv().is_ok());
-    worker.inbox().take(key, points(5000, 1000, &feed));
+    worker.inbox().take(key, points(5000, 1000, &queue));
     let taken = |running: &RunningTask| running.task().stats(Time(0)).nodes[1].collected;
-    let seen = worker.look_at(vec![key, TaskKey(9)], move |r| (taken(r), r.feed.waiting()));
+    let seen = worker.look_at(vec![key, TaskKey(9)], move |r| (taken(r), r.queue.waiting()));
     ends.send(()).expect("the worker listens");
     assert_eq!(busy.await, Ok(vec![("t".into(), true)]));
     assert_eq!(seen.await, Ok(vec![("t".into(), (0, 1000))]));
@@ -183,21 +183,21 @@ async fn a_panic_while_a_task_is_read_removes_only_that_task_and_frees_its_queue
     let worker = Worker::start(0, StalledHost::new(member));
     let [(a, feed_a), (b, feed_b), (c, feed_c)] =
         [(1, "a"), (2, "b"), (3, "c")].map(|(key, id)| {
-            let (key, feed, mut start) = running(key, id, "stream|from()|httpOut('o')");
+            let (key, queue, mut start) = running(key, id, "stream|from()|httpOut('o')");
             // A task that is starting holds its points.
             let spec = start.replica.spec().clone();
             let log = WriteLog::new(0);
             let task = spec.start().expect("it starts");
             start.replica = Replica::starting(spec, task, clock::both(), &log);
             worker.give(Job::Start(Box::new(start)));
-            worker.inbox().take(key, points(1, 1000, &feed));
-            (key, feed)
+            worker.inbox().take(key, points(1, 1000, &queue));
+            (key, queue)
         });
     assert_eq!(worker.look(a, |_| panic!("a bug")).await, None::<()>);
     let seen = worker.look_at(vec![a, b, c], |running| assert_ne!(&**running.id(), "b"));
     assert_eq!(seen.await, Ok(vec![("c".into(), ())]));
     assert_eq!(worker.look_at(vec![a, b, c], |_| ()).await, Ok(vec![("c".into(), ())]));
-    assert_eq!([feed_a, feed_b, feed_c].map(|feed| feed.waiting()), [0, 0, 1000]);
+    assert_eq!([feed_a, feed_b, feed_c].map(|queue| queue.waiting()), [0, 0, 1000]);
     worker.give(Job::End);
 }
 
@@ -206,7 +206,7 @@ async fn a_task_whose_agent_is_full_keeps_its_points() {
     let (member, _mailbox) = MemberHandle::mailbox();
     let around = StalledHost::new(member);
     let worker = Worker::start(0, around);
-    let (key, feed, mut start) = running(1, "t", "stream|from()@f()|httpOut('o')");
+    let (key, queue, mut start) = running(1, "t", "stream|from()@f()|httpOut('o')");
     // Nothing listens on this socket.
     let dir = tempfile::tempdir().expect("a directory");
     let agent = crate::config::Agent::Socket(dir.path().join("none"));
@@ -221,7 +221,7 @@ async fn a_task_whose_agent_is_full_keeps_its_points() {
     let wake: crate::runner::udf::Wake = Arc::new(|| {});
     start.agents = functions.start(&"t".into(), vec![spec], &wake).into();
     worker.give(Job::Start(Box::new(start)));
-    worker.inbox().take(key, points(20_000, 1, &feed));
+    worker.inbox().take(key, points(20_000, 1, &queue));
     let taken = collected(&worker, key, 2).await;
     assert!((5000..=5000 + MAX_SLICE).contains(&taken), "5 000 and what is begun: {taken}");
     worker.give(Job::End);
@@ -231,8 +231,8 @@ async fn a_task_whose_agent_is_full_keeps_its_points() {
 fn only_a_few_points_wait_for_the_end_of_a_rest() {
     const LONG: Duration = Duration::from_secs(30);
     const SHORT: Duration = Duration::from_millis(20);
-    let feed = Feed::default();
-    let write = |bytes| Job::Points(vec![(TaskKey(1), points(1, bytes, &feed))]);
+    let queue = TaskQueue::default();
+    let write = |bytes| Job::Points(vec![(TaskKey(1), points(1, bytes, &queue))]);
     let half = WORTH_WAKING_BYTES / 2;
     for (case, rest, previous, jobs, wakes) in [
         ("the first write", LONG, Job::Wake, vec![write(1)], true),
@@ -241,17 +241,17 @@ fn only_a_few_points_wait_for_the_end_of_a_rest() {
         ("many points", LONG, write(1), vec![write(half), write(half)], true),
         ("another job", LONG, write(1), vec![write(1), Job::Check], true),
     ] {
-        let queue = JobQueue::new(rest);
-        queue.push(previous);
-        queue.pop();
+        let waiting = JobQueue::new(rest);
+        waiting.push(previous);
+        waiting.pop();
         let deadline = clock::elapsed() + if wakes { LONG / 2 } else { SHORT };
         thread::scope(|scope| {
             scope.spawn(|| {
                 for job in jobs {
-                    queue.push(job);
+                    waiting.push(job);
                 }
             });
-            queue.wait_until(deadline);
+            waiting.wait_until(deadline);
         });
         assert_eq!(clock::elapsed() < deadline, wakes, "{case}");
     }

@@ -352,7 +352,7 @@ impl Observer {
         let look = move |running: &RunningTask| {
             let failure = running.task().failure();
             let cause = running.replica.lag().lasting_cause(clock::instant()).cloned();
-            let dropped = running.feed.dropped();
+            let dropped = running.queue.dropped();
             let mistimed: Vec<_> = running.task().dropped().lasting(now).cloned().collect();
             let gap = running.gap.as_deref().cloned();
             let ready = running.task().cannot_alert_until(now);

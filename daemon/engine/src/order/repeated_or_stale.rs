@@ -4,7 +4,7 @@
 use model::{Duration, Time};
 
 use super::cadence::Cadence;
-use super::repeats::{InOrder, OutOfOrder};
+use super::fingerprints::{InOrder, OutOfOrder};
 use super::timeline::Verdict;
 use super::{DEFAULT_LATENESS, Held, Policy, Stamp, Timing};
 use crate::snapshot::codec::codec;

@@ -30,7 +30,7 @@ pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Admission {
     Queued,
-    /// The points are queued, but their writer should wait for [`Feed::room`].
+    /// The points are queued, but their writer should wait for [`TaskQueue::room`].
     Full,
     Dropped,
 }
@@ -54,14 +54,14 @@ impl Budget {
 
 /// The queue accounting that writers and the worker share.
 #[derive(Debug)]
-pub(crate) struct Feed {
+pub(crate) struct TaskQueue {
     budget: &'static Budget,
-    queue: Mutex<Queue>,
+    state: Mutex<State>,
     drained: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Queue {
+struct State {
     bytes: usize,
     /// The size of the last write. One write always fits.
     last: usize,
@@ -74,7 +74,7 @@ struct Queue {
     released_bytes: u64,
 }
 
-impl Queue {
+impl State {
     fn will_drain(&self, now: Duration) -> bool {
         let drained = self.peak.saturating_sub(self.bytes) as u128;
         let taken = now.saturating_sub(self.peaked_at);
@@ -82,7 +82,7 @@ impl Queue {
     }
 }
 
-impl Default for Feed {
+impl Default for TaskQueue {
     fn default() -> Self {
         static BUDGET: LazyLock<Budget> =
             LazyLock::new(|| Budget::new(Share::WaitingPoints.bytes()));
@@ -90,15 +90,15 @@ impl Default for Feed {
     }
 }
 
-impl Drop for Feed {
+impl Drop for TaskQueue {
     fn drop(&mut self) {
         self.release(self.waiting());
     }
 }
 
-impl Feed {
+impl TaskQueue {
     fn within(budget: &'static Budget) -> Self {
-        Self { budget, queue: Mutex::default(), drained: Notify::new() }
+        Self { budget, state: Mutex::default(), drained: Notify::new() }
     }
 
     /// The bytes above which the queue is full.
@@ -108,34 +108,34 @@ impl Feed {
 
     /// Reserves `bytes` for this many points, unless they must be dropped. `now` is monotonic.
     pub(crate) fn admit(&self, bytes: usize, points: usize, now: Duration) -> Admission {
-        let mut queue = self.queue.lock();
-        let full_for = now.saturating_sub(queue.full_since.unwrap_or(now));
-        let patience = if queue.bytes > self.budget.left() {
+        let mut state = self.state.lock();
+        let full_for = now.saturating_sub(state.full_since.unwrap_or(now));
+        let patience = if state.bytes > self.budget.left() {
             WRITE_TIMEOUT
-        } else if queue.will_drain(now) {
+        } else if state.will_drain(now) {
             Duration::MAX
         } else {
             MAX_FULL
         };
-        if !queue.is_dropping && full_for >= patience {
-            queue.is_dropping = true;
+        if !state.is_dropping && full_for >= patience {
+            state.is_dropping = true;
             let text = "the queue of a task is full: dropping its points until it has drained";
-            tracing::warn!(service = "tasks", waiting = queue.bytes, "{text}");
+            tracing::warn!(service = "tasks", waiting = state.bytes, "{text}");
         }
-        if queue.is_dropping {
-            queue.dropped += points as u64;
+        if state.is_dropping {
+            state.dropped += points as u64;
             return Admission::Dropped;
         }
-        queue.bytes += bytes;
-        queue.last = bytes;
+        state.bytes += bytes;
+        state.last = bytes;
         self.budget.used.fetch_add(bytes, Ordering::Relaxed);
-        if queue.bytes <= queue.last.max(self.capacity()) {
+        if state.bytes <= state.last.max(self.capacity()) {
             return Admission::Queued;
         }
-        queue.full_since.get_or_insert(now);
-        if queue.bytes > queue.peak {
-            queue.peak = queue.bytes;
-            queue.peaked_at = now;
+        state.full_since.get_or_insert(now);
+        if state.bytes > state.peak {
+            state.peak = state.bytes;
+            state.peaked_at = now;
         }
         if full_for < WRITE_TIMEOUT { Admission::Full } else { Admission::Queued }
     }
@@ -144,7 +144,7 @@ impl Feed {
     pub(crate) async fn room(&self) {
         loop {
             let drained = self.drained.notified();
-            if self.queue.lock().full_since.is_none() {
+            if self.state.lock().full_since.is_none() {
                 return;
             }
             drained.await;
@@ -153,7 +153,7 @@ impl Feed {
 
     /// Keeps the time so far from counting towards [`MAX_FULL`], for a task that reads its past.
     pub(crate) fn extend_patience(&self, now: Duration) {
-        if let Some(since) = &mut self.queue.lock().full_since {
+        if let Some(since) = &mut self.state.lock().full_since {
             *since = now.saturating_sub(WRITE_TIMEOUT).max(*since);
         }
     }
@@ -165,32 +165,32 @@ impl Feed {
 
     /// Releases a reservation after the task has processed the points.
     pub(crate) fn release(&self, bytes: usize) {
-        let mut queue = self.queue.lock();
-        queue.bytes -= bytes;
-        queue.released_bytes += bytes as u64;
+        let mut state = self.state.lock();
+        state.bytes -= bytes;
+        state.released_bytes += bytes as u64;
         self.budget.used.fetch_sub(bytes, Ordering::Relaxed);
-        if queue.bytes <= self.capacity() / 8 {
-            queue.is_dropping = false;
+        if state.bytes <= self.capacity() / 8 {
+            state.is_dropping = false;
         }
-        if queue.bytes <= queue.last.max(self.capacity()) && queue.full_since.take().is_some() {
-            queue.peak = 0;
+        if state.bytes <= state.last.max(self.capacity()) && state.full_since.take().is_some() {
+            state.peak = 0;
             self.drained.notify_waiters();
         }
     }
 
     /// Points that were dropped since the task started.
     pub(crate) fn dropped(&self) -> u64 {
-        self.queue.lock().dropped
+        self.state.lock().dropped
     }
 
     /// Bytes that have left the queue since the task started.
     pub(crate) fn released(&self) -> u64 {
-        self.queue.lock().released_bytes
+        self.state.lock().released_bytes
     }
 
     /// Bytes currently queued.
     pub(crate) fn waiting(&self) -> usize {
-        self.queue.lock().bytes
+        self.state.lock().bytes
     }
 }
 
@@ -204,18 +204,18 @@ mod tests {
     #[test]
     fn a_queue_that_stays_full_lets_its_writers_go_and_later_drops_until_it_has_drained() {
         static BUDGET: Budget = Budget::new(usize::MAX);
-        let feed = Feed::within(&BUDGET);
+        let queue = TaskQueue::within(&BUDGET);
         let at = Duration::from_millis;
-        assert_eq!(feed.admit(QUEUE_BYTES - 2, 1, at(0)), Queued);
-        assert_eq!([feed.admit(3, 1, at(0)), feed.admit(1, 1, at(999))], [Full, Full]);
-        assert_eq!(feed.room().now_or_never(), None);
-        assert_eq!(feed.admit(2, 1, at(1000)), Queued);
-        assert_eq!(feed.admit(2, 7, MAX_FULL), Dropped);
-        feed.release(QUEUE_BYTES / 2);
-        assert_eq!(feed.admit(2, 3, MAX_FULL), Dropped);
-        feed.release(QUEUE_BYTES / 2);
-        assert_eq!((feed.admit(2, 1, MAX_FULL), feed.dropped()), (Queued, 10));
-        assert_eq!(feed.released(), QUEUE_BYTES as u64, "dropped points do not count");
+        assert_eq!(queue.admit(QUEUE_BYTES - 2, 1, at(0)), Queued);
+        assert_eq!([queue.admit(3, 1, at(0)), queue.admit(1, 1, at(999))], [Full, Full]);
+        assert_eq!(queue.room().now_or_never(), None);
+        assert_eq!(queue.admit(2, 1, at(1000)), Queued);
+        assert_eq!(queue.admit(2, 7, MAX_FULL), Dropped);
+        queue.release(QUEUE_BYTES / 2);
+        assert_eq!(queue.admit(2, 3, MAX_FULL), Dropped);
+        queue.release(QUEUE_BYTES / 2);
+        assert_eq!((queue.admit(2, 1, MAX_FULL), queue.dropped()), (Queued, 10));
+        assert_eq!(queue.released(), QUEUE_BYTES as u64, "dropped points do not count");
     }
 
     #[test]
@@ -224,12 +224,12 @@ mod tests {
         for (drained, periods, expect) in
             [(3, 1, Dropped), (5, 1, Queued), (5, 2, Dropped), (8, 2, Queued)]
         {
-            let feed = Feed::within(&BUDGET);
+            let queue = TaskQueue::within(&BUDGET);
             for _ in 0..10 {
-                feed.admit(QUEUE_BYTES, 1, Duration::ZERO);
+                queue.admit(QUEUE_BYTES, 1, Duration::ZERO);
             }
-            feed.release(drained * QUEUE_BYTES);
-            assert_eq!(feed.admit(1, 1, periods * MAX_FULL), expect, "{drained}, {periods}");
+            queue.release(drained * QUEUE_BYTES);
+            assert_eq!(queue.admit(1, 1, periods * MAX_FULL), expect, "{drained}, {periods}");
         }
     }
 
@@ -237,16 +237,16 @@ mod tests {
     fn stuck_tasks_stay_within_the_budget_and_leave_room_for_one_that_keeps_up() {
         static BUDGET: Budget = Budget::new(10_000);
         for count in [1, 3, 20] {
-            let stuck: Vec<_> = (0..count).map(|_| Feed::within(&BUDGET)).collect();
-            let quick = Feed::within(&BUDGET);
+            let stuck: Vec<_> = (0..count).map(|_| TaskQueue::within(&BUDGET)).collect();
+            let quick = TaskQueue::within(&BUDGET);
             for now in (0..100).map(Duration::from_secs) {
-                for feed in &stuck {
-                    feed.admit(100 / count, 1, now);
+                for queue in &stuck {
+                    queue.admit(100 / count, 1, now);
                 }
                 assert_eq!([quick.admit(50, 1, now), quick.admit(50, 1, now)], [Queued; 2]);
                 quick.release(100);
             }
-            assert!(stuck.iter().all(|feed| feed.dropped() > 0), "{count}");
+            assert!(stuck.iter().all(|queue| queue.dropped() > 0), "{count}");
         }
         assert_eq!(BUDGET.left(), 10_000);
     }
@@ -254,12 +254,12 @@ mod tests {
     #[test]
     fn a_task_that_keeps_up_with_its_writer_loses_nothing_however_large_the_writes() {
         for bytes in [QUEUE_BYTES * 3 / 4, QUEUE_BYTES * 2] {
-            let feed = Feed::default();
-            assert_eq!(feed.admit(bytes, 1, Duration::ZERO), Queued);
+            let queue = TaskQueue::default();
+            assert_eq!(queue.admit(bytes, 1, Duration::ZERO), Queued);
             for second in 1..5 {
-                assert_eq!(feed.admit(bytes, 1, Duration::from_secs(second)), Full);
-                feed.release(bytes);
-                assert_eq!(feed.room().now_or_never(), Some(()));
+                assert_eq!(queue.admit(bytes, 1, Duration::from_secs(second)), Full);
+                queue.release(bytes);
+                assert_eq!(queue.room().now_or_never(), Some(()));
             }
         }
     }
