@@ -46,6 +46,7 @@ run_parts() {
     for name; do
         if ! declare -F "part_$name" >/dev/null; then
             printf '%s\n' "PART is one or more of these. Times are rough, for two cores, without the build." "${part_list[@]}" >&2
+            [ "$name" != list ] || exit 0
             exit 2
         fi
     done
