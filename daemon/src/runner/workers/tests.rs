@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::channel;
 
 use engine::Settings;
 use model::{Fields, Hashes, Point, Tags, Time, Value};
