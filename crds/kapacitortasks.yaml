@@ -79,9 +79,7 @@ spec:
                 nullable: true
                 type: string
               vars:
-                description: |-
-                  Values for the vars of the script or template, such as `warn: 80`, `period: 5m` or `groups: [host]`. The script
-                  determines their types. Write lambdas and regular expressions as strings.
+                description: 'Values for the vars of the script or template, such as `warn: 80`, `period: 5m` or `groups: [host]`. The script determines their types. Write lambdas and regular expressions as strings.'
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true

@@ -79,9 +79,7 @@ spec:
                 type: object
               allowExec:
                 default: false
-                description: |-
-                  Allows handlers of kind `exec`, so that every user who can define a handler can run programs in the pods. The
-                  default image contains no other programs.
+                description: Allows handlers of kind `exec`, so that every user who can define a handler can run programs in the pods. The default image contains no other programs.
                 type: boolean
               cluster:
                 default:
@@ -117,10 +115,7 @@ spec:
                     - message: cluster.gossipSyncInterval must be 0s, or from 1s to 1h
                       rule: duration(self) == duration('0s') || (duration(self) >= duration('1s') && duration(self) <= duration('1h'))
                   keysSecretRef:
-                    description: |-
-                      Key of a Secret with the keys that encrypt traffic between members: one per line, each 32 bytes in base64
-                      (`kapacitorctl keys generate`). The first encrypts, all decrypt. Changes need no restart. By default the
-                      operator generates one key.
+                    description: 'Key of a Secret with the keys that encrypt traffic between members: one per line, each 32 bytes in base64 (`kapacitorctl keys generate`). The first encrypts, all decrypt. Changes need no restart. By default the operator generates one key.'
                     nullable: true
                     properties:
                       key:
@@ -141,7 +136,7 @@ spec:
                     type: object
                   taskMembers:
                     default: 0
-                    description: Number of members that run each task; 0 means all. With 2 or more, a task goes on without a pause when a member fails. If it is set, more replicas carry more tasks.
+                    description: Number of members that run each task; 0 means all. With 2 or more, a task goes on without interruption when a member fails. If it is set, more replicas carry more tasks.
                     format: int32
                     maximum: 1000.0
                     minimum: 0.0
@@ -154,9 +149,7 @@ spec:
                 pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                 type: string
               env:
-                description: |-
-                  Environment variables of the members, such as KAPACITOR_SECTION_OPTION with a value from a Secret. Variables
-                  that the operator sets are rejected.
+                description: Environment variables of the members, such as KAPACITOR_SECTION_OPTION with a value from a Secret. Variables that the operator sets are rejected.
                 items:
                   description: EnvVar represents an environment variable present in a Container.
                   properties:
@@ -278,10 +271,7 @@ spec:
                 description: The address of members for InfluxDBs outside of the Kubernetes cluster.
                 properties:
                   addressTemplate:
-                    description: |-
-                      Address to use in subscriptions instead of the pod's host name: `host` or `host:port`, such as
-                      `kap-{ordinal}.example.com:{port}`. {ordinal} is the number of the pod, {name} its name, and {port} 9092. It
-                      must differ between members.
+                    description: 'Address to use in subscriptions instead of the pod''s host name: `host` or `host:port`, such as `kap-{ordinal}.example.com:{port}`. {ordinal} is the number of the pod, {name} its name, and {port} 9092. It must differ between members.'
                     maxLength: 253
                     nullable: true
                     pattern: ^([-a-zA-Z0-9._]|\{ordinal\}|\{name\})+(:(\{port\}|[0-9]*(\{ordinal\})?[0-9]*))?$
@@ -291,17 +281,13 @@ spec:
                       rule: self.contains('{ordinal}') || self.contains('{name}')
                 type: object
               externalUrl:
-                description: |-
-                  The address at which people open the status page, such as `https://kapacitor.example.com`. Silences and
-                  acknowledgements work under that name, and messages link to it.
+                description: The address at which people open the status page, such as `https://kapacitor.example.com`. Silences and acknowledgements work under that name, and messages link to it.
                 maxLength: 512
                 nullable: true
                 pattern: ^https?://[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?(/[-._~a-zA-Z0-9/]*)?$
                 type: string
               extraConfig:
-                description: |-
-                  Additional options of kapacitor.conf, as TOML. Options that the operator sets (host name, data directory,
-                  addresses, admin keys, InfluxDBs) are rejected. Do not put secrets here.
+                description: Additional options of kapacitor.conf, as TOML. Options that the operator sets (host name, data directory, addresses, admin keys, InfluxDBs) are rejected. Do not put secrets here.
                 maxLength: 65536
                 type: string
               http:
@@ -310,9 +296,7 @@ spec:
                 description: The HTTP API of the members.
                 properties:
                   adminKeySecretRef:
-                    description: |-
-                      Secret with the Ed25519 key that signs changes of membership, as PEM in `private-key.pem`. By default the
-                      operator generates one.
+                    description: Secret with the Ed25519 key that signs changes of membership, as PEM in `private-key.pem`. By default the operator generates one.
                     nullable: true
                     properties:
                       name:
@@ -334,9 +318,7 @@ spec:
                     properties:
                       key:
                         default: users.yaml
-                        description: |-
-                          Key in it: a YAML list of users, each with `name`, `password` or `password-hash` (bcrypt), `type`
-                          (normal or admin) and `permissions` (none, read, silence, api, config_api, write_points, all).
+                        description: 'Key in it: a YAML list of users, each with `name`, `password` or `password-hash` (bcrypt), `type` (normal or admin) and `permissions` (none, read, silence, api, config_api, write_points, all).'
                         maxLength: 253
                         minLength: 1
                         pattern: ^[-._a-zA-Z0-9]+$
@@ -403,9 +385,7 @@ spec:
                 maxItems: 16
                 type: array
               influxdb:
-                description: |-
-                  The InfluxDBs that send points to each member, and that tasks query and write to. Without any, points arrive
-                  only through the HTTP API.
+                description: The InfluxDBs that send points to each member, and that tasks query and write to. Without any, points arrive only through the HTTP API.
                 items:
                   description: One InfluxDB. Each member subscribes for itself, so that each receives every point.
                   properties:
@@ -426,10 +406,7 @@ spec:
                             rule: duration(self) > duration('0s') && duration(self) <= duration('24h')
                         policy:
                           default: BestEffort
-                          description: |-
-                            Applies if the InfluxDB does not respond when the resource is deleted, or when it has left the spec.
-                            BestEffort: give up after `deadline`, with a warning that lists the statements to run. Required: wait until it responds. Skip: never
-                            drop subscriptions in this InfluxDB.
+                          description: 'Applies if the InfluxDB does not respond when the resource is deleted, or when it has left the spec. BestEffort: give up after `deadline`, with a warning that lists the statements to run. Required: wait until it responds. Skip: never drop subscriptions in this InfluxDB.'
                           enum:
                           - BestEffort
                           - Required
@@ -437,9 +414,7 @@ spec:
                           type: string
                       type: object
                     credentialsSecretRef:
-                      description: |-
-                        Secret in the same namespace with the keys `influxdb-user` and `influxdb-password`, or
-                        `influxdb-token`.
+                      description: Secret in the same namespace with the keys `influxdb-user` and `influxdb-password`, or `influxdb-token`.
                       nullable: true
                       properties:
                         name:
@@ -477,9 +452,7 @@ spec:
                       pattern: ^[-._a-zA-Z0-9]+$
                       type: string
                     namespaces:
-                      description: |-
-                        Other namespaces whose tasks query and write only through this entry, so that InfluxDB decides by its login
-                        what they may do. `*` stands for all that no entry names. Members do not subscribe through such an entry.
+                      description: Other namespaces whose tasks query and write only through this entry, so that InfluxDB decides by its login what they may do. `*` stands for all that no entry names. Members do not subscribe through such an entry.
                       items:
                         maxLength: 63
                         minLength: 1
@@ -487,10 +460,7 @@ spec:
                       maxItems: 1000
                       type: array
                     subscriptionProtocol:
-                      description: |-
-                        Protocol of the subscriptions: http, https or udp. The default is https if the HTTP API uses TLS, else http.
-                        udp is cheapest for InfluxDB, but silently loses points while a member is busy or down, and InfluxDB must
-                        reach the pods on any port.
+                      description: 'Protocol of the subscriptions: http, https or udp. The default is https if the HTTP API uses TLS, else http. udp is cheapest for InfluxDB, but silently loses points while a member is busy or down, and InfluxDB must reach the pods on any port.'
                       enum:
                       - http
                       - https
@@ -528,7 +498,7 @@ spec:
                       description: CA and client certificate for https.
                       properties:
                         caSecretRef:
-                          description: Secret with the CA to trust, in `ca.crt`. The default image contains no CAs.
+                          description: Secret with the only CA to trust, in `ca.crt`. By default the public CAs and `trustedCA` are trusted.
                           nullable: true
                           properties:
                             name:
@@ -587,9 +557,7 @@ spec:
                   description: Files for the load directory of every member.
                   properties:
                     configMapRef:
-                      description: |-
-                        ConfigMap whose keys are file names, such as `cpu.tick` or `pager.yaml`. Changes reach all members without a
-                        restart. If several ConfigMaps of one kind have the same key, the last one wins.
+                      description: ConfigMap whose keys are file names, such as `cpu.tick` or `pager.yaml`. Changes reach all members without a restart. If several ConfigMaps of one kind have the same key, the last one wins.
                       properties:
                         name:
                           description: Its name.
@@ -646,9 +614,7 @@ spec:
                         maxProperties: 50
                         type: object
                       loginSecretRef:
-                        description: |-
-                          Secret with the keys `username` and `password`: the login of Prometheus where `http.authEnabled` is
-                          set. Its user needs the permission read.
+                        description: 'Secret with the keys `username` and `password`: the login of Prometheus where `http.authEnabled` is set. Its user needs the permission read.'
                         nullable: true
                         properties:
                           name:
@@ -667,9 +633,7 @@ spec:
                   items:
                     type: string
                   type: array
-                description: |-
-                  The databases whose points the stream tasks of each other namespace get, such as `team-a: [telegraf]`. `*`
-                  stands for all namespaces, or for all databases. For queries and writes, see `influxdb[].namespaces`.
+                description: 'The databases whose points the stream tasks of each other namespace get, such as `team-a: [telegraf]`. `*` stands for all namespaces, or for all databases. For queries and writes, see `influxdb[].namespaces`.'
                 type: object
               namespaceLimit:
                 default: 200
@@ -678,9 +642,7 @@ spec:
                 minimum: 0.0
                 type: integer
               namespaceSelector:
-                description: |-
-                  Selects other namespaces whose tasks, templates and handlers run here. Empty selects all. The cluster's own
-                  namespace must be in `sharedClusterNamespaces` of the operator's chart.
+                description: Selects other namespaces whose tasks, templates and handlers run here. Empty selects all. The cluster's own namespace must be in `sharedClusterNamespaces` of the operator's chart.
                 nullable: true
                 properties:
                   matchExpressions:
@@ -845,19 +807,13 @@ spec:
                         type: object
                     type: object
                   spec:
-                    description: |-
-                      A PodSpec to merge. Lists whose entries have names (containers, volumes) are merged by name; other lists are
-                      replaced. The member's container is `kapacitord`. Fields that the operator depends on (command, host name, its
-                      volumes and variables) are rejected. So is access to the node (privileges, host paths and namespaces,
-                      `nodeName`, other ServiceAccounts), unless the operator's chart allows it.
+                    description: A PodSpec to merge. Lists whose entries have names (containers, volumes) are merged by name; other lists are replaced. The member's container is `kapacitord`. Fields that the operator depends on (command, host name, its volumes and variables) are rejected. So is access to the node (privileges, host paths and namespaces, `nodeName`, other ServiceAccounts), unless the operator's chart allows it.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
               replicas:
                 default: 3
-                description: |-
-                  Desired number of members; 0 stops all, and keeps volumes and membership. Fewer than 3 cannot lose a
-                  member and restart another at the same time.
+                description: Desired number of members; 0 stops all, and keeps volumes and membership. Fewer than 3 cannot lose a member and restart another at the same time.
                 format: int32
                 maximum: 100.0
                 minimum: 0.0
@@ -896,9 +852,7 @@ spec:
                     maxProperties: 100
                     type: object
                   externalTrafficPolicy:
-                    description: |-
-                      The pods to which a node passes traffic from outside. `Local` keeps the addresses of clients, so that
-                      `networkPolicy.peers` can name them.
+                    description: The pods to which a node passes traffic from outside. `Local` keeps the addresses of clients, so that `networkPolicy.peers` can name them.
                     enum:
                     - Cluster
                     - Local
@@ -956,9 +910,7 @@ spec:
                 properties:
                   size:
                     default: 8Gi
-                    description: |-
-                      Size of each member's volume. Volumes grow if the storage class has allowVolumeExpansion. They never shrink, so a
-                      smaller size applies only to new ones.
+                    description: Size of each member's volume. Volumes grow if the storage class has allowVolumeExpansion. They never shrink, so a smaller size applies only to new ones.
                     maxLength: 20
                     pattern: ^[1-9][0-9]*(\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
                     type: string
@@ -971,18 +923,14 @@ spec:
                     type: string
                   whenDeleted:
                     default: Retain
-                    description: |-
-                      Policy for all volumes when the resource is deleted: Delete, or Retain, so that a new resource with the same
-                      name gets the same members.
+                    description: 'Policy for all volumes when the resource is deleted: Delete, or Retain, so that a new resource with the same name gets the same members.'
                     enum:
                     - Delete
                     - Retain
                     type: string
                   whenScaled:
                     default: Delete
-                    description: |-
-                      Policy for the volume of a member that is removed because `replicas` is lowered: Delete or Retain. Stopping
-                      (`replicas: 0`) removes no member.
+                    description: 'Policy for the volume of a member that is removed because `replicas` is lowered: Delete or Retain. Stopping (`replicas: 0`) removes no member.'
                     enum:
                     - Delete
                     - Retain
@@ -1027,9 +975,7 @@ spec:
                 description: TLS of the members.
                 properties:
                   api:
-                    description: |-
-                      Certificate of the HTTP API, port 9092, for the host names of all members, such as
-                      `*.demo-members.default.svc.cluster.local`, and for the Service. None: plain HTTP.
+                    description: 'Certificate of the HTTP API, port 9092, for the host names of all members, such as `*.demo-members.default.svc.cluster.local`, and for the Service. None: plain HTTP.'
                     nullable: true
                     properties:
                       caSecretName:
@@ -1053,9 +999,7 @@ spec:
                     nullable: true
                     properties:
                       issuerRef:
-                        description: |-
-                          The issuer. Its CA must be in the Secret that cert-manager writes, as with issuers of
-                          type CA: members, the operator and Prometheus trust that one alone.
+                        description: 'The issuer. Its CA must be in the Secret that cert-manager writes, as with issuers of type CA: members, the operator and Prometheus trust that one alone.'
                         properties:
                           group:
                             default: cert-manager.io
@@ -1088,9 +1032,7 @@ spec:
                 - message: tls.api and tls.certManager exclude each other
                   rule: '!has(self.api) || !has(self.certManager)'
               trustedCA:
-                description: |-
-                  Certificate authorities that are trusted for receivers and InfluxDBs, in addition to the
-                  public ones. A change of the certificates restarts the members.
+                description: Certificate authorities that are trusted for receivers and InfluxDBs, in addition to the public ones. A change of the certificates restarts the members.
                 nullable: true
                 properties:
                   key:
@@ -1203,10 +1145,7 @@ spec:
                             rule: duration(self) > duration('0s') && duration(self) <= duration('24h')
                         policy:
                           default: BestEffort
-                          description: |-
-                            Applies if the InfluxDB does not respond when the resource is deleted, or when it has left the spec.
-                            BestEffort: give up after `deadline`, with a warning that lists the statements to run. Required: wait until it responds. Skip: never
-                            drop subscriptions in this InfluxDB.
+                          description: 'Applies if the InfluxDB does not respond when the resource is deleted, or when it has left the spec. BestEffort: give up after `deadline`, with a warning that lists the statements to run. Required: wait until it responds. Skip: never drop subscriptions in this InfluxDB.'
                           enum:
                           - BestEffort
                           - Required
@@ -1240,7 +1179,7 @@ spec:
                       description: CA and client certificate for https.
                       properties:
                         caSecretRef:
-                          description: Secret with the CA to trust, in `ca.crt`. The default image contains no CAs.
+                          description: Secret with the only CA to trust, in `ca.crt`. By default the public CAs and `trustedCA` are trusted.
                           nullable: true
                           properties:
                             name:

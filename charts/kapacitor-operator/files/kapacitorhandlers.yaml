@@ -52,16 +52,12 @@ spec:
                 maxLength: 4096
                 type: string
               notify:
-                description: |-
-                  Makes the handler group, remind and escalate, and send the end of each alert that it has sent. The options are
-                  group-by, wait, interval, repeat, after, during, except, fallback and message; `{}` gives the defaults.
+                description: Makes the handler group, remind and escalate, and send the end of each alert that it has sent. The options are group-by, wait, interval, repeat, after, during, except, fallback and message; `{}` gives the defaults.
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
               options:
-                description: |-
-                  The options of this kind. Any string can be replaced by `{secretKeyRef: {name: NAME, key: KEY}}`, which reads
-                  it from a Secret in this namespace.
+                description: 'The options of this kind. Any string can be replaced by `{secretKeyRef: {name: NAME, key: KEY}}`, which reads it from a Secret in this namespace.'
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
