@@ -240,6 +240,11 @@ impl Plan {
         self.all::<Alert>().any(Alert::uses_inhibition)
     }
 
+    /// True if a point can make the task inhibit other alerts. A `deadman` does so on a timer.
+    pub fn inhibits_on_points(&self) -> bool {
+        self.all::<Alert>().any(Alert::inhibits_on_points)
+    }
+
     /// True if the task has alerts that others can inhibit by their category.
     pub fn has_category(&self) -> bool {
         self.all::<Alert>().any(|alert| !alert.category.is_empty())

@@ -105,7 +105,7 @@ impl Runner {
             key,
             &spec.settings.dbrps,
             &spec.plan.wanted(),
-            Target { inbox: worker.inbox(), queue },
+            Target { inbox: worker.inbox(&spec.plan), queue },
         );
         drop(held_writes);
         self.handles.lock().insert(definition.id.clone(), handle);

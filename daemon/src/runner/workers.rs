@@ -32,7 +32,7 @@ pub(crate) use running::{Need, Remains, RunningTask, StartSupplier, Supply};
 pub(crate) use turns::Load;
 
 use self::account::{Round, Stopwatch};
-use self::job_queue::{JobQueue, REST};
+use self::job_queue::{JobQueue, REST, UrgentInbox};
 use self::turns::Reader;
 use super::udf::Agent;
 use crate::input::ingest::Inbox;
@@ -102,7 +102,7 @@ pub(crate) enum Job {
     Crash { key: TaskKey, panic: Panic },
     /// Drop the points held for a task that will not restart.
     Forget { key: TaskKey },
-    /// Recheck the tasks that wait for room for their output.
+    /// End a rest, and recheck the tasks that wait for room for their output.
     Wake,
     /// Recheck all tasks, because they may have missed writes.
     Check,
@@ -163,9 +163,14 @@ impl Worker {
         worker
     }
 
-    /// The inbox that all tasks of this worker share.
-    pub(crate) fn inbox(&self) -> Arc<dyn Inbox> {
-        self.jobs.clone()
+    /// The inbox for the points of a task. The cause of an inhibition must not wait for the end of
+    /// a rest, because its symptoms would overtake it in other tasks.
+    pub(crate) fn inbox(&self, plan: &engine::Plan) -> Arc<dyn Inbox> {
+        if plan.inhibits_on_points() {
+            Arc::new(UrgentInbox(self.jobs.clone()))
+        } else {
+            self.jobs.clone()
+        }
     }
 
     /// Queues a job. Jobs run in order.

@@ -189,6 +189,10 @@ impl Alert {
         !self.inhibits.is_empty() || !self.category.is_empty()
     }
 
+    pub(crate) fn inhibits_on_points(&self) -> bool {
+        !self.inhibits.is_empty() && self.watched.is_none()
+    }
+
     pub(crate) fn check_templates(&self) -> Result<(), String> {
         templates::Templates::parse(self, &jiff::tz::TimeZone::UTC).map(drop)
     }

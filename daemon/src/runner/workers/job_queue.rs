@@ -2,9 +2,10 @@
 //!
 //! A thread that has slept finds little in the caches, so waking it costs more than the points of
 //! a small write. A worker that has taken points therefore *rests*, and takes the next small writes
-//! together. Any other job ends the rest, so no reader waits for it. See decision 027.
+//! together. Any other job ends the rest, such as reading from a task. See decision 027.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 use engine::TaskKey;
@@ -124,5 +125,19 @@ impl Inbox for JobQueue {
 
     fn note_dropped(&self, key: TaskKey) {
         self.push(Job::Dropped { key });
+    }
+}
+
+/// An inbox whose points end a rest.
+pub(super) struct UrgentInbox(pub(super) Arc<JobQueue>);
+
+impl Inbox for UrgentInbox {
+    fn take(&self, key: TaskKey, points: Points) {
+        self.0.take(key, points);
+        self.0.push(Job::Wake);
+    }
+
+    fn note_dropped(&self, key: TaskKey) {
+        self.0.note_dropped(key);
     }
 }

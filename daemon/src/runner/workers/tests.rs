@@ -16,6 +16,10 @@ use super::*;
 use crate::cluster::member_handle::MemberHandle;
 use crate::runner::script;
 
+/// A time that a passing test never waits for, and one that it does.
+const LONG: Duration = Duration::from_secs(30);
+const SHORT: Duration = Duration::from_millis(20);
+
 /// A member that accepts no events, and servers that never respond.
 struct StalledHost {
     member: MemberHandle,
@@ -121,12 +125,12 @@ async fn a_slow_task_holds_up_no_other_while_it_is_awaited_saved_and_stopped() {
     let (cheap, of_cheap, start) = running(2, "cheap", "stream|from()|httpOut('o')");
     worker.give(Job::Start(Box::new(start)));
     // These take minutes.
-    worker.inbox().take(slow, points(100_000, 1, &queue));
+    worker.jobs.take(slow, points(100_000, 1, &queue));
     let others = async {
         let snapshot = worker.look(slow, |running| running.replica.snapshot(clock::now()));
         assert!(snapshot.await.flatten().is_some());
         for _ in 0..100 {
-            worker.inbox().take(cheap, points(1, 1, &of_cheap));
+            worker.jobs.take(cheap, points(1, 1, &of_cheap));
         }
         assert_eq!(collected(&worker, cheap, 1).await, 100);
         let (done, stopped) = oneshot::channel();
@@ -150,7 +154,7 @@ async fn a_task_with_too_many_queued_events_keeps_its_points_and_others_go_on() 
     worker.give(Job::Start(Box::new(start)));
     let bytes = 1000;
     for (key, queue) in [(alerting, &queue), (other, &of_other)] {
-        worker.inbox().take(key, points(5000, bytes, queue));
+        worker.jobs.take(key, points(5000, bytes, queue));
     }
     assert_eq!(collected(&worker, other, 1).await, 5000);
     assert_eq!(collected(&worker, alerting, 1).await, MAX_SLICE);
@@ -168,7 +172,7 @@ async fn looking_at_many_tasks_waits_for_none_of_their_points() {
     // Keep the worker busy until both the points and the read are queued.
     let (ends, end) = channel::<()>();
     let busy = worker.look_at(vec![key], move |_| end.recv().is_ok());
-    worker.inbox().take(key, points(5000, 1000, &queue));
+    worker.jobs.take(key, points(5000, 1000, &queue));
     let taken = |running: &RunningTask| running.task().stats(Time(0)).nodes[1].collected;
     let seen = worker.look_at(vec![key, TaskKey(9)], move |r| (taken(r), r.queue.waiting()));
     ends.send(()).expect("the worker listens");
@@ -191,7 +195,7 @@ async fn a_panic_while_a_task_is_read_removes_only_that_task_and_frees_its_queue
             let task = spec.start().expect("it starts");
             start.replica = Replica::starting(spec, task, clock::both(), &log);
             worker.give(Job::Start(Box::new(start)));
-            worker.inbox().take(key, points(1, 1000, &queue));
+            worker.jobs.take(key, points(1, 1000, &queue));
             (key, queue)
         });
     assert_eq!(worker.look(a, |_| panic!("a bug")).await, None::<()>);
@@ -222,7 +226,7 @@ async fn a_task_whose_agent_is_full_keeps_its_points() {
     let wake: crate::runner::udf::Wake = Arc::new(|| {});
     start.agents = functions.start(&"t".into(), vec![spec], &wake).into();
     worker.give(Job::Start(Box::new(start)));
-    worker.inbox().take(key, points(20_000, 1, &queue));
+    worker.jobs.take(key, points(20_000, 1, &queue));
     let taken = collected(&worker, key, 2).await;
     assert!((5000..=5000 + MAX_SLICE).contains(&taken), "5 000 and what is begun: {taken}");
     worker.give(Job::End);
@@ -230,8 +234,6 @@ async fn a_task_whose_agent_is_full_keeps_its_points() {
 
 #[test]
 fn only_a_few_points_wait_for_the_end_of_a_rest() {
-    const LONG: Duration = Duration::from_secs(30);
-    const SHORT: Duration = Duration::from_millis(20);
     let queue = TaskQueue::default();
     let write = |bytes| Job::Points(vec![(TaskKey(1), points(1, bytes, &queue))]);
     let half = WORTH_WAKING_BYTES / 2;
@@ -268,4 +270,22 @@ async fn no_one_waits_for_a_worker_that_has_ended() {
     }
     let answer = tokio::time::timeout(Duration::from_secs(10), worker.look(TaskKey(1), |_| ()));
     assert_eq!(answer.await, Ok(None));
+}
+
+#[test]
+fn a_point_that_may_inhibit_other_alerts_ends_a_rest() {
+    for (nodes, wakes) in [
+        ("|alert().crit(lambda: TRUE).inhibit('host')", true),
+        ("|alert().crit(lambda: TRUE).category('host')", false),
+        ("|deadman(0.0, 1m).inhibit('host')", false),
+    ] {
+        let (key, queue, task) = running(1, "t", &format!("stream|from(){nodes}"));
+        let worker = Worker { jobs: Arc::new(JobQueue::new(LONG)) };
+        worker.jobs.take(key, points(1, 1, &queue));
+        worker.jobs.pop();
+        worker.inbox(&task.replica.spec().plan).take(key, points(1, 1, &queue));
+        let deadline = clock::elapsed() + if wakes { LONG / 2 } else { SHORT };
+        worker.jobs.wait_until(deadline);
+        assert_eq!(clock::elapsed() < deadline, wakes, "{nodes}");
+    }
 }
