@@ -112,7 +112,7 @@ async fn responses_are_compressed_if_the_client_accepts_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_level_is_changed_in_any_case_of_its_name() {
     let daemon = Daemon::start().await;
-    assert_eq!(daemon.log_level(), Level::Debug);
+    assert_eq!(daemon.log_level(), Level::Info);
     for (name, level) in [("error", Level::Error), ("INFO", Level::Info), ("Debug", Level::Debug)] {
         let answer = daemon.ask("POST", "/loglevel", &json!({"level": name}).to_string()).await;
         assert_eq!((answer.status, daemon.log_level()), (204, level));

@@ -225,10 +225,11 @@ fn series_are_looked_up_in_the_influxdb_that_has_their_database() {
     let Some(mut member) = Member::prepare() else { return };
     follow(&mut member, &default);
     member.set("[[influxdb]]", "default", "true");
-    member.set_variable("KAPACITOR_INFLUXDB_1_NAME", "other");
-    member.set_variable("KAPACITOR_INFLUXDB_1_ENABLED", "true");
-    member.set_variable("KAPACITOR_INFLUXDB_1_URLS_0", &other.url());
-    member.set_variable("KAPACITOR_INFLUXDB_1_DISABLE_SUBSCRIPTIONS", "true");
+    let second = "[[influxdb]] # the second";
+    member.set(second, "name", "'other'");
+    member.set(second, "enabled", "true");
+    member.set(second, "urls", &format!("[{:?}]", other.url()));
+    member.set(second, "disable-subscriptions", "true");
     member.run();
     member.define("load", &script("load", "ALERT"));
     explains(&member, "load", "host=bd1", "no-data", r#"did you mean "db1"?"#);

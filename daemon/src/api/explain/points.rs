@@ -164,8 +164,8 @@ fn measurements(inquiry: &Inquiry<'_>) -> BTreeSet<Measurements> {
     all
 }
 
-/// Each of the task's measurements, with each InfluxDB that stores it. Without a subscription,
-/// Telegraf usually writes to the default InfluxDB, too.
+/// Each of the task's measurements, with each InfluxDB that stores it, or else with the default
+/// one.
 fn sources(inquiry: &Inquiry<'_>) -> Vec<(Measurements, Arc<Client>)> {
     let context = &inquiry.app.tasks.runner.context;
     let clients = context.influxdbs.now();

@@ -112,7 +112,7 @@ mod tests {
                 "id": "t", "template_id": "", "kind": "stream", "script": "stream",
                 "dbrps": [{"db": "d", "rp": "r"}], "status": "enabled", "privileged": false,
                 "vars": {"hold": {"type": "duration", "value": 1_000_000_000}},
-                "created": 1, "modified": 1,
+                "created": 1, "modified": 1, "modified_by": "", "has_run": false, "reloads": 0,
             });
             task[key] = value;
             let text = task_file(&serde_json::from_value(task).expect("a task")).text;
