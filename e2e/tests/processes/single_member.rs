@@ -231,7 +231,7 @@ fn the_log_level_changes_while_it_runs() {
     until(SOON, "requests are logged", || if requests() == 1 { Ok(()) } else { Err(requests()) });
     member.send("POST", "/loglevel", &json!({"level": "ERROR"})).expect("accepted");
     member.json("/tasks").expect("listed");
-    member.send("POST", "/loglevel", &json!({"level": "INFO"})).expect("accepted");
+    member.send("POST", "/loglevel", &json!({"level": "DEBUG"})).expect("accepted");
     member.json("/tasks?limit=1").expect("listed");
     until(SOON, "requests are logged again", || {
         if member.log().contains("limit=1") { Ok(()) } else { Err("no line of it") }
