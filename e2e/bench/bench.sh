@@ -18,14 +18,14 @@ on_disk() {
 # in_memory SCRIPT [OPTION…]: for ratios that a disk of uneven speed would distort.
 in_memory() { step "e2e/bench/$1" "${@:2}" --programs "$programs" --data /dev/shm; }
 
-part site 8 'a usual site, compared with InfluxDB and Prometheus'
+part site 5 'a usual site, compared with InfluxDB and Prometheus'
 part_site() {
     packages influxdb prometheus prometheus-alertmanager
     build kapacitord
     on_disk usual_site.py
 }
 
-part counts 5 'instructions and bytes, compared with their recorded values'
+part counts 6 'instructions and bytes, compared with their recorded values'
 part_counts() {
     packages valgrind
     build kapacitord

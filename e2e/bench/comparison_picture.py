@@ -2,9 +2,9 @@
 
 import typing
 
-# The original cannot be installed from Debian. These figures are from the table "Points" in
-# docs/benchmarks.md, for the workload "window" with one task: name, microseconds of CPU per point,
-# resident megabytes.
+# The original cannot be installed from Debian. These figures are from one earlier run of points.py
+# with both, for the workload "window" with one task: name, microseconds of CPU per point, resident
+# megabytes.
 RECORDED = [('kapacitord', 0.85, 33), ('Kapacitor 1.8.3', 3.67, 202)]
 WIDTH, HEIGHT = 880, 420
 LEFT = 190  # of the first column
