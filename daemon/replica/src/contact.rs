@@ -341,11 +341,9 @@ impl Contact {
     }
 
     /// True if a member that gossip has down is still worth sending a write to. After this member
-    /// has been without a network, gossip takes seconds to find the others.
+    /// has started or been without a network, gossip takes a while to find the others.
     pub fn may_be_up(&self, id: MemberId) -> bool {
-        self.is_cut_off()
-            || self.is_reconnecting(self.stalls.last_run())
-            || self.answering().contains(&id)
+        self.is_cut_off() || self.is_reconnecting(self.stalls.last_run()) || !self.is_silent(id)
     }
 
     /// True if some other member answers comparisons, even if gossip has it down.
@@ -396,5 +394,23 @@ impl Contact {
         let is_strict = self.compared <= self.strict_until;
         let valid_until = if is_strict { self.compared } else { self.compared + GRACE };
         valid_until.max(tried.filter(|_| self.is_cut_off()).unwrap_or_default())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_that_has_just_started_forwards_writes_until_a_comparison_fails() {
+        let [first, second] = [1, 2].map(|n| MemberId::from_uuid(uuid::Uuid::from_u128(n)));
+        let now = Instant::START;
+        let mut contact = Contact::default();
+        assert!(contact.may_be_up(first), "before the peers are known");
+        contact.set_peers(now, &[first, second].map(|id| Peer { id, is_up: false }));
+        assert!(contact.may_be_up(first), "before gossip has found them");
+        contact.failed(now, first, now);
+        assert!(!contact.may_be_up(first));
+        assert!(contact.may_be_up(second));
     }
 }
