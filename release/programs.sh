@@ -4,6 +4,7 @@
 #   programs.sh [amd64|arm64]    default: the architecture of this machine
 # A native build needs only Rust and musl-tools. A cross build also needs Python.
 # ONLY="NAME…" builds only these programs. It may name `simulate`, which is not shipped.
+# SYMBOLS=1 builds for a profiler: each function keeps its name and its own code.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 target=$(release/target.sh "${1-}")
@@ -30,6 +31,7 @@ fi
 # Unpacked relocations would take 5 % of the program, and all of them are read at each start.
 # Identical functions would take 3 %.
 small="-Clink-arg=-zpack-relative-relocs -Clink-arg=--icf=all"
+[ -z "${SYMBOLS-}" ] || small=-Cstrip=debuginfo
 # With full RELRO, rustc makes each call into another crate through a table of addresses, which is
 # seldom in the cache. So only the linker is asked for it; the program is as well protected.
 direct_calls="-Crelro-level=partial -Clink-arg=-znow"

@@ -237,6 +237,11 @@ def print_table(results):
         print('| %s | %s |' % (result.name, ' | '.join(result.cells())))
 
 
+def raise_file_limit():
+    _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))  # each host takes six sockets
+
+
 def main():
     parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
     parser.add_argument('--programs', required=True, help='directory of kapacitord')
@@ -250,8 +255,8 @@ def main():
     arguments = parser.parse_args()
     if not 0 < arguments.busy <= arguments.hosts:
         parser.error('--busy must be between 1 and --hosts')
-    _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))  # each host takes six sockets
+        raise_file_limit()
+
     results = asyncio.run(measure(arguments))
     print_table(results)
     if not arguments.baseline:
