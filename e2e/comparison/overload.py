@@ -22,7 +22,7 @@ from harness.checks import CheckFailed, until
 from lab import DELAY, PATIENCE, seconds
 from load import Load
 from truth import UNDER_WAY, Truth
-from verdict import Comparison, Phase, task_of
+from verdict import Comparison, Finding, Phase, task_of
 
 WITHOUT_DEADMAN = 'threshold', 'mean', 'duration', 'derivative', 'average'
 WARM_UP = 20  # seconds until all series exist
@@ -186,11 +186,24 @@ def follows_from(finding, gap):
     return is_of_task and gap.first - UNDER_WAY <= finding.time <= gap.last + GAP_MATTERS_FOR
 
 
+def repeated_deadmen(comparison):
+    """The `deadman` alerts that came for their true interval, and again for the next one.
+
+    A starved member may read the deciding write long after it was sent. The level is right, so
+    these count as duplicates.
+    """
+    true = (alert for alert in comparison.truth.alerts if task_of(alert.id) == 'deadman')
+    again = {Finding('false', alert.id, alert.time + tasks.DEADMAN_INTERVAL, alert.level) for alert in true}
+    return again.intersection(comparison.findings)
+
+
 def checks(case, comparison, gaps):
     n = comparison.total
-    wrong = [f for f in comparison.findings if f.column in ('lost', 'false')]
+    repeated = repeated_deadmen(comparison)
+    duplicates = n['duplicates'] + len(repeated)
+    wrong = [f for f in comparison.findings if f.column in ('lost', 'false') and f not in repeated]
     # long.sh reads the first two numbers.
-    seen = '%d lost of %d, %d false' % (n['lost'], n['alerts'], n['false'])
+    seen = '%d lost of %d, %d false' % (n['lost'], n['alerts'], n['false'] - len(repeated))
     yield 'changes of level follow from the data', n['alerts'] > 0, n['alerts']
     if case.may_have_gaps:
         others = sum(not any(follows_from(f, gap) for gap in gaps) for f in wrong)
@@ -198,7 +211,7 @@ def checks(case, comparison, gaps):
     else:
         yield 'no change is lost or false', not wrong, seen
     allowed = n['alerts'] // CHANGES_PER_DUPLICATE if case.may_repeat else 0
-    yield 'at most %d changes arrive again' % allowed, n['duplicates'] <= allowed, '%d duplicates' % n['duplicates']
+    yield 'at most %d changes arrive again' % allowed, duplicates <= allowed, '%d duplicates' % duplicates
     yield 'no alert is stuck at a wrong level', not n['stuck'], '%d stuck' % n['stuck']
 
 
