@@ -1,7 +1,7 @@
 //! The outside view of a run, which the checks read: raised events, arrivals at the receiver,
 //! faults, and the events that follow from the data.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use alert::{Body, Level};
@@ -77,6 +77,8 @@ pub struct EventHistory {
     pub handlers: Vec<Str>,
     /// Attempts that the receiver accepted or finally refused, by handler, oldest first.
     pub arrivals: BTreeMap<Str, Vec<(Duration, usize)>>,
+    /// The arrivals that were refusals.
+    pub(crate) refusals: BTreeSet<(Duration, usize)>,
     /// The only disk that held the event was lost.
     pub(crate) is_lost_with_disk: bool,
     /// A member raised it while it was cut off, and then dropped it for the state of another
@@ -116,9 +118,14 @@ pub struct Observed {
     pub(crate) lost_disks: Vec<(Duration, usize)>,
     /// When writers sent several batches at once, which can overtake each other, and their hosts.
     pub(crate) bursts: Vec<(Duration, usize)>,
+    /// When InfluxDB answered the read of a task, and its id.
+    pub(crate) reads: Vec<(Duration, Str)>,
+    /// When clocks were set ahead, and by how much.
+    pub(crate) clocks_ahead: BTreeMap<Duration, Duration>,
     /// The times at which tasks were saved.
     pub(crate) saved: Vec<Duration>,
     /// The last time at which a task started with neither a copy nor its previous version.
+    /// If that was in a partition, this is its end: only then do all writers reach the task.
     pub(crate) loaded: Duration,
     /// The events that follow from the data, and when each is *due*: a member that gets each write
     /// at once can raise it then.
@@ -128,6 +135,13 @@ pub struct Observed {
 impl Observed {
     pub fn event(&mut self, name: &EventName) -> &mut EventHistory {
         self.events.entry(name.clone()).or_default()
+    }
+
+    pub(crate) fn end_partition(&mut self, now: Duration) {
+        let last = self.faults.iter().rfind(|fault| fault.kind == FaultKind::Partition);
+        if last.is_some_and(|partition| partition.from <= self.loaded) {
+            self.loaded = now;
+        }
     }
 
     /// All events with the id of this one, by time.

@@ -26,6 +26,8 @@ pub(crate) struct Truth {
     levels: BTreeMap<(Str, Str), Level>,
     /// The ids and the ends of the intervals in which a `deadman` has counted only repeated points.
     pub(crate) only_repeats: BTreeSet<(Str, Duration)>,
+    /// The ids of a `deadman`, and the times at which it was given repeated points.
+    pub(crate) repeats: BTreeSet<(Str, Duration)>,
     /// The events that the caller has yet to take, and when each is due.
     pub(crate) events: Vec<(EventName, Duration)>,
 }
@@ -69,6 +71,7 @@ impl Truth {
             hosts,
             levels: BTreeMap::new(),
             only_repeats: BTreeSet::new(),
+            repeats: BTreeSet::new(),
             events: Vec::new(),
         }
     }
@@ -87,6 +90,8 @@ impl Truth {
                 history.accepted.push(now);
                 self.judge_host(now, batch.host);
                 self.judge_rack(now, batch.host);
+            } else if sample.has_beat {
+                self.repeats.insert((format!("{}-h{}", self.task, batch.host).into(), now));
             }
         }
     }

@@ -10,6 +10,8 @@ use crate::fleet::Batch;
 /// The values of [`crate::Settings::spread`]. With the second, members get their writes in
 /// different orders, and take many for late.
 pub(crate) const SPREADS: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(900)];
+/// The longest delay of a member that gets its writes late.
+pub(crate) const MAX_DATA_LAG: Duration = Duration::from_secs(30);
 
 /// Where the writers send their points.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]

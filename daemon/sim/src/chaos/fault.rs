@@ -16,12 +16,11 @@ use crate::observed::Fault;
 use crate::receiver::Receiver;
 use crate::simulate::value_name;
 use crate::world::{World, addresses};
-use crate::write::Inflow;
+use crate::write::{Inflow, MAX_DATA_LAG};
 
 /// With this MTU a probe still passes, but not one that carries many updates.
 const SMALL_MTU: usize = 200;
 const HIGH_LATENCY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(150));
-const MAX_DATA_LAG: Duration = Duration::from_secs(30);
 /// In nanoseconds.
 const MINUTE: i64 = 60_000_000_000;
 /// The mean times for which a throttled process is paused, and runs.
@@ -343,7 +342,11 @@ impl ChaosRun<'_> {
                 self.throttled.remove(&n);
                 world.resume(n);
             }
-            FaultKind::Partition | FaultKind::Udp | FaultKind::Tcp => world.network.heal(),
+            FaultKind::Partition => {
+                world.network.heal();
+                world.observed.end_partition(world.now);
+            }
+            FaultKind::Udp | FaultKind::Tcp => world.network.heal(),
             FaultKind::Loss | FaultKind::Mtu | FaultKind::Latency => {
                 world.network.quality = LinkQuality::default();
             }

@@ -95,9 +95,14 @@ impl World {
             let mut last = BTreeMap::new();
             for (name, event) in self.observed.of_id(&right) {
                 for (handler, arrivals) in &event.arrivals {
-                    let arrival = (arrivals[arrivals.len() - 1], name.level);
-                    let latest = last.entry(&**handler).or_insert(arrival);
-                    *latest = arrival.max(*latest);
+                    // Members can do nothing about a refusal of the right level. The refusal of a
+                    // wrong one leaves the receiver as it was.
+                    let counts = |arrival: &&_| {
+                        name.level == right.level || !event.refusals.contains(arrival)
+                    };
+                    let Some(&arrival) = arrivals.iter().rfind(counts) else { continue };
+                    let latest = last.entry(&**handler).or_insert((arrival, name.level));
+                    *latest = (arrival, name.level).max(*latest);
                 }
             }
             last.remove(COMES_AND_GOES);

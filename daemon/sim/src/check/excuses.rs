@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use super::RECOVERY;
 use super::case::Case;
-use super::case::Deviation::{False, Late, Level, Lost, Order, Report, Total, Twice, Unrepeated};
+use super::case::Deviation::{
+    False, Late, Level, Lost, Missed, Order, Report, Total, Twice, Unrepeated,
+};
 use crate::chaos::FaultKind::{
     self, Clock, ClockFarBehind, Edit, Influxdb, Kill, LateData, LostData, LostDisk, Offline,
     OldDisk, Overflow, Partition, Pause, Power, Receiver, RepeatedData, Subscriptions, Tcp,
@@ -17,12 +19,15 @@ use crate::node::true_time;
 use crate::observed::{EventName, Fault};
 use crate::rules::{DEADMAN_INTERVAL, DEADMAN_TOPIC, EDITED_TOPIC, RACK_TOPIC};
 use crate::world::{PLACEMENT_DELAY, SNAPSHOT_INTERVAL, World};
+use crate::write::MAX_DATA_LAG;
 
 /// An event is delivered and reported to the other members within this time after it is due.
 const IN_FLIGHT: Duration = Duration::from_secs(2);
 /// A fault affects events up to this long after its end, by their own time: writers retry for 20 s,
 /// and the windows of the rules cover another 20 s.
 const AFTERMATH: Duration = Duration::from_secs(40);
+/// A clock that is this far ahead makes a retried point look 15 minutes old, like a backlog.
+const BACKLOG_SKEW: Duration = Duration::from_mins(14);
 
 /// An excuse for what happens in a single fault.
 struct Excuse {
@@ -71,6 +76,25 @@ const EXCUSES: &[Excuse] = &[
         name: "deadman-by-arrival",
         faults: &[Power, Subscriptions, Influxdb, Overflow, Upgrade, RepeatedData, Clock],
         applies: |case, _, _| &*case.name.topic == DEADMAN_TOPIC,
+    },
+    // If all members of a task were cut off, one reads the last seconds from InfluxDB. A `deadman`
+    // counts those points at their own times (rare-cases.md).
+    Excuse {
+        name: "deadman-by-read",
+        faults: &[Partition, Tcp, Offline, Pause, Throttle],
+        applies: counts_read_points,
+    },
+    // Members agree on the time of a write, but not on that of its repeat (rare-cases.md).
+    Excuse { name: "deadman-by-late-repeat", faults: &[LateData], applies: counts_late_repeat },
+    // A member whose clock is far ahead takes all points for a backlog, for which only changes of
+    // level are sent (rare-cases.md).
+    Excuse {
+        name: "repeat-in-backlog",
+        faults: &[Clock],
+        applies: |case, fault, world| {
+            let is_far_ahead = world.observed.clocks_ahead.get(&fault.from) > Some(&BACKLOG_SKEW);
+            case.deviation == Unrepeated && is_far_ahead
+        },
     },
     // Only changes of level are sent for a gap (changes-and-gaps.md).
     Excuse {
@@ -139,6 +163,7 @@ const EXCUSES: &[Excuse] = &[
         applies: |case, fault, world| {
             matches!(case.deviation, Twice | Order | Total)
                 || is_false_at_faulty_host(case, fault, world)
+                || is_displaced_by_faulty_host(case, fault, world)
         },
     },
 ];
@@ -146,6 +171,9 @@ const EXCUSES: &[Excuse] = &[
 /// Returns the name of the excuse for a case.
 pub(super) fn excuse(world: &World, case: &Case) -> Option<&'static str> {
     match case.deviation {
+        // A member with another clock has sent the same change of a `deadman`, with its own time
+        // (rare-cases.md).
+        Lost | Missed if came_with_other_time(world, case) => Some("deadman-by-other-clock"),
         Lost => excuse_loss(world, case),
         Level | Report => excuse_level(world, case),
         // After a copy or a read, a task skips a write that its state includes (REPLICA.md).
@@ -171,6 +199,16 @@ pub(super) fn excuse(world: &World, case: &Case) -> Option<&'static str> {
 fn is_false_at_faulty_host(case: &Case, fault: &Fault, world: &World) -> bool {
     let raised = world.observed.events.get(&case.name).and_then(|event| event.raised);
     case.deviation == False && raised.is_some_and(|(_, by)| by == fault.host)
+}
+
+/// True if a level came late or never because the faulty host raised another one for its time.
+fn is_displaced_by_faulty_host(case: &Case, fault: &Fault, world: &World) -> bool {
+    matches!(case.deviation, Late | Missed)
+        && world.observed.of_id(&case.name).any(|(other, event)| {
+            other.at == case.name.at
+                && other.level != case.name.level
+                && event.raised.is_some_and(|(_, by)| by == fault.host)
+        })
 }
 
 /// Lost points cannot change the order of events, or make a plain threshold fire.
@@ -234,6 +272,41 @@ fn counts_only_repeats(world: &World, case: &Case) -> bool {
     let mut truths = world.data.iter().flat_map(|data| data.truths.values());
     &*name.topic == DEADMAN_TOPIC
         && truths.any(|truth| truth.only_repeats.range(ends.clone()).next().is_some())
+}
+
+/// True if the host of a `deadman` alert has just repeated a write, which one member got late.
+fn counts_late_repeat(case: &Case, fault: &Fault, world: &World) -> bool {
+    let name = &case.name;
+    let earliest = name.time().saturating_sub(MAX_DATA_LAG + 2 * DEADMAN_INTERVAL);
+    let times = earliest.max(fault.from)..=name.time().min(fault.to);
+    let truths = world.data.iter().flat_map(|data| data.truths.values());
+    let mut repeats = truths.flat_map(|truth| &truth.repeats);
+    &*name.topic == DEADMAN_TOPIC
+        && matches!(case.deviation, Twice | False)
+        && repeats.any(|(id, at)| *id == name.id && times.contains(at))
+}
+
+/// True if the task of a `deadman` alert has read from InfluxDB at about the alert's time.
+fn counts_read_points(case: &Case, _: &Fault, world: &World) -> bool {
+    let name = &case.name;
+    &*name.topic == DEADMAN_TOPIC
+        && world.observed.reads.iter().any(|(at, task)| {
+            name.id.starts_with(&format!("{task}-"))
+                && at.abs_diff(name.time()) < 2 * DEADMAN_INTERVAL
+        })
+}
+
+/// True if the level of a `deadman` arrived when it was due, in an event with a distant time.
+fn came_with_other_time(world: &World, case: &Case) -> bool {
+    let name = &case.name;
+    &*name.topic == DEADMAN_TOPIC
+        && world.observed.of_id(name).any(|(other, event)| {
+            other.level == name.level
+                && Duration::from_nanos(other.at.abs_diff(name.at)) > RECOVERY
+                && event
+                    .first_arrival()
+                    .is_some_and(|(at, _)| at.abs_diff(case.at) < DEADMAN_INTERVAL)
+        })
 }
 
 fn excuse_loss(world: &World, case: &Case) -> Option<&'static str> {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Event, HandlerName, HandlerSpec, Level};
+use alert::{Event, GroupedAlert, HandlerName, HandlerSpec, Level};
 use member::Command;
 use model::Str;
 use serde_json::json;
@@ -67,11 +67,22 @@ impl World {
         let has_ended_alert = on.len() < group.alerts.len();
         let last = self.observed.told.entry((handler, id.clone())).or_default();
         last.named.extend(on.clone());
-        last.arrival = (self.now, n);
+        let (previous_time, previous_sender) = std::mem::replace(&mut last.arrival, (self.now, n));
         let before = std::mem::replace(&mut last.on, on);
         let is_repeat = before == last.on
             && (!has_ended_alert || !group.alerts.iter().any(|alert| alert.was_missed));
-        if self.observed.faults.is_empty() {
+        if !self.observed.faults.is_empty() {
+            return;
+        }
+        // If an alert returns just as its end is due, one member may find that message due, and
+        // the usual sender not (rare-cases.md).
+        let has_returned = |alert: &GroupedAlert| {
+            let name = EventName::from(&*alert.event);
+            self.observed.expected.get(&name).is_some_and(|due| previous_time < *due)
+        };
+        if is_repeat && n != previous_sender && group.firing().any(has_returned) {
+            self.checks.excused.add("returned-when-due", 1);
+        } else {
             self.checks.require("twice", self.now, !is_repeat, || {
                 format!("m{n} repeats the message {id}")
             });

@@ -132,7 +132,9 @@ impl World {
         self.note(&[b'r', n as u8]);
         self.say(|| format!("receiver refuses {name} for {handler} from m{n}"));
         let now = self.now;
-        self.observed.event(name).arrivals.entry(handler).or_default().push((now, n));
+        let event = self.observed.event(name);
+        event.arrivals.entry(handler).or_default().push((now, n));
+        event.refusals.insert((now, n));
     }
 
     /// Kills the process and returns true if this trap is set.
