@@ -403,7 +403,7 @@ mod tests {
 
     #[test]
     fn a_member_that_has_just_started_forwards_writes_until_a_comparison_fails() {
-        let [first, second] = [1, 2].map(|n| MemberId::from_uuid(uuid::Uuid::from_u128(n)));
+        let [first, second] = [1, 2].map(crate::tests::id);
         let now = Instant::START;
         let mut contact = Contact::default();
         assert!(contact.may_be_up(first), "before the peers are known");

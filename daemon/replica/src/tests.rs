@@ -75,7 +75,7 @@ struct Cluster {
     gaps: Vec<Gap>,
 }
 
-fn id(n: usize) -> MemberId {
+pub(crate) fn id(n: usize) -> MemberId {
     format!("00000000-0000-4000-8000-{n:012x}").parse().expect("valid")
 }
 

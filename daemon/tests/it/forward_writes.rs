@@ -82,8 +82,13 @@ async fn a_member_that_is_away_misses_points_which_is_counted() {
     for member in &members[..2] {
         assert_eq!(received(member).await, 2);
     }
-    let missed = format!("kapacitor_points_missed_total{{member=\"{away}\"}}");
-    assert_eq!(metric(&members[0], &missed).await, 2);
+    // The request does not wait for the attempt to reach a member that seems down.
+    let missed = format!("kapacitor_points_missed_total{{member=\"{away}\"}} 2");
+    until("the missed points are counted", async || {
+        let metrics = request(members[0].http(), "GET", "/metrics", &[], b"").await.text();
+        same(&metrics.lines().any(|line| line == missed), &true)
+    })
+    .await;
     members[2].run().await;
     all_see(&members.iter().collect::<Vec<_>>(), 3).await;
     until("it gets points again", async || {
