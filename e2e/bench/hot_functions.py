@@ -56,7 +56,7 @@ async def profile(arguments):
 
 
 def code_sizes(program):
-    """Returns the bytes of code for each pattern, which matches all instances of a generic function."""
+    """Returns the bytes of code for each pattern, summed over the instances of generics."""
     sizes = collections.Counter()
     for _, size, _, symbol in rows('nm', '--print-size', '--size-sort', program):
         sizes[pattern(symbol)] += int(size, 16)

@@ -255,8 +255,7 @@ def main():
     arguments = parser.parse_args()
     if not 0 < arguments.busy <= arguments.hosts:
         parser.error('--busy must be between 1 and --hosts')
-        raise_file_limit()
-
+    raise_file_limit()
     results = asyncio.run(measure(arguments))
     print_table(results)
     if not arguments.baseline:
