@@ -37,7 +37,8 @@ spec:
             .where(filter)
             .groupBy('host', 'source')
             .truncate(1m)
-        // Of the certificates in a chain or a file, the one that expires first. It is known when the next check arrives.
+        // Of the certificates in a chain or a file, the one that expires first.
+        // It is known when the next check arrives.
         |min('expiry')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "source" }} from {{ index .Tags "host" }}')
@@ -308,7 +309,8 @@ metadata:
   name: docker-restarting
 spec:
   script: |
-    // A container keeps restarting. Input: docker, with container_state_include = ["running", "restarting"].
+    // A container keeps restarting.
+    // Input: docker, with container_state_include = ["running", "restarting"].
 
     // It counts as failing until it has been running for this long.
     var period = 2m
@@ -466,7 +468,9 @@ metadata:
   name: http-down
 spec:
   script: |
-    // A URL does not respond, returns a server error, or fails the checks that Telegraf is told to make. Input: http_response.
+    // A URL does not respond, returns a server error, or fails the checks that Telegraf is told to
+    // make.
+    // Input: http_response.
 
     // Critical from this status code on. With 400, client errors count, too.
     var status = 500
@@ -810,7 +814,8 @@ metadata:
   name: kubernetes-pod-pending
 spec:
   script: |
-    // A pod does not start, for example because no node has room or its image is missing. Input: kube_inventory.
+    // A pod does not start, for example because no node has room or its image is missing.
+    // Input: kube_inventory.
 
     // How long the condition must hold.
     var hold = 15m

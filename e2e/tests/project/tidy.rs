@@ -137,7 +137,7 @@ fn files_stay_small_enough_to_read() {
 #[test]
 fn comments_are_wrapped() {
     let mut wide = Vec::new();
-    for (extension, marker) in [("rs", "//"), ("sh", "#"), ("toml", "#")] {
+    for (extension, marker) in [("rs", "//"), ("tick", "//"), ("sh", "#"), ("toml", "#")] {
         let paths = files(extension);
         assert!(!paths.is_empty(), "no .{extension} file was found");
         for path in paths {

@@ -1,4 +1,5 @@
-# A workload to be scaled, and the right of the members of `demo` to do so, as docs/tickscript.md has it.
+# A workload to be scaled, and the right of the members of `demo` to do so,
+# as docs/tickscript.md has it.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

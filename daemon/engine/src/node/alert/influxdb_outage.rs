@@ -20,7 +20,7 @@ use crate::{Outage, TaskInput};
 const REASON: &str = "influxdb";
 
 const MESSAGE: &str = "{{ if eq .Level \"OK\" }}Deadman alerts have resumed\
-    {{ else }}InfluxDB is unavailable. Deadman alerts are paused until it is back: {{ .Fields.influxdb }}{{ end }}";
+    {{ else }}InfluxDB is unavailable. Deadman alerts are on hold until it is back: {{ .Fields.influxdb }}{{ end }}";
 
 /// Decides which point counts of a `deadman` are evaluated.
 pub(super) struct OutageWatch {

@@ -42,7 +42,7 @@ impl Walk<'_, '_> {
     /// While InfluxDB is down, a `deadman` raises one alert about that, and judges no group.
     pub(super) fn outage(&self, ActiveAlert { alert, .. }: &ActiveAlert) -> Option<Verdict> {
         let is_outage = self.path.options.deadman.is_some() && alert.id.starts_with("InfluxDB:");
-        let why = "the deadman is paused while InfluxDB is unavailable, and has reported that";
+        let why = "the deadman is on hold while InfluxDB is unavailable, and has reported that";
         is_outage.then(|| not_firing(Cause::NotJudged, why))
     }
 
