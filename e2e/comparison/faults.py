@@ -241,7 +241,8 @@ def backfill(stage):
 
 
 def writers_cut_off(stage, seconds, one_in=1):
-    writers = stage.load.feeding[::one_in]
+    # If all hosts are cut off, InfluxDB gets nothing either. Otherwise members would read from it.
+    writers = stage.load.writers if one_in == 1 else stage.load.feeding[::one_in]
     for writer in writers:
         writer.is_cut_off = True
     time.sleep(seconds)

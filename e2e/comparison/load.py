@@ -105,7 +105,7 @@ class Load:
         ]
         self.storing = self.feeding
         if not lab.subscribes:
-            # Only queries read these points, so one writer is enough.
+            # These points are only for queries and gaps, so one writer is enough.
             [output] = setups.influxdb(lab)
             self.storing = [Writer(self.fleet, HOSTS, output, FLUSH_INTERVAL, seed)]
         self.writers = {*self.feeding, *self.storing}
