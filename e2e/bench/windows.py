@@ -6,6 +6,7 @@ Memory is the daemon's growth from the first minutes to the end, for each point 
 is that of the whole daemon while the windows are full.
 """
 
+import itertools
 import random
 import sys
 
@@ -14,6 +15,8 @@ from report import Report, option_parser
 from standalone import POLL, heap_bytes, standalone, stats
 
 HOSTS = 2_000
+# Each thread may keep the freed memory of a write, so that must be small beside the windows.
+HOSTS_PER_WRITE = 250
 HOUR = 360  # points of a host
 WARM_UP = 12  # the first points also cause one-time allocations
 MEASURED = 120  # points of a host after the first hour
@@ -24,16 +27,16 @@ SCRIPT = """stream|from().measurement('cpu').groupBy('host')|window().period(1h)
 FUNCTIONS = {'mean': "mean('usage_idle')", 'max': "max('usage_idle')", 'percentile': "percentile('usage_idle', 95.0)"}
 
 
-def bodies():
-    """One write for every 10 s. The numbers have as many digits as Telegraf's."""
+def lines():
+    """The lines of all hosts for every 10 s. The numbers have as many digits as Telegraf's."""
     number = random.Random(1).random
     others = [','.join('usage_%s=%r' % (name, 10 * number()) for name in FIELDS) for _ in range(HOSTS + 1)]
     line = 'cpu,cpu=cpu-total,host=host%d usage_idle=%r,%s %d000000000'
     return [
-        '\n'.join(
+        [
             line % (host, 100 * number(), others[(host + n) % len(others)], 1_600_000_000 + 10 * n)
             for host in range(HOSTS)
-        )
+        ]
         for n in range(HOUR + MEASURED)
     ]
 
@@ -44,8 +47,8 @@ def measure(options, function, points):
         daemon.define('w', SCRIPT % FUNCTIONS[function], 'd')
 
         def write(start, end):
-            for body in points[start:end]:
-                daemon.write(body, 'd')
+            for of_time, first in itertools.product(points[start:end], range(0, HOSTS, HOSTS_PER_WRITE)):
+                daemon.write('\n'.join(of_time[first : first + HOSTS_PER_WRITE]), 'd')
                 stats(daemon, 'w', 'window')  # answered when the task has handled the points
             until('all points have arrived', lambda: stats(daemon, 'w', 'window')['collected'] == end * HOSTS, 60, POLL)
 
@@ -60,7 +63,7 @@ def measure(options, function, points):
 
 def main():
     options = option_parser(__doc__).parse_args()
-    points = bodies()
+    points = lines()
     report = Report()
     for function in FUNCTIONS:
         size, cpu = measure(options, function, points)
