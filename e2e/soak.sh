@@ -11,7 +11,7 @@ cd "$(dirname "$0")/.." || exit
 source e2e/parts.sh
 seed=${SEED:-$(($(date +%s) % 1000000 * 1000))}
 
-part seeds 10 'simulated clusters under random faults'
+part seeds 5 'simulated clusters under random faults'
 part_seeds() {
     local campaign members chaos
     build simulate
@@ -29,7 +29,7 @@ part_slow() {
     step e2e/test.sh slow
 }
 
-part processes 30 "ordinary operation, changes under load, 200 kills, Kafka, the original's command line"
+part processes 20 "ordinary operation, changes under load, 200 kills, Kafka, the original's command line"
 part_processes() {
     packages --static --tests
     build kapacitord kapacitor kapacitorctl
@@ -46,7 +46,7 @@ comparison() {
     step e2e/comparison/long.sh "$programs" "$1" "$seed"
 }
 
-part faults 27 'faults of members and networks, and gaps'
+part faults 25 'faults of members and networks, and gaps'
 part_faults() { comparison faults; }
 
 part writers 8 'late and repeated points, and the set-ups of Telegraf'
