@@ -36,23 +36,17 @@ def verdict(results, listed):
     """Prints failures that are not listed and listed cases that pass; counts. No case at all is a
     failure.
 
-    `results`: name -> '' | 'skip' | difference.
+    `results`: name -> the difference, or ''.
     """
     failed = 0
     for name, difference in results.items():
-        if difference == 'skip':
-            continue
         if difference and name not in listed:
             print('FAIL %s :: %s' % (name, difference.replace('\n', '\\n')), flush=True)
             failed += 1
         if not difference and name in listed:
             print('FAIL %s :: passes, but is listed as "%s": take it off the list' % (name, listed[name]), flush=True)
             failed += 1
-    skipped = sum(result == 'skip' for result in results.values())
-    differ = sum(bool(result) and result != 'skip' and case in listed for case, result in results.items())
-    print(
-        '%d as recorded, %d as listed, %d of %d cases'
-        % (sum(not result for result in results.values()), differ, len(results) - skipped, len(results))
-    )
-    print('%d passed, %d failed, %d skipped' % (len(results) - skipped - failed, failed, skipped))
+    differ = sum(bool(difference) and name in listed for name, difference in results.items())
+    print('%d as recorded, %d as listed' % (sum(not difference for difference in results.values()), differ))
+    print('%d passed, %d failed' % (len(results) - failed, failed))
     return 1 if failed or not results else 0
