@@ -42,12 +42,12 @@ def form(members, task, handler, topics=('t',)):
         members[0].define_handler(topic, handler)
     for member in members:
         for topic in topics:
-            until('a member has the handlers', lambda: member.handlers(topic), 30)
+            until('a member has the handlers', lambda: member.handlers(topic))
     settle(members)
 
 
 def settle(members):
-    wait_until_all_are_ready(members, 60)
+    wait_until_all_are_ready(members)
     time.sleep(1.5)  # a member that has just joined sends nothing for a second
 
 

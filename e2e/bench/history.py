@@ -167,7 +167,7 @@ def main():
     period = options.minutes * 60
     with contextlib.ExitStack() as stack:
         dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='history-', dir=options.data))
-        influxd = stack.enter_context(Influxd(dir, timeout=60))
+        influxd = stack.enter_context(Influxd(dir))
         influxd.run()
         influxd.query('CREATE DATABASE telegraf')
         load = Load(influxd, options.series, period)
@@ -176,7 +176,7 @@ def main():
         member = stack.enter_context(
             start_member(options.programs, os.path.join(dir, 'member'), subscriber, level='ERROR')
         )
-        until('the member gets points', lambda: member.metrics()['kapacitor_points_received_total'], 60)
+        until('the member gets points', lambda: member.metrics()['kapacitor_points_received_total'])
         one = measure(member, load, period, 'one', {'all': range(options.series)})
         member.api('DELETE', '/tasks/all')
         many = measure(member, load, period, 'many', {'host%d' % n: [n % options.series] for n in range(options.tasks)})

@@ -47,7 +47,9 @@ def measure_writes(report, daemon, influxd):
         due += BODY / RATE
         connection.post_lines('/kapacitor/v1/write?db=d&rp=autogen', lines)
     until(
-        'every point is written', lambda: stats(daemon, 'write', 'influxdb_out')['points_written'] == points, 120, POLL
+        'every point is written',
+        lambda: stats(daemon, 'write', 'influxdb_out')['points_written'] == points,
+        interval=POLL,
     )
     cpu = daemon.cpu() - cpu
     report.equal('influxDBOut: points in InfluxDB', count(influxd, database), points)

@@ -98,7 +98,9 @@ def install():
     run('kubectl', 'create', 'namespace', SPACE)
     kubernetes.install_operator()
     until(
-        'an operator leads', lambda: run('kubectl', '-n', SYSTEM, 'get', 'lease', '-o', 'name').strip() != '', 60, POLL
+        'an operator leads',
+        lambda: run('kubectl', '-n', SYSTEM, 'get', 'lease', '-o', 'name').strip() != '',
+        interval=POLL,
     )
     kubectl('apply', '-f', 'e2e/tests/kube/influxdb.yaml')
     kubectl('rollout', 'status', 'deployment/influxdb', '--timeout=180s')
@@ -111,16 +113,16 @@ def scale(report):
     until('three are in sync', in_sync(3), 240, POLL)
     took = time.time() - began
     report.show('`kubectl apply` → 3 members InSync', '%.1f s' % took)
-    until('all are subscribed', lambda: subscriptions() == 3, 60, POLL)
+    until('all are subscribed', lambda: subscriptions() == 3, interval=POLL)
     for before, n, what in (3, 5, 'InSync'), (5, 3, 'InSync, subscriptions dropped'):
         began = time.time()
         kubectl('scale', 'kc/demo', '--replicas=%d' % n)
         until('%d are in sync' % n, in_sync(n), 240, POLL)
         if n < before:
-            until('their subscriptions are dropped', lambda: subscriptions() == n, 60, POLL)
+            until('their subscriptions are dropped', lambda: subscriptions() == n, interval=POLL)
         took = time.time() - began
         report.show('%d → %d, %s' % (before, n, what), '%.1f s' % took)
-        until('all are subscribed', lambda: subscriptions() == n, 60, POLL)
+        until('all are subscribed', lambda: subscriptions() == n, interval=POLL)
 
 
 def rest(report, minutes):

@@ -66,7 +66,7 @@ def measure(options, report, size):
         begun = write(members, options.rate, points)
         cpu = cpu_by_thread(members) - before
         with contextlib.suppress(CheckFailed):  # the missing alerts count as lost
-            until('all alerts arrive', lambda: receiver.ask('/count') >= points, 60, interval=0.2)
+            until('all alerts arrive', lambda: receiver.ask('/count') >= points, interval=0.2)
         time.sleep(DELAY * (size - 1) + 1)  # a duplicate would come in another member's turn
         arrivals = receiver.arrivals_by_number()
         messages = messages_per_event(members, points)

@@ -69,7 +69,7 @@ def settle_alertmanagers(peers):
         return cluster['status'] == 'ready' and len(cluster['peers']) == len(peers)
 
     for peer in peers:
-        until('an Alertmanager has its peers', lambda: settled(peer), 120)
+        until('an Alertmanager has its peers', lambda: settled(peer))
 
 
 class Clusters:

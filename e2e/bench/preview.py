@@ -67,7 +67,7 @@ def live_alerts(influxd, receiver):
     yield delays
     stopping.set()
     thread.join()
-    until('all live alerts arrive', lambda: len(receiver.alerts()) >= known + len(sent), 60)
+    until('all live alerts arrive', lambda: len(receiver.alerts()) >= known + len(sent))
     delays.extend(alert['arrived'] - float(alert['message']) for alert in receiver.alerts()[known:])
 
 
@@ -80,7 +80,7 @@ def start_preview(member):
 
 def measure(report, member, influxd, receiver, hosts):
     with live_alerts(influxd, receiver) as before:
-        until('50 live alerts arrive', lambda: len(receiver.alerts()) >= 50, 60)
+        until('50 live alerts arrive', lambda: len(receiver.alerts()) >= 50)
     began = time.monotonic()
     cpu = member.cpu()
     memory = member.memory()
@@ -114,7 +114,7 @@ def main():
     options = parser.parse_args()
     with contextlib.ExitStack() as stack:
         dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='preview-', dir=options.data))
-        influxd = stack.enter_context(Influxd(dir, {'coordinator': {'write-timeout': '60s'}}, timeout=60))
+        influxd = stack.enter_context(Influxd(dir, {'coordinator': {'write-timeout': '60s'}}))
         influxd.run()
         influxd.query('CREATE DATABASE telegraf')
         fill(influxd, options.hosts, options.every)

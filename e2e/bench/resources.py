@@ -79,7 +79,7 @@ class Api:
         def has_reason():
             return any(condition['reason'] == reason for condition in self.call(path)['status'].get('conditions', []))
 
-        until('%s is %s' % (name, reason), has_reason, 60, interval=0.05)
+        until('%s is %s' % (name, reason), has_reason, interval=0.05)
         return time.time() - began
 
 
@@ -127,7 +127,7 @@ def measure(report):
         return all(task['status'].get('members') == '3/3' for task in tasks)
 
     for team in teams:
-        until('the tasks of %s are ready' % team, lambda: is_ready(team), 120, interval=0.3)
+        until('the tasks of %s are ready' % team, lambda: is_ready(team), interval=0.3)
     report.show('from the first one until all are ready', '%.1f s' % (time.time() - began))
     report.show('status writes per task', writes().count('kapacitortasks') / (NAMESPACES * TASKS))
 

@@ -85,7 +85,7 @@ def measure(report, members):
     define_tasks(runs_all, 'enabled')
     define_tasks(runs_none, 'disabled')
     define_tasks(cluster[0], 'enabled')
-    until_equal('each task runs on two members', lambda: sum(map(running, cluster)), 2 * TASKS, 120, interval=0.5)
+    until_equal('each task runs on two members', lambda: sum(map(running, cluster)), 2 * TASKS, interval=0.5)
     report.ratio('share of the tasks on the busiest member', max(map(running, cluster)), TASKS, MAX_SHARE)
 
     copies_before = copies(cluster)
@@ -109,7 +109,7 @@ def main():
     report = Report()
     with contextlib.ExitStack() as stack:
         dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='spread-', dir=options.data))
-        influxd = stack.enter_context(Influxd(dir, timeout=60))
+        influxd = stack.enter_context(Influxd(dir))
         influxd.run()
         influxd.query('CREATE DATABASE d WITH NAME r')
         influxd.write('\n'.join('load,host=host%d value=1' % n for n in range(20)), 'd')

@@ -21,7 +21,7 @@ def standalone(options, *settings, under=()):
     with tempfile.TemporaryDirectory(prefix='measure-', dir=data) as dir:
         defaults = [options_for_the_original(dir), NO_LOGIN, {'logging': {'file': dir + '/log', 'level': 'ERROR'}}]
         with Member(command, dir, *defaults, *settings, timeout=600, environment=environment) as daemon:
-            daemon.run(within=60)
+            daemon.run()
             yield daemon
 
 

@@ -100,14 +100,14 @@ def write_in_real_time(member, hosts):
 def timed(action, what, is_done):
     begun = time.monotonic()
     action()
-    until(what, is_done, 60, interval=0.05)
+    until(what, is_done, interval=0.05)
     return time.monotonic() - begun
 
 
 def measure_size(options, report):
     with running(options, INTERVAL) as member:
         fill(member, SIZED_GROUPS)
-        member.stop(within=60)
+        member.stop()
         [snapshot] = glob.glob(member.data_dir + '/snapshots/k-*')
         report.count('bytes per group in a snapshot', os.path.getsize(snapshot) / SIZED_GROUPS)
 

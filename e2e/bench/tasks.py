@@ -20,16 +20,16 @@ TASKS = 10_000
 def write(daemon):
     daemon.write('\n'.join('cpu,host=h%d value=1.5' % n for n in range(TASKS)), 'd')
     for n in range(TASKS - 8, TASKS):  # one on each worker
-        until('the point has arrived', lambda n=n: stats(daemon, 't%d' % n, 'alert')['collected'] > 0, 60, POLL)
+        until('the point has arrived', lambda n=n: stats(daemon, 't%d' % n, 'alert')['collected'] > 0, interval=POLL)
 
 
 def restart(daemon):
     """Returns the seconds until the member has exited, and then until it is ready."""
     begun = time.monotonic()
-    daemon.stop(within=120)
+    daemon.stop()
     stopped = time.monotonic()
     daemon.start()
-    until('the member is ready', daemon.is_ready, 120, POLL)
+    until('the member is ready', daemon.is_ready, interval=POLL)
     return stopped - begun, time.monotonic() - stopped
 
 

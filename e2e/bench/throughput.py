@@ -21,7 +21,6 @@ from report import Report, option_parser
 BURST = 1000  # points per request
 AHEAD = 5_000  # events that are written, but not yet handled
 HOSTS = 1000
-PATIENCE = 120  # seconds for the events that are ahead
 POLL = 0.1  # seconds
 ALERT = """stream|from().measurement('cpu%d').groupBy('host')
     |alert().crit(lambda: "n" >= 0).message('{{ index .Fields "n" }}').topic('t%d')"""
@@ -47,13 +46,13 @@ def feed(options, members):
     first_timestamp = time.time_ns()
     begun = time.monotonic()
     for first in range(0, options.events, BURST):
-        until('events are handled', lambda: handled(members) + AHEAD >= first, PATIENCE, POLL)
+        until('events are handled', lambda: handled(members) + AHEAD >= first, interval=POLL)
         lines = '\n'.join(
             'cpu%d,host=h%d n=%di %d' % (n % options.topics, n % HOSTS, n, first_timestamp + n * 1000)
             for n in range(first, min(first + BURST, options.events))
         )
         in_parallel(lambda member: member.write(lines, 'd', 'r'), members)
-    until('all events are done', lambda: handled(members) >= options.events and not pending(members), PATIENCE, POLL)
+    until('all events are done', lambda: handled(members) >= options.events and not pending(members), interval=POLL)
     return time.monotonic() - begun
 
 

@@ -50,7 +50,11 @@ def measure(options, function, points):
             for of_time, first in itertools.product(points[start:end], range(0, HOSTS, HOSTS_PER_WRITE)):
                 daemon.write('\n'.join(of_time[first : first + HOSTS_PER_WRITE]), 'd')
                 stats(daemon, 'w', 'window')  # answered when the task has handled the points
-            until('all points have arrived', lambda: stats(daemon, 'w', 'window')['collected'] == end * HOSTS, 60, POLL)
+            until(
+                'all points have arrived',
+                lambda: stats(daemon, 'w', 'window')['collected'] == end * HOSTS,
+                interval=POLL,
+            )
 
         write(0, WARM_UP)
         memory = heap_bytes(daemon)

@@ -216,7 +216,7 @@ def times_are_in_the_readers_zone_and_reading_needs_no_javascript(world, browser
 
 @test
 def a_flood_becomes_one_message(world, browser):
-    until('the message arrives', lambda: sample.flood_messages(world), 60)
+    until('the message arrives', lambda: sample.flood_messages(world))
     for name in NAMES:
         until('member %s has nothing left to send' % name, lambda: world.metric(name, 'kapacitor_alert_pending') == 0)
     messages = sample.flood_messages(world)
@@ -521,7 +521,7 @@ def prepare(world):
     world.write(sample.last_day(time.time()))
     world.write(sample.switch_failure(time.time()))
     for name in NAMES:
-        until('member %s has the problem' % name, lambda: world.get(name, '/problems')['problems'], 60)
+        until('member %s has the problem' % name, lambda: world.get(name, '/problems')['problems'])
 
 
 def run_suite(set_up, tests):

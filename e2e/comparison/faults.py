@@ -18,7 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 import tasks
 from fleet import HOSTS, Sample
 from harness.checks import check, until
-from lab import DELAY, HTTP, INFLUXD, PATIENCE
+from lab import DELAY, HTTP, INFLUXD
 from load import Mishap
 from truth import Redefinition
 
@@ -96,7 +96,7 @@ def dropped_subscription(stage):
     while missing < 5:
         dropped = time.time()
         stage.lab.drop_subscriptions(victim)
-        until('%s subscribes again' % victim, lambda: stage.lab.subscriptions(victim), PATIENCE)
+        until('%s subscribes again' % victim, lambda: stage.lab.subscriptions(victim))
         missing = time.time() - dropped
 
 
@@ -107,7 +107,7 @@ def join(stage):
 
 def rolling_restart(stage):
     for member in stage.lab.members:
-        member.stop(PATIENCE)
+        member.stop()
         time.sleep(2)
         member.start()
         member.wait_until_ready()
@@ -185,7 +185,7 @@ def remove(stage):
     members.remove(victim)
     members[0].api('DELETE', '/cluster/members/' + victim.id())
     time.sleep(20)  # it runs on, and must not send what the cluster sends
-    victim.stop(PATIENCE)
+    victim.stop()
 
 
 def remove_offline(stage):
@@ -271,7 +271,7 @@ def stop_all(stage, seconds):
     for member in stage.lab.members:
         member.terminate()
     for member in stage.lab.members:
-        member.wait(PATIENCE)
+        member.wait()
     time.sleep(seconds)
     start_all(stage)
 
@@ -291,7 +291,7 @@ def all_subscriptions_dropped(stage):
         for member in members:
             stage.lab.drop_subscriptions(member)
         time.sleep(0.2)
-    until('a member subscribes again', lambda: any(map(stage.lab.subscriptions, members)), PATIENCE)
+    until('a member subscribes again', lambda: any(map(stage.lab.subscriptions, members)))
 
 
 def all_writes_refused(stage):

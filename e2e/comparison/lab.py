@@ -18,7 +18,6 @@ from harness.receiver import Receiver
 INFLUXD = 99  # a host; those of the cluster are 1, 2, …
 HTTP = DEFAULT_PORTS.http
 DELAY = 10  # seconds: delay-per-member, the default
-PATIENCE = 90  # seconds for a step that only a busy machine makes slow
 LATENESS = 30  # seconds: the default of `[task] lateness`
 RESULTS = 'results'  # the database for influxDBOut
 
@@ -62,7 +61,7 @@ class LabMember(Member):
         return 'member %d' % self.number
 
     def wait_until_ready(self):
-        until('%s is ready' % self, self.is_ready, PATIENCE)
+        until('%s is ready' % self, self.is_ready)
 
     def pause(self):
         self.signal(signal.SIGSTOP)
@@ -102,9 +101,9 @@ class Lab:
     def start(self, members):
         self.network.add(INFLUXD)
         where = {'command': [*within(INFLUXD), 'influxd'], 'host': address(INFLUXD), 'port': 8086}
-        self.influxd = Influxd(os.path.join(self.dir, 'influxd'), NO_QUERY_LOG, timeout=10, **where)
+        self.influxd = Influxd(os.path.join(self.dir, 'influxd'), NO_QUERY_LOG, **where)
         self.processes.append(self.influxd)
-        self.influxd.run(PATIENCE)
+        self.influxd.run()
         self.receiver = Receiver(address(HERE), file=os.path.join(self.dir, 'alerts'))
         for database in 'lab', RESULTS:
             self.influxd.query('CREATE DATABASE "%s"' % database)
@@ -112,7 +111,7 @@ class Lab:
             self.join(new)
         if self.subscribes:
             for m in self.members:
-                until('%s has one subscription' % m, lambda: len(self.subscriptions(m)) == 1, PATIENCE)
+                until('%s has one subscription' % m, lambda: len(self.subscriptions(m)) == 1)
 
     def start_member(self, number):
         self.network.add(number)
@@ -124,7 +123,7 @@ class Lab:
     def join(self, new):
         new.wait_until_ready()
         if self.members:
-            until('%s is added' % new, lambda: self.members[0].add(new) is None, 40)
+            until('%s is added' % new, lambda: self.members[0].add(new) is None)
         self.members.append(new)
         new.wait_until_ready()
 

@@ -108,7 +108,7 @@ def run(options, influxd, member):
     fleet.start()
     time.sleep(60)
 
-    member.stop(30)
+    member.stop()
     time.sleep(options.stop)
     member.run()
     began = time.time()
@@ -130,7 +130,7 @@ def main():
     parser.add_argument('--stop', type=int, default=45, help='length of the stop in seconds; default: %(default)s')
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as dir, MemoryLimit(MEMORY) as limit:
-        influxd = Influxd(dir + '/influxd', NO_QUERY_LOG, NO_SERIES_LIMIT, timeout=60)
+        influxd = Influxd(dir + '/influxd', NO_QUERY_LOG, NO_SERIES_LIMIT)
         settings = {'influxdb': [{'enabled': True, 'urls': [influxd.url]}], 'logging': {'level': 'INFO'}}
         member = Member([*limit.prefix, *kapacitord(options.programs)], dir + '/member', NO_LOGIN, settings)
         with influxd, member:

@@ -13,7 +13,6 @@ import time
 import setups
 from fleet import HOSTS, LATE_HOSTS, Fleet, line_protocol
 from harness.checks import until
-from lab import PATIENCE
 
 TELEGRAFS = 20  # they share HOSTS; each late host has one more
 FLUSH_INTERVAL = 1  # seconds
@@ -118,7 +117,7 @@ class Load:
     def write_at_once(self, samples):
         """Writes samples of any hosts, in one request for each output."""
         for writer in {writer.output: writer for writer in self.writers}.values():
-            until('the points are accepted', lambda: writer.send(samples), PATIENCE)
+            until('the points are accepted', lambda: writer.send(samples))
 
     def start(self):
         for writer in self.writers:
@@ -127,12 +126,8 @@ class Load:
     def wait_for_a_write(self):
         """Waits until a sample is written that does not exist yet."""
         end = self.fleet.end
-        until('points are written', lambda: any(writer.confirmed > end for writer in self.feeding), PATIENCE)
+        until('points are written', lambda: any(writer.confirmed > end for writer in self.feeding))
 
     def stop(self):
         self.fleet.hold()
-        until(
-            'all buffers are empty',
-            lambda: all(writer.confirmed == self.fleet.end for writer in self.writers),
-            PATIENCE,
-        )
+        until('all buffers are empty', lambda: all(writer.confirmed == self.fleet.end for writer in self.writers))

@@ -19,7 +19,7 @@ from faults import Stage, writers_cut_off
 from harness.api import Server
 from harness.cgroup import CpuLimit
 from harness.checks import CheckFailed, until
-from lab import DELAY, PATIENCE, seconds
+from lab import DELAY, seconds
 from load import Load
 from truth import UNDER_WAY, Truth
 from verdict import Comparison, Finding, Phase, task_of
@@ -177,7 +177,7 @@ def finish(stage):
     stage.ballast.series = 0
     with contextlib.suppress(CheckFailed):
         for metric in 'kapacitor_task_queue_bytes', 'kapacitor_alert_pending':
-            until('%s is zero' % metric, lambda: not total(stage.lab, metric), PATIENCE, interval=1)
+            until('%s is zero' % metric, lambda: not total(stage.lab, metric), interval=1)
     time.sleep(DELAY)  # a duplicate would come in the turn of the next member
 
 

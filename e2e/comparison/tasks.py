@@ -9,7 +9,7 @@ import typing
 import nodes
 from fleet import HOSTS, LATE_HOSTS
 from harness.checks import until
-from lab import PATIENCE, RESULTS, seconds
+from lab import RESULTS, seconds
 
 DEADMAN_INTERVAL = 5  # seconds
 QUERY_PERIOD = 10  # seconds, of the batch task
@@ -235,7 +235,7 @@ def define(lab, tasks):
         runners = lab.runners()
         return all(len(runners[name]) == lab.members_per_task() for name in tasks)
 
-    until('each task runs on its members', all_run, PATIENCE)
+    until('each task runs on its members', all_run)
 
 
 def wait_until_processed(lab, name, end):
@@ -245,4 +245,4 @@ def wait_until_processed(lab, name, end):
         return sum(seconds(row['time']) >= end - 1 for row in member.state(name).values()) == len(TASKS[name].hosts)
 
     for member in lab.runners()[name]:
-        until('%s has processed the points of %s' % (member, name), lambda: is_done(member), PATIENCE, interval=0.1)
+        until('%s has processed the points of %s' % (member, name), lambda: is_done(member), interval=0.1)

@@ -30,6 +30,7 @@ from concurrent.futures import ThreadPoolExecutor
 import cases as corpus
 from expectation import same_mistake, shown
 from harness.api import Connection
+from harness.checks import DEADLINE
 from harness.receiver import Receiver
 
 LOCK = threading.Lock()
@@ -38,7 +39,6 @@ SENTINEL_NUMBERS = itertools.count(1)
 CAPTURE = Receiver()  # gets /TASK/OUTPUT
 RUN = 'c%x' % (int(time.time() * 1000) & 0xFFFFFFFF)
 SENTINEL = 'conf_sentinel_' + RUN
-STALLED_AFTER = 8  # seconds without progress
 
 
 def call(method, path, body=None):
@@ -46,7 +46,7 @@ def call(method, path, body=None):
     for attempt in (0, 1):
         connection = getattr(LOCAL, 'connection', None)
         if connection is None:
-            connection = LOCAL.connection = Connection(ARGS.host, timeout=20)
+            connection = LOCAL.connection = Connection(ARGS.host)
         try:
             response = connection.ask(method, '/kapacitor/v1' + path, body)
             return response.status, response.body
@@ -83,7 +83,7 @@ def drain(task_id):
     quiet = 0
     last = None
     seen = False
-    while time.monotonic() < moved + STALLED_AFTER:
+    while time.monotonic() < moved + DEADLINE:
         seen = seen or node_stats(SENTINEL).get('stream0', {}).get('collected', 0) >= number
         nodes = node_stats(task_id)
         emitted = sum(counters.get('emitted', 0) for counters in nodes.values())
@@ -98,7 +98,7 @@ def drain(task_id):
         if quiet >= 2 and nodes and emitted == taken and posts == got:
             return nodes
         time.sleep(0.012)
-    raise TimeoutError('the task has not drained, and nothing has moved for %d s: %s' % (STALLED_AFTER, last))
+    raise TimeoutError('the task has not drained, and nothing has moved for %d s: %s' % (DEADLINE, last))
 
 
 def observe(case, task_id):
@@ -254,12 +254,12 @@ def compare(case, got):
 
 
 def run_case(item):
-    index, case = item
+    index, (name, case) = item
     task_id = '%s_%d' % (RUN, index)
     try:
-        return compare(case, observe(case, task_id))
+        return name, compare(case, observe(case, task_id))
     except Exception as error:  # a broken peer must not stop the run
-        return 'exception %r' % error
+        return name, 'exception %r' % error
     finally:
         with contextlib.suppress(OSError, http.client.HTTPException):
             call('DELETE', '/tasks/' + task_id)
@@ -277,8 +277,7 @@ def main():
     parser.add_argument('dir')
     ARGS = parser.parse_args()
     ARGS.host = urllib.parse.urlparse(ARGS.url).netloc
-    named = corpus.load(ARGS.dir, ARGS.filter)
-    cases = [(index, case) for index, (_, case) in enumerate(named)]
+    cases = corpus.load(ARGS.dir, ARGS.filter)
     began = time.time()
     where = [{'db': SENTINEL, 'rp': 'autogen'}]
     call(
@@ -287,7 +286,7 @@ def main():
         {'id': SENTINEL, 'type': 'stream', 'status': 'enabled', 'dbrps': where, 'script': "stream|from()|httpOut('s')"},
     )
     with ThreadPoolExecutor(ARGS.jobs) as pool:
-        results = dict(zip([name for name, _ in named], pool.map(run_case, cases), strict=True))
+        results = dict(pool.map(run_case, enumerate(cases)))
     call('DELETE', '/tasks/' + SENTINEL)
     print('took %.1f s' % (time.time() - began))
     sys.exit(corpus.verdict(results, corpus.expected(ARGS.expected)))

@@ -16,7 +16,7 @@ import urllib.parse
 
 from harness.checks import check, until, until_equal
 from harness.kubernetes import ROOT, RUN, run
-from namespace import IMAGE, POLL, SOON
+from namespace import IMAGE, POLL
 
 ALERT_WITHIN = 120  # seconds after the start
 
@@ -91,7 +91,7 @@ class Site:
             self.pods[name].wait('condition=Ready')
         first = self.pods['kapacitor-1']
         listed = ['kapacitorctl', 'member', 'list']
-        until_equal('three members are alive', lambda: first.exec(*listed).count('alive'), 3, SOON, POLL)
+        until_equal('three members are alive', lambda: first.exec(*listed).count('alive'), 3, interval=POLL)
         return json.loads(first.server().call('GET', '/kapacitor/v1/cluster'))['cluster-id']
 
 

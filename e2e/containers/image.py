@@ -3,14 +3,14 @@
 from harness.checks import check, until
 from harness.kubernetes import NODE_IP
 from harness.receiver import Receiver
-from namespace import POLL, SOON
+from namespace import POLL
 
 
 def it_works_without_options(namespace):
     pod = namespace.run('plain')
     pod.alert('temporary', ".crit(lambda: TRUE).log('/tmp/alerts.log')")
     log = pod.file('/tmp/alerts.log')
-    until('the alert is in /tmp', lambda: 'CRITICAL' in log.read_text(), SOON, POLL)
+    until('the alert is in /tmp', lambda: 'CRITICAL' in log.read_text(), interval=POLL)
     check('the data is in /var/lib/kapacitor', pod.file('/var/lib/kapacitor/admin.token').exists())
     pod.exec('kapacitord', 'health')
     pod.exec('kapacitorctl', 'member', 'list')
@@ -30,4 +30,4 @@ def it_reads_a_mounted_configuration_and_knows_time_zones(namespace):
     config.write_text('[[httppost]]\nendpoint = "pager"\nurl = "http://pager:%d/alerts"\n' % receiver.port)
     pod = namespace.run('tokyo', mounts=[(config, '/etc/kapacitor/kapacitor.conf', True)], env={'TZ': 'Asia/Tokyo'})
     pod.alert('morning', """.crit(lambda: hour("time") == 9).post().endpoint('pager')""")
-    until('the alert arrives', receiver.alerts, SOON, POLL)
+    until('the alert arrives', receiver.alerts, interval=POLL)

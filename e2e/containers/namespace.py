@@ -3,10 +3,9 @@
 import json
 
 from harness import api, kubernetes
-from harness.checks import until
+from harness.checks import DEADLINE, until
 
 IMAGE = 'localhost/kapacitord:e2e'
-SOON = 90  # seconds
 POLL = 0.5  # seconds
 
 
@@ -68,13 +67,13 @@ class Pod:
         return json.loads(self.kubectl('get', 'pod', self.name, '-o', 'json'))['status']
 
     def wait(self, condition):
-        self.kubectl('wait', 'pod', self.name, '--for=' + condition, '--timeout=%ds' % SOON)
+        self.kubectl('wait', 'pod', self.name, '--for=' + condition, '--timeout=%ds' % DEADLINE)
 
     def server(self, port=9092, ping='/kapacitor/v1/ready'):
         """Waits until its HTTP API responds."""
         self.wait('jsonpath={.status.phase}=Running')
         server = api.Server('%s:%d' % (self.status()['podIP'], port))
-        until(self.name + ' responds', lambda: server.ask('GET', ping).status < 300, SOON, POLL)
+        until(self.name + ' responds', lambda: server.ask('GET', ping).status < 300, interval=POLL)
         return server
 
     def exec(self, *words, stdin=''):
@@ -101,4 +100,4 @@ class Pod:
             lines = self.kubectl('logs', self.name).splitlines()
             return next((line for line in lines if all(part in line for part in parts)), None)
 
-        return until('%s logs %s' % (self.name, parts), find, SOON, POLL)
+        return until('%s logs %s' % (self.name, parts), find, interval=POLL)

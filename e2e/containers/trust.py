@@ -3,11 +3,11 @@
 import json
 import ssl
 
-from harness.checks import check, until
+from harness.checks import DEADLINE, check, until
 from harness.influxd import Influxd
 from harness.kubernetes import NODE_IP, run
 from harness.receiver import Receiver, Reply
-from namespace import POLL, SOON, Pod
+from namespace import POLL, Pod
 
 # No public server is in reach, so ours only names a public root as its issuer. A client that knows
 # this root objects to the signature. One that does not know it objects to the issuer.
@@ -87,11 +87,11 @@ def the_guide_reaches_slack_and_influxdb_behind_a_private_ca(namespace):
         kubectl('delete', 'configmap', 'company-ca')
         kubectl('create', 'configmap', 'company-ca', '--from-file=ca.crt=%s' % company.ca)
         wait('Ready', 'kc/demo')
-        until('the waiting alert arrives', lambda: company.receiver.received('slack'), SOON, POLL)
+        until('the waiting alert arrives', lambda: company.receiver.received('slack'), interval=POLL)
         check_public_root(member, public, KNOWN)
 
-        until('the members subscribe', lambda: len(influxd.subscriptions('telegraf')) == 3, SOON, POLL)
-        kubectl('delete', 'kc/demo', '--timeout=%ds' % SOON)
+        until('the members subscribe', lambda: len(influxd.subscriptions('telegraf')) == 3, interval=POLL)
+        kubectl('delete', 'kc/demo', '--timeout=%ds' % DEADLINE)
         check('the operator trusts the CA, too', not influxd.subscriptions('telegraf'))
 
 
@@ -102,7 +102,7 @@ def a_mounted_certificate_adds_to_the_public_roots_and_a_bundle_replaces_them(na
     for name, expected in [('company-ca', KNOWN), ('ca-certificates', UNKNOWN)]:
         pod = namespace.run(name, mounts=[(company.ca, '/etc/ssl/certs/%s.crt' % name, True)])
         pod.alert('private', ".crit(lambda: TRUE).post('%s/%s')" % (company.url, name))
-        until('the alert arrives', lambda: company.receiver.received(name), SOON, POLL)
+        until('the alert arrives', lambda: company.receiver.received(name), interval=POLL)
         check_public_root(pod, public, expected)
 
 

@@ -96,8 +96,8 @@ def define(world):
     world.user('one', 'kapacitor', 'enable', 'cpu')
     world.user('two', 'kapacitor', 'define-topic-handler', handler)
     for name in NAMES:
-        until('member %s has the handler' % name, lambda: world.members[name].handlers('cpu'), 1.0)
-        until('member %s runs the task' % name, lambda: world.get(name, '/tasks/cpu')['executing'], 1.0)
+        until('member %s has the handler' % name, lambda: world.members[name].handlers('cpu'))
+        until('member %s runs the task' % name, lambda: world.get(name, '/tasks/cpu')['executing'])
     if world.influxd:
         say('InfluxDB sends every point to each member, because each has created its own subscription.')
         answer = until('three subscriptions', lambda: subscriptions(world))

@@ -20,7 +20,7 @@ import tempfile
 import time
 
 from harness import kubernetes
-from harness.checks import CheckFailed, check, until_equal
+from harness.checks import DEADLINE, CheckFailed, check, until_equal
 from harness.kubernetes import ROOT, InfluxdService, run
 from harness.receiver import Receiver
 
@@ -38,7 +38,7 @@ def say(text):
     print('%5.1fs  %s' % (time.time() - START, text), flush=True)
 
 
-def wait_for(what, ask, expected, within):
+def wait_for(what, ask, expected, within=DEADLINE):
     """Returns the seconds until the result is the expected one.
 
     Each question starts kubectl, so they are rare.
@@ -133,7 +133,7 @@ def subscriptions():
 
 def subscribed(n):
     expected = ['http://%s:9092/subscription' % host(ordinal) for ordinal in range(n)]
-    wait_for('subscriptions of %d members' % n, subscriptions, expected, 120)
+    wait_for('subscriptions of %d members' % n, subscriptions, expected)
 
 
 def events():
@@ -219,10 +219,10 @@ def rules(host):
     user('kubectl', 'patch', 'kt', 'cpu', '--type=merge', '-p', '{"spec":{"vars":{"crit":50}}}')
     run('kubectl', 'wait', '--for=condition=Ready', 'kt/cpu')
     INFLUXD.write('cpu,host=web1 usage_user=70', 'telegraf')
-    wait_for('the task shows its alert', lambda: get('kt', 'cpu')['status'].get('firing'), 1, 30)
+    wait_for('the task shows its alert', lambda: get('kt', 'cpu')['status'].get('firing'), 1)
     if slack:
         message = '#ops: cpu:host=web1 is CRITICAL'
-        wait_for('Slack gets the alert once', lambda: slack_messages(slack), [message], 30)
+        wait_for('Slack gets the alert once', lambda: slack_messages(slack), [message])
         say('A host reports 70, and Slack gets "%s".' % message)
     user('kubectl', 'get', 'kapacitor')
     shown = run('kubectl', 'exec', 'demo-0', '--', 'kapacitor', 'show-topic-handler', 'cpu', 'slack')
@@ -236,7 +236,7 @@ def rules(host):
     check('kubectl explains the fields', 'TICKscript' in user('kubectl', 'explain', 'kt.spec', show=False))
     user('kubectl', 'delete', '-f', 'examples/task.yaml')
     list_tasks = ['kubectl', 'exec', 'demo-0', '--', 'kapacitor', 'list', 'tasks']
-    wait_for('the task is deleted with its resource', lambda: re.findall('.*cpu.*', run(*list_tasks)), [], 30)
+    wait_for('the task is deleted with its resource', lambda: re.findall('.*cpu.*', run(*list_tasks)), [])
 
 
 def grow():
@@ -271,7 +271,7 @@ def shrink():
         removed == ['member %s in pod demo-%d' % (ids[ordinal], ordinal) for ordinal in [4, 3, 2]],
         removed,
     )
-    wait_for('their volumes are deleted, the others are not', claims, ['data-demo-0', 'data-demo-1'], 30)
+    wait_for('their volumes are deleted, the others are not', claims, ['data-demo-0', 'data-demo-1'])
     say('Three left, one after the other, within %.0f s, and their subscriptions were dropped. The events:' % took)
     for note in removed:
         print('        MemberRemoved  ' + note, flush=True)
@@ -281,9 +281,9 @@ def stop():
     before = identities()
     say('No replicas: the cluster stops.')
     user('kubectl', 'scale', 'kc/demo', '--replicas=0')
-    wait_for('no pod is left', pods, [], 120)
-    wait_for('the resource says so', lambda: condition(get('kc', 'demo'), 'Ready')[1], 'Stopped', 30)
-    wait_for('InfluxDB sends to no member', subscriptions, [], 30)
+    wait_for('no pod is left', pods, [])
+    wait_for('the resource says so', lambda: condition(get('kc', 'demo'), 'Ready')[1], 'Stopped')
+    wait_for('InfluxDB sends to no member', subscriptions, [])
     check('no member was removed', identities() == before, identities())
     say('No pod runs, InfluxDB sends to no member; volumes and membership are kept.')
     user('kubectl', 'scale', 'kc/demo', '--replicas=2')
@@ -327,7 +327,7 @@ def by_chart(before):
     subscribed(3)
     say('Three members after %.0f s: two reused their volumes, so it is the same cluster as before.' % took)
     user('helm', 'uninstall', 'demo', show=1)
-    wait_for('the resource is deleted with its chart', lambda: get('kc', 'demo'), {}, 120)
+    wait_for('the resource is deleted with its chart', lambda: get('kc', 'demo'), {})
     check('no subscription is left behind', subscriptions() == [], subscriptions())
 
 

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import urllib.request
+import urllib.parse
 
 from harness.checks import CheckFailed, check
 from harness.influxd import Influxd
@@ -19,9 +19,6 @@ from harness.receiver import Receiver
 DELAY = 2.0  # seconds: delay-per-member; short, to keep the demo quick: the default is 10
 NAMES = ['one', 'two', 'three']
 HOST = '127.0.0.1'  # macOS has no other loopback address
-RESPONDS_WITHIN = 10  # seconds
-STARTS_WITHIN = 20  # seconds
-STOPS_WITHIN = 15  # seconds
 DASHBOARD = 'https://grafana.example.com/d/hosts?var-host={{ index .Tags "host" }}&from={{ .From }}'
 OPTIONS = {
     'http': {'alert-link': DASHBOARD, 'log-enabled': True},
@@ -59,7 +56,7 @@ class World:
 
     def stop(self):
         for process in self.processes():
-            process.stop(STOPS_WITHIN)
+            process.stop()
 
     def close(self):
         for process in self.processes():
@@ -68,8 +65,8 @@ class World:
 
     def start_influxd(self):
         dir = os.path.join(self.dir, 'influxdb')
-        self.influxd = Influxd(dir, host=HOST, timeout=RESPONDS_WITHIN, ignores_ctrl_c=True)
-        self.influxd.run(STARTS_WITHIN)
+        self.influxd = Influxd(dir, host=HOST, ignores_ctrl_c=True)
+        self.influxd.run()
         self.influxd.query('CREATE DATABASE telegraf')
 
     def start_member(self, name, environment=None):
@@ -84,11 +81,10 @@ class World:
             {'http': {'external-url': 'http://%s:%d' % (HOST, self.ports['one'].http)}},
             host=HOST,
             ports=self.ports[name],
-            timeout=RESPONDS_WITHIN,
             environment=environment,
             ignores_ctrl_c=True,
         )
-        self.members[name].run(STARTS_WITHIN)
+        self.members[name].run()
 
     def get(self, name, path):
         return self.members[name].get(path)
@@ -97,9 +93,9 @@ class World:
         return self.members[name].url + '/'
 
     def read_page(self, name):
-        """Follows redirects, as a browser does."""
-        with urllib.request.urlopen(self.page(name), timeout=RESPONDS_WITHIN) as response:
-            return response.read().decode()
+        """Follows the redirect, as a browser does."""
+        member = self.members[name]
+        return member.call('GET', urllib.parse.urljoin('/', member.ask('GET', '/').headers['Location']))
 
     def metric(self, name, metric):
         return self.members[name].metrics()[metric]
@@ -126,7 +122,7 @@ class World:
         return copies
 
     def all_alive(self, names):
-        wait_until_all_are_ready([self.members[name] for name in names], 20)
+        wait_until_all_are_ready([self.members[name] for name in names])
 
     def write(self, lines):
         """Delivers points to all running members."""

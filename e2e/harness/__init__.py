@@ -6,7 +6,7 @@ receiver, socket_receivers  fake receivers of alerts: HTTP; TCP, UDP and SMTP
 network, kubernetes         where they run: hosts whose links can be cut, or a Kubernetes
 cgroup                      limits of CPU and memory
 api                         HTTP requests
-checks                      what must be true, now or before a deadline
+checks                      what must be true, now or before the deadline
 
 Each folder of programs has a link to this one, so that a program runs by its path, with nothing to
 install. Only the standard library is used. The harness for tests in Rust is e2e/src.

@@ -5,7 +5,7 @@ import http.client
 import json
 import typing
 
-TIMEOUT = 30  # seconds
+from .checks import DEADLINE
 
 
 class Response(typing.NamedTuple):
@@ -17,7 +17,7 @@ class Response(typing.NamedTuple):
 class Connection(http.client.HTTPConnection):
     """A connection to `HOST:PORT` that is opened by its first request, or by `connect`."""
 
-    def __init__(self, address, timeout=TIMEOUT):
+    def __init__(self, address, timeout=DEADLINE):
         super().__init__(address, timeout=timeout)
 
     def ask(self, method, path, body=None, headers=None):
@@ -48,7 +48,7 @@ class Connection(http.client.HTTPConnection):
 class Server:
     """An HTTP server at `HOST:PORT`. Each request has a new connection, so threads can share it."""
 
-    def __init__(self, address, timeout=TIMEOUT):
+    def __init__(self, address, timeout=DEADLINE):
         self.address = address
         self.url = 'http://' + address
         self.timeout = timeout

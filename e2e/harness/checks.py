@@ -2,6 +2,9 @@
 
 import time
 
+# How long any step may take. It is generous, because only a failure lasts that long. A wait has a
+# limit of its own only if that limit is what it tests, or if its work takes longer.
+DEADLINE = 120  # seconds
 INTERVAL = 0.02  # seconds between two polls
 
 
@@ -14,7 +17,7 @@ def check(what, true, seen=''):
         raise CheckFailed('%s (%s)' % (what, seen))
 
 
-def until(what, ask, within=20.0, interval=INTERVAL):
+def until(what, ask, within=DEADLINE, interval=INTERVAL):
     """Polls until the result is true, and returns it.
 
     A server that cannot be reached is asked again.
@@ -22,7 +25,7 @@ def until(what, ask, within=20.0, interval=INTERVAL):
     return _poll(what, ask, bool, within, interval)
 
 
-def until_equal(what, ask, expected, within=20.0, interval=INTERVAL):
+def until_equal(what, ask, expected, within=DEADLINE, interval=INTERVAL):
     """Polls until the result is the expected one. A failure shows the last result."""
     _poll(what, ask, lambda seen: seen == expected, within, interval)
 

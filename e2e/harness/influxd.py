@@ -5,8 +5,8 @@ import os
 import re
 import urllib.parse
 
-from .api import TIMEOUT, Server
-from .checks import check, until
+from .api import Server
+from .checks import DEADLINE, check, until
 from .config import merged, write_toml
 from .ports import free_port
 from .process import Process
@@ -21,7 +21,7 @@ class Influxd(Process, Server):
     `Process`.
     """
 
-    def __init__(self, dir, *options, command=('influxd',), host='127.0.0.1', port=None, timeout=TIMEOUT, **process):
+    def __init__(self, dir, *options, command=('influxd',), host='127.0.0.1', port=None, timeout=DEADLINE, **process):
         config = os.path.abspath(os.path.join(dir, 'influxdb.conf'))
         Process.__init__(self, [*command, '-config', config], dir, **process)
         Server.__init__(self, '%s:%d' % (host, port or free_port(host)), timeout)
@@ -38,7 +38,7 @@ class Influxd(Process, Server):
     def __str__(self):
         return 'the influxd at ' + self.address
 
-    def run(self, within=30):
+    def run(self):
         """Starts the process, and waits until its API responds."""
 
         def serves():
@@ -46,7 +46,7 @@ class Influxd(Process, Server):
             return self.ask('GET', '/ping').status == 204
 
         self.start()
-        until('%s serves' % self, serves, within)
+        until('%s serves' % self, serves)
 
     def ask_query(self, statement, **parameters):
         """Returns the response, whatever it says."""

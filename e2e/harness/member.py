@@ -6,8 +6,8 @@ import os
 import pathlib
 import urllib.parse
 
-from .api import TIMEOUT, Server
-from .checks import check, until, until_equal
+from .api import Server
+from .checks import DEADLINE, check, until, until_equal
 from .config import merged, write_toml
 from .ports import free_port
 from .process import Process
@@ -49,7 +49,7 @@ class Member(Process, Server):
     to `Process`.
     """
 
-    def __init__(self, command, dir, *options, host='127.0.0.1', ports=None, timeout=TIMEOUT, **process):
+    def __init__(self, command, dir, *options, host='127.0.0.1', ports=None, timeout=DEADLINE, **process):
         self.host = host
         self.ports = ports or Ports(free_port(host), free_port(host), free_port(host))
         self.rpc_address = '%s:%d' % (host, self.ports.rpc)
@@ -71,17 +71,17 @@ class Member(Process, Server):
     def __str__(self):
         return 'the member at ' + self.address
 
-    def run(self, within=30):
+    def run(self):
         """Starts the process, and waits until its API responds."""
         self.start()
-        self.wait_until_it_serves(within)
+        self.wait_until_it_serves()
 
-    def wait_until_it_serves(self, within=30):
+    def wait_until_it_serves(self):
         def serves():
             self.check_is_running()
             return self.ask('GET', '/kapacitor/v1/ping').status in (204, 401)
 
-        until('%s serves' % self, serves, within)
+        until('%s serves' % self, serves)
 
     def is_ready(self):
         return self.ask('GET', '/kapacitor/v1/ready').status < 300
@@ -146,11 +146,11 @@ class Member(Process, Server):
         return metrics[name]
 
 
-def wait_until_all_are_ready(members, within):
+def wait_until_all_are_ready(members):
     """Waits until each member lists as many as there are, all alive and ready."""
 
     def listed():
         return [[(peer['status'], peer['ready']) for peer in member.get('/cluster')['members']] for member in members]
 
     all_well = [[('alive', True)] * len(members)] * len(members)
-    until_equal('%d members see each other alive and ready' % len(members), listed, all_well, within)
+    until_equal('%d members see each other alive and ready' % len(members), listed, all_well)

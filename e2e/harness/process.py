@@ -7,7 +7,7 @@ import re
 import signal
 import subprocess
 
-from .checks import CheckFailed
+from .checks import DEADLINE, CheckFailed
 
 
 class Process:
@@ -64,12 +64,12 @@ class Process:
     def terminate(self):
         self.signal(signal.SIGTERM)
 
-    def stop(self, within):
+    def stop(self, within=DEADLINE):
         """Sends SIGTERM, and waits for the exit."""
         self.terminate()
         self.wait(within)
 
-    def wait(self, within):
+    def wait(self, within=DEADLINE):
         """Waits for the exit. If it does not come in time, kills the process and fails."""
         try:
             self.child.wait(within)

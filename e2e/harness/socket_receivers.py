@@ -8,6 +8,7 @@ import email.policy
 import re
 import socketserver
 
+from .checks import DEADLINE
 from .receiver import Listener
 
 ANY_PORT = ('127.0.0.1', 0)
@@ -30,7 +31,7 @@ class TcpReceiver(Listener, socketserver.TCPServer):
 class _TcpConnection(socketserver.BaseRequestHandler):
     def handle(self):
         text = b''
-        self.request.settimeout(4)
+        self.request.settimeout(DEADLINE)
         while data := self.request.recv(65536):
             text += data
             if self.server.acknowledgement and text.rstrip().endswith(b'}'):
@@ -70,21 +71,21 @@ class _SmtpSession(socketserver.StreamRequestHandler):
         self.say('220 sink ESMTP')
         envelope = {'envelope_from': '', 'envelope_to': []}
         for line in map(bytes.decode, self.rfile):
-            match line[:4].upper():
-                case 'EHLO':
-                    self.say('250-sink')
-                    self.say('250 8BITMIME')
-                    continue
-                case 'MAIL':
-                    envelope = {'envelope_from': _address_in(line), 'envelope_to': []}
-                case 'RCPT':
-                    envelope['envelope_to'].append(_address_in(line))
-                case 'DATA':
-                    self.say('354 go')
-                    self.server.messages.append(envelope | self.read_mail())
-                case 'QUIT':
-                    self.say('221 bye')
-                    return
+            command = line[:4].upper()
+            if command == 'QUIT':
+                self.say('221 bye')
+                return
+            if command == 'EHLO':
+                self.say('250-sink')
+                self.say('250 8BITMIME')
+                continue
+            if command == 'MAIL':
+                envelope = {'envelope_from': _address_in(line), 'envelope_to': []}
+            elif command == 'RCPT':
+                envelope['envelope_to'].append(_address_in(line))
+            elif command == 'DATA':
+                self.say('354 go')
+                self.server.messages.append(envelope | self.read_mail())
             self.say('250 ok')
 
     def say(self, line):
