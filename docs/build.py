@@ -13,24 +13,17 @@ import subprocess
 import sys
 from pathlib import Path
 
-MDBOOK_VERSION = '0.5.2'
 ROOT = Path(__file__).resolve().parent.parent
 BOOK = ROOT / 'target/docs'
 LINK = re.compile(r'(?<=\]\()[^):#]+(?=[)#])')
 
 
 def install_mdbook():
-    """Returns the program. It is compiled only if micromamba is not there to fetch it."""
-    folder = ROOT / 'target' / ('mdbook-' + MDBOOK_VERSION)
-    program = folder / 'bin/mdbook'
-    if not program.exists():
-        print('installing mdBook', MDBOOK_VERSION, flush=True)
-        if shutil.which('micromamba'):
-            command = 'micromamba create --quiet --yes -c conda-forge mdbook=%s --prefix'
-        else:
-            command = 'cargo install --locked --debug --no-default-features --features search mdbook@%s --root'
-        subprocess.run([*(command % MDBOOK_VERSION).split(), folder], check=True)
-    return program
+    """Returns the program, or exits after the installer has said how to get it."""
+    installer = subprocess.run([ROOT / 'e2e/install/tools.sh', 'mdbook'], stdout=subprocess.PIPE, text=True)
+    if installer.returncode != 0:
+        sys.exit(installer.returncode)
+    return Path(installer.stdout.strip()) / 'mdbook'
 
 
 def page_of(path):

@@ -5,7 +5,7 @@ commit=$(git rev-parse HEAD)
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 export SOURCE_DATE_EPOCH LC_ALL=C TZ=UTC
 umask 022
-tools=$(e2e/install/go_tools.sh helm)
+tools=$(e2e/install/tools.sh helm)
 PATH=$tools:$PATH
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -16,7 +16,7 @@ release=target/release-$version out=target/published-$version
 (cd "$release" && sha256sum --check --quiet SHA256SUMS >&2) || fail "$release has changed: run make release VERSION=$version again"
 exec 3>&1 >&2
 e2e/install/packages.sh skopeo
-e2e/install/go_tools.sh cosign >/dev/null
+e2e/install/tools.sh cosign >/dev/null
 
 cp "$release"/* "$files"
 rm "$files/SHA256SUMS"

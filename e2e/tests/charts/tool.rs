@@ -14,7 +14,7 @@ pub(crate) fn helm() -> Command {
     let helm = bin.join("helm");
     assert!(
         helm.is_file(),
-        "{} is missing: e2e/install/go_tools.sh helm installs it",
+        "{} is missing: e2e/install/tools.sh helm installs it",
         helm.display()
     );
     Command::new(helm)
