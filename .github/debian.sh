@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs a command of a workflow as root on Debian 12, on which the project is built and tested.
+# Runs a command of a workflow as root on Debian 12, which has all servers of the tests.
 # All steps of a job share the container.
 #   debian.sh COMMAND [ARGUMENT…]    BUILD_IMAGE names another image than rust:bookworm
 # The container is privileged, so a job that may publish or sign must not use it.
@@ -9,9 +9,15 @@ if ! docker container inspect debian >/dev/null 2>&1; then
     # module and the host's cgroups.
     sudo rm -rf /usr/local/lib/android /usr/share/dotnet
     sudo modprobe br_netfilter
+    # The container shares the runner's crates, which are cached, and its micromamba, if any.
+    mkdir -p ~/.cargo/registry
+    volumes=(--volume "$PWD:/project" --volume ~/.cargo/registry:/usr/local/cargo/registry)
+    if micromamba=$(command -v micromamba); then volumes+=(--volume "$micromamba:/usr/local/bin/micromamba:ro"); fi
     docker run --detach --init --name debian --privileged --cgroupns=host --tmpfs /run:exec \
-        --volume "$PWD:/project" --workdir /project "${BUILD_IMAGE:-rust:bookworm}" sleep infinity
+        "${volumes[@]}" --workdir /project "${BUILD_IMAGE:-rust:bookworm}" sleep infinity
     docker exec debian git config --global safe.directory /project
     docker exec debian e2e/install/packages.sh
 fi >&2
-exec docker exec --env CI --env CARGO_INCREMENTAL=0 --env FROM_SOURCE=1 debian "$@"
+docker exec --env CI --env CARGO_INCREMENTAL=0 debian "$@"
+# The cache is pruned and saved by the runner's user.
+sudo chown -R "$(id -u):$(id -g)" . ~/.cargo/registry

@@ -7,7 +7,7 @@ permissions:
 jobs:
   test:
     uses: ./.github/workflows/test.yaml
-  # Build scripts of crates run here, so this job can neither publish nor sign.
+  # Build scripts of crates run here, so this job can neither publish nor sign. It uses no cache.
   build:
     needs: test
     runs-on: ubuntu-24.04
@@ -21,7 +21,12 @@ jobs:
             { echo "Set the repository's variable BUILD_IMAGE to rust:bookworm@sha256:DIGEST, as docs/release.md describes."; exit 1; }
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
+          fetch-depth: 0 # the upgrade test needs the last tag
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          micromamba-version: 2.0.5-0
+          init-shell: none
       - name: Build, and install from a local registry
         run: .github/debian.sh make release test-release VERSION="${GITHUB_REF_NAME#v}"
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
@@ -51,10 +56,14 @@ jobs:
         run: |
           mkdir target
           mv "$RUNNER_TEMP/built/release-${GITHUB_REF_NAME#v}" target/
+      # These two handle the credentials, so they come from their makers instead of conda-forge.
+      - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
+      - uses: azure/setup-helm@9bc31f4ebc9c6b171d7bfbaa5d006ae7abdb4310 # v5.0.1
+        with:
+          version: v4.2.0 # as in e2e/install/tools.sh
       - name: Push and sign
         env:
           TOKEN: ${{ github.token }}
-          FROM_SOURCE: 1
         run: |
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
           make --silent publish REGISTRY="ghcr.io/${GITHUB_REPOSITORY,,}" >"$RUNNER_TEMP/commands"

@@ -1,40 +1,75 @@
+# The caches hold compiled dependencies. Only main saves them, and pull requests start from those.
 name: Test
 on:
+  push:
+    branches: [main]
   pull_request:
   workflow_call:
 permissions:
   contents: read
+concurrency:
+  group: test-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 jobs:
   test:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 120
-    steps:
-      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
-        with:
-          fetch-depth: 0 # the upgrade test needs the last tag
-          persist-credentials: false
-      - run: .github/debian.sh make test
-  native:
     strategy:
       fail-fast: false
       matrix:
-        system: [macos-15, ubuntu-24.04-arm]
-    runs-on: ${{ matrix.system }}
-    timeout-minutes: 90
-    env:
-      CARGO_INCREMENTAL: 0
+        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
-      - run: cargo build --locked
-      - run: cargo test --locked --no-fail-fast
+      - uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
+        with:
+          cache-bin: false
+          save-if: ${{ github.ref == 'refs/heads/main' }}
+      - run: cargo fetch --locked
+      - run: make test
       - run: make demo EXIT=1
-      - name: Run the demo with the static programs
-        if: runner.os == 'Linux'
-        run: |
-          make programs
-          e2e/demo/demo.py --programs "target/$(release/target.sh)/release" --exit
+  # What `make test-all` adds: each of its parts must be named here. A job compiles the workspace
+  # anew, so short parts share one.
+  parts:
+    name: ${{ matrix.parts }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { parts: lint docs, cache: lint, saves: true }
+          - { parts: processes, cache: build, saves: true }
+          - { parts: simulated comparison demo browser, cache: build, saves: false }
+          - { parts: charts kubernetes images, cache: build, saves: false }
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
+        with:
+          shared-key: debian-${{ matrix.cache }}
+          cache-bin: false
+          save-if: ${{ matrix.saves && github.ref == 'refs/heads/main' }}
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          micromamba-version: 2.0.5-0
+          init-shell: none
+      - run: .github/debian.sh make test-all PART="${{ matrix.parts }}"
+  static-arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
+        with:
+          cache-bin: false
+          save-if: ${{ github.ref == 'refs/heads/main' }}
+      - run: make programs
+      - run: e2e/demo/demo.py --programs "target/$(release/target.sh)/release" --exit
   compose:
     strategy:
       fail-fast: false
