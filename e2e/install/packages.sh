@@ -31,7 +31,7 @@ has() { command -v "$1" >/dev/null; }
 is_installed() {
     [[ $(dpkg-query -W -f '${Status}' "$1" 2>/dev/null) != *'ok installed'* ]] || return 0
     case $1 in
-    chromium) has chromium || has chromium-browser ;;
+    chromium) has chromium || has chromium-browser || has google-chrome ;;
     influxdb) has influxd ;;
     iproute2) has ip ;;
     mosquitto-clients) has mosquitto_sub ;;
