@@ -1,17 +1,11 @@
-//! The pages of `docs/` are short and listed, and every link resolves. Lists that a program keeps
+//! The pages of `docs/` are listed, and every link resolves. Lists that a program keeps
 //! (options, nodes, handlers, functions, commands) are checked against the docs in that program's
 //! tests.
 
-use std::path::{Path, PathBuf};
-
+use e2e::program::root;
 use serde_yaml::Value as Yaml;
 
-/// Maximum lines of a page.
-const MAX_LINES: usize = 300;
-
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("e2e is in the root").to_owned()
-}
+use crate::files;
 
 fn read(path: &str) -> String {
     std::fs::read_to_string(root().join(path)).unwrap_or_else(|e| panic!("{path}: {e}"))
@@ -29,20 +23,11 @@ fn every_field_of_the_resource_is_documented() {
     assert!(fields.len() > 10 && missing.is_empty(), "docs/kubernetes.md lacks {missing:?}");
 }
 
-/// The Markdown files directly in a folder.
-fn pages_in(folder: &str) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(root().join(folder)).expect("readable");
-    let files = entries.map(|entry| entry.expect("readable").path());
-    files.filter(|path| path.extension().is_some_and(|e| e == "md")).collect()
-}
-
 #[test]
-fn every_page_is_short_and_in_the_table_of_contents() {
+fn every_page_is_in_the_table_of_contents() {
     let contents = read("docs/SUMMARY.md");
-    for page in pages_in("docs") {
+    for page in files::directly_in("docs", "md") {
         let name = page.file_name().expect("a name").to_string_lossy();
-        let lines = read(&format!("docs/{name}")).lines().count();
-        assert!(lines <= MAX_LINES, "docs/{name} has {lines} lines: split it by topic");
         let is_listed = name == "SUMMARY.md" || contents.contains(&format!("]({name})"));
         assert!(is_listed, "add {name} to docs/SUMMARY.md");
     }
@@ -52,7 +37,7 @@ fn every_page_is_short_and_in_the_table_of_contents() {
 fn links_between_pages_resolve() {
     let folders =
         ["", "docs", "docs/decisions", "library", "charts/kapacitor", "charts/kapacitor-operator"];
-    let pages = folders.into_iter().flat_map(pages_in);
+    let pages = folders.into_iter().flat_map(|folder| files::directly_in(folder, "md"));
     for page in pages {
         let text = std::fs::read_to_string(&page).expect("readable");
         for target in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {

@@ -1,9 +1,9 @@
-//! Rules that keep the project easy to navigate. These tests are quick, because they start no
-//! server.
+//! What users and the architecture rely on: layers, links, signing and generated files. These tests
+//! look only at files in Git, and start no server.
 
 mod docs;
+mod files;
 mod layers;
 mod metrics;
-mod skipped;
+mod signing;
 mod tidy;
-mod workflows;

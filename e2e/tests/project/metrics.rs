@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::tidy::root;
+use e2e::program::root;
 
 const SOURCES: [&str; 2] = ["daemon/src/api/metrics.rs", "daemon/src/output/deliver/latency.rs"];
 

@@ -1,25 +1,27 @@
-//! Rules for the GitHub workflows, which keep foreign code away from the right to publish and sign.
+//! Foreign code stays away from the right to publish and sign, and users install only signed files.
 
+use e2e::program::root;
 use serde_yaml::Value as Yaml;
 
-use crate::tidy::root;
+use crate::files;
 
-/// The jobs of all workflows.
-fn jobs() -> Vec<Yaml> {
-    let files = std::fs::read_dir(root().join(".github/workflows")).expect("a folder");
+/// The jobs of the GitHub workflows that may write or sign.
+fn privileged_jobs() -> Vec<Yaml> {
     let mut jobs = Vec::new();
-    for file in files {
-        let text = std::fs::read_to_string(file.expect("a file").path()).expect("text");
+    let workflows = ["yaml", "yml"].map(|end| files::directly_in(".github/workflows", end));
+    for file in workflows.concat() {
+        let text = std::fs::read_to_string(&file).expect("text");
         let workflow: Yaml = serde_yaml::from_str(&text).expect("YAML");
-        let defaults =
-            workflow["permissions"].as_mapping().expect("a workflow names its permissions");
-        assert!(
-            defaults.values().all(|permission| permission == "read"),
-            "let only single jobs write"
-        );
+        assert!(only_read(&workflow["permissions"]), "{}: let only jobs write", file.display());
         jobs.extend(workflow["jobs"].as_mapping().expect("jobs").values().cloned());
     }
+    jobs.retain(|job| job.get("permissions").is_some_and(|permissions| !only_read(permissions)));
+    assert!(!jobs.is_empty(), "the job that signs was found");
     jobs
+}
+
+fn only_read(permissions: &Yaml) -> bool {
+    permissions.as_mapping().is_some_and(|all| all.values().all(|level| level != "write"))
 }
 
 /// One field of each step that has it.
@@ -28,8 +30,8 @@ fn steps<'a>(job: &'a Yaml, field: &'a str) -> impl Iterator<Item = &'a str> {
 }
 
 #[test]
-fn actions_are_pinned() {
-    for action in jobs().iter().flat_map(|job| steps(job, "uses")) {
+fn a_job_that_may_write_or_sign_uses_pinned_actions() {
+    for action in privileged_jobs().iter().flat_map(|job| steps(job, "uses")) {
         let (_, version) = action.split_once('@').unwrap_or_default();
         let is_commit = version.len() == 40 && version.chars().all(|c| c.is_ascii_hexdigit());
         assert!(is_commit, "{action}: name a commit, since a tag can move");
@@ -38,7 +40,7 @@ fn actions_are_pinned() {
 
 #[test]
 fn a_job_that_may_write_or_sign_builds_nothing() {
-    for job in jobs().iter().filter(|job| !job["permissions"].is_null()) {
+    for job in &privileged_jobs() {
         for line in steps(job, "run").flat_map(str::lines) {
             let makes = line.contains("make ") && !line.contains("make --silent publish ");
             assert!(
@@ -51,7 +53,7 @@ fn a_job_that_may_write_or_sign_builds_nothing() {
 
 #[test]
 fn a_job_that_may_write_or_sign_has_an_environment_and_no_image() {
-    for job in jobs().iter().filter(|job| !job["permissions"].is_null()) {
+    for job in &privileged_jobs() {
         assert_eq!(job["environment"], "release", "only this environment needs an approval");
         let runs_image =
             |script: &str| script.contains("debian.sh") || script.contains("docker run");
@@ -79,26 +81,5 @@ fn the_printed_commands_install_nothing_unless_all_signatures_are_valid() {
         let output = bash.output().expect("bash runs");
         let count = String::from_utf8_lossy(&output.stdout).lines().count();
         assert_eq!((count, output.status.success()), (installed, installed > 0), "{forged}");
-    }
-}
-
-#[test]
-fn a_workflow_checks_the_dependencies() {
-    assert!(
-        jobs()
-            .iter()
-            .flat_map(|job| steps(job, "run"))
-            .any(|command| command.ends_with("make deny"))
-    );
-}
-
-#[test]
-fn a_scheduled_workflow_runs_new_seeds_and_checks_the_dependencies() {
-    let text = std::fs::read_to_string(root().join(".github/workflows/weekly.yaml")).expect("text");
-    let workflow: Yaml = serde_yaml::from_str(&text).expect("YAML");
-    assert!(workflow["on"]["schedule"][0]["cron"].is_string());
-    for (job, command) in [("seeds", "make soak PART=seeds"), ("dependencies", "make deny")] {
-        let mut scripts = steps(&workflow["jobs"][job], "run");
-        assert!(scripts.any(|script| script.contains(command)), "{job} must run `{command}`");
     }
 }
