@@ -2,17 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use e2e::program::skip;
 use e2e::{Member, Receiver, until};
 use serde_json::{Value as Json, json};
 
-use crate::single_member::{EVERY, SHUTDOWN};
+use crate::single_member::EVERY;
 
 const SOON: Duration = Duration::from_secs(10);
 
@@ -252,132 +251,4 @@ fn a_damaged_journal_prevents_the_start_or_loses_only_its_torn_end() {
     let last = whole.windows(4).rposition(|four| four == b"KJF1").expect("a frame");
     fs::write(&file, &whole[..last]).expect("writable");
     refuses(&mut member, "a file that ends between two records");
-}
-
-#[test]
-fn a_full_disk_is_an_error_to_the_client_and_a_metric() {
-    let Some(mut member) = Member::prepare() else { return };
-    let Some(disk) = SmallDisk::mount(member.directory()) else { return };
-    // Shared tasks are written like handlers, so the first one would hit the full disk.
-    member.set("[cluster]", "share-definitions", "false");
-    member.set_data_dir(&disk.0.join("data")).run();
-    member.define("before", "stream|from()|log()");
-    member.define("every", EVERY);
-    let filler = disk.fill();
-    let define = |n: u32| {
-        let script = format!("stream|from()|log() // {}", "x".repeat(20_000));
-        let dbrps = json!([{"db": "d", "rp": "r"}]);
-        let id = format!("t{n}");
-        member.send(
-            "POST",
-            "/tasks",
-            &json!({"id": id, "type": "stream", "script": script, "dbrps": dbrps}),
-        )
-    };
-    let mut n = 0;
-    let refused = until(SOON * 3, "a definition is refused", || {
-        n += 1;
-        match define(n) {
-            Err(refused) => Ok(refused),
-            Ok(_) => Err("it was taken"),
-        }
-    });
-    assert!(refused.starts_with("status 5"), "{refused}");
-    assert!(refused.contains("space"), "the reason is given: {refused}");
-    assert_eq!(member.metric("kapacitor_disk_failing"), Ok(1.0));
-    until(SOON, "/ready reports it", || {
-        let ready = member.ask("GET", "/kapacitor/v1/ready", b"").expect("a response").text();
-        if ready.contains("disk") { Ok(()) } else { Err(ready) }
-    });
-    assert!(member.json("/tasks/before").is_ok(), "existing tasks are served");
-    let handler = define_while_full(&member);
-    let shown = member.json("/alerts/topics/cpu/events").expect_err("not on disk");
-    assert!(shown.starts_with("status 503") && shown.contains("space"), "{shown}");
-    fs::remove_file(&filler).expect("removed");
-    until(SOON, "definitions are accepted again", || {
-        n += 1;
-        define(n)
-    });
-    until(SOON, "the disk recovers", || match member.metric("kapacitor_disk_failing")? {
-        0.0 => Ok(()),
-        other => Err(format!("kapacitor_disk_failing is {other}")),
-    });
-    let seen = until(SOON, "events are shown again", || member.events("cpu"));
-    assert!(!seen.is_empty());
-    member.kill();
-    member.run();
-    assert!(member.json(&format!("/tasks/t{n}")).is_ok());
-    assert!(member.events("cpu").expect("served").len() >= seen.len(), "no event is lost");
-    assert!(member.handlers("cpu").expect("served").contains(&handler));
-}
-
-#[test]
-fn sigterm_ends_within_the_shutdown_timeout_even_on_a_full_disk() {
-    let Some(mut member) = Member::prepare() else { return };
-    let Some(disk) = SmallDisk::mount(member.directory()) else { return };
-    member.set("[http]", "shutdown-timeout", &format!("\"{SHUTDOWN:?}\""));
-    member.set_data_dir(&disk.0.join("data")).run();
-    member.define("every", EVERY);
-    let filler = disk.fill();
-    define_while_full(&member);
-    let start = Instant::now();
-    assert!(member.stop(SOON).success());
-    let took = start.elapsed();
-    assert!(took < 2 * SHUTDOWN, "shutdown-timeout is {SHUTDOWN:?}, it took {took:?}");
-    assert!(member.log().contains("the last writes did not reach the disk"), "{}", member.log());
-    fs::remove_file(&filler).expect("removed");
-    member.run();
-    assert!(member.json("/tasks/every").is_ok());
-}
-
-/// Defines handlers until the disk refuses one, and raises an event. Returns the handler that could
-/// not be saved.
-fn define_while_full(member: &Member) -> String {
-    let mut n = 0;
-    let refused = until(SOON * 3, "a handler that is being saved is refused", || {
-        n += 1;
-        let id = format!("h{n}");
-        let options = json!({"path": "/tmp/x".repeat(1000)});
-        let spec = json!({"id": id, "kind": "log", "options": options});
-        match member.send("POST", "/alerts/topics/cpu/handlers", &spec) {
-            Err(text) if text.contains("not saved yet") => Ok(id),
-            other => Err(format!("{other:?}")),
-        }
-    });
-    member.write("cpu,host=a value=99").expect("accepted");
-    refused
-}
-
-/// A file system of 48 MB in memory; unmounted when dropped.
-pub(crate) struct SmallDisk(pub(crate) PathBuf);
-
-impl SmallDisk {
-    pub(crate) fn mount(below: &Path) -> Option<Self> {
-        let at = below.join("disk");
-        fs::create_dir(&at).expect("created");
-        let mut mount = Command::new("mount");
-        mount.args(["-t", "tmpfs", "-o", "size=48m", "tmpfs"]).arg(&at);
-        if mount.output().is_ok_and(|o| o.status.success()) {
-            return Some(Self(at));
-        }
-        skip("only root can mount the small file system of this test: run it by e2e/rootless.sh");
-        None
-    }
-
-    /// Fills the free space with a file. Remove the file to free the space again.
-    pub(crate) fn fill(&self) -> PathBuf {
-        let filler = self.0.join("filler");
-        let mut dd = Command::new("dd");
-        dd.args(["if=/dev/zero", "bs=4k", "oflag=append", "conv=notrunc"]);
-        let filled = dd.arg(format!("of={}", filler.display())).output().expect("dd is there");
-        assert!(!filled.status.success(), "it ends when the disk is full");
-        filler
-    }
-}
-
-impl Drop for SmallDisk {
-    fn drop(&mut self) {
-        // The member may still be running: a lazy unmount completes when the last file is closed.
-        let _ = Command::new("umount").arg("-l").arg(&self.0).status();
-    }
 }

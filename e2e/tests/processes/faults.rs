@@ -9,10 +9,8 @@ mod disk;
 mod kill_at_each_step;
 mod loaded;
 mod panics;
-mod partitions;
 mod pause;
 mod restart;
-mod sync_traffic;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -25,25 +23,25 @@ use serde_json::Value as Json;
 use crate::task_state::all_warm;
 
 /// `delay-per-member` of these tests, unless they say otherwise.
-const DELAY: Duration = Duration::from_secs(3);
+pub(crate) const DELAY: Duration = Duration::from_secs(3);
 
 /// Timeout for things that should happen at once, with slack for a busy machine.
-const SOON: Duration = Duration::from_secs(10);
+pub(crate) const SOON: Duration = Duration::from_secs(10);
 
 /// Timeout for anything that depends on failure detection.
-const LONG: Duration = Duration::from_secs(40);
+pub(crate) const LONG: Duration = Duration::from_secs(40);
 
 /// Number of topics under load: enough that each member comes first for some.
-const TOPICS: u64 = 16;
+pub(crate) const TOPICS: u64 = 16;
 
 /// Time for a full sync with every other member: the interval, plus 10 %, plus the sync itself.
-const SYNCED: Duration = Duration::from_millis(7_500);
+pub(crate) const SYNCED: Duration = Duration::from_millis(7_500);
 
 /// Events per second of a load that leaves enough CPU for the other tests.
-const RATE: u64 = 20;
+pub(crate) const RATE: u64 = 20;
 
 /// A member on host `n` of a lab, or on this machine, with little logging.
-fn prepare(lab: Option<&Lab>, n: usize) -> Option<Member> {
+pub(crate) fn prepare(lab: Option<&Lab>, n: usize) -> Option<Member> {
     let mut member = match lab {
         Some(lab) => Member::prepare_on(lab.host(n))?,
         None => Member::prepare()?,
@@ -57,7 +55,7 @@ fn prepare(lab: Option<&Lab>, n: usize) -> Option<Member> {
 }
 
 /// A cluster in a separate lab.
-fn lab_of(n: u8) -> Option<(Lab, Vec<Member>)> {
+pub(crate) fn lab_of(n: u8) -> Option<(Lab, Vec<Member>)> {
     e2e::program::need("kapacitorctl")?;
     let lab = Lab::enter(n)?;
     let members: Option<Vec<Member>> =
@@ -69,7 +67,7 @@ fn lab_of(n: u8) -> Option<(Lab, Vec<Member>)> {
 
 /// Defines the load's tasks on every member, and one handler per topic that posts to the receiver.
 /// Waits until the members agree on the delivery order.
-fn watch(members: &[Member], topics: u64, receiver: &Receiver) {
+pub(crate) fn watch(members: &[Member], topics: u64, receiver: &Receiver) {
     for topic in 0..topics {
         let name = format!("t{topic}");
         members[0].define_post_handler(&name, "post", &receiver.url("/")).expect("defined");
@@ -86,16 +84,16 @@ fn watch(members: &[Member], topics: u64, receiver: &Receiver) {
     all_warm(members, topics as usize, members.len());
 }
 
-fn all(members: &[Member]) -> Vec<&Member> {
+pub(crate) fn all(members: &[Member]) -> Vec<&Member> {
     members.iter().collect()
 }
 
-fn addresses(members: &[Member]) -> Vec<SocketAddr> {
+pub(crate) fn addresses(members: &[Member]) -> Vec<SocketAddr> {
     members.iter().map(Member::http).collect()
 }
 
 /// Runs the load for a while, and waits until all its events are received.
-fn produce(members: &[Member], events: &Events, receiver: &Receiver, during: Duration) {
+pub(crate) fn produce(members: &[Member], events: &Events, receiver: &Receiver, during: Duration) {
     let load = Load::start(events, RATE, TOPICS);
     load.set(events, &addresses(members));
     pass(during);
@@ -105,7 +103,7 @@ fn produce(members: &[Member], events: &Events, receiver: &Receiver, during: Dur
 }
 
 /// Waits for the given time, for tests in which a fault must last a while.
-fn pass(time: Duration) {
+pub(crate) fn pass(time: Duration) {
     let start = Instant::now();
     until(time + SOON, "time passes", || {
         let left = time.saturating_sub(start.elapsed());
@@ -114,14 +112,14 @@ fn pass(time: Duration) {
 }
 
 /// Asserts that no event arrived twice, even after every member's turn has passed.
-fn each_once(receiver: &Receiver, members: usize) {
+pub(crate) fn each_once(receiver: &Receiver, members: usize) {
     receiver.settle(DELAY * (members as u32 + 1));
     let repeated = repeated(receiver);
     assert!(repeated.is_empty(), "more than one copy: {repeated:?}");
 }
 
 /// Asserts at most `most` copies of any event, and returns the number of duplicated events.
-fn at_most(receiver: &Receiver, members: usize, most: usize) -> usize {
+pub(crate) fn at_most(receiver: &Receiver, members: usize, most: usize) -> usize {
     receiver.settle(DELAY * (members as u32 + 1));
     let repeated = repeated(receiver);
     let worst: BTreeMap<_, _> = repeated.iter().filter(|(_, n)| **n > most).collect();
@@ -130,14 +128,14 @@ fn at_most(receiver: &Receiver, members: usize, most: usize) -> usize {
 }
 
 /// Checks the copies of the events raised so far, separately from later ones.
-fn received_once(receiver: &Receiver, numbers: std::ops::Range<u64>) {
+pub(crate) fn received_once(receiver: &Receiver, numbers: std::ops::Range<u64>) {
     let often: BTreeMap<u64, usize> =
         copies(receiver).into_iter().filter(|(n, c)| numbers.contains(n) && *c != 1).collect();
     assert!(often.is_empty(), "not exactly one copy: {often:?}");
 }
 
 /// Waits until all members report the same states for every topic.
-fn states_are_equal(members: &[&Member], topics: u64, within: Duration) {
+pub(crate) fn states_are_equal(members: &[&Member], topics: u64, within: Duration) {
     until(within, "every member shows the same states", || {
         for topic in 0..topics {
             let path = format!("/alerts/topics/t{topic}/events");

@@ -3,6 +3,7 @@
 mod alert_order;
 mod alertmanager;
 mod apply;
+mod as_root;
 mod audit;
 mod backtests;
 mod bad_input;

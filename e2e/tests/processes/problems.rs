@@ -7,12 +7,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
-use e2e::cluster::{add, join};
+use e2e::cluster::join;
 use e2e::program::need;
 use e2e::{Behaviour, Influxd, Member, Receiver, holds, until};
 use serde_json::{Value as Json, json};
 
-use crate::durability::SmallDisk;
 use crate::gaps::gets_points;
 
 /// The time in which every member reports a problem.
@@ -20,7 +19,7 @@ const REPORTED: Duration = Duration::from_mins(2);
 
 const SOON: Duration = Duration::from_secs(30);
 
-const CPU: &str = "stream|from().measurement('cpu').groupBy('host')";
+pub(crate) const CPU: &str = "stream|from().measurement('cpu').groupBy('host')";
 
 // The kinds that each test causes.
 const BEFORE_TASKS: [&str; 1] = ["old-database"];
@@ -53,7 +52,7 @@ const CRASHES: [&str; 2] = ["member-crashed", "task-crashed"];
 pub(crate) const ROUTES: [&str; 2] = ["no-handler", "shared-id"];
 pub(crate) const MUTED: [&str; 1] = ["muted"];
 pub(crate) const LOGINS: [&str; 1] = ["logins"];
-const HOST: [&str; 4] = ["crash", "no-points", "clock", "disk"];
+pub(crate) const HOST: [&str; 4] = ["crash", "no-points", "clock", "disk"];
 
 pub(crate) fn problems(member: &Member) -> Result<Vec<Json>, String> {
     Ok(member.json("/problems")?["problems"].as_array().cloned().expect("a list"))
@@ -79,7 +78,7 @@ pub(crate) fn reported(members: &[Member], kinds: &[&str], mut meanwhile: impl F
     });
 }
 
-fn prepare(count: usize) -> Option<Vec<Member>> {
+pub(crate) fn prepare(count: usize) -> Option<Vec<Member>> {
     need("kapacitorctl")?;
     (0..count).map(|_| Member::prepare()).collect()
 }
@@ -263,61 +262,6 @@ fn a_task_with_a_file_and_a_shared_definition_is_reported_until_the_file_is_remo
         let all = problems(&members[0])?;
         if all.is_empty() { Ok(()) } else { Err(json!(all).to_string()) }
     });
-}
-
-#[test]
-fn crashes_silence_and_a_full_disk_are_reported_by_every_member() {
-    let Some(mut members) = prepare(2) else { return };
-    let Some(disk) = SmallDisk::mount(members[0].directory()) else { return };
-    let clock = members[0].directory().join("clock").display().to_string();
-    let [first, second] = &mut members[..] else { unreachable!() };
-    first.set_data_dir(&disk.0.join("data"));
-    if first.set_faulty().is_none() {
-        return;
-    }
-    first.run();
-    let hanging = Receiver::start();
-    hanging.behave(Behaviour::Hang);
-    let post =
-        format!("|alert().crit(lambda: TRUE).stateChangesOnly().post('{}')", hanging.url("/"));
-    first.define("deadly", &format!("{CPU}{post}"));
-    first.write("cpu,host=a value=1").expect("accepted");
-    for attempts in 1..=2 {
-        let tried = || (hanging.count() >= attempts).then_some(()).ok_or("no attempt");
-        until(SOON, "the alert is being sent", tried);
-        first.kill();
-        first.set_variable("KAPACITOR_FAULT_CLOCK", &clock).run();
-    }
-    second.run();
-    add(first, second);
-    reported(&members, &HOST[..1], || ());
-
-    // An hour of points and then silence, in steps of two minutes. A finding about a new task shows
-    // that the member has seen a step.
-    let first = &members[0];
-    for step in 0..36 {
-        put(first, "clock", &(step * 120).to_string());
-        if step < 33 {
-            first.write("memory value=1").expect("accepted");
-        }
-        first.define(&format!("step{step}"), "stream|from().database('elsewhere')|log()");
-        until(SOON, "the member has seen the step", || {
-            let seen = first.metric("kapacitor_problems{kind=\"task-definition\"}")?;
-            (seen > f64::from(step)).then_some(()).ok_or(format!("{seen} steps"))
-        });
-    }
-    reported(&members, &HOST[1..3], || ());
-
-    let large = format!("http://127.0.0.1:9/{}", "x".repeat(20_000));
-    let mut n = 0;
-    reported(&members, &HOST[3..], || {
-        disk.fill();
-        n += 1;
-        // Uses up the space that the member has preallocated.
-        let _ = first.define_post_handler("other", &format!("h{n}"), &large);
-    });
-    // The member has to end before its disk is unmounted.
-    members[0].kill();
 }
 
 #[test]

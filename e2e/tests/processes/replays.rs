@@ -1,6 +1,5 @@
 //! Recordings and replays: a recording raises its alerts again, even after a restart.
 
-use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -10,7 +9,6 @@ use e2e::program::{need, root};
 use e2e::{Member, Receiver, until};
 use serde_json::{Value as Json, json};
 
-use crate::durability::SmallDisk;
 use crate::single_member::{EVERY, SHUTDOWN};
 
 const SOON: Duration = Duration::from_secs(20);
@@ -119,40 +117,6 @@ fn a_crash_costs_a_recording_its_last_second() {
     let said = member.cli(&["replay", "-recording", "r", "-task", "live"]);
     assert!(said.err.contains("was cut off"), "{}", said.err);
     receiver.wait_for(2, SOON);
-}
-
-#[test]
-fn recordings_leave_a_tenth_of_a_small_disk_free() {
-    let Some(mut member) = Member::prepare() else { return };
-    let Some(disk) = SmallDisk::mount(member.directory()) else { return };
-    let filler = disk.fill();
-    let all = 48 << 20;
-    let filler = std::fs::File::options().write(true).open(filler).expect("exists");
-    filler.set_len(all * 3 / 4).expect("cut");
-    member.set("[replay]", "dir", &format!("{:?}", disk.0)).run();
-    member.define("live", "stream|from().measurement('cpu')|where(lambda: FALSE)");
-    let request = json!({"id": "r", "task": "live", "stop": "2050-01-01T00:00:00Z"});
-    member.send("POST", "/recordings/stream", &request).expect("it begins");
-    // One write always fits into the queue, so no point is dropped however slowly it is recorded.
-    let mut lines = String::new();
-    let mut number = 1_u64;
-    while lines.len() < 20 << 20 {
-        lines += "cpu value=\"";
-        for _ in 0..64 {
-            // Values that compress to half at best.
-            number = number.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            let _ = write!(lines, "{number:x}");
-        }
-        lines += "\"\n";
-    }
-    member.write(&lines).expect("accepted");
-    let run = until(SOON * 4, "the recording has ended", || {
-        let run = member.json("/recordings/r")?;
-        if run["status"] == "failed" { Ok(run) } else { Err(run.to_string()) }
-    });
-    assert!(run["error"].as_str().is_some_and(|why| why.contains("kept for alerts")), "{run}");
-    let size = run["size"].as_u64().expect("a number");
-    assert!(size < all / 4 - all / 10 + 100_000, "{size}");
 }
 
 #[test]

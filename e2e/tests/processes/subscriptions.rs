@@ -12,13 +12,12 @@ use rustix::fs::{Mode, OFlags, open};
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::durability::SmallDisk;
 use crate::single_member::EVERY;
 
 const SOON: Duration = Duration::from_secs(15);
 
 /// A member that is not started yet and subscribes to this InfluxDB in mode `server`.
-fn follower(influxd: &Influxd) -> Option<Member> {
+pub(crate) fn follower(influxd: &Influxd) -> Option<Member> {
     let mut member = Member::prepare()?;
     member.set("[[influxdb]]", "enabled", "true");
     member.set("[[influxdb]]", "urls", &format!("[{:?}]", influxd.url()));
@@ -425,34 +424,6 @@ fn each_subscription_logs_in_with_a_separate_token() {
     let linked = || member.metric("kapacitor_subscriptions").and_then(|n| same(n, 2.0));
     until(SOON, "a pass over InfluxDB has ended", linked);
     assert_eq!(token("telegraf").as_ref(), Ok(&first), "it outlives a restart");
-}
-
-#[test]
-fn a_token_that_cannot_be_stored_works_all_the_same() {
-    let Some(influxd) = Influxd::start() else { return };
-    let Some(mut member) = follower(&influxd) else { return };
-    let Some(disk) = SmallDisk::mount(member.directory()) else { return };
-    member.set("[cluster]", "share-definitions", "false");
-    member.set_data_dir(&disk.0.join("data")).run();
-    let script = format!("dbrp \"d\".\"r\"\nstream|from()|log() // {}", "x".repeat(20_000));
-    until(SOON * 3, "the space that the member has preallocated is used up", || {
-        disk.fill();
-        member.send("POST", "/tasks", &json!({"script": script})).err().ok_or("it was stored")
-    });
-    let mut databases = 0;
-    until(SOON * 3, "a token cannot be stored", || {
-        disk.fill();
-        databases += 1;
-        influxd.query(&format!("CREATE DATABASE d{databases}"));
-        member.send("POST", "/subscriptions", &json!({})).expect("it subscribes");
-        member.log().contains("failed to save the subscription tokens").then_some(()).ok_or("no")
-    });
-    until(SOON, "points arrive", || {
-        influxd.write(&format!("d{databases}"), "cpu value=1");
-        member.metric(&format!("kapacitor_points_received_total{{database=\"d{databases}\""))
-    });
-    // The member has to end before its disk is unmounted.
-    member.kill();
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use e2e::cluster::{everyone_lists, has_status};
 use e2e::{Events, Lab, Member, Receiver, until};
 
-use super::{
+use crate::faults::{
     RATE, SOON, SYNCED, TOPICS, addresses, all, at_most, each_once, lab_of, pass, produce,
     received_once, states_are_equal, watch,
 };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use e2e::{Lab, Member, Receiver, until};
 use serde_json::json;
 
-use super::{SOON, lab_of, pass};
+use crate::faults::{SOON, lab_of, pass};
 
 /// Topics with states and done marks.
 const TOPICS: usize = 1_000;

@@ -1,0 +1,319 @@
+//! Members on a small disk that fills up.
+
+use std::fmt::Write as _;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use e2e::cluster::{add, join};
+use e2e::program::skip;
+use e2e::{Behaviour, Events, Influxd, Load, Member, Receiver, until};
+use serde_json::json;
+
+use crate::faults::{
+    LONG, RATE, SOON, TOPICS, addresses, all, at_most, each_once, pass, prepare, produce,
+    received_once, states_are_equal, watch,
+};
+use crate::problems::{self, CPU, HOST, put, reported};
+use crate::single_member::{EVERY, SHUTDOWN};
+use crate::subscriptions::follower;
+
+#[test]
+fn a_full_disk_is_an_error_to_the_client_and_a_metric() {
+    let Some(mut member) = Member::prepare() else { return };
+    let Some(disk) = SmallDisk::mount(member.directory()) else { return };
+    // Shared tasks are written like handlers, so the first one would hit the full disk.
+    member.set("[cluster]", "share-definitions", "false");
+    member.set_data_dir(&disk.0.join("data")).run();
+    member.define("before", "stream|from()|log()");
+    member.define("every", EVERY);
+    let filler = disk.fill();
+    let define = |n: u32| {
+        let script = format!("stream|from()|log() // {}", "x".repeat(20_000));
+        let dbrps = json!([{"db": "d", "rp": "r"}]);
+        let id = format!("t{n}");
+        member.send(
+            "POST",
+            "/tasks",
+            &json!({"id": id, "type": "stream", "script": script, "dbrps": dbrps}),
+        )
+    };
+    let mut n = 0;
+    let refused = until(SOON * 3, "a definition is refused", || {
+        n += 1;
+        match define(n) {
+            Err(refused) => Ok(refused),
+            Ok(_) => Err("it was taken"),
+        }
+    });
+    assert!(refused.starts_with("status 5"), "{refused}");
+    assert!(refused.contains("space"), "the reason is given: {refused}");
+    assert_eq!(member.metric("kapacitor_disk_failing"), Ok(1.0));
+    until(SOON, "/ready reports it", || {
+        let ready = member.ask("GET", "/kapacitor/v1/ready", b"").expect("a response").text();
+        if ready.contains("disk") { Ok(()) } else { Err(ready) }
+    });
+    assert!(member.json("/tasks/before").is_ok(), "existing tasks are served");
+    let handler = define_while_full(&member);
+    let shown = member.json("/alerts/topics/cpu/events").expect_err("not on disk");
+    assert!(shown.starts_with("status 503") && shown.contains("space"), "{shown}");
+    fs::remove_file(&filler).expect("removed");
+    until(SOON, "definitions are accepted again", || {
+        n += 1;
+        define(n)
+    });
+    until(SOON, "the disk recovers", || match member.metric("kapacitor_disk_failing")? {
+        0.0 => Ok(()),
+        other => Err(format!("kapacitor_disk_failing is {other}")),
+    });
+    let seen = until(SOON, "events are shown again", || member.events("cpu"));
+    assert!(!seen.is_empty());
+    member.kill();
+    member.run();
+    assert!(member.json(&format!("/tasks/t{n}")).is_ok());
+    assert!(member.events("cpu").expect("served").len() >= seen.len(), "no event is lost");
+    assert!(member.handlers("cpu").expect("served").contains(&handler));
+}
+
+#[test]
+fn sigterm_ends_within_the_shutdown_timeout_even_on_a_full_disk() {
+    let Some(mut member) = Member::prepare() else { return };
+    let Some(disk) = SmallDisk::mount(member.directory()) else { return };
+    member.set("[http]", "shutdown-timeout", &format!("\"{SHUTDOWN:?}\""));
+    member.set_data_dir(&disk.0.join("data")).run();
+    member.define("every", EVERY);
+    let filler = disk.fill();
+    define_while_full(&member);
+    let start = Instant::now();
+    assert!(member.stop(SOON).success());
+    let took = start.elapsed();
+    assert!(took < 2 * SHUTDOWN, "shutdown-timeout is {SHUTDOWN:?}, it took {took:?}");
+    assert!(member.log().contains("the last writes did not reach the disk"), "{}", member.log());
+    fs::remove_file(&filler).expect("removed");
+    member.run();
+    assert!(member.json("/tasks/every").is_ok());
+}
+
+#[test]
+fn a_full_disk_at_one_member_loses_nothing_and_delays_little() {
+    if e2e::program::need("kapacitorctl").is_none() {
+        return;
+    }
+    let members: Option<Vec<Member>> = (0..3).map(|n| prepare(None, n)).collect();
+    let Some(mut members) = members else { return };
+    let Some(disk) = SmallDisk::mount(members[0].directory()) else { return };
+    members[0].set_data_dir(&disk.0.join("data"));
+    join(&mut members);
+    let receiver = Receiver::start();
+    let events = Events::default();
+    watch(&members, TOPICS, &receiver);
+    produce(&members, &events, &receiver, Duration::from_secs(2));
+    each_once(&receiver, 3);
+    let before = events.next();
+
+    let load = Load::start(&events, RATE, TOPICS);
+    load.set(&events, &addresses(&members));
+    let mut n = 0;
+    let filler = disk.fill();
+    // The preallocated space is used up first.
+    until(LONG, "the disk is full", || {
+        disk.fill();
+        let large = format!("http://127.0.0.1:9/{}", "x".repeat(20_000));
+        n += 1;
+        let _ = members[0].define_post_handler("other", &format!("h{n}"), &large);
+        match members[0].metric("kapacitor_disk_failing") {
+            Ok(1.0) => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
+    });
+    pass(SOON);
+    load.stop();
+    // No member waits for the one whose disk is full.
+    events.all_received(&receiver, SOON);
+    let during = events.next();
+    fs::remove_file(&filler).expect("removed");
+    until(SOON, "the disk accepts writes again", || {
+        match members[0].metric("kapacitor_disk_failing") {
+            Ok(0.0) => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
+    });
+    let twice = at_most(&receiver, 3, 2);
+    assert!(twice <= 32, "{twice} events were sent twice: more than one member has in flight");
+    produce(&members, &events, &receiver, Duration::from_secs(2));
+    at_most(&receiver, 3, 2);
+    received_once(&receiver, 0..before);
+    received_once(&receiver, during..events.next());
+    states_are_equal(&all(&members), TOPICS, SOON * 2);
+    println!("{twice} of {} events were sent twice", during - before);
+}
+
+#[test]
+fn crashes_silence_and_a_full_disk_are_reported_by_every_member() {
+    let Some(mut members) = problems::prepare(2) else { return };
+    let Some(disk) = SmallDisk::mount(members[0].directory()) else { return };
+    let clock = members[0].directory().join("clock").display().to_string();
+    let [first, second] = &mut members[..] else { unreachable!() };
+    first.set_data_dir(&disk.0.join("data"));
+    if first.set_faulty().is_none() {
+        return;
+    }
+    first.run();
+    let hanging = Receiver::start();
+    hanging.behave(Behaviour::Hang);
+    let post =
+        format!("|alert().crit(lambda: TRUE).stateChangesOnly().post('{}')", hanging.url("/"));
+    first.define("deadly", &format!("{CPU}{post}"));
+    first.write("cpu,host=a value=1").expect("accepted");
+    for attempts in 1..=2 {
+        let tried = || (hanging.count() >= attempts).then_some(()).ok_or("no attempt");
+        until(SOON, "the alert is being sent", tried);
+        first.kill();
+        first.set_variable("KAPACITOR_FAULT_CLOCK", &clock).run();
+    }
+    second.run();
+    add(first, second);
+    reported(&members, &HOST[..1], || ());
+
+    // An hour of points and then silence, in steps of two minutes. A finding about a new task shows
+    // that the member has seen a step.
+    let first = &members[0];
+    for step in 0..36 {
+        put(first, "clock", &(step * 120).to_string());
+        if step < 33 {
+            first.write("memory value=1").expect("accepted");
+        }
+        first.define(&format!("step{step}"), "stream|from().database('elsewhere')|log()");
+        until(SOON, "the member has seen the step", || {
+            let seen = first.metric("kapacitor_problems{kind=\"task-definition\"}")?;
+            (seen > f64::from(step)).then_some(()).ok_or(format!("{seen} steps"))
+        });
+    }
+    reported(&members, &HOST[1..3], || ());
+
+    let large = format!("http://127.0.0.1:9/{}", "x".repeat(20_000));
+    let mut n = 0;
+    reported(&members, &HOST[3..], || {
+        disk.fill();
+        n += 1;
+        // Uses up the space that the member has preallocated.
+        let _ = first.define_post_handler("other", &format!("h{n}"), &large);
+    });
+    // The member has to end before its disk is unmounted.
+    members[0].kill();
+}
+
+#[test]
+fn recordings_leave_a_tenth_of_a_small_disk_free() {
+    let Some(mut member) = Member::prepare() else { return };
+    let Some(disk) = SmallDisk::mount(member.directory()) else { return };
+    let filler = disk.fill();
+    let all = 48 << 20;
+    let filler = fs::File::options().write(true).open(filler).expect("exists");
+    filler.set_len(all * 3 / 4).expect("cut");
+    member.set("[replay]", "dir", &format!("{:?}", disk.0)).run();
+    member.define("live", "stream|from().measurement('cpu')|where(lambda: FALSE)");
+    let request = json!({"id": "r", "task": "live", "stop": "2050-01-01T00:00:00Z"});
+    member.send("POST", "/recordings/stream", &request).expect("it begins");
+    // One write always fits into the queue, so no point is dropped however slowly it is recorded.
+    let mut lines = String::new();
+    let mut number = 1_u64;
+    while lines.len() < 20 << 20 {
+        lines += "cpu value=\"";
+        for _ in 0..64 {
+            // Values that compress to half at best.
+            number = number.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            let _ = write!(lines, "{number:x}");
+        }
+        lines += "\"\n";
+    }
+    member.write(&lines).expect("accepted");
+    let run = until(SOON * 4, "the recording has ended", || {
+        let run = member.json("/recordings/r")?;
+        if run["status"] == "failed" { Ok(run) } else { Err(run.to_string()) }
+    });
+    assert!(run["error"].as_str().is_some_and(|why| why.contains("kept for alerts")), "{run}");
+    let size = run["size"].as_u64().expect("a number");
+    assert!(size < all / 4 - all / 10 + 100_000, "{size}");
+}
+
+#[test]
+fn a_token_that_cannot_be_stored_works_all_the_same() {
+    let Some(influxd) = Influxd::start() else { return };
+    let Some(mut member) = follower(&influxd) else { return };
+    let Some(disk) = SmallDisk::mount(member.directory()) else { return };
+    member.set("[cluster]", "share-definitions", "false");
+    member.set_data_dir(&disk.0.join("data")).run();
+    let script = format!("dbrp \"d\".\"r\"\nstream|from()|log() // {}", "x".repeat(20_000));
+    until(SOON * 3, "the space that the member has preallocated is used up", || {
+        disk.fill();
+        member.send("POST", "/tasks", &json!({"script": script})).err().ok_or("it was stored")
+    });
+    let mut databases = 0;
+    until(SOON * 3, "a token cannot be stored", || {
+        disk.fill();
+        databases += 1;
+        influxd.query(&format!("CREATE DATABASE d{databases}"));
+        member.send("POST", "/subscriptions", &json!({})).expect("it subscribes");
+        member.log().contains("failed to save the subscription tokens").then_some(()).ok_or("no")
+    });
+    until(SOON, "points arrive", || {
+        influxd.write(&format!("d{databases}"), "cpu value=1");
+        member.metric(&format!("kapacitor_points_received_total{{database=\"d{databases}\""))
+    });
+    // The member has to end before its disk is unmounted.
+    member.kill();
+}
+
+/// Defines handlers until the disk refuses one, and raises an event. Returns the handler that could
+/// not be saved.
+fn define_while_full(member: &Member) -> String {
+    let mut n = 0;
+    let refused = until(SOON * 3, "a handler that is being saved is refused", || {
+        n += 1;
+        let id = format!("h{n}");
+        let options = json!({"path": "/tmp/x".repeat(1000)});
+        let spec = json!({"id": id, "kind": "log", "options": options});
+        match member.send("POST", "/alerts/topics/cpu/handlers", &spec) {
+            Err(text) if text.contains("not saved yet") => Ok(id),
+            other => Err(format!("{other:?}")),
+        }
+    });
+    member.write("cpu,host=a value=99").expect("accepted");
+    refused
+}
+
+/// A file system of 48 MB in memory; unmounted when dropped.
+struct SmallDisk(PathBuf);
+
+impl SmallDisk {
+    fn mount(below: &Path) -> Option<Self> {
+        let at = below.join("disk");
+        fs::create_dir(&at).expect("created");
+        let mut mount = Command::new("mount");
+        mount.args(["-t", "tmpfs", "-o", "size=48m", "tmpfs"]).arg(&at);
+        if mount.output().is_ok_and(|o| o.status.success()) {
+            return Some(Self(at));
+        }
+        skip("only root can mount the small file system of this test: run it by e2e/rootless.sh");
+        None
+    }
+
+    /// Fills the free space with a file. Remove the file to free the space again.
+    fn fill(&self) -> PathBuf {
+        let filler = self.0.join("filler");
+        let mut dd = Command::new("dd");
+        dd.args(["if=/dev/zero", "bs=4k", "oflag=append", "conv=notrunc"]);
+        let filled = dd.arg(format!("of={}", filler.display())).output().expect("dd is there");
+        assert!(!filled.status.success(), "it ends when the disk is full");
+        filler
+    }
+}
+
+impl Drop for SmallDisk {
+    fn drop(&mut self) {
+        // The member may still be running: a lazy unmount completes when the last file is closed.
+        let _ = Command::new("umount").arg("-l").arg(&self.0).status();
+    }
+}
