@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Publishes the files of `make release` to a registry on this machine, and installs them on a real
 # Kubernetes: first with the commands that `make publish` prints, then with the Kustomize base.
-# Needs root.
+# Also upgrades a cluster from the previous release to these programs. Needs root.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . e2e/kube/lib.sh
@@ -59,6 +59,13 @@ for program in "$work"/kapacitor-*/kapacitor*; do
     sections=$(readelf --sections "$program")
     [[ $sections != *.symtab* ]] || { echo "${program#"$work"/} is not stripped: see [profile.release] in Cargo.toml" >&2; exit 1; }
 done
+
+step "an upgrade from the previous release, and back"
+previous=$(e2e/install/previous_release.sh)
+if [ -n "$previous" ]; then
+    UPGRADE_FROM=$previous KAPACITOR_PROGRAMS=$work/kapacitor-$version-linux-$(dpkg --print-architecture) \
+        e2e/processes.sh upgrade::
+fi
 
 step "the printed commands"
 bash -e "$work/commands" | tee "$work/output"

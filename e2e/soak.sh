@@ -31,10 +31,14 @@ part_slow() {
 
 part processes 20 "ordinary operation, changes under load, 200 kills, Kafka, the original's command line"
 part_processes() {
-    packages --static --tests
+    packages --tests default-jre-headless maven
+    command -v go >/dev/null || packages golang-go
     build kapacitord kapacitor kapacitorctl
-    # The tests themselves share the static build of `make test`.
-    local settings=(CARGO_BUILD_TARGET="$(release/target.sh)" KAPACITOR_PROGRAMS="$programs")
+    local previous settings=(KAPACITOR_PROGRAMS="$programs")
+    previous=$(e2e/install/previous_release.sh) || exit
+    [ -z "$previous" ] || settings+=(UPGRADE_FROM="$previous")
+    # One test compares the programs with a debug build.
+    step cargo build --quiet --all-targets
     # In twelve minutes of ordinary operation, each of three members restarts twice.
     step env "${settings[@]}" MINUTES=12 RUST_TEST_THREADS=1 e2e/processes.sh --ignored
     step env "${settings[@]}" KILLS=200 e2e/processes.sh kill_9

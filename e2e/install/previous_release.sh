@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 tag=$(git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2>/dev/null) || {
-    echo "no earlier release is tagged: the upgrade test begins with this build" >&2
+    echo "no earlier release is tagged: there is nothing to upgrade from" >&2
     exit 0
 }
 folder=$PWD/target/previous

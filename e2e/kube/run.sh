@@ -24,13 +24,13 @@ install() {
 }
 # Rust's test harness reports times only as an unstable option.
 test_binary() {
-    (cd "$root" && cargo --config 'target."cfg(unix)".runner = ["env", "RUSTC_BOOTSTRAP=1"]' test --quiet -p e2e --test kube -- \
+    (cd "$root" && cargo --config 'target."cfg(unix)".runner = ["env", "RUSTC_BOOTSTRAP=1"]' test --quiet --test kube -- \
         -Zunstable-options --report-time --format=pretty --test-threads="${KUBE_TESTS_AT_ONCE:-4}" "$@")
 }
 
 # scenarios NAME...: runs these tests side by side.
 scenarios() {
-    [ $# = 0 ] || test_binary --exact "$@" 2>&1 | "$root/e2e/report_skipped.sh" || status=1
+    [ $# = 0 ] || test_binary --exact "$@" || status=1
 }
 
 names=$(test_binary --list "$@" | sed -n 's/: test$//p') || exit 1

@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-/// Timeout for connecting, and for each read and write.
-const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+use crate::wait::DEADLINE;
+
+/// An address that is gone never answers, and its caller needs time to try another one.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// An HTTP response.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,9 +54,9 @@ pub fn request(
     headers: &[(&str, &str)],
     body: &[u8],
 ) -> io::Result<Answer> {
-    let mut stream = TcpStream::connect_timeout(&to, CALL_TIMEOUT)?;
-    stream.set_read_timeout(Some(CALL_TIMEOUT))?;
-    stream.set_write_timeout(Some(CALL_TIMEOUT))?;
+    let mut stream = TcpStream::connect_timeout(&to, CONNECT_TIMEOUT)?;
+    stream.set_read_timeout(Some(DEADLINE))?;
+    stream.set_write_timeout(Some(DEADLINE))?;
     stream.set_nodelay(true)?;
     let mut head = format!("{method} {path} HTTP/1.1\r\nConnection: close\r\n");
     if !headers.iter().any(|(name, _)| *name == "Host") {

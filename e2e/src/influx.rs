@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use serde_json::Value as Json;
 
@@ -23,10 +22,8 @@ impl Influx {
     }
 
     /// Waits until InfluxDB responds.
-    pub fn await_answer(&self, within: Duration) {
-        until(within, "influxd responds", || {
-            http::request(self.0, "GET", "/ping", &[], b"").map(|_| ())
-        });
+    pub fn await_answer(&self) {
+        until("influxd responds", || http::request(self.0, "GET", "/ping", &[], b"").map(|_| ()));
     }
 
     /// Runs a statement that must succeed, and returns the result.

@@ -3,7 +3,6 @@
 use std::net::Ipv4Addr;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use rustix::process::Signal;
 use tempfile::TempDir;
@@ -34,36 +33,28 @@ impl Deref for Influxd {
 }
 
 impl Influxd {
-    /// Starts an InfluxDB. Returns `None` if the test is skipped.
-    pub fn start() -> Option<Self> {
+    /// Starts an InfluxDB.
+    pub fn start() -> Self {
         Self::start_on(host::fresh())
     }
 
     /// Starts an InfluxDB on this local address.
-    pub fn start_on(host: Ipv4Addr) -> Option<Self> {
-        let mut influxd = Self::prepare_on(host)?;
+    pub fn start_on(host: Ipv4Addr) -> Self {
+        let mut influxd = Self::prepare_on(host);
         influxd.run();
-        Some(influxd)
+        influxd
     }
 
     /// Prepares an InfluxDB without starting it.
-    pub fn prepare() -> Option<Self> {
+    pub fn prepare() -> Self {
         Self::prepare_on(host::fresh())
     }
 
-    fn prepare_on(host: Ipv4Addr) -> Option<Self> {
-        let program = program::need("influxd")?;
+    fn prepare_on(host: Ipv4Addr) -> Self {
+        let program = program::need("influxd");
         let directory = tempfile::Builder::new().prefix("influxd-").tempdir().expect("a directory");
         let api = Influx((host, 8086).into());
-        Some(Self {
-            host,
-            api,
-            program,
-            directory,
-            auth: false,
-            ca_certs: PathBuf::new(),
-            process: None,
-        })
+        Self { host, api, program, directory, auth: false, ca_certs: PathBuf::new(), process: None }
     }
 
     /// Requires a user and password from the next start.
@@ -87,7 +78,7 @@ impl Influxd {
         let log = self.directory.path().join("log");
         let process = Process::start(command, &format!("influxd {}", self.host), &log);
         self.process = Some(process.expect("influxd can be started"));
-        self.api.await_answer(Duration::from_secs(30));
+        self.api.await_answer();
     }
 
     /// kill -9.

@@ -3,8 +3,7 @@
 //! Each host is a network namespace. A bridge in one more namespace connects them, and the test's
 //! thread enters that one. Anything that the thread starts (receivers, kapacitorctl) can always
 //! reach all hosts, whichever links between them are cut. Any number of labs can run in parallel
-//! with the same addresses. A lab needs root, at least in a user namespace (`e2e/rootless.sh`);
-//! without it the test is skipped.
+//! with the same addresses. A lab needs root, at least in a user namespace (`e2e/rootless.sh`).
 
 use std::fmt::Write as _;
 use std::fs::File;
@@ -13,8 +12,6 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
-
-use crate::program::skip;
 
 /// Number of labs that this test process has created.
 static NEXT: AtomicU32 = AtomicU32::new(1);
@@ -45,11 +42,9 @@ impl Lab {
 
     /// Creates a network with this many hosts. The calling thread stays in it until the lab is
     /// dropped.
-    pub fn enter(hosts: u8) -> Option<Self> {
-        if !rustix::process::geteuid().is_root() {
-            skip("only root can create network namespaces: run the test with e2e/rootless.sh");
-            return None;
-        }
+    pub fn enter(hosts: u8) -> Self {
+        let is_root = rustix::process::geteuid().is_root();
+        assert!(is_root, "only root can create networks: run the test with e2e/rootless.sh");
         delete_leftovers();
         let name =
             format!("{PREFIX}-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
@@ -57,7 +52,7 @@ impl Lab {
         let lab = Self { name, hosts, before };
         run("sh", &["-e"], &lab.script());
         enter(&path_of(&lab.name));
-        Some(lab)
+        lab
     }
 
     /// Host `n`, counted from 0.

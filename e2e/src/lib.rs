@@ -6,11 +6,14 @@
 //! All processes end with the test, and a failure prints their logs. [`cluster`] joins members, and
 //! [`LineReceiver`] stands in for receivers without HTTP. The harness for Python is `e2e/harness`.
 //!
+//! Members have the default of every option, apart from addresses and paths. A test that is about
+//! an option sets it itself.
+//!
 //! `KAPACITOR_PROGRAMS` is the directory of the programs under test. The default is the tests' own
-//! build. If a program is missing, the test is skipped; with `CI=true` it fails
-//! ([`program::need`]).
+//! build. No test skips itself: if a program is missing, it fails ([`program::need`]).
 
 pub mod cluster;
+pub mod corpus;
 pub mod host;
 pub mod http;
 mod influx;
@@ -32,4 +35,4 @@ pub use load::{Events, Load, copies, repeated};
 pub use member::Member;
 pub use process::Process;
 pub use receiver::{Alert, Behaviour, Received, Receiver};
-pub use wait::{holds, until};
+pub use wait::{DEADLINE, holds, until, within};

@@ -120,8 +120,8 @@ impl Events {
     }
 
     /// Waits until each event has been accepted by some member.
-    pub fn all_taken(&self, within: Duration) {
-        until(within, "every event is accepted by some member", || {
+    pub fn all_taken(&self) {
+        until("every event is accepted by some member", || {
             let taken = self.taken() as u64;
             let made = self.next();
             if taken == made { Ok(()) } else { Err(format!("{taken} of {made}")) }
@@ -129,11 +129,11 @@ impl Events {
     }
 
     /// Waits until the receiver has every accepted event.
-    pub fn all_received(&self, receiver: &Receiver, within: Duration) {
+    pub fn all_received(&self, receiver: &Receiver) {
         // Finding the missing events parses every alert, so repeat it only when more have come.
         let mut checked_at_count = None;
         let mut missing = Vec::new();
-        until(within, "every event is received", || {
+        until("every event is received", || {
             let count = receiver.count();
             if count < self.taken() || checked_at_count != Some(count) {
                 checked_at_count = Some(count);

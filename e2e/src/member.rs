@@ -6,7 +6,6 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
-use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::{Value as Json, json};
@@ -19,10 +18,7 @@ use crate::process::Process;
 use crate::program::{self, Said};
 use crate::wait::until;
 
-/// Longest time that a member may need to start, in a debug build on a busy machine.
-const START: Duration = Duration::from_secs(30);
-
-/// The key of all members, so that they can be added without an invitation.
+/// The key of [`Member::set_shared_key`].
 const KEY: &str = "BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc=";
 
 /// A member that can be killed and restarted with the same data.
@@ -31,8 +27,10 @@ pub struct Member {
     // Dropped first, because its log is in the directory.
     process: Option<Process>,
     host: Host,
+    ports: Ports,
     program: PathBuf,
     directory: TempDir,
+    data_dir: PathBuf,
     pidfile: PathBuf,
     /// Section header ("" for the top, `[alert]`, `[[influxdb]]`), then key, then TOML value.
     sections: BTreeMap<String, BTreeMap<String, String>>,
@@ -42,81 +40,83 @@ pub struct Member {
     faulty: bool,
 }
 
+#[derive(Debug)]
+struct Ports {
+    http: u16,
+    rpc: u16,
+    gossip: u16,
+}
+
 impl Member {
-    /// Starts a member with the defaults of [`Member::prepare`]. Returns `None` if the test is
-    /// skipped.
-    pub fn start() -> Option<Self> {
-        let mut member = Self::prepare()?;
+    /// Starts a member of [`Member::prepare`].
+    pub fn start() -> Self {
+        let mut member = Self::prepare();
         member.run();
-        Some(member)
+        member
     }
 
-    /// Prepares a member without starting it: `delay-per-member` 3s, no InfluxDB, log level DEBUG.
-    pub fn prepare() -> Option<Self> {
+    /// Prepares a member on a host of its own, without starting it. It has no InfluxDB.
+    pub fn prepare() -> Self {
         Self::prepare_on(Host { address: host::fresh(), namespace: None })
     }
 
     /// [`Member::prepare`] on a host of a lab.
-    pub fn prepare_on(on: Host) -> Option<Self> {
-        let program = program::need("kapacitord")?;
-        let host = on.address;
+    pub fn prepare_on(host: Host) -> Self {
+        Self::new(host, Ports { http: 9092, rpc: 9091, gossip: 9090 })
+    }
+
+    /// [`Member::prepare`] on free ports of 127.0.0.1, which every system has.
+    pub fn prepare_on_localhost() -> Self {
+        let [http, rpc, gossip] = std::array::from_fn(|_| host::free_port());
+        let host = Host { address: Ipv4Addr::LOCALHOST, namespace: None };
+        Self::new(host, Ports { http, rpc, gossip })
+    }
+
+    fn new(host: Host, ports: Ports) -> Self {
         let directory = tempfile::Builder::new().prefix("member-").tempdir().expect("a directory");
-        let pidfile = directory.path().join("pid");
-        let sections = BTreeMap::new();
-        let environment = BTreeMap::new();
         let mut member = Self {
             process: None,
-            host: on,
-            program,
+            host,
+            ports,
+            program: program::need("kapacitord"),
+            data_dir: directory.path().join("data"),
+            pidfile: directory.path().join("pid"),
             directory,
-            pidfile,
-            sections,
-            environment,
+            sections: BTreeMap::new(),
+            environment: BTreeMap::new(),
             faulty: false,
         };
-        let data = member.data_dir().display().to_string();
         for (section, key, value) in [
-            ("", "hostname", host.to_string()),
-            ("", "data_dir", data),
-            ("[http]", "bind-address", format!("{host}:9092")),
-            ("[http]", "shutdown-timeout", "5s".to_owned()),
-            ("[rpc]", "bind-address", format!("{host}:9091")),
-            ("[cluster]", "bind-address", format!("{host}:9090")),
-            ("[alert]", "delay-per-member", "3s".to_owned()),
-            ("[logging]", "file", "STDERR".to_owned()),
-            ("[logging]", "level", "DEBUG".to_owned()),
+            ("", "hostname", member.host().to_string()),
+            ("", "data_dir", member.data_dir.display().to_string()),
+            ("[http]", "bind-address", member.http().to_string()),
+            ("[rpc]", "bind-address", member.rpc().to_string()),
+            ("[cluster]", "bind-address", member.gossip().to_string()),
         ] {
             member.set(section, key, &format!("{value:?}"));
         }
+        // The default address, localhost:8086, may be that of the developer's own InfluxDB.
         member.set("[[influxdb]]", "enabled", "false");
-        // Tests have no login, but use handlers that run programs or write to any path.
-        member.set("[auth]", "anonymous", "[\"all\"]");
-        member.set("[alert]", "allow-exec", "true");
-        member.set("[cluster]", "keys", &format!("[{KEY:?}]"));
-        Some(member)
+        member
     }
 
-    /// Removes the key from the configuration, so that the member generates one at its next start.
-    pub fn with_own_key(mut self) -> Self {
-        self.set("[cluster]", "keys", "[]");
-        self
+    /// Gives the member the same key as all others that call this, so that they need no invitation.
+    pub fn set_shared_key(&mut self) -> &mut Self {
+        self.set("[cluster]", "keys", &format!("[{KEY:?}]"))
     }
 
     /// Sets an option for the next start: section header, key, value as TOML.
     pub fn set(&mut self, section: &str, key: &str, value: &str) -> &mut Self {
-        if key == "auth-enabled" {
-            self.set("[auth]", "anonymous", "[\"default\"]");
-        }
         let section = self.sections.entry(section.to_owned()).or_default();
         section.insert(key.to_owned(), value.to_owned());
         self
     }
 
     /// Uses a build with debug assertions, which has fault points, from the next start.
-    pub fn set_faulty(&mut self) -> Option<&mut Self> {
-        self.program = program::need_debug("kapacitord")?;
+    pub fn set_faulty(&mut self) -> &mut Self {
+        self.program = program::need_debug("kapacitord");
         self.faulty = true;
-        Some(self)
+        self
     }
 
     /// Sets the `kapacitord` for the next start.
@@ -126,7 +126,7 @@ impl Member {
     }
 
     /// Makes the member crash, panic or hang at this step (see [`Member::set_faulty`]; the steps
-    /// are in `daemon/src/system/fault_injection.rs`).
+    /// are in the daemon's `fault_injection.rs`).
     pub fn arm(&self, step: &str) {
         // Rename the file into place, so that the member never reads a partial step name.
         let file = self.fault_file();
@@ -153,6 +153,7 @@ impl Member {
 
     /// Moves the data directory.
     pub fn set_data_dir(&mut self, dir: &Path) -> &mut Self {
+        dir.clone_into(&mut self.data_dir);
         self.set("", "data_dir", &format!("{:?}", dir.display().to_string()))
     }
 
@@ -193,7 +194,7 @@ impl Member {
 
     /// Waits until the API responds. Panics if the process exits instead.
     pub fn wait_until_it_serves(&mut self) {
-        until(START, "the API responds", || {
+        until("the API responds", || {
             if let Some(status) = self.process().ended() {
                 panic!("kapacitord exited during its start: {status}");
             }
@@ -204,7 +205,7 @@ impl Member {
     /// Runs a member that is expected to exit by itself. Returns its status and log.
     pub fn run_to_its_end(&mut self) -> (ExitStatus, String) {
         self.spawn();
-        let status = self.process().wait(START);
+        let status = self.process().wait();
         self.process = None;
         (status, self.log())
     }
@@ -217,9 +218,9 @@ impl Member {
     }
 
     /// Sends SIGTERM and waits for the exit.
-    pub fn stop(&mut self, within: Duration) -> ExitStatus {
+    pub fn stop(&mut self) -> ExitStatus {
         self.process().signal(Signal::TERM);
-        let status = self.process().wait(within);
+        let status = self.process().wait();
         self.process = None;
         status
     }
@@ -238,15 +239,15 @@ impl Member {
     }
 
     pub fn http(&self) -> SocketAddr {
-        (self.host(), 9092).into()
+        (self.host(), self.ports.http).into()
     }
 
     pub fn rpc(&self) -> SocketAddr {
-        (self.host(), 9091).into()
+        (self.host(), self.ports.rpc).into()
     }
 
     pub fn gossip(&self) -> SocketAddr {
-        (self.host(), 9090).into()
+        (self.host(), self.ports.gossip).into()
     }
 
     pub fn url(&self) -> String {
@@ -258,9 +259,8 @@ impl Member {
         self.directory.path()
     }
 
-    /// The default data directory.
     pub fn data_dir(&self) -> PathBuf {
-        self.directory.path().join("data")
+        self.data_dir.clone()
     }
 
     pub fn config(&self) -> PathBuf {
@@ -274,7 +274,7 @@ impl Member {
 
     /// Waits until the log has this text. A thread writes the log, so it lags a little.
     pub fn wait_for_log(&self, text: &str) {
-        until(START, &format!("the log has {text:?}"), || {
+        until(&format!("the log has {text:?}"), || {
             self.log().contains(text).then_some(()).ok_or("no such line")
         });
     }
@@ -296,13 +296,8 @@ impl Member {
         self.config()
     }
 
-    /// Sends a request, with the member's token if it requires a login. Returns the response,
-    /// whatever its status.
+    /// Sends a request with the member's admin token. Returns the response, whatever its status.
     pub fn ask(&self, method: &str, path: &str, body: &[u8]) -> io::Result<Answer> {
-        let guarded = self.sections["[http]"].get("auth-enabled").is_some_and(|on| on == "true");
-        if !guarded {
-            return http::request(self.http(), method, path, &[], body);
-        }
         ask_as_admin(self.http(), &self.data_dir(), method, path, body)
     }
 
@@ -371,8 +366,13 @@ impl Member {
     /// InfluxDB, only an admin may do that.
     pub fn write_as_subscription(&self, lines: &str) -> Result<Answer, String> {
         let path = "/subscription/write?db=telegraf&rp=autogen";
-        let answer = ask_as_admin(self.http(), &self.data_dir(), "POST", path, lines.as_bytes());
-        answer.map_err(|e| e.to_string())?.success()
+        self.ask("POST", path, lines.as_bytes()).map_err(|e| e.to_string())?.success()
+    }
+
+    /// The content of `admin.token`.
+    pub fn token(&self) -> String {
+        let token = std::fs::read_to_string(self.data_dir.join("admin.token"));
+        token.expect("admin.token is written").trim().to_owned()
     }
 
     /// Its Member ID.

@@ -4,7 +4,6 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -55,9 +54,9 @@ impl Process {
     }
 
     /// Waits for the exit.
-    pub fn wait(&mut self, within: Duration) -> ExitStatus {
+    pub fn wait(&mut self) -> ExitStatus {
         let what = format!("{} ends", self.name);
-        until(within, &what, || self.ended().ok_or("it runs"))
+        until(&what, || self.ended().ok_or("it runs"))
     }
 }
 

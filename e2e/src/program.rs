@@ -1,6 +1,5 @@
 //! Finding and running programs.
 
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
@@ -9,25 +8,29 @@ pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("e2e is in the root").to_owned()
 }
 
-/// Finds a program of this project or of the system. If it is missing, returns `None` and reports
-/// that the test is skipped, or fails with `CI=true`.
-pub fn need(name: &str) -> Option<PathBuf> {
-    let found = find(name);
-    if found.is_none() {
-        skip(&format!("{name} is missing; run `make setup` and `make programs`"));
+/// Finds a program of this project or of the system. If it is missing, the test fails.
+pub fn need(name: &str) -> PathBuf {
+    if name.starts_with("kapacitor") {
+        let folder = std::env::var_os("KAPACITOR_PROGRAMS");
+        return ours(&folder.map_or_else(built, |folder| root().join(folder)), name);
     }
-    found
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    // Packages install daemons here, but not every PATH includes it.
+    let folders = std::env::split_paths(&path).chain(["/usr/sbin".into()]);
+    let found = folders.map(|folder| folder.join(name)).find(|file| file.is_file());
+    found.unwrap_or_else(|| panic!("{name} is not on PATH: install it, or run `make setup`"))
 }
 
 /// Finds a program with fault points. It always comes from the tests' own build, whichever programs
 /// are under test.
-pub fn need_debug(name: &str) -> Option<PathBuf> {
-    let file = built().join(name);
-    if file.is_file() {
-        return Some(file);
-    }
-    skip(&format!("{} is missing; run `cargo build`", file.display()));
-    None
+pub fn need_debug(name: &str) -> PathBuf {
+    ours(&built(), name)
+}
+
+fn ours(folder: &Path, name: &str) -> PathBuf {
+    let file = folder.join(name);
+    assert!(file.is_file(), "{} is missing: run `cargo build --all-targets`", file.display());
+    file
 }
 
 /// The folder of the programs that were built together with the tests.
@@ -35,31 +38,6 @@ fn built() -> PathBuf {
     let test = std::env::current_exe().expect("a test is a program");
     let folder = test.ancestors().nth(2).expect("the test is in target/…/debug/deps");
     folder.to_owned()
-}
-
-/// Reports that a test is skipped and why. With `CI=true` this is a failure.
-///
-/// The test then returns, which cargo counts as passed. `e2e/report_skipped.sh` corrects that.
-pub fn skip(why: &str) {
-    assert_ne!(std::env::var("CI").as_deref(), Ok("true"), "skipped: {why}");
-    let thread = std::thread::current();
-    let notice = format!("SKIPPED {}: {why}\n", thread.name().unwrap_or("unnamed"));
-    // The test harness would capture `eprintln!`. A single write keeps other output off the line.
-    let _ = std::io::stderr().write_all(notice.as_bytes());
-}
-
-fn find(name: &str) -> Option<PathBuf> {
-    let ours = std::env::var_os("KAPACITOR_PROGRAMS").map(PathBuf::from);
-    let ours = ours.unwrap_or_else(built);
-    let ours = if ours.is_absolute() { ours } else { root().join(ours) };
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let mut places = vec![ours];
-    if !name.starts_with("kapacitor") {
-        places.extend(std::env::split_paths(&path));
-        // Packages install daemons here, but not every PATH includes it.
-        places.push("/usr/sbin".into());
-    }
-    places.into_iter().map(|dir| dir.join(name)).find(|file| file.is_file())
 }
 
 /// The exit code and output of a program.
@@ -78,8 +56,7 @@ pub fn run(name: &str, arguments: &[&str]) -> Said {
 
 /// [`run`] with environment variables.
 pub fn run_with(name: &str, arguments: &[&str], environment: &[(&str, &str)]) -> Said {
-    let path = find(name).unwrap_or_else(|| panic!("{name} was found before"));
-    let mut command = clean(&path);
+    let mut command = clean(&need(name));
     command.args(arguments).envs(environment.iter().copied());
     let output: Output = command.output().unwrap_or_else(|e| panic!("{name} runs: {e}"));
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
@@ -90,7 +67,7 @@ pub fn run_with(name: &str, arguments: &[&str], environment: &[(&str, &str)]) ->
 /// `DNS:a,IP:127.0.0.1`.
 pub fn make_certificate(dir: &Path, names: &str) {
     let names = format!("subjectAltName={names}");
-    let mut command = Command::new("openssl");
+    let mut command = Command::new(need("openssl"));
     command
         .current_dir(dir)
         .args(["req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "825"]);
@@ -101,11 +78,12 @@ pub fn make_certificate(dir: &Path, names: &str) {
     assert!(made.status.success(), "{made:?}");
 }
 
-/// Returns a command without the `KAPACITOR_*` variables of the test's environment.
+/// Returns a command without the `KAPACITOR_*` variables and the proxies of the test's environment.
 pub fn clean(path: &Path) -> Command {
     let mut command = Command::new(path);
     for (name, _) in std::env::vars_os() {
-        if name.to_string_lossy().starts_with("KAPACITOR_") {
+        let text = name.to_string_lossy().to_uppercase();
+        if text.starts_with("KAPACITOR_") || text.ends_with("_PROXY") {
             command.env_remove(name);
         }
     }

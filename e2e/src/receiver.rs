@@ -122,8 +122,8 @@ impl Receiver {
     }
 
     /// Waits until at least `n` alerts have arrived, and returns them.
-    pub fn wait_for(&self, n: usize, within: Duration) -> Vec<Alert> {
-        until(within, &format!("{n} alerts are received"), || {
+    pub fn wait_for(&self, n: usize) -> Vec<Alert> {
+        until(&format!("{n} alerts are received"), || {
             let alerts = self.alerts();
             if alerts.len() >= n { Ok(alerts) } else { Err(format!("{alerts:?}")) }
         })
@@ -138,7 +138,7 @@ impl Receiver {
     /// Waits until nothing has arrived for `quiet`.
     pub fn settle(&self, quiet: Duration) {
         let start = Instant::now();
-        until(quiet * 20, &format!("nothing is received for {quiet:?}"), || {
+        until(&format!("nothing is received for {quiet:?}"), || {
             let received = self.shared.received.lock().unwrap_or_else(PoisonError::into_inner);
             let last = received.last().map_or(start, |r| r.at.max(start));
             if last.elapsed() > quiet { Ok(()) } else { Err("a request has just arrived") }

@@ -39,21 +39,16 @@ const EXPLAINED: [(&str, &str, &str); 15] = [
     ("CKV2_K8S_6", "Pod", "a test that ends; nothing connects to it"),
 ];
 
-/// A program of the checkers, if they are installed.
-fn checker(name: &str) -> Option<Command> {
+/// A program of the checkers.
+fn checker(name: &str) -> Command {
     let program = root().join("target/checkers/bin").join(name);
-    if program.is_file() {
-        return Some(Command::new(program));
-    }
-    e2e::program::skip(
-        "target/checkers is missing: e2e/install/python_tools.sh checkers installs it",
-    );
-    None
+    assert!(program.is_file(), "{name} is missing: run e2e/install/python_tools.sh checkers");
+    Command::new(program)
 }
 
 #[test]
 fn renders_are_valid_for_each_version_of_kubernetes() {
-    let Some(mut python) = checker("python") else { return };
+    let mut python = checker("python");
     let renders = render_all();
     let script = root().join("e2e/tests/charts/validate.py");
     let said = output(python.arg(script).arg(renders.path()).args(VERSIONS));
@@ -64,7 +59,7 @@ fn renders_are_valid_for_each_version_of_kubernetes() {
 
 #[test]
 fn checkov_finds_nothing_that_is_not_explained() {
-    let Some(mut checkov) = checker("checkov") else { return };
+    let mut checkov = checker("checkov");
     let renders = render_all();
     let options = [
         "--framework",

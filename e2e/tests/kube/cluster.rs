@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
@@ -12,11 +11,6 @@ use ed25519_dalek::{Signer as _, SigningKey};
 use serde_json::{Value as Json, json};
 
 use crate::namespace::{Namespace, must};
-
-/// Timeout for a change of one or two members, on a busy machine.
-pub(crate) const SOON: Duration = Duration::from_mins(2);
-/// Timeout for changes of one member after another.
-pub(crate) const LONG: Duration = Duration::from_mins(4);
 
 /// A cleanup policy with a short deadline.
 pub(crate) const BEST_EFFORT: &str = "{policy: BestEffort, deadline: 10s}";
@@ -100,8 +94,8 @@ impl<'a> Cluster<'a> {
     }
 
     /// Waits for a condition's status and, unless it is empty, its reason.
-    pub(crate) fn await_condition(&self, kind: &str, status: &str, reason: &str, within: Duration) {
-        until(within, &format!("{kind} is {status} for {reason}"), || {
+    pub(crate) fn await_condition(&self, kind: &str, status: &str, reason: &str) {
+        until(&format!("{kind} is {status} for {reason}"), || {
             let seen = self.condition(kind);
             let as_expected = seen.0 == status && (reason.is_empty() || seen.1 == reason);
             if as_expected { Ok(()) } else { Err(format!("{seen:?}")) }
@@ -110,7 +104,7 @@ impl<'a> Cluster<'a> {
 
     /// Waits until a condition has this status, and its message contains `part`.
     pub(crate) fn await_message(&self, kind: &str, status: &str, part: &str) {
-        until(LONG, &format!("{kind} is {status} and mentions {part}"), || {
+        until(&format!("{kind} is {status} and mentions {part}"), || {
             let conditions = self.resource()["status"]["conditions"].clone();
             let found = conditions.as_array().into_iter().flatten().any(|condition| {
                 condition["type"] == kind
@@ -123,7 +117,7 @@ impl<'a> Cluster<'a> {
 
     /// Waits until exactly `n` volume claims exist.
     pub(crate) fn await_claims(&self, n: usize) {
-        until(SOON, &format!("there are {n} claims"), || {
+        until(&format!("there are {n} claims"), || {
             let claims = self.namespace.names("pvc");
             if claims.len() == n { Ok(()) } else { Err(format!("{claims:?}")) }
         });
@@ -141,16 +135,16 @@ impl<'a> Cluster<'a> {
     }
 
     /// Waits until the resource says that it is stopped.
-    pub(crate) fn await_stopped(&self, within: Duration) {
-        until(within, "the resource says that it is stopped", || {
+    pub(crate) fn await_stopped(&self) {
+        until("the resource says that it is stopped", || {
             let seen = self.condition("Ready").1;
             if seen == "Stopped" { Ok(()) } else { Err(seen) }
         });
     }
 
     /// Waits until `n` members are ready and in sync, as the resource and each member say.
-    pub(crate) fn await_sync(&self, n: usize, within: Duration) {
-        until(within, &format!("{n} members are in sync"), || {
+    pub(crate) fn await_sync(&self, n: usize) {
+        until(&format!("{n} members are in sync"), || {
             let resource = self.resource();
             let status = &resource["status"];
             let seen = (
@@ -161,7 +155,7 @@ impl<'a> Cluster<'a> {
             let ready = ("True".to_owned(), "InSync".to_owned());
             if seen == (true, Some(n as u64), ready) { Ok(()) } else { Err(format!("{seen:?}")) }
         });
-        until(Duration::from_secs(30), &format!("each of {n} members lists all"), || {
+        until(&format!("each of {n} members lists all"), || {
             (0..n).try_for_each(|ordinal| self.lists_all(ordinal, n))
         });
     }
@@ -199,9 +193,9 @@ impl<'a> Cluster<'a> {
     }
 
     /// Waits until exactly the first `n` pods exist.
-    pub(crate) fn await_pods(&self, n: usize, within: Duration) {
+    pub(crate) fn await_pods(&self, n: usize) {
         let expected: BTreeSet<String> = (0..n).map(|o| self.pod(o)).collect();
-        until(within, &format!("there are {n} pods"), || {
+        until(&format!("there are {n} pods"), || {
             let seen = self.pods();
             if seen == expected { Ok(()) } else { Err(format!("{seen:?}")) }
         });
@@ -263,7 +257,7 @@ impl<'a> Cluster<'a> {
 
     /// Waits until a member has another ID than this, and gives it.
     pub(crate) fn await_other_id(&self, ordinal: usize, old: &str) -> String {
-        until(SOON, &format!("member {ordinal} is another one"), || {
+        until(&format!("member {ordinal} is another one"), || {
             let id = text(&self.view(ordinal)?["member-id"]);
             if id == old || id == "?" { Err(id) } else { Ok(id) }
         })
@@ -297,7 +291,7 @@ impl<'a> Cluster<'a> {
 
     /// Waits until the first `members` run a task.
     pub(crate) fn await_task(&self, id: &str, members: usize) {
-        until(SOON, &format!("{members} members run {id}"), || {
+        until(&format!("{members} members run {id}"), || {
             (0..members).try_for_each(|ordinal| {
                 let path = format!("/tasks/{id}");
                 let task: Json = self.http(ordinal, "GET", &path, "")?.success()?.json();
@@ -327,9 +321,9 @@ impl<'a> Cluster<'a> {
     }
 
     /// Waits until `status.members` has exactly the first `n` pods.
-    pub(crate) fn await_recorded(&self, n: usize, within: Duration) {
+    pub(crate) fn await_recorded(&self, n: usize) {
         let expected: BTreeSet<String> = (0..n).map(|o| self.pod(o)).collect();
-        until(within, &format!("the status has {n} members"), || {
+        until(&format!("the status has {n} members"), || {
             let seen = self.recorded();
             if seen.keys().cloned().collect::<BTreeSet<_>>() == expected {
                 Ok(())
@@ -340,8 +334,8 @@ impl<'a> Cluster<'a> {
     }
 
     /// Waits until an event about the resource has this reason.
-    pub(crate) fn await_event(&self, reason: &str, within: Duration) {
-        until(within, &format!("an event tells {reason}"), || {
+    pub(crate) fn await_event(&self, reason: &str) {
+        until(&format!("an event tells {reason}"), || {
             let reasons = self.reasons();
             if reasons.iter().any(|r| r == reason) { Ok(()) } else { Err(format!("{reasons:?}")) }
         });
@@ -356,10 +350,10 @@ impl<'a> Cluster<'a> {
 
     /// Waits until the InfluxDB's database `smoke` has subscriptions of exactly the first `n`
     /// members.
-    pub(crate) fn await_subscriptions(&self, influx: &Influx, n: usize, within: Duration) {
+    pub(crate) fn await_subscriptions(&self, influx: &Influx, n: usize) {
         let expected: BTreeSet<String> =
             (0..n).map(|o| format!("http://{}:9092/subscription", self.host(o))).collect();
-        until(within, &format!("{n} subscriptions"), || {
+        until(&format!("{n} subscriptions"), || {
             let all = influx.subscriptions("");
             let ours = all
                 .iter()
@@ -371,17 +365,17 @@ impl<'a> Cluster<'a> {
     }
 
     /// `kubectl delete`, and waits until resource and pods are gone.
-    pub(crate) fn delete(&self, within: Duration) {
+    pub(crate) fn delete(&self) {
         self.namespace.kubectl(&["delete", "kc", self.name, "--wait=false"]);
-        self.await_gone(within);
+        self.await_gone();
     }
 
     /// Waits until resource and pods are gone.
-    pub(crate) fn await_gone(&self, within: Duration) {
-        until(within, "the resource is gone", || {
+    pub(crate) fn await_gone(&self) {
+        until("the resource is gone", || {
             if self.resource().is_null() { Ok(()) } else { Err(self.condition("Ready").1) }
         });
-        self.await_pods(0, within);
+        self.await_pods(0);
     }
 }
 

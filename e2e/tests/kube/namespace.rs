@@ -5,15 +5,11 @@ use std::fmt::Write as _;
 use std::io::Write as _;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Duration;
 
 use e2e::{Influx, http, until};
 use serde_json::Value as Json;
 
 use crate::kubectl::{get, kubectl, kubectl_with, list};
-
-/// Timeout for a pod to run: images are present, the machine is small.
-const POD: Duration = Duration::from_secs(90);
 
 /// The InfluxDB of a namespace: Debian's influxd, its data in an emptyDir.
 const INFLUXDB: &str = include_str!("influxdb.yaml");
@@ -29,12 +25,10 @@ pub(crate) struct Namespace {
 }
 
 impl Namespace {
-    /// A namespace for the test of this name, or `None` where no Kubernetes is at hand.
-    pub(crate) fn new(test: &str) -> Option<Self> {
-        if std::env::var_os("KUBECONFIG").is_none() {
-            e2e::program::skip("there is no KUBECONFIG; e2e/kube/run.sh starts a Kubernetes");
-            return None;
-        }
+    /// A namespace for the test of this name.
+    pub(crate) fn new(test: &str) -> Self {
+        let has_kubernetes = std::env::var_os("KUBECONFIG").is_some();
+        assert!(has_kubernetes, "there is no KUBECONFIG: e2e/kube/run.sh starts a Kubernetes");
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let name = format!("{test}-{}-{number}", std::process::id());
         must(kubectl(&["create", "namespace", &name]));
@@ -46,7 +40,7 @@ impl Namespace {
             "pod-security.kubernetes.io/warn=restricted",
         ];
         must(kubectl(&restricted));
-        Some(Self { name })
+        Self { name }
     }
 
     /// Runs `kubectl` in this namespace; it must succeed.
@@ -97,7 +91,7 @@ impl Namespace {
     pub(crate) fn influxdb(&self) -> Influx {
         must(self.apply(INFLUXDB));
         self.kubectl(&["scale", "deployment/influxdb", "--replicas=1"]);
-        let pod = until(POD, "the InfluxDB is ready", || {
+        let pod = until("the InfluxDB is ready", || {
             let pods = self.list("pods");
             let mut ours = pods.iter().filter(|p| p["metadata"]["labels"]["app"] == "influxdb");
             let ready = ours.find(|p| p["status"]["containerStatuses"][0]["ready"] == true);
@@ -110,7 +104,7 @@ impl Namespace {
     /// Takes the InfluxDB away; its data are lost.
     pub(crate) fn stop_influxdb(&self) {
         self.kubectl(&["scale", "deployment/influxdb", "--replicas=0"]);
-        until(POD, "the InfluxDB is gone", || {
+        until("the InfluxDB is gone", || {
             let pods = self.names("pods");
             if pods.iter().any(|p| p.starts_with("influxdb-")) { Err("a pod") } else { Ok(()) }
         });

@@ -8,7 +8,7 @@ use std::time::Duration;
 use e2e::{Influx, Receiver, holds, until};
 use serde_json::json;
 
-use crate::cluster::{Cluster, LONG, SOON, node, subscribing};
+use crate::cluster::{Cluster, node, subscribing};
 use crate::kubectl::kubectl;
 use crate::namespace::{Namespace, must};
 use crate::node::Node;
@@ -29,8 +29,8 @@ struct Site {
 
 impl Site {
     /// Kubernetes evicts pods whose node has been unreachable for `toleration_seconds`.
-    fn start(test: &str, toleration_seconds: u32) -> Option<Self> {
-        let namespace = Namespace::new(test)?;
+    fn start(test: &str, toleration_seconds: u32) -> Self {
+        let namespace = Namespace::new(test);
         let victim = Node::add();
         let bystander = Node::add();
         let influx = namespace.influxdb();
@@ -46,8 +46,8 @@ impl Site {
             bystander.toleration(),
         );
         let cluster = Cluster::apply(&namespace, &subscribing(3, "{deadline: 2m}", &template));
-        cluster.await_sync(3, SOON);
-        cluster.await_subscriptions(&influx, 3, SOON);
+        cluster.await_sync(3);
+        cluster.await_subscriptions(&influx, 3);
         let receiver = Receiver::start_on(node());
         // Each alert node has a topic of its own.
         let branch = |topic| {
@@ -62,7 +62,7 @@ impl Site {
         cluster
             .define(0, &json!({"id": "t", "status": "enabled", "script": script, "dbrps": dbrps}));
         cluster.await_task("t", 3);
-        Some(Self { namespace, influx, receiver, victim, bystander })
+        Self { namespace, influx, receiver, victim, bystander }
     }
 
     fn cluster(&self) -> Cluster<'_> {
@@ -98,7 +98,7 @@ impl Site {
         self.await_alerts();
         drop(stop);
         let expected = writer.join().expect("InfluxDB accepts all writes");
-        until(SOON, "exactly the expected alerts have arrived", || {
+        until("exactly the expected alerts have arrived", || {
             let arrived = self.receiver.alerts().into_iter().map(|alert| alert.id).collect();
             let wrong: Vec<_> = expected.symmetric_difference(&arrived).take(50).collect();
             if wrong.is_empty() { Ok(()) } else { Err(format!("{wrong:?}")) }
@@ -110,7 +110,7 @@ impl Site {
     /// Waits until a further alert of each topic has arrived.
     fn await_alerts(&self) {
         let before = self.receiver.count();
-        until(SOON, "alerts of all topics arrive", || {
+        until("alerts of all topics arrive", || {
             let alerts = self.receiver.alerts();
             let topics = alerts[before..].iter().map(|alert| alert.id.split(':').next());
             let topics = topics.collect::<BTreeSet<_>>().len();
@@ -138,7 +138,7 @@ fn await_ready(node: &Node, status: &str) {
 
 #[test]
 fn a_drain_stops_one_member_at_a_time_and_repeats_no_alert() {
-    let Some(site) = Site::start("drain", 300) else { return };
+    let site = Site::start("drain", 300);
     let cluster = site.cluster();
     let ids = cluster.member_ids(3);
     let duplicates = site.loses_no_alert_in(|| {
@@ -150,7 +150,7 @@ fn a_drain_stops_one_member_at_a_time_and_repeats_no_alert() {
         must(kubectl(&["uncordon", &site.victim.name]));
         must(drain(&site.bystander, "2m"));
         must(kubectl(&["uncordon", &site.bystander.name]));
-        cluster.await_sync(3, SOON);
+        cluster.await_sync(3);
     });
     assert_eq!(duplicates, 0);
     assert_eq!(cluster.member_ids(3), ids);
@@ -158,7 +158,7 @@ fn a_drain_stops_one_member_at_a_time_and_repeats_no_alert() {
 
 #[test]
 fn a_member_whose_node_was_cut_off_returns() {
-    let Some(site) = Site::start("cut", 300) else { return };
+    let site = Site::start("cut", 300);
     let cluster = site.cluster();
     let ids = cluster.member_ids(3);
     let duplicates = site.loses_no_alert_in(|| {
@@ -167,7 +167,7 @@ fn a_member_whose_node_was_cut_off_returns() {
         cluster.await_message("Ready", "False", &format!("on node {}", site.victim.name));
         site.await_alerts();
         site.victim.heal();
-        cluster.await_sync(3, SOON);
+        cluster.await_sync(3);
     });
     assert!(duplicates <= TOPICS, "only alerts in flight may come twice, not {duplicates}");
     assert_eq!(cluster.member_ids(3), ids);
@@ -176,7 +176,7 @@ fn a_member_whose_node_was_cut_off_returns() {
 
 #[test]
 fn a_member_on_a_lost_node_is_replaced_as_the_status_says() {
-    let Some(site) = Site::start("lost", 1) else { return };
+    let site = Site::start("lost", 1);
     let cluster = site.cluster();
     let ordinal = site.affected();
     let old = &cluster.member_ids(3)[&ordinal];
@@ -188,21 +188,21 @@ fn a_member_on_a_lost_node_is_replaced_as_the_status_says() {
         cluster.await_message("Stalled", "True", &format!("`kubectl {command}`"));
         must(kubectl(&command.split(' ').collect::<Vec<_>>()));
         cluster.await_other_id(ordinal, old);
-        cluster.await_sync(3, LONG);
-        until(SOON, "the new member has subscribed", || site.check_subscriptions());
+        cluster.await_sync(3);
+        until("the new member has subscribed", || site.check_subscriptions());
 
         // Against expectation, the node returns with the old member still running.
         site.victim.heal();
         holds(Duration::from_secs(30), "the subscriptions stay", || site.check_subscriptions());
         await_ready(&site.victim, "True");
-        cluster.await_sync(3, SOON);
+        cluster.await_sync(3);
     });
     assert!(duplicates <= TOPICS, "only alerts in flight may come twice, not {duplicates}");
 }
 
 #[test]
 fn a_lost_node_does_not_delay_deletion_beyond_its_deadline() {
-    let Some(site) = Site::start("delete", 300) else { return };
+    let site = Site::start("delete", 300);
     site.victim.cut();
     site.namespace.kubectl(&["delete", "kc", "demo", "--timeout=2m"]);
     assert_eq!(site.influx.subscriptions(""), [].into());
@@ -211,5 +211,5 @@ fn a_lost_node_does_not_delay_deletion_beyond_its_deadline() {
     let (_, _, note) = warning.expect("an event names the pod");
     assert!(note.contains(&format!("`kubectl delete node {}`", site.victim.name)), "{note}");
     must(kubectl(&["delete", "node", &site.victim.name]));
-    site.cluster().await_pods(0, SOON);
+    site.cluster().await_pods(0);
 }

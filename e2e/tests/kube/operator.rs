@@ -1,7 +1,5 @@
 //! Installs and controls an operator that belongs to one test.
 
-use std::time::Duration;
-
 use e2e::until;
 use serde_json::{Value as Json, json};
 
@@ -104,7 +102,7 @@ impl<'a> Operator<'a> {
         must(self.namespace.apply(&deployment.to_string()));
         let deployment = format!("deployment/{rival}");
         self.namespace.kubectl(&["rollout", "status", &deployment, "--timeout=120s"]);
-        until(Duration::from_secs(30), "the rival leads, too", || {
+        until("the rival leads, too", || {
             let lease = self.namespace.get("lease", &rival);
             if lease["spec"]["holderIdentity"].is_string() { Ok(()) } else { Err(lease) }
         });

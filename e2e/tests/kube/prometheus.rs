@@ -7,7 +7,6 @@ use e2e::{http, program, until};
 use serde_json::{Value as Json, json};
 use serde_yaml::Value as Yaml;
 
-use crate::cluster::SOON;
 use crate::kubectl::{helm, list};
 use crate::namespace::{Namespace, must};
 
@@ -51,7 +50,7 @@ impl Prometheus {
             "data": {"prometheus.yaml": configuration}});
         must(namespace.apply(&map.to_string()));
         must(namespace.apply(PROMETHEUS));
-        until(SOON, "Prometheus is ready", || {
+        until("Prometheus is ready", || {
             let pod = namespace.get("pod", "prometheus");
             let status = &pod["status"]["containerStatuses"][0];
             if status["ready"] == true { Ok(()) } else { Err(status.to_string()) }

@@ -6,8 +6,6 @@ use std::time::Duration;
 
 use e2e::{Behaviour, Member, Receiver, until};
 
-const SOON: Duration = Duration::from_secs(30);
-
 /// The seconds and values written for each host, and the resulting levels.
 const WINDOWS: (&[(i64, i64)], &[&str]) =
     (&[(0, 20), (10, 1), (20, 20), (30, 20)], &["CRITICAL", "OK", "CRITICAL"]);
@@ -17,7 +15,7 @@ const ONE_IS_LATE: (&[(i64, i64)], &[&str]) =
 /// Writes the points, optionally while the receiver is briefly down.
 fn check(chain: &str, (points, wanted): (&[(i64, i64)], &[&str]), away: bool) {
     const HOSTS: usize = 6;
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     let receiver = Receiver::start();
     let alert = "alert().crit(lambda: \"v\" > 10).stateChangesOnly()";
     let url = receiver.url("/");
@@ -33,10 +31,10 @@ fn check(chain: &str, (points, wanted): (&[(i64, i64)], &[&str]), away: bool) {
     }
     member.write(&lines).expect("accepted");
     if away {
-        receiver.wait_for(HOSTS, SOON);
+        receiver.wait_for(HOSTS);
         receiver.behave(Behaviour::Answer(200, Duration::ZERO));
     }
-    until(SOON, "each host's alerts arrive in order", || {
+    until("each host's alerts arrive in order", || {
         let mut heard: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for alert in receiver.alerts() {
             let levels = heard.entry(alert.id).or_default();

@@ -3,15 +3,11 @@
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
-use e2e::cluster::cluster_of;
+use e2e::cluster::{cluster, define};
 use e2e::program::need;
 use e2e::{Process, Receiver, host, http, until};
 use serde_json::{Value as Json, json};
-
-/// Longer than the minute after which the handler sends its alerts again.
-const SOON: Duration = Duration::from_secs(100);
 
 const OVEN: &str = "stream|from().measurement('oven').groupBy('bay')|alert().topic('ovens')\
     .warn(lambda: \"t\" > 200).crit(lambda: \"t\" > 300).stateChangesOnly()";
@@ -32,7 +28,7 @@ fn start(program: &Path, directory: &Path, address: SocketAddr, pager: &Receiver
 /// Waits until the active alerts have these bays and severities.
 #[track_caller]
 fn has(address: SocketAddr, expect: &[&str]) {
-    until(SOON, &format!("Alertmanager has {expect:?}"), || {
+    until(&format!("Alertmanager has {expect:?}"), || {
         let answer = http::request(address, "GET", "/api/v2/alerts", &[], b"");
         let alerts = answer.map_err(|error| error.to_string())?.success()?.json();
         let show =
@@ -46,7 +42,7 @@ fn has(address: SocketAddr, expect: &[&str]) {
 
 #[track_caller]
 fn is_paged(pager: &Receiver, bay: &str, status: &str) {
-    until(SOON, &format!("the pager hears that {bay} is {status}"), || {
+    until(&format!("the pager hears that {bay} is {status}"), || {
         let mut last = Json::Null;
         pager.each(|message| {
             if message["groupLabels"]["bay"] == bay {
@@ -59,8 +55,8 @@ fn is_paged(pager: &Receiver, bay: &str, status: &str) {
 
 #[test]
 fn alertmanager_has_the_alerts_that_are_on_also_after_its_restart() {
-    let Some(program) = need("prometheus-alertmanager") else { return };
-    let Some(members) = cluster_of(3, |_| {}) else { return };
+    let program = need("prometheus-alertmanager");
+    let members = cluster(3);
     let directory = tempfile::tempdir().expect("a directory");
     let address = SocketAddr::from((host::fresh(), 9093));
     let pager = Receiver::start();
@@ -68,9 +64,7 @@ fn alertmanager_has_the_alerts_that_are_on_also_after_its_restart() {
     let url = format!("http://{address}");
     let handler = json!({"id": "am", "kind": "alertmanager", "options": {"url": url}});
     members[0].send("POST", "/alerts/topics/ovens/handlers", &handler).expect("defined");
-    for member in &members {
-        member.define("oven", OVEN);
-    }
+    define(&members, "oven", OVEN);
     let write = |lines: &str| {
         let path = "/cluster/write?db=telegraf&rp=autogen";
         members[0].ask("POST", path, lines.as_bytes()).expect("a response").success().expect("204");
@@ -89,14 +83,12 @@ fn alertmanager_has_the_alerts_that_are_on_also_after_its_restart() {
     // It only announces the end of an alert that it remembers having sent.
     let before = pager.count();
     write("oven,bay=c t=350");
-    until(SOON, "it pages again", || if pager.count() > before { Ok(()) } else { Err("nothing") });
+    until("it pages again", || if pager.count() > before { Ok(()) } else { Err("nothing") });
     is_paged(&pager, "c", "firing");
     write("oven,bay=a,door=open t=20");
     has(address, &["b critical", "c critical"]);
     is_paged(&pager, "a", "resolved");
 
-    for member in &members {
-        member.send("DELETE", "/tasks/oven", &json!({})).expect("deleted");
-    }
+    members[0].send("DELETE", "/tasks/oven", &json!({})).expect("deleted");
     has(address, &[]);
 }

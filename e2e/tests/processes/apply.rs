@@ -3,13 +3,11 @@
 use std::fs;
 use std::path::Path;
 
-use e2e::cluster::cluster_of;
+use e2e::cluster::cluster;
 use e2e::program::run_with;
 use e2e::{Member, Receiver, http, until};
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;
-
-use crate::task_state::{SOON, shares};
 
 const TEMPLATE: &str = "var what string\nvar every = 1m\nstream\n    |from()\n        .measurement(what)\n    |httpOut('out')\n";
 const CPU: &str = "template-id: watch\ndbrps: [telegraf.autogen]\nvars:\n  what: {type: string, value: cpu}\n  every: {type: duration, value: 5m}\n";
@@ -75,7 +73,7 @@ fn ids(member: &Member) -> Vec<String> {
 }
 
 fn agree(members: &[Member]) {
-    until(SOON, "the members have the same definitions", || {
+    until("the members have the same definitions", || {
         let [one, other] = [&members[0], &members[1]].map(stored);
         if one == other { Ok(()) } else { Err(format!("{one:?}\n{other:?}")) }
     });
@@ -83,7 +81,7 @@ fn agree(members: &[Member]) {
 
 #[test]
 fn changes_are_shown_then_made_once_on_any_member() {
-    let Some(members) = cluster_of(2, shares) else { return };
+    let members = cluster(2);
     let dir = folder(&[]);
     let gains_var = format!("var name string\n{}", TEMPLATE.replace("'out'", "name"));
     let with_name = format!("{CPU}  name: other\n");
@@ -146,7 +144,7 @@ fn changes_are_shown_then_made_once_on_any_member() {
 
 #[test]
 fn one_wrong_file_changes_nothing() {
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     apply(&member, &folder(&[]), &[]);
     let by_hand = json!({
         "id": "mem", "template-id": "watch", "status": "enabled", "dbrps": [{"db": "a", "rp": "b"}],
@@ -199,7 +197,7 @@ fn one_wrong_file_changes_nothing() {
 
 #[test]
 fn prune_deletes_only_what_the_set_has_made() {
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     let load = member.directory().join("load");
     write(
         &load,
@@ -257,8 +255,8 @@ fn prune_deletes_only_what_the_set_has_made() {
 
 #[test]
 fn an_exported_folder_changes_nothing_here_and_copies_everything_elsewhere() {
-    let Some(member) = Member::start() else { return };
-    let Some(other) = Member::start() else { return };
+    let member = Member::start();
+    let other = Member::start();
     let script = "var by list\nvar crit lambda\nvar n = 1.5\nvar hosts regex  \nstream\n\t|from().groupBy(by)|where(crit)";
     let vars = json!({
         "by": {"type": "list", "value": [{"type": "star", "value": ""}]},
@@ -282,7 +280,7 @@ fn an_exported_folder_changes_nothing_here_and_copies_everything_elsewhere() {
 
 #[test]
 fn moving_a_file_into_a_subfolder_changes_nothing() {
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     apply(&member, &folder(&[]), &[]);
     let moved = folder(&[("tasks/disk.tick", ""), ("tasks/db/disk.tick", DISK)]);
     assert_eq!(apply(&member, &moved, &["-prune"]), UNCHANGED);
@@ -290,7 +288,7 @@ fn moving_a_file_into_a_subfolder_changes_nothing() {
 
 #[test]
 fn a_secret_reaches_its_receiver_and_is_shown_nowhere() {
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     let receiver = Receiver::start();
     let post = format!("kind: post, options: {{url: '{}'}}", receiver.url("/${KEY}"));
     let load = member.directory().join("load");

@@ -4,3 +4,16 @@
 mod full_disk;
 mod partitions;
 mod sync_traffic;
+
+use e2e::cluster::join;
+use e2e::{Lab, Member};
+
+/// A cluster in a separate lab, configured by `prepare`.
+fn lab_of(n: u8, prepare: impl Fn(&mut Member)) -> (Lab, Vec<Member>) {
+    let lab = Lab::enter(n);
+    let on_host = |host| Member::prepare_on(lab.host(host));
+    let mut members: Vec<Member> = (0..usize::from(n)).map(on_host).collect();
+    members.iter_mut().for_each(prepare);
+    join(&mut members);
+    (lab, members)
+}

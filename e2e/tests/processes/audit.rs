@@ -1,12 +1,9 @@
 //! The audit trail has one line for each change and each read of secrets, and no others.
 
-use std::time::Duration;
-
-use e2e::cluster::cluster_of;
+use e2e::cluster::cluster;
 use e2e::{Member, until};
 use serde_json::{Value as Json, json};
 
-const SOON: Duration = Duration::from_secs(15);
 const SCRIPT: &str =
     "dbrp \"telegraf\".\"autogen\"\nstream|from()|alert().id('db1').crit(lambda: TRUE).topic('t')";
 
@@ -35,7 +32,7 @@ fn check(member: &Member, steps: &[Step]) {
         let headers = [("Authorization", &*login)];
         let answer = e2e::http::request(member.http(), method, &path, &headers, body.as_bytes());
         answer.expect("it responds").success().expect(request);
-        until(SOON, &format!("{request} leaves {expect:?}"), || {
+        until(&format!("{request} leaves {expect:?}"), || {
             let new = trail(member).split_off(seen);
             let is_expected = new.len() == expect.len()
                 && new.iter().zip(*expect).all(|(line, start)| line.starts_with(start));
@@ -77,12 +74,12 @@ fn definitions() -> Vec<Step> {
 
 #[test]
 fn each_change_is_recorded_with_its_object() {
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     member.set("[auth]", "enabled", "true").set("[auth]", "bcrypt-cost", "4");
-    member.set("[cluster]", "share-definitions", "false").run();
+    member.run();
     check(&member, &definitions());
     member.write("m v=1").expect("accepted");
-    until(SOON, "the alert is on", || member.json("/alerts/topics/t/events/db1"));
+    until("the alert is on", || member.json("/alerts/topics/t/events/db1"));
     let silence = json!({"task": "mem", "end": "2200-01-01T00:00:00Z"});
     let user = json!({"name": "ann", "password": "SECRET", "permissions": ["api"]});
     let password = json!({"set": {"password": "SECRET"}});
@@ -116,13 +113,10 @@ fn each_change_is_recorded_with_its_object() {
 
 #[test]
 fn only_the_member_that_was_asked_records_a_change() {
-    let share = |member: &mut Member| {
-        member.set("[cluster]", "share-definitions", "true");
-    };
-    let Some(members) = cluster_of(2, share) else { return };
+    let members = cluster(2);
     members[0].wait_for_log("verb=add object=\"member ");
     check(&members[0], &definitions());
-    until(SOON, "the other member has the task", || members[1].json("/tasks/mem"));
+    until("the other member has the task", || members[1].json("/tasks/mem"));
     members[1].wait_for_log("verb=read");
     assert!(!members[1].log().contains("verb=create object=\"task"));
 }

@@ -23,7 +23,7 @@ fn fill(influxd: &Influxd) {
 
 #[test]
 fn a_rule_runs_on_past_data() {
-    let Some(influxd) = Influxd::start() else { return };
+    let influxd = Influxd::start();
     fill(&influxd);
     let folder = tempfile::tempdir().expect("a folder");
     let script = |name: &str, text: &str| {
@@ -83,8 +83,8 @@ fn a_rule_runs_on_past_data() {
 
 #[test]
 fn thresholds_are_compared_through_the_member() {
-    let Some(influxd) = Influxd::start() else { return };
-    let Some(mut member) = Member::prepare() else { return };
+    let influxd = Influxd::start();
+    let mut member = Member::prepare();
     influxd.query("CREATE DATABASE telegraf");
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
     for (minutes, usage) in [(50, 85), (40, 10), (30, 95), (20, 10)] {

@@ -10,8 +10,6 @@ use e2e::http::request;
 use e2e::{Member, until};
 use serde_json::json;
 
-const SOON: Duration = Duration::from_secs(10);
-
 /// Malformed lines, and the text that the error must contain besides the line itself.
 const BAD_LINES: &[(&str, &str)] = &[
     ("cpu", "missing fields"),
@@ -44,7 +42,7 @@ const BAD_LINES: &[(&str, &str)] = &[
 
 #[test]
 fn each_bad_line_is_named_with_its_reason() {
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     for (line, reason) in BAD_LINES {
         let body = format!("cpu,host=good value=1 1\n{line}\ncpu,host=other value=2 2");
         let refused = member.write(&body).expect_err(line);
@@ -59,7 +57,7 @@ fn each_bad_line_is_named_with_its_reason() {
 
 #[test]
 fn odd_but_legal_bodies_are_accepted() {
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     member.define("out", "stream|from().measurement('cpu').groupBy('host')|httpOut('out')");
     for body in [
         "cpu,host=crlf value=1 1\r\n\r\n# a remark\r\ncpu,host=crlf value=2 2\r\n",
@@ -70,7 +68,7 @@ fn odd_but_legal_bodies_are_accepted() {
     ] {
         member.write(body).expect(body);
     }
-    until(SOON, "the points went through", || {
+    until("the points went through", || {
         let out = member.get("/kapacitor/v1/tasks/out/out")?.text();
         let whole = ["crlf", "9223372036854775807", "\u{fc}n\u{ef}c\u{f6}de"]
             .iter()
@@ -81,7 +79,7 @@ fn odd_but_legal_bodies_are_accepted() {
 
 #[test]
 fn invalid_utf8_is_refused() {
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     let path = "/kapacitor/v1/write?db=telegraf&rp=autogen";
     for body in [&b"cpu,host=\xff value=1 1"[..], b"\xc3\x28 value=1", b"cpu value=\"\xff\" 1"] {
         let answer = member.ask("POST", path, body).expect("a response");
@@ -92,7 +90,7 @@ fn invalid_utf8_is_refused() {
 
 #[test]
 fn a_body_that_is_too_large_is_refused_and_costs_nothing() {
-    let Some(mut member) = Member::start() else { return };
+    let mut member = Member::start();
     let line = "cpu,host=a,region=somewhere value=123456789 1500000000000000000\n";
     let body = line.repeat((64 << 20) / line.len() + 1);
     let path = "/kapacitor/v1/write?db=telegraf&rp=autogen";
@@ -123,7 +121,7 @@ fn refused_script(member: &Member, script: &str) -> String {
 
 #[test]
 fn oversized_scripts_are_refused_clearly() {
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     let deep = "(".repeat(10_000) + "1" + &")".repeat(10_000);
     let nested = format!("stream|from().where(lambda: {deep} > 0)");
     let long = format!("stream|from()|eval(lambda: {} 1).as('x')", "1 + ".repeat(1 << 18));
@@ -143,7 +141,7 @@ fn oversized_scripts_are_refused_clearly() {
 
 #[test]
 fn every_prefix_of_a_script_is_answered() {
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     let script = "var w = 10s\nstream|from().measurement('c\u{fc}pu').where(lambda: \"a\" =~ /x\\/y/)\
                   |window().period(w).every(w)|mean('v')|alert().crit(lambda: \"mean\" > 1e3).log('/dev/null')";
     for (end, _) in script.char_indices() {
@@ -179,7 +177,7 @@ fn shout(at: SocketAddr, bytes: &[u8]) {
 
 #[test]
 fn strangers_at_the_private_ports_change_nothing() {
-    let Some(mut member) = Member::start() else { return };
+    let mut member = Member::start();
     let udp = UdpSocket::bind("127.0.0.1:0").expect("a port is free");
     for length in [0, 1, 2, 33, 34, 41, 100, 1400, 1401, 9000, 60_000] {
         let bytes = noise(length);
@@ -215,17 +213,14 @@ fn strangers_at_the_private_ports_change_nothing() {
 
 #[test]
 fn replaying_the_messages_of_members_grants_nothing() {
-    let Some(member) = Member::start() else { return };
-    let Some(other) = Member::start() else { return };
-    if e2e::program::need("kapacitorctl").is_none() {
-        return;
-    }
+    let member = Member::start();
+    let other = Member::start();
     // A standalone member that knows the cluster's addresses still gets no access.
-    let mut stranger = Member::prepare().expect("the program exists").with_own_key();
-    stranger.run();
+    let stranger = Member::start();
     add(&member, &other);
     let body = json!({"rpc-address": member.rpc().to_string()}).to_string();
-    let refused = stranger.ask("POST", "/kapacitor/v1/cluster/members", body.as_bytes());
+    let refused =
+        request(stranger.http(), "POST", "/kapacitor/v1/cluster/members", &[], body.as_bytes());
     assert_eq!(refused.expect("a response").status, 401, "without a token");
     let taken = stranger.ctl(&["member", "add", &member.rpc().to_string()]);
     assert!(taken.code == Some(1) && taken.err.contains("member invite"), "{taken:?}");
@@ -235,7 +230,7 @@ fn replaying_the_messages_of_members_grants_nothing() {
 
 #[test]
 fn slow_and_numerous_connections_do_not_block_others() {
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     let mut idle: Vec<TcpStream> = Vec::new();
     for _ in 0..500 {
         let mut stream = TcpStream::connect(member.http()).expect("it listens");

@@ -3,26 +3,25 @@
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
-use std::time::Duration;
 
-use e2e::Member;
+use e2e::{DEADLINE, Member};
 use serde_json::{Value as Json, json};
-
-const SOON: Duration = Duration::from_secs(30);
 
 #[test]
 fn the_log_view_gets_the_lines_of_its_task_at_once() {
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     for id in ["other", "shown"] {
         member.define(id, &format!("stream|from().measurement('{id}')|log().prefix('marked')"));
     }
     let mut stream = TcpStream::connect(member.http()).expect("the member listens");
-    stream.set_read_timeout(Some(SOON)).expect("a timeout");
+    stream.set_read_timeout(Some(DEADLINE)).expect("a timeout");
     let request = format!(
         "GET /kapacitor/v1preview/logs?task=shown HTTP/1.1\r\nHost: {}\r\n\
+         Authorization: Bearer {}\r\n\
          Content-Type: application/json\r\nAccept: application/json\r\n\
          Accept-Encoding: gzip, deflate\r\nX-Forwarded-For: 192.0.2.1\r\n\r\n",
-        member.http()
+        member.http(),
+        member.token()
     );
     stream.write_all(request.as_bytes()).expect("sent");
     let mut lines = BufReader::new(stream).lines().map(|line| line.expect("a line in time"));

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use e2e::cluster::{NOTICED, add, all_received, cluster, everyone_lists, has_status};
-use e2e::program::need;
+use e2e::cluster::{add, all_received, cluster, cluster_of, define, everyone_lists, has_status};
 use e2e::{Behaviour, Member, Receiver, host, until};
 use serde_json::json;
 
 use crate::single_member::EVERY;
 
-/// Timeout for a change to spread by gossip or RPC in a healthy cluster.
-const SPREADS: Duration = Duration::from_secs(5);
+/// `delay-per-member` of the tests that are about one member taking over from another.
+pub(crate) const DELAY: Duration = Duration::from_secs(3);
 
-/// `delay-per-member` of these tests.
-const DELAY: Duration = Duration::from_secs(3);
+pub(crate) fn take_over_sooner(member: &mut Member) {
+    member.set("[alert]", "delay-per-member", &format!("\"{DELAY:?}\""));
+}
 
 /// Raises an alert for host `name` at `second`, on one member.
 fn raise(member: &Member, name: &str, second: u64) {
@@ -23,7 +23,7 @@ fn raise(member: &Member, name: &str, second: u64) {
 
 #[test]
 fn three_members_find_each_other_and_list_the_same_members() {
-    let Some(members) = cluster(3) else { return };
+    let members = cluster(3);
     let ids = |member: &Member| {
         let said = member.ctl(&["member", "list"]);
         assert_eq!(said.code, Some(0), "{said:?}");
@@ -43,19 +43,21 @@ fn three_members_find_each_other_and_list_the_same_members() {
             "{first:#?}"
         );
     }
-    add(&members[0], &members[1]);
-    add(&members[2], &members[1]);
+    for asked in [&members[0], &members[2]] {
+        let said = asked.ctl(&["member", "add", &members[1].rpc().to_string()]);
+        assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
+    }
     assert_eq!(ids(&members[0]), first, "adding again succeeds and changes nothing");
 }
 
 #[test]
 fn a_handler_defined_on_any_member_is_on_all() {
-    let Some(members) = cluster(3) else { return };
+    let members = cluster(3);
     for (n, member) in members.iter().enumerate() {
         let id = format!("h{n}");
         member.define_post_handler("cpu", &id, "http://127.0.0.1:9/").expect("defined");
         for other in &members {
-            until(SPREADS, "the handler is everywhere", || {
+            until("the handler is everywhere", || {
                 let found = other.handlers("cpu")?;
                 if found.contains(&id) { Ok(()) } else { Err(format!("{found:?}")) }
             });
@@ -63,7 +65,7 @@ fn a_handler_defined_on_any_member_is_on_all() {
     }
     members[2].send("DELETE", "/alerts/topics/cpu/handlers/h0", &json!(null)).expect("deleted");
     for other in &members {
-        until(SPREADS, "the deletion is everywhere", || {
+        until("the deletion is everywhere", || {
             let found = other.handlers("cpu")?;
             if found == ["h1", "h2"] { Ok(()) } else { Err(format!("{found:?}")) }
         });
@@ -72,18 +74,16 @@ fn a_handler_defined_on_any_member_is_on_all() {
 
 #[test]
 fn an_alert_that_all_members_raise_is_delivered_once() {
-    let Some(members) = cluster(3) else { return };
+    let members = cluster(3);
     let receiver = Receiver::start();
     members[1].define_post_handler("cpu", "one", &receiver.url("/alerts")).expect("defined");
-    for member in &members {
-        member.define("every", EVERY);
-    }
+    define(&members, "every", EVERY);
     for second in 0..20 {
         for member in &members {
             raise(member, "a", second * 2);
         }
     }
-    receiver.wait_for(20, SPREADS);
+    receiver.wait_for(20);
     let alerts = all_received(&receiver, &members);
     let times: std::collections::BTreeSet<_> = alerts.iter().map(|a| a.time.clone()).collect();
     assert_eq!((alerts.len(), times.len()), (20, 20), "each once: {alerts:?}");
@@ -95,42 +95,38 @@ fn an_alert_that_all_members_raise_is_delivered_once() {
 
 #[test]
 fn a_handler_in_the_script_delivers_once_as_well() {
-    let Some(members) = cluster(2) else { return };
+    let members = cluster(2);
     let receiver = Receiver::start();
     let script = format!(
         "stream|from().measurement('cpu').groupBy('host')\
          |alert().crit(lambda: \"value\" > 90.0).post('{}')",
         receiver.url("/inline")
     );
-    for member in &members {
-        member.define("inline", &script);
-    }
+    define(&members, "inline", &script);
     for member in &members {
         raise(member, "a", 1);
     }
-    receiver.wait_for(1, SPREADS);
+    receiver.wait_for(1);
     assert_eq!(all_received(&receiver, &members).len(), 1);
 }
 
 #[test]
 fn when_the_acting_member_dies_the_next_one_delivers() {
-    let Some(mut members) = cluster(3) else { return };
+    let mut members = cluster_of(3, take_over_sooner);
     let receiver = Receiver::start();
     members[0].define_post_handler("cpu", "one", &receiver.url("/alerts")).expect("defined");
-    for member in &members {
-        member.define("every", EVERY);
-    }
+    define(&members, "every", EVERY);
     for member in &members {
         raise(member, "a", 1);
     }
-    receiver.wait_for(1, SPREADS);
+    receiver.wait_for(1);
     let actor = acting(&members);
     members[actor].kill();
     let start = std::time::Instant::now();
     for member in others(&members, actor) {
         raise(member, "a", 2);
     }
-    let alerts = receiver.wait_for(2, NOTICED);
+    let alerts = receiver.wait_for(2);
     assert!(alerts[1].time.contains("22:13:22"), "{alerts:?}");
     let took = start.elapsed();
     assert!(
@@ -146,7 +142,7 @@ fn when_the_acting_member_dies_the_next_one_delivers() {
     for member in &members {
         raise(member, "a", 3);
     }
-    receiver.wait_for(3, SPREADS);
+    receiver.wait_for(3);
     assert_eq!(
         all_received(&receiver, &members).len(),
         3,
@@ -156,26 +152,24 @@ fn when_the_acting_member_dies_the_next_one_delivers() {
 
 #[test]
 fn an_alert_outlives_the_member_that_was_delivering_it() {
-    let Some(mut members) = cluster(3) else { return };
+    let mut members = cluster(3);
     let receiver = Receiver::start();
     members[0].define_post_handler("cpu", "one", &receiver.url("/alerts")).expect("defined");
-    for member in &members {
-        member.define("every", EVERY);
-    }
+    define(&members, "every", EVERY);
     for member in &members {
         raise(member, "a", 1);
     }
-    receiver.wait_for(1, SPREADS);
+    receiver.wait_for(1);
     let actor = acting(&members);
     receiver.behave(Behaviour::Hang);
     for member in &members {
         raise(member, "a", 2);
     }
-    receiver.wait_for(2, SPREADS);
+    receiver.wait_for(2);
     receiver.behave(Behaviour::Answer(200, Duration::ZERO));
     // Killed after sending but before reporting it: this causes one duplicate.
     members[actor].kill();
-    receiver.wait_for(3, NOTICED);
+    receiver.wait_for(3);
     let alerts = all_received(&receiver, others(&members, actor));
     assert_eq!(alerts.len(), 3, "at least once, and one crash costs one copy");
 }
@@ -183,7 +177,7 @@ fn an_alert_outlives_the_member_that_was_delivering_it() {
 /// Returns the member that handled the only event so far. All members know by now that it is done,
 /// so killing that member causes no duplicate.
 fn acting(members: &[Member]) -> usize {
-    until(SPREADS, "one member has handled the event and all know it", || {
+    until("one member has handled the event and all know it", || {
         let counts = |name: &str| -> Result<Vec<f64>, String> {
             members.iter().map(|m| m.metric(name)).collect()
         };
@@ -202,8 +196,8 @@ fn others(members: &[Member], without: usize) -> impl Iterator<Item = &Member> {
 
 #[test]
 fn a_member_that_is_stopped_leaves_and_comes_back_by_itself() {
-    let Some(mut members) = cluster(2) else { return };
-    members[1].stop(Duration::from_secs(10));
+    let mut members = cluster(2);
+    members[1].stop();
     has_status(&members[0], &members[1], "failed");
     members[1].run();
     everyone_lists(&members.iter().collect::<Vec<_>>(), 2);
@@ -211,10 +205,10 @@ fn a_member_that_is_stopped_leaves_and_comes_back_by_itself() {
 
 #[test]
 fn a_cluster_that_was_killed_as_a_whole_comes_back_by_itself() {
-    let Some(mut members) = cluster(3) else { return };
+    let mut members = cluster(3);
     let id = members[0].cluster().expect("a response")["cluster-id"].clone();
     members[0].define_post_handler("cpu", "one", "http://127.0.0.1:9/").expect("defined");
-    until(SPREADS, "the handler has spread", || {
+    until("the handler has spread", || {
         let all = members.iter().map(|m| m.handlers("cpu")).collect::<Result<Vec<_>, _>>()?;
         if all.iter().all(|h| h == &["one"]) { Ok(()) } else { Err(format!("{all:?}")) }
     });
@@ -231,7 +225,7 @@ fn a_cluster_that_was_killed_as_a_whole_comes_back_by_itself() {
 
 #[test]
 fn a_paused_member_is_found_again() {
-    let Some(mut members) = cluster(2) else { return };
+    let mut members = cluster(2);
     members[1].signal(rustix::process::Signal::STOP);
     has_status(&members[0], &members[1], "failed");
     members[1].signal(rustix::process::Signal::CONT);
@@ -240,7 +234,7 @@ fn a_paused_member_is_found_again() {
 
 /// A removed member: alone, uninitialized, with its Member ID and a new cluster ID.
 fn is_alone(member: &Member, id: &str, old_cluster: &serde_json::Value) {
-    until(NOTICED, "the removed member is alone", || {
+    until("the removed member is alone", || {
         let cluster = member.cluster()?;
         let alone = cluster["state"] == "uninitialized"
             && cluster["members"].as_array().is_some_and(|m| m.len() == 1)
@@ -252,7 +246,7 @@ fn is_alone(member: &Member, id: &str, old_cluster: &serde_json::Value) {
 
 #[test]
 fn members_are_removed_from_anywhere_and_added_again() {
-    let Some(members) = cluster(3) else { return };
+    let members = cluster(3);
     let old = members[0].cluster().expect("a response")["cluster-id"].clone();
     let id = members[2].id();
     members[0].define_post_handler("cpu", "one", "http://127.0.0.1:9/").expect("defined");
@@ -277,14 +271,14 @@ fn members_are_removed_from_anywhere_and_added_again() {
 
 #[test]
 fn a_dead_member_is_removed_and_learns_of_it_when_it_comes_back() {
-    let Some(mut members) = cluster(3) else { return };
+    let mut members = cluster(3);
     let old = members[0].cluster().expect("a response")["cluster-id"].clone();
     let id = members[2].id();
     members[2].kill();
     has_status(&members[0], &members[2], "failed");
     has_status(&members[1], &members[2], "failed");
     let noticed = |member: &Member| member.log().contains("member refuses connections");
-    until(Duration::from_secs(10), "it is detected by a broken connection, not by timeout", || {
+    until("it is detected by a broken connection, not by timeout", || {
         members[..2].iter().any(noticed).then_some(()).ok_or("no such line in the logs")
     });
     let said = members[0].ctl(&["member", "remove", &id]);
@@ -299,7 +293,7 @@ fn a_dead_member_is_removed_and_learns_of_it_when_it_comes_back() {
 
 #[test]
 fn a_member_whose_disk_was_lost_replaces_its_old_self() {
-    let Some(mut members) = cluster(2) else { return };
+    let mut members = cluster(2);
     let old = members[1].id();
     members[1].kill();
     std::fs::remove_dir_all(members[1].data_dir()).expect("the disk is lost");
@@ -311,13 +305,10 @@ fn a_member_whose_disk_was_lost_replaces_its_old_self() {
 
 #[test]
 fn impossible_changes_fail_with_a_clear_error() {
-    let Some(members) = cluster(2) else { return };
-    let lone = Member::start().expect("the program exists");
-    let elsewhere = Member::start().expect("the program exists");
-    add(&lone, &elsewhere);
+    let [members, other] = [2, 2].map(|n| cluster_of(n, |member| _ = member.set_shared_key()));
     let nobody = format!("{}:9091", host::fresh());
     let api = members[1].http().to_string();
-    let foreign = elsewhere.rpc().to_string();
+    let foreign = other[1].rpc().to_string();
     let unknown = "13eeefdd-41b5-453f-928e-cb9c55fd2a5d";
     for (asked, words, parts) in [
         (&members[0], ["member", "add", &nobody], &[nobody.as_str(), "failed to reach"][..]),
@@ -333,7 +324,7 @@ fn impossible_changes_fail_with_a_clear_error() {
             assert!(said.err.contains(part), "{words:?} does not name {part:?}: {}", said.err);
         }
     }
-    let single = Member::start().expect("the program exists");
+    let single = Member::start();
     let said = single.ctl(&["member", "remove", &single.id()]);
     assert!(said.code == Some(1) && said.err.contains("last member"), "{said:?}");
     let usage = members[0].ctl(&["member", "add"]);
@@ -343,13 +334,11 @@ fn impossible_changes_fail_with_a_clear_error() {
 
 #[test]
 fn an_unreachable_advertised_address_is_reported() {
-    let Some(first) = Member::start() else { return };
-    if need("kapacitorctl").is_none() {
-        return;
-    }
+    let mut first = Member::prepare();
+    first.set_shared_key().run();
     let dead = format!("{}:9090", host::fresh());
-    let mut joiner = Member::prepare().expect("the program exists");
-    joiner.set("[cluster]", "advertise-address", &format!("{dead:?}")).run();
+    let mut joiner = Member::prepare();
+    joiner.set_shared_key().set("[cluster]", "advertise-address", &format!("{dead:?}")).run();
     let said = first.ctl(&["member", "add", &joiner.rpc().to_string()]);
     assert_eq!(said.code, Some(1), "{said:?}");
     assert!(said.err.contains(&dead) && said.err.contains("gossip"), "{}", said.err);
@@ -358,7 +347,7 @@ fn an_unreachable_advertised_address_is_reported() {
 
 #[test]
 fn the_error_for_a_missing_token_says_where_to_find_it() {
-    let Some(members) = cluster(1) else { return };
+    let members = cluster(1);
     let member = &members[0];
     let url = members[0].url();
     let token = member.data_dir().join("admin.token").display().to_string();
@@ -381,7 +370,7 @@ fn data_of(member: &Member) -> String {
 #[test]
 fn two_members_that_were_apart_for_long_heal_within_ten_seconds() {
     // Paused in turn, so each has declared the other down before they meet again.
-    let Some(mut members) = cluster(2) else { return };
+    let mut members = cluster(2);
     let (first, second) = members.split_at_mut(1);
     first[0].signal(rustix::process::Signal::STOP);
     has_status(&second[0], &first[0], "failed");

@@ -7,13 +7,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use e2e::cluster::cluster_of;
-use e2e::program::{need, root};
+use e2e::program::root;
 use e2e::{Influxd, Member, Receiver, holds, until};
 use serde_json::Value as Json;
 
 use crate::problems::follow;
 
-const SOON: Duration = Duration::from_secs(90);
 const WAIT: Duration = Duration::from_secs(12);
 const ESCALATION: Duration = Duration::from_secs(15);
 
@@ -30,7 +29,6 @@ fn configure(member: &mut Member, receiver: &Receiver) {
         }
     }
     member.set("[pagerduty2]", "url", &format!("{:?}", receiver.url("/pager")));
-    member.set("[cluster]", "share-definitions", "true");
 }
 
 fn copy_example(to: &Path) {
@@ -75,14 +73,14 @@ fn messages(receiver: &Receiver) -> Vec<String> {
 
 #[test]
 fn a_dead_host_pages_its_team_once_is_acknowledged_and_recovers() {
-    let Some(influxd) = need("kapacitor").and_then(|_| Influxd::start()) else { return };
+    let influxd = Influxd::start();
     influxd.query("CREATE DATABASE telegraf");
     let receiver = Receiver::start();
     let prepare = |member: &mut Member| {
         follow(member, &influxd);
         configure(member, &receiver);
     };
-    let Some(members) = cluster_of(3, prepare) else { return };
+    let members = cluster_of(3, prepare);
     let rules = members[0].directory().join("rules");
     copy_example(&rules);
     let said = members[0].cli(&["apply", "-prune", &rules.to_string_lossy()]);
@@ -97,14 +95,14 @@ fn a_dead_host_pages_its_team_once_is_acknowledged_and_recovers() {
         let got = messages(&receiver);
         if got == expected { Ok(()) } else { Err(format!("{got:?}")) }
     };
-    until(SOON, "the heartbeat comes", || {
+    until("the heartbeat comes", || {
         write_and_expect(all, &[])?;
         if receiver.count() > 0 { Ok(()) } else { Err("not yet".to_owned()) }
     });
     holds(WAIT, "healthy hosts cause no message", || write_and_expect(all, &[]));
 
     let page = "trigger alerts/db-night:alertname=host-down";
-    until(SOON, "the team is paged", || write_and_expect(web, &["#db", page]));
+    until("the team is paged", || write_and_expect(web, &["#db", page]));
     let levels = members[1].events("alerts").expect("a topic");
     assert_eq!(levels["postgresql-down/db1:main"], "CRITICAL", "the symptom is on");
     let said = members[2].cli(&["ack", "host-down/db1"]);
@@ -112,6 +110,6 @@ fn a_dead_host_pages_its_team_once_is_acknowledged_and_recovers() {
     holds(ESCALATION + WAIT / 2, "nothing escalates", || write_and_expect(web, &["#db", page]));
 
     let ended = ["#db", "#db", "resolve alerts/db-night:alertname=host-down", page];
-    until(SOON, "the incident is resolved", || write_and_expect(all, &ended));
+    until("the incident is resolved", || write_and_expect(all, &ended));
     holds(WAIT, "the symptom is never sent", || write_and_expect(all, &ended));
 }

@@ -13,8 +13,6 @@ use serde_json::{Value as Json, json};
 
 use crate::single_member::EVERY;
 
-const SOON: Duration = Duration::from_secs(10);
-
 /// Number of times the member is killed under load; `KILLS` overrides it (`make soak`: 200).
 const KILLS: u64 = 20;
 
@@ -101,7 +99,7 @@ fn check(member: &Member, told: &Told) {
 
 #[test]
 fn nothing_that_was_acknowledged_is_lost_by_kill_9() {
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     let kills = std::env::var("KILLS").ok().and_then(|k| k.parse().ok()).unwrap_or(KILLS);
     let receiver = Receiver::start();
     let told = Told::default();
@@ -118,7 +116,7 @@ fn nothing_that_was_acknowledged_is_lost_by_kill_9() {
         std::thread::scope(|scope| {
             scope.spawn(|| load(&member, round, &told, &stop));
             let start = Instant::now();
-            until(SOON, "the moment has come", || {
+            until("the moment has come", || {
                 if start.elapsed() > after { Ok(()) } else { Err("too early") }
             });
             let kill = Command::new("kill").args(["-9", &pid.to_string()]).status();
@@ -136,7 +134,7 @@ fn nothing_that_was_acknowledged_is_lost_by_kill_9() {
         kills < 100 || events > 100 && tasks > 100 && handlers > 100,
         "too little load: {events} events, {tasks} tasks, {handlers} handlers"
     );
-    until(SOON * 3, "every visible event is delivered at least once", || {
+    until("every visible event is delivered at least once", || {
         let delivered: BTreeSet<String> = receiver.alerts().into_iter().map(|a| a.id).collect();
         let missing = lock(&told.events).keys().filter(|id| !delivered.contains(*id)).count();
         if missing == 0 { Ok(()) } else { Err(format!("{missing} of {events} are missing")) }
@@ -147,7 +145,7 @@ fn nothing_that_was_acknowledged_is_lost_by_kill_9() {
 
 #[test]
 fn an_alert_that_kills_the_member_that_sends_it_is_set_aside() {
-    let Some(mut member) = Member::start() else { return };
+    let mut member = Member::start();
     let receiver = Receiver::start();
     let alert = "|alert().crit(lambda: TRUE)";
     let deadly =
@@ -156,15 +154,15 @@ fn an_alert_that_kills_the_member_that_sends_it_is_set_aside() {
     let post = format!(".post('{}')", receiver.url("/"));
     member.define("good", &format!("stream|from().measurement('good'){alert}{post}"));
     let _ = member.write("deadly value=1");
-    member.process().wait(SOON);
+    member.process().wait();
     // It is retried once. Other alerts are sent in the meantime.
     member.run();
     member.write("good value=1").expect("written");
-    receiver.wait_for(1, SOON);
+    receiver.wait_for(1);
     // The retry waits five seconds, and then for its backoff.
-    member.process().wait(SOON * 2);
+    member.process().wait();
     member.run();
-    until(SOON, "it is set aside", || {
+    until("it is set aside", || {
         match member.metric("kapacitor_alert_deliveries_set_aside_total")? {
             1.0 => Ok(()),
             other => Err(format!("{other}")),
@@ -172,7 +170,7 @@ fn an_alert_that_kills_the_member_that_sends_it_is_set_aside() {
     });
     member.wait_for_log("crashed twice while delivering the event");
     member.write("good value=2").expect("written");
-    receiver.wait_for(2, SOON);
+    receiver.wait_for(2);
 }
 
 /// Starts a member on damaged data: it must exit without a panic, and explain how to recover.
@@ -192,7 +190,7 @@ fn damage(file: &Path, how: impl FnOnce(&mut Vec<u8>)) {
 
 #[test]
 fn a_damaged_database_prevents_the_start_and_suggests_a_fix() {
-    let Some(mut member) = Member::start() else { return };
+    let mut member = Member::start();
     for n in 0..50 {
         member.define(&format!("t{n}"), "stream|from()|log()");
     }
@@ -218,7 +216,7 @@ fn a_damaged_database_prevents_the_start_and_suggests_a_fix() {
 
 #[test]
 fn a_damaged_journal_prevents_the_start_or_loses_only_its_torn_end() {
-    let Some(mut member) = Member::start() else { return };
+    let mut member = Member::start();
     member.define("every", EVERY);
     // At least two commits: the first event is on disk before the others arrive.
     for hosts in [0..1, 1..50] {
@@ -226,7 +224,7 @@ fn a_damaged_journal_prevents_the_start_or_loses_only_its_torn_end() {
         for n in hosts {
             member.write(&format!("cpu,host=h{n} value=99")).expect("accepted");
         }
-        until(SOON, "all events are there", || {
+        until("all events are there", || {
             let n = member.events("cpu")?.len();
             if n == expect { Ok(()) } else { Err(n.to_string()) }
         });

@@ -9,8 +9,6 @@ use serde_json::json;
 use crate::gaps::gets_points;
 use crate::problems::follow;
 
-const SOON: Duration = Duration::from_secs(30);
-
 /// A task, the nodes after its `from`, the values of `v` with their age in seconds, the cause, and
 /// a part of the last line. `ALERT` is critical above 90. The measurement and the topic are named
 /// like the task, and the series has `host=db1` and `team=db`.
@@ -55,7 +53,7 @@ const ROUTES: &[Case] = &[
 
 #[test]
 fn the_causes_within_a_rule_are_named() {
-    let Some((member, influxd)) = site() else { return };
+    let (member, influxd) = site();
     plant(&member, &influxd, RULES);
     explains(&member, "retry", "host=bd1", "no-data", r#"did you mean "db1"?"#);
     explains(&member, "retry", "hots=db1", "no-data", r#"did you mean "host"?"#);
@@ -83,7 +81,7 @@ fn the_causes_within_a_rule_are_named() {
 
 #[test]
 fn the_causes_after_a_rule_are_named_and_asking_sends_nothing() {
-    let Some((member, influxd)) = site() else { return };
+    let (member, influxd) = site();
     let receiver = Receiver::start();
     let refusing = Receiver::start();
     refusing.behave(Behaviour::Answer(400, Duration::ZERO));
@@ -125,7 +123,7 @@ fn the_causes_after_a_rule_are_named_and_asking_sends_nothing() {
 
 #[test]
 fn a_batch_task_is_explained_by_its_last_query() {
-    let Some((member, influxd)) = site() else { return };
+    let (member, influxd) = site();
     influxd.write("telegraf", "disk,host=db1 used=50\ndisk,host=db2 used=99");
     for (task, select, measurement, tag, cause, text) in [
         ("low", "mean(used)", "disk", "host=db1", "within-limit", "false for v=50"),
@@ -145,7 +143,7 @@ fn a_batch_task_is_explained_by_its_last_query() {
 #[test]
 fn an_earlier_time_is_replayed_from_influxdb() {
     const NEW_YEAR_2020: u64 = 1_577_836_800;
-    let Some((member, influxd)) = site() else { return };
+    let (member, influxd) = site();
     let line = |minute: u64| {
         let value = if (20..40).contains(&minute) { 99 } else { minute };
         format!("old,host=db1 v={value} {}000000000\n", NEW_YEAR_2020 + 60 * minute)
@@ -178,7 +176,7 @@ fn an_earlier_time_is_replayed_from_influxdb() {
 
 #[test]
 fn without_influxdb_a_filter_that_drops_everything_is_named_at_once() {
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     for (task, filter) in
         [("indexed", r#".where(lambda: "team" == 'dba')"#), ("node", r#"|where(lambda: "v" < 5)"#)]
     {
@@ -193,15 +191,15 @@ fn without_influxdb_a_filter_that_drops_everything_is_named_at_once() {
 #[test]
 fn without_influxdb_each_member_waits_for_the_next_point() {
     let on_one = |member: &mut Member| {
-        member.set("[cluster]", "share-definitions", "true").set("[cluster]", "task-members", "1");
+        member.set("[cluster]", "task-members", "1");
     };
-    let Some(members) = cluster_of(2, on_one) else { return };
+    let members = cluster_of(2, on_one);
     members[0].define("cpu", &script("cpu", "ALERT"));
     for member in &members {
-        until(SOON, "the value is named", || {
+        until("the value is named", || {
             let said = std::thread::scope(|scope| {
                 let asking = scope.spawn(|| member.cli(&["explain", "cpu", "-tag", "host=db1"]));
-                until(SOON, "the command has ended", || {
+                until("the command has ended", || {
                     for member in &members {
                         member.write("cpu,host=db1 v=7")?;
                     }
@@ -218,11 +216,11 @@ fn without_influxdb_each_member_waits_for_the_next_point() {
 
 #[test]
 fn series_are_looked_up_in_the_influxdb_that_has_their_database() {
-    let Some(default) = Influxd::start() else { return };
-    let Some(other) = Influxd::start() else { return };
+    let default = Influxd::start();
+    let other = Influxd::start();
     other.query("CREATE DATABASE telegraf");
     other.write("telegraf", "load,host=db1 v=1");
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     follow(&mut member, &default);
     member.set("[[influxdb]]", "default", "true");
     let second = "[[influxdb]] # the second";
@@ -235,14 +233,14 @@ fn series_are_looked_up_in_the_influxdb_that_has_their_database() {
     explains(&member, "load", "host=bd1", "no-data", r#"did you mean "db1"?"#);
 }
 
-fn site() -> Option<(Member, Influxd)> {
-    let influxd = Influxd::start()?;
+fn site() -> (Member, Influxd) {
+    let influxd = Influxd::start();
     influxd.query("CREATE DATABASE telegraf");
-    let mut member = Member::prepare()?;
+    let mut member = Member::prepare();
     follow(&mut member, &influxd);
     member.set("[task]", "catch-up", "\"0s\"").run();
     gets_points(&member, &influxd);
-    Some((member, influxd))
+    (member, influxd)
 }
 
 fn plant(member: &Member, influxd: &Influxd, cases: &[Case]) {
@@ -251,7 +249,7 @@ fn plant(member: &Member, influxd: &Influxd, cases: &[Case]) {
         let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
         for (number, (value, age)) in values.iter().enumerate() {
             // InfluxDB may pass on two writes in any order.
-            until(SOON, "the task has the earlier points", || {
+            until("the task has the earlier points", || {
                 let stats = &member.json(&format!("/tasks/{task}"))?["stats"];
                 let has_all = stats["node-stats"]["stream0"]["collected"] == number;
                 has_all.then_some(()).ok_or(stats.to_string())
@@ -277,7 +275,7 @@ fn explains(member: &Member, task: &str, tag: &str, cause: &str, text: &str) {
         Some((tag, at)) => vec!["explain", task, "-tag", tag, "-at", at],
         None => vec!["explain", task, "-tag", tag],
     };
-    until(SOON, &format!("{task} for {tag} is {cause}: {text}"), || {
+    until(&format!("{task} for {tag} is {cause}: {text}"), || {
         let json = member.cli(&[&words[..], &["-o", "json"]].concat());
         let json: serde_json::Value = serde_json::from_str(&json.out).map_err(|_| json.err)?;
         let said = member.cli(&words).out;

@@ -1,6 +1,6 @@
-//! Real faults: kill -9 at every step of the protocol, panics, pauses, wrong clocks, bad disks,
-//! lost packets and partitions, under load. Nothing may be lost, and there may be no avoidable
-//! duplicates.
+//! Real faults: kill -9 at every step of the protocol, panics, pauses, wrong clocks and hanging
+//! disks, under load. Nothing may be lost, and there may be no avoidable duplicates. Partitions and
+//! full disks are in `as_root`.
 //!
 //! These tests spend most of their time waiting, so they run in parallel.
 
@@ -14,69 +14,31 @@ mod restart;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use e2e::cluster::join;
-use e2e::{Events, Lab, Load, Member, Receiver, copies, repeated, until};
+use e2e::cluster::{all_received, all_warm};
+use e2e::{Events, Load, Member, Receiver, copies, repeated, until};
 use serde_json::Value as Json;
 
-use crate::task_state::all_warm;
-
-/// `delay-per-member` of these tests, unless they say otherwise.
-pub(crate) const DELAY: Duration = Duration::from_secs(3);
-
-/// Timeout for things that should happen at once, with slack for a busy machine.
-pub(crate) const SOON: Duration = Duration::from_secs(10);
-
-/// Timeout for anything that depends on failure detection.
-pub(crate) const LONG: Duration = Duration::from_secs(40);
+/// The default of `delay-per-member`.
+pub(crate) const DEFAULT_DELAY: Duration = Duration::from_secs(10);
 
 /// Number of topics under load: enough that each member comes first for some.
 pub(crate) const TOPICS: u64 = 16;
 
-/// Time for a full sync with every other member: the interval, plus 10 %, plus the sync itself.
-pub(crate) const SYNCED: Duration = Duration::from_millis(7_500);
-
 /// Events per second of a load that leaves enough CPU for the other tests.
 pub(crate) const RATE: u64 = 20;
 
-/// A member on host `n` of a lab, or on this machine, with little logging.
-pub(crate) fn prepare(lab: Option<&Lab>, n: usize) -> Option<Member> {
-    let mut member = match lab {
-        Some(lab) => Member::prepare_on(lab.host(n))?,
-        None => Member::prepare()?,
-    };
-    member.set("[logging]", "level", "\"INFO\"").set("[http]", "log-enabled", "false");
-    member.set("[cluster]", "gossip-sync-interval", "\"5s\"");
-    member.set("[cluster]", "share-definitions", "false");
-    member.set("[alert]", "delay-per-member", &format!("\"{}ms\"", DELAY.as_millis()));
-    member.set("[alert]", "full-sync-interval", "\"5s\"");
-    Some(member)
-}
-
-/// A cluster in a separate lab.
-pub(crate) fn lab_of(n: u8) -> Option<(Lab, Vec<Member>)> {
-    e2e::program::need("kapacitorctl")?;
-    let lab = Lab::enter(n)?;
-    let members: Option<Vec<Member>> =
-        (0..usize::from(n)).map(|k| prepare(Some(&lab), k)).collect();
-    let mut members = members?;
-    join(&mut members);
-    Some((lab, members))
-}
-
-/// Defines the load's tasks on every member, and one handler per topic that posts to the receiver.
-/// Waits until the members agree on the delivery order.
+/// Defines the load's tasks, and one handler per topic that posts to the receiver. Waits until the
+/// members agree on the delivery order.
 pub(crate) fn watch(members: &[Member], topics: u64, receiver: &Receiver) {
     for topic in 0..topics {
         let name = format!("t{topic}");
         members[0].define_post_handler(&name, "post", &receiver.url("/")).expect("defined");
-        for member in members {
-            member.define(&name, &Load::script(topic));
-        }
+        members[0].define(&name, &Load::script(topic));
     }
     for member in members {
-        until(SOON, "the handlers are everywhere", || {
+        until("the handlers are everywhere", || {
             let last = member.handlers(&format!("t{}", topics - 1))?;
             if last == ["post"] { Ok(()) } else { Err(format!("{last:?}")) }
         });
@@ -98,29 +60,25 @@ pub(crate) fn produce(members: &[Member], events: &Events, receiver: &Receiver, 
     load.set(events, &addresses(members));
     pass(during);
     load.stop();
-    events.all_taken(SOON);
-    events.all_received(receiver, LONG);
+    events.all_taken();
+    events.all_received(receiver);
 }
 
-/// Waits for the given time, for tests in which a fault must last a while.
+/// Lets a fault or a load last for a while.
 pub(crate) fn pass(time: Duration) {
-    let start = Instant::now();
-    until(time + SOON, "time passes", || {
-        let left = time.saturating_sub(start.elapsed());
-        if left.is_zero() { Ok(()) } else { Err(format!("{left:?} are left")) }
-    });
+    std::thread::sleep(time);
 }
 
-/// Asserts that no event arrived twice, even after every member's turn has passed.
-pub(crate) fn each_once(receiver: &Receiver, members: usize) {
-    receiver.settle(DELAY * (members as u32 + 1));
+/// Asserts that no event has arrived twice, once no member could send one any more.
+pub(crate) fn each_once(receiver: &Receiver, members: &[Member]) {
+    all_received(receiver, members);
     let repeated = repeated(receiver);
     assert!(repeated.is_empty(), "more than one copy: {repeated:?}");
 }
 
 /// Asserts at most `most` copies of any event, and returns the number of duplicated events.
-pub(crate) fn at_most(receiver: &Receiver, members: usize, most: usize) -> usize {
-    receiver.settle(DELAY * (members as u32 + 1));
+pub(crate) fn at_most(receiver: &Receiver, members: &[Member], most: usize) -> usize {
+    all_received(receiver, members);
     let repeated = repeated(receiver);
     let worst: BTreeMap<_, _> = repeated.iter().filter(|(_, n)| **n > most).collect();
     assert!(worst.is_empty(), "more than {most} copies: {worst:?}");
@@ -135,8 +93,8 @@ pub(crate) fn received_once(receiver: &Receiver, numbers: std::ops::Range<u64>) 
 }
 
 /// Waits until all members report the same states for every topic.
-pub(crate) fn states_are_equal(members: &[&Member], topics: u64, within: Duration) {
-    until(within, "every member shows the same states", || {
+pub(crate) fn states_are_equal(members: &[&Member], topics: u64) {
+    until("every member shows the same states", || {
         for topic in 0..topics {
             let path = format!("/alerts/topics/t{topic}/events");
             let shown: Vec<Json> =

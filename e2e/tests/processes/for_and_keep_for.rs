@@ -30,8 +30,7 @@ fn changes(output: &str, host: usize) -> Vec<usize> {
 
 #[test]
 fn alerts_fire_in_the_same_minutes_as_with_promtool() {
-    let Some(promtool) = need("promtool") else { return };
-    let Some(_) = need("kapacitor") else { return };
+    let promtool = need("promtool");
     let folder = tempfile::tempdir().expect("a folder");
     let write = |name: &str, text: String| {
         let path = folder.path().join(name);

@@ -12,8 +12,6 @@ use serde_json::json;
 
 use crate::problems::{HISTORY, follow, problems, put, reported};
 
-const SOON: Duration = Duration::from_secs(30);
-
 /// The longest wait of live points for an InfluxDB that does not respond, with some slack.
 const DELAYED: Duration = Duration::from_secs(20);
 
@@ -37,7 +35,7 @@ const EVENT: &str =
 
 #[test]
 fn a_new_task_is_right_at_once_and_sends_only_the_alerts_that_are_on() {
-    let Some(site) = Site::start(&[]) else { return };
+    let site = Site::start(&[]);
     site.influxd.query("CREATE DATABASE sums");
     let sum = "|window().period(1h).every(10s).align()|sum('n')\
                |influxDBOut().database('sums').measurement('sums').flushInterval(100ms)";
@@ -50,7 +48,7 @@ fn a_new_task_is_right_at_once_and_sends_only_the_alerts_that_are_on() {
     site.influxd.write("telegraf", &history(site.end, 0..1));
     site.sends(&[&on[..], &[("minutes due", "WARNING CRITICAL")]].concat());
     let ask = |query: &str| site.influxd.query(query)["results"][0]["series"][0]["values"].clone();
-    let sums = until(SOON, "the first live point of each host has caused a sum", || {
+    let sums = until("the first live point of each host has caused a sum", || {
         let sums = ask("SELECT sum FROM sums.autogen.sums");
         let rows = sums.as_array().cloned().unwrap_or_default();
         if rows.len() >= BUSY.len() { Ok(rows) } else { Err(sums) }
@@ -61,7 +59,7 @@ fn a_new_task_is_right_at_once_and_sends_only_the_alerts_that_are_on() {
 
 #[test]
 fn new_tasks_share_their_reads() {
-    let Some(site) = Site::start(&[]) else { return };
+    let site = Site::start(&[]);
     let ids = (0..50).map(|n| format!("hour{n}"));
     ids.clone().for_each(|id| site.define(&id, HOUR));
     site.sends(&ids.map(|id| (format!("{id} on"), "CRITICAL")).collect::<Vec<_>>());
@@ -71,8 +69,8 @@ fn new_tasks_share_their_reads() {
 
 #[test]
 fn a_long_history_is_read_unless_it_has_too_many_points() {
-    let Some(mut site) = Site::start(&[]) else { return };
-    site.member.stop(SOON);
+    let mut site = Site::start(&[]);
+    site.member.stop();
     for (name, step) in [("sparse", 60), ("dense", 1)] {
         let line = |ago| format!("{name},host=a v=1 {}000000000\n", site.end - ago);
         let lines: String = (0..31 * 3600).step_by(step).map(line).collect();
@@ -95,10 +93,10 @@ fn a_long_history_is_read_unless_it_has_too_many_points() {
 
 #[test]
 fn nothing_is_read_if_catch_up_is_zero() {
-    let Some(mut site) = Site::start(&[("catch-up", "0s")]) else { return };
+    let mut site = Site::start(&[("[task]", "catch-up", "0s")]);
     site.define("minutes", MINUTES);
     site.define("levels", LEVELS);
-    site.member.stop(SOON);
+    site.member.stop();
     site.influxd.write("telegraf", "cpu,host=missed v=3,n=1i");
     site.member.run();
     site.influxd.write("telegraf", "cpu,host=live v=1,n=1i");
@@ -108,7 +106,7 @@ fn nothing_is_read_if_catch_up_is_zero() {
 
 #[test]
 fn an_incident_while_the_member_is_stopped_is_sent_late() {
-    an_incident_is_sent_late(|member| assert!(member.stop(SOON).success()));
+    an_incident_is_sent_late(|member| assert!(member.stop().success()));
 }
 
 #[test]
@@ -118,7 +116,7 @@ fn an_incident_after_the_member_is_killed_is_sent_late() {
 
 /// The member misses a whole incident, and a point that reaches InfluxDB half a minute late.
 fn an_incident_is_sent_late(end: fn(&mut Member)) {
-    let Some(mut site) = Site::start(&[("snapshot-interval", "1s")]) else { return };
+    let mut site = Site::start(&[("[task]", "snapshot-interval", "1s")]);
     let stream = "stream|from().measurement('pump').groupBy('host')";
     let batch = "batch|query('SELECT max(v) AS v FROM telegraf.autogen.pump')\
                  .period(1s).every(1s).align().groupBy('host')";
@@ -136,7 +134,7 @@ fn an_incident_is_sent_late(end: fn(&mut Member)) {
     site.pump(&[1]);
     let levels = "WARNING OK CRITICAL WARNING OK INFO";
     site.sends(&[("stream a", levels), ("batch a", levels), ("stream late", "CRITICAL")]);
-    until(SOON, "each point is counted once", || {
+    until("each point is counted once", || {
         let shown = site.member.json("/tasks/count/count")?;
         let series = shown["series"].as_array().into_iter().flatten();
         let counts =
@@ -149,7 +147,7 @@ fn an_incident_is_sent_late(end: fn(&mut Member)) {
 
 #[test]
 fn a_point_from_the_future_does_not_hide_a_dropped_subscription() {
-    let Some(site) = Site::start(&[]) else { return };
+    let site = Site::start(&[("[[influxdb]]", "subscriptions-sync-interval", "1s")]);
     site.define("levels", LEVELS);
     site.influxd.write("telegraf", &format!("cpu,host=ahead v=1,n=1i {}000000000", now() + 120));
     site.sends(&[("levels ahead", "INFO")]);
@@ -162,7 +160,7 @@ fn a_point_from_the_future_does_not_hide_a_dropped_subscription() {
         site.member
             .metric("kapacitor_points_received_total{database=\"telegraf\",measurement=\"probe\"")
     };
-    until(SOON, "the subscription delivers no points", || {
+    until("the subscription delivers no points", || {
         let before = received();
         site.influxd.write("telegraf", "probe v=1");
         if received() == before { Ok(()) } else { Err("one more") }
@@ -186,11 +184,11 @@ fn an_influxdb_that_is_away_delays_no_task_for_long() {
 
 /// InfluxDB fails while the member is stopped. One task has a gap, and a new one lacks its history.
 fn the_gap_is_a_problem(fail: fn(&mut Influxd)) {
-    let Some(mut site) = Site::start(&[]) else { return };
+    let mut site = Site::start(&[]);
     site.define("old", LEVELS);
     site.influxd.write("telegraf", "cpu,host=live v=1,n=1i");
     site.sends(&[("old live", "INFO")]);
-    site.member.stop(SOON);
+    site.member.stop();
     fail(&mut site.influxd);
     site.member.run();
 
@@ -207,7 +205,7 @@ fn the_gap_is_a_problem(fail: fn(&mut Influxd)) {
     ]);
     assert!(began.elapsed() < DELAYED, "the points have waited for {:?}", began.elapsed());
 
-    let gap = until(SOON, "the gap is a problem", || {
+    let gap = until("the gap is a problem", || {
         let all = problems(&site.member)?;
         all.iter()
             .find(|problem| problem["kind"] == "gap")
@@ -230,22 +228,22 @@ struct Site {
 }
 
 impl Site {
-    /// `options` are those of `[task]`.
-    fn start(options: &[(&str, &str)]) -> Option<Self> {
-        let influxd = Influxd::start()?;
-        let mut member = Member::prepare()?;
+    /// `options` are sections, keys and texts.
+    fn start(options: &[(&str, &str, &str)]) -> Self {
+        let influxd = Influxd::start();
+        let mut member = Member::prepare();
         influxd.query("CREATE DATABASE telegraf");
         let end = now() / 10 * 10;
         influxd.write("telegraf", &history(end, 10..4200));
         follow(&mut member, &influxd);
-        for (key, value) in options {
-            member.set("[task]", key, &format!("{value:?}"));
+        for (section, key, value) in options {
+            member.set(section, key, &format!("{value:?}"));
         }
-        member.set("[logging]", "level", "\"INFO\"").run();
+        member.run();
         gets_points(&member, &influxd);
         let receiver = Receiver::start();
         member.define_post_handler("pages", "pager", &receiver.url("/")).expect("defined");
-        Some(Self { member, influxd, receiver, end })
+        Self { member, influxd, receiver, end }
     }
 
     fn define(&self, id: &str, rule: &str) {
@@ -263,7 +261,7 @@ impl Site {
         let line = |(value, time)| format!("pump,host=a v={value} {time}000000000\n");
         let lines: String = values.iter().zip(first..).map(line).collect();
         self.influxd.write("telegraf", &lines);
-        until(SOON, "the time of the points has passed", || {
+        until("the time of the points has passed", || {
             (now() >= first + values.len() as u64).then_some(()).ok_or("not yet")
         });
     }
@@ -293,7 +291,7 @@ fn now() -> u64 {
 
 /// Waits until the member's subscription to `telegraf` delivers points.
 pub(crate) fn gets_points(member: &Member, influxd: &Influxd) {
-    until(SOON, "the subscription delivers points", || {
+    until("the subscription delivers points", || {
         influxd.write("telegraf", "probe v=1");
         member.metric("kapacitor_points_received_total{database=\"telegraf\"")
     });
@@ -321,7 +319,7 @@ pub(crate) fn sends(member: &Member, receiver: &Receiver, expected: &[(impl AsRe
         }
         if wrong.is_empty() { Ok(()) } else { Err(wrong) }
     };
-    until(SOON, "the right alerts are sent", compare);
+    until("the right alerts are sent", compare);
     holds_nothing(member);
     assert_eq!(compare(), Ok(()));
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use e2e::{Behaviour, Member, Receiver, until};
+use e2e::{Behaviour, Member, Receiver, until, within};
 use serde_json::json;
 
 use crate::single_member::EVERY;
@@ -12,9 +12,12 @@ use crate::single_member::EVERY;
 const ALERTS: usize = 1000;
 const PART: usize = 20;
 
+/// A hanging attempt ends after 30 s, so a handler that waited for one would take longer than this.
+const BEFORE_A_HANG_ENDS: Duration = Duration::from_secs(25);
+
 #[test]
 fn bad_handlers_do_not_hold_up_the_good_one() {
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     member.set("[logging]", "level", "\"ERROR\"").set("[http]", "log-enabled", "false").run();
     let good = Receiver::start();
     let hanging = Receiver::start();
@@ -39,10 +42,11 @@ fn bad_handlers_do_not_hold_up_the_good_one() {
             (0..PART).map(|n| format!("cpu,host=r{part}_{n} value=99")).collect();
         member.write(&lines.join("\n")).expect("accepted");
     }
-    // A hanging attempt ends after 30 s, so a handler that waited for one would miss this deadline.
-    until(Duration::from_secs(25), "the good receiver has them all", || match good.count() {
-        ALERTS => Ok(()),
-        n => Err(n),
+    within(BEFORE_A_HANG_ENDS, || {
+        until("the good receiver has them all", || match good.count() {
+            ALERTS => Ok(()),
+            n => Err(n),
+        });
     });
     let hung = hanging.count();
     let failed = failing.count();

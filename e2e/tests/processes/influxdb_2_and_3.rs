@@ -6,22 +6,16 @@ mod writers;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::Path;
-use std::time::Duration;
 
 use e2e::cluster::join;
 use e2e::program::{clean, need};
-use e2e::{Member, Process, Receiver, until};
+use e2e::{DEADLINE, Member, Process, Receiver, until};
 use serde_json::json;
 
 use self::influxdb::{NewerInfluxdb, TOKEN, Version};
 use self::writers::{Telegraf, Way};
 use crate::gaps::sends;
 use crate::problems::{NEVER_BEGUN, problems, put, reported};
-
-const SOON: Duration = Duration::from_secs(30);
-
-/// The time within which a replication has resumed, and sent its backlog.
-const RESUMED: Duration = Duration::from_secs(90);
 
 const CPU: &str = "stream|from('cpu').groupBy('host')";
 /// `%` fails unless `n` is an integer.
@@ -35,7 +29,7 @@ const B_IS_DEAD: &str = "cpu,host=a v=10,n=1i";
 
 #[test]
 fn alerts_are_right_while_the_target_of_a_replication_is_down_and_when_its_backlog_comes() {
-    let Some(mut site) = Site::start(Version::Two, 3, replication) else { return };
+    let mut site = Site::start(Version::Two, 3, replication);
     site.members[0].kill();
     site.telegraf.collect(A_IS_HOT);
     site.sends(&[("hot a", "CRITICAL")]);
@@ -45,13 +39,13 @@ fn alerts_are_right_while_the_target_of_a_replication_is_down_and_when_its_backl
     site.members[0].run();
     site.telegraf.collect("cpu,host=a v=10,n=1i\nmarker v=1");
     let marker = "kapacitor_points_received_total{database=\"telegraf\",measurement=\"marker\"";
-    until(RESUMED, "the backlog has come", || site.survivor().metric(marker));
+    until("the backlog has come", || site.survivor().metric(marker));
     site.sends(&expected);
 }
 
 #[test]
 fn points_that_a_replication_skips_are_read_if_no_others_come() {
-    let Some(site) = Site::start(Version::Two, 1, replication) else { return };
+    let site = Site::start(Version::Two, 1, replication);
     site.influxdb.store.write("telegraf", "app queue=1i");
     site.telegraf.collect("cpu,host=a v=99,n=1i\ncpu,host=b v=10,n=1i\napp queue=1.5");
     site.sends(&[("hot a", "CRITICAL")]);
@@ -68,7 +62,7 @@ fn the_recommended_set_up_for_influxdb_3_works_with_a_member_down() {
 }
 
 fn the_recommended_set_up_works(version: Version) {
-    let Some(mut site) = Site::start(version, 2, second_output) else { return };
+    let mut site = Site::start(version, 2, second_output);
     site.members[0].kill();
     site.telegraf.collect(A_IS_HOT);
     site.sends(&[("hot a", "CRITICAL")]);
@@ -83,7 +77,7 @@ fn the_recommended_set_up_works(version: Version) {
 
 #[test]
 fn stream_tasks_go_on_without_influxdb_and_batch_tasks_make_up_their_queries() {
-    let Some(mut site) = Site::start(Version::Two, 1, second_output) else { return };
+    let mut site = Site::start(Version::Two, 1, second_output);
     let batch = r#"batch|query('SELECT max(v) AS v FROM telegraf.autogen.cpu')
         .period(2s).every(2s).groupBy('host')|alert().crit(lambda: "v" > 90)"#;
     site.members[0].define_of("batch", "batch", &format!("{batch}{EVENT}"));
@@ -104,10 +98,10 @@ fn stream_tasks_go_on_without_influxdb_and_batch_tasks_make_up_their_queries() {
 
 #[test]
 fn a_wrong_token_and_a_database_that_sends_nothing_are_problems() {
-    let Some(influxdb) = NewerInfluxdb::start(Version::Two) else { return };
-    let Some(mut member) = influxdb.member("wrong") else { return };
+    let influxdb = NewerInfluxdb::start(Version::Two);
+    let mut member = influxdb.member("wrong");
     let clock = member.directory().join("clock").display().to_string();
-    let Some(faulty) = member.set_faulty() else { return };
+    let faulty = member.set_faulty();
     faulty.set_variable("KAPACITOR_FAULT_CLOCK", &clock).run();
     let members = std::slice::from_ref(&member);
     member.define("hot", &format!("{CPU}{HOT}"));
@@ -124,7 +118,7 @@ fn a_wrong_token_and_a_database_that_sends_nothing_are_problems() {
         put(&member, "clock", &seconds.to_string());
     });
     let _telegraf = Telegraf::start(influxdb.store.http(), second_output(members), CALM);
-    until(SOON, "an input that the site lacks is no problem", || {
+    until("an input that the site lacks is no problem", || {
         let all = problems(&member)?;
         if all.is_empty() { Ok(()) } else { Err(json!(all).to_string()) }
     });
@@ -134,20 +128,20 @@ fn a_wrong_token_and_a_database_that_sends_nothing_are_problems() {
 #[test]
 fn connections_that_are_left_open_do_not_use_up_the_files() {
     const FILES: usize = 256;
-    let Some(member) = Member::prepare() else { return };
+    let member = Member::prepare();
     let mut command = clean(Path::new("/bin/sh"));
     command.arg("-c").arg(format!("ulimit -n {FILES} && exec \"$0\" -config \"$1\""));
-    command.arg(need("kapacitord").expect("the member has it")).arg(member.write_config());
+    command.arg(need("kapacitord")).arg(member.write_config());
     let log = member.directory().join("log");
     let _process = Process::start(command, "kapacitord", &log).expect("it can be started");
-    until(SOON, "the API responds", || member.get("/kapacitor/v1/live"));
+    until("the API responds", || member.get("/kapacitor/v1/live"));
     let request = format!(
         "POST /api/v2/write?bucket=b HTTP/1.1\r\nHost: {}\r\nContent-Length: 5\r\n\r\nm v=1",
         member.http()
     );
     let replicate = |_| {
         let mut stream = TcpStream::connect(member.http()).expect("it listens");
-        stream.set_read_timeout(Some(SOON)).expect("a valid time");
+        stream.set_read_timeout(Some(DEADLINE)).expect("a valid time");
         stream.write_all(request.as_bytes()).expect("sent");
         let mut status = [0; 12];
         stream.read_exact(&mut status).expect("the member answers");
@@ -174,10 +168,9 @@ struct Site {
 }
 
 impl Site {
-    fn start(version: Version, count: usize, way: fn(&[Member]) -> Way) -> Option<Self> {
-        need("kapacitorctl")?;
-        let influxdb = NewerInfluxdb::start(version)?;
-        let mut members = (0..count).map(|_| influxdb.member(TOKEN)).collect::<Option<Vec<_>>>()?;
+    fn start(version: Version, count: usize, way: fn(&[Member]) -> Way) -> Self {
+        let influxdb = NewerInfluxdb::start(version);
+        let mut members: Vec<_> = (0..count).map(|_| influxdb.member(TOKEN)).collect();
         join(&mut members);
         let telegraf = Telegraf::start(influxdb.store.http(), way(&members), CALM);
         let receiver = Receiver::start();
@@ -185,13 +178,13 @@ impl Site {
         members[0].define("hot", &format!("{CPU}{HOT}{EVENT}"));
         members[0].define("dead", &format!("{CPU}|deadman(0.0, 5s){EVENT}"));
         for member in &members {
-            until(SOON, "the points have come for a few seconds", || {
+            until("the points have come for a few seconds", || {
                 let task = member.json("/tasks/hot")?;
                 let points = &task["stats"]["node-stats"]["from1"]["collected"];
                 if points.as_u64() >= Some(16) { Ok(()) } else { Err(points.to_string()) }
             });
         }
-        Some(Self { telegraf, members, influxdb, receiver })
+        Self { telegraf, members, influxdb, receiver }
     }
 
     /// A member that no test stops.
@@ -208,7 +201,7 @@ impl Site {
             alert.and_then(|(_, stats)| stats["collected"].as_u64())
         };
         let before = counts();
-        until(SOON, "the deadman counts", || (counts() > before).then_some(()).ok_or("not yet"));
+        until("the deadman counts", || (counts() > before).then_some(()).ok_or("not yet"));
     }
 
     fn sends(&self, expected: &[(&str, &str)]) {

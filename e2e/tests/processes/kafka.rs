@@ -3,20 +3,18 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
-use e2e::cluster::{all_have_raised_and_sent, cluster_of};
+use e2e::cluster::{all_have_raised_and_sent, cluster_of, define};
 use e2e::program::{need, root};
 use e2e::{Member, Process, host, until};
 use serde_json::json;
 
-const SOON: Duration = Duration::from_secs(30);
 /// The consumer's output for one record.
 const RECORD: &str = "record %k: %s\n";
 
 #[test]
 fn an_alert_is_a_record_with_its_id_as_key() {
-    let Some(kcat) = need("kcat") else { return };
+    let kcat = need("kcat");
     let directory = tempfile::tempdir().expect("a directory");
     let mut command = Command::new(kcat);
     command.args(["-C", "-u", "-q", "-b", "none", "-X", "test.mock.num.brokers=1", "-d", "mock"]);
@@ -24,7 +22,7 @@ fn an_alert_is_a_record_with_its_id_as_key() {
     let log = directory.path().join("kcat.log");
     let consumer = Process::start(command, "kcat", &log).expect("it starts");
     let mut brokers = String::new();
-    until(SOON, "the cluster prints its address", || {
+    until("the cluster prints its address", || {
         let said = consumer.log();
         let address = said.split("bootstrap.servers=").nth(1).and_then(|s| s.split('\n').next());
         brokers = address.ok_or(said.clone())?.to_owned();
@@ -34,7 +32,7 @@ fn an_alert_is_a_record_with_its_id_as_key() {
 
     // Chronograf's test button names only the cluster. It writes to the topic `test`, which does
     // not exist yet.
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     let form = json!({"set": {"enabled": true, "brokers": [brokers]}});
     member.send("POST", "/config/kafka/default", &form).expect("saved");
     let tested = member.send("POST", "/service-tests/kafka", &json!({"cluster": "default"}));
@@ -44,9 +42,9 @@ fn an_alert_is_a_record_with_its_id_as_key() {
 #[test]
 #[ignore = "fetches 46 MB of jars"]
 fn a_real_kafka_accepts_the_alert() {
-    let Some(java) = need("java") else { return };
-    let Some(mvn) = need("mvn") else { return };
-    let Some(kcat) = need("kcat") else { return };
+    let java = need("java");
+    let mvn = need("mvn");
+    let kcat = need("kcat");
     let jars = root().join("target/kafka");
     let mut fetch = Command::new(mvn);
     fetch.args(["-q", "-B", "dependency:copy-dependencies", "-f"]);
@@ -77,7 +75,7 @@ fn a_real_kafka_accepts_the_alert() {
     let mut server = run("kafka.Kafka");
     server.arg(&settings);
     let server = Process::start(server, "kafka", &directory.join("kafka.log")).expect("java runs");
-    until(SOON, "kafka has started", || {
+    until("kafka has started", || {
         let said = server.log();
         if said.contains("Kafka Server started") { Ok(()) } else { Err(said) }
     });
@@ -101,12 +99,10 @@ fn takes_an_alert(brokers: &str, consumer: &Process) {
         member.set("[[kafka]]", "enabled", "true").set("[[kafka]]", "id", "\"yard\"");
         member.set("[[kafka]]", "brokers", &format!("[{brokers:?}]"));
     };
-    let Some(members) = cluster_of(3, prepare) else { return };
+    let members = cluster_of(3, prepare);
     let handler = ".kafka().cluster('yard').kafkaTopic('alerts').template('{{ .Level }}')";
     let alert = "|alert().id('load').crit(lambda: \"value\" > 90.0)";
-    for member in &members {
-        member.define("load", &format!("stream|from().measurement('cpu'){alert}{handler}"));
-    }
+    define(&members, "load", &format!("stream|from().measurement('cpu'){alert}{handler}"));
     for member in &members {
         member.write("cpu value=95 1700000000000000000").expect("written");
     }
@@ -116,7 +112,7 @@ fn takes_an_alert(brokers: &str, consumer: &Process) {
         let printed = log.split_inclusive('\n').filter_map(|line| line.split("%7|").next());
         printed.collect::<String>().lines().filter(|line| *line == "record load: CRITICAL").count()
     };
-    until(SOON, "the record is there", || if records() > 0 { Ok(()) } else { Err(consumer.log()) });
+    until("the record is there", || if records() > 0 { Ok(()) } else { Err(consumer.log()) });
     all_have_raised_and_sent(&members);
     assert_eq!(records(), 1);
 }

@@ -5,15 +5,12 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use e2e::cluster::{all_received, everyone_lists, invite};
-use e2e::program::{make_certificate, need, run};
+use e2e::cluster::{add, all_received, define, everyone_lists, prepare};
+use e2e::program::{make_certificate, run};
 use e2e::{Member, Receiver, until};
 use rustix::process::Signal;
 
 use crate::single_member::EVERY;
-
-/// Timeout for things that a member does automatically within a few seconds.
-const SOON: Duration = Duration::from_secs(10);
 
 const KEYS: &str = "kapacitor_cluster_keys";
 const CHANGES: &str = "kapacitor_key_changes_total";
@@ -33,7 +30,7 @@ fn each_takes(members: &[Member], n: f64, change: impl Fn(&Member)) {
     let before: Vec<f64> = members.iter().map(|m| m.metric(CHANGES).expect("a metric")).collect();
     members.iter().for_each(change);
     for (member, before) in members.iter().zip(before) {
-        until(SOON, &format!("{} has loaded the keys", member.host()), || {
+        until(&format!("{} has loaded the keys", member.host()), || {
             let seen = (member.metric(CHANGES)?, member.metric(KEYS)?);
             if seen == (before + 1.0, n) { Ok(()) } else { Err(format!("{seen:?}")) }
         });
@@ -85,22 +82,20 @@ fn under_load(members: &[Member], receiver: &Receiver, change: impl FnOnce()) {
         written
     });
     assert!(written > 20, "there was load: {written}");
-    receiver.wait_for(before + written, SOON);
+    receiver.wait_for(before + written);
     assert_eq!(all_received(receiver, members).len(), before + written, "no copies");
 }
 
 #[test]
 fn a_running_cluster_gets_a_key_file_and_its_key_is_rolled_without_a_loss() {
-    let prepared: Option<Vec<Member>> = (0..3).map(|_| Member::prepare()).collect();
-    let Some(prepared) = prepared.filter(|_| need("kapacitorctl").is_some()) else { return };
-    let mut members: Vec<Member> = prepared.into_iter().map(Member::with_own_key).collect();
+    let mut members = prepare(3);
     members.iter_mut().for_each(Member::run);
-    invite(&members[0], &members[1]);
-    invite(&members[1], &members[2]);
+    add(&members[0], &members[1]);
+    add(&members[1], &members[2]);
     everyone_lists(&members.iter().collect::<Vec<_>>(), 3);
     let receiver = Receiver::start();
     members[0].define_post_handler("cpu", "one", &receiver.url("/alerts")).expect("defined");
-    members[0].define("every", EVERY);
+    define(&members, "every", EVERY);
     let own = std::fs::read_to_string(members[0].data_dir().join("cluster.key")).expect("its own");
     let new = new_key();
     let put = |text: String| {
@@ -136,7 +131,7 @@ fn strangers_stay_outside(inside: &Member, retired: &str) {
         (1.0, "", "kapacitorctl member invite"),
         (2.0, retired, "set the same [cluster] keys-file"),
     ] {
-        let mut stranger = Member::prepare().expect("the program exists").with_own_key();
+        let mut stranger = Member::prepare();
         if !key.is_empty() {
             stranger.set("[cluster]", "keys", &format!("[{:?}]", key.trim()));
         }
@@ -144,7 +139,7 @@ fn strangers_stay_outside(inside: &Member, retired: &str) {
         let said = stranger.ctl(&["member", "add", &inside.rpc().to_string()]);
         assert_eq!(said.code, Some(1), "{said:?}");
         assert!(said.err.contains(says), "{said:?}");
-        until(SOON, "it is counted", || match inside.metric(series)? {
+        until("it is counted", || match inside.metric(series)? {
             seen if seen == n => Ok(()),
             other => Err(format!("{other}")),
         });
@@ -157,10 +152,7 @@ fn strangers_stay_outside(inside: &Member, retired: &str) {
 
 #[test]
 fn a_renewed_certificate_of_the_api_is_shown_without_a_restart() {
-    if need("kapacitorctl").is_none() {
-        return;
-    }
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     let dir = tempfile::tempdir().expect("a directory");
     let names = format!("IP:{}", member.host());
     let made = |name: &str| {
@@ -190,19 +182,19 @@ fn a_renewed_certificate_of_the_api_is_shown_without_a_restart() {
         let said = list(authority);
         if said.code == Some(0) { Ok(()) } else { Err(said.err) }
     };
-    until(SOON, "its certificate is trusted", || trusts(&old));
+    until("its certificate is trusted", || trusts(&old));
     assert!(member.write("cpu value=1").is_err(), "it is not sent by TLS");
-    until(SOON, "the log says why", || {
+    until("the log says why", || {
         if member.log().contains("it uses plain HTTP") { Ok(()) } else { Err(member.log()) }
     });
     let file = member.config().display().to_string();
-    until(SOON, "it is healthy, with any certificate", || {
+    until("it is healthy, with any certificate", || {
         let said = run("kapacitord", &["health", "-config", &file]);
         if said.code == Some(0) { Ok(()) } else { Err(said.err) }
     });
     let said = list(&new);
     assert!(said.code == Some(1) && said.err.contains("use -caCert FILE"), "{said:?}");
     show(&new);
-    until(SOON, "the renewed one is shown", || trusts(&new));
+    until("the renewed one is shown", || trusts(&new));
     assert_eq!(list(&old).code, Some(1), "it is not the old one");
 }

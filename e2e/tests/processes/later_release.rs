@@ -1,25 +1,21 @@
 //! A release works beside the next one. The next one is imitated by a debug build
-//! (`daemon/src/process/later_release.rs`): everything that it sends or stores has one more field.
+//! (its `later_release.rs`): everything that it sends or stores has one more field.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use e2e::cluster::{add, all_received, everyone_lists};
-use e2e::program::need;
 use e2e::{Behaviour, Member, Receiver, until};
 use serde_json::{Value as Json, json};
-
-const SOON: Duration = Duration::from_secs(30);
 
 const TASK: &str = "stream|from().measurement('cpu').groupBy('host')\
     |alert().id('{{ index .Tags \"host\" }}').crit(lambda: \"value\" > 90.0).stateChangesOnly().topic('cpu')";
 
-fn prepare() -> Option<Member> {
-    let mut member = Member::prepare()?;
-    member.set_faulty()?;
-    member.set("[cluster]", "share-definitions", "true");
+fn prepare() -> Member {
+    let mut member = Member::prepare();
+    member.set_faulty();
     member.set("[alert]", "full-sync-interval", "\"1s\"");
-    Some(member)
+    member
 }
 
 fn run_later_release(member: &mut Member) {
@@ -29,9 +25,8 @@ fn run_later_release(member: &mut Member) {
 
 /// A member of the later release, one of this release, and another of the later one. Each adds the
 /// next.
-fn mixed_cluster(receiver: &Receiver) -> Option<[Member; 3]> {
-    need("kapacitorctl")?;
-    let mut members = [prepare()?, prepare()?, prepare()?];
+fn mixed_cluster(receiver: &Receiver) -> [Member; 3] {
+    let mut members = [prepare(), prepare(), prepare()];
     let [first, old, last] = &mut members;
     run_later_release(first);
     old.run();
@@ -41,14 +36,14 @@ fn mixed_cluster(receiver: &Receiver) -> Option<[Member; 3]> {
     add(first, old);
     add(old, last);
     are_ready(&members);
-    Some(members)
+    members
 }
 
 /// Waits until all members are ready, run the task and have the handler.
 fn are_ready(members: &[Member]) {
     everyone_lists(&members.iter().collect::<Vec<_>>(), members.len());
     for member in members {
-        until(SOON, &format!("{} has the definitions", member.host()), || {
+        until(&format!("{} has the definitions", member.host()), || {
             let seen = json!([member.json("/tasks/cpu")?["executing"], member.handlers("cpu")?]);
             if seen == json!([true, ["pager"]]) { Ok(()) } else { Err(seen.to_string()) }
         });
@@ -61,7 +56,7 @@ fn digests_agree(members: &[Member]) {
     let before = |member: &Member| syncs(&member.cluster().expect("responds"));
     let counts: Vec<u64> = members.iter().map(before).collect();
     for (member, count) in members.iter().zip(counts) {
-        until(SOON, &format!("{} agrees with the others", member.host()), || {
+        until(&format!("{} agrees with the others", member.host()), || {
             let cluster = member.cluster()?;
             let all = cluster["members"].as_array().expect("a list");
             let agrees = all.iter().all(|other| other["digest-equal"] != false);
@@ -71,7 +66,7 @@ fn digests_agree(members: &[Member]) {
 }
 
 fn has_copied_the_task(member: &Member) {
-    until(SOON, &format!("{} copies the state of the task", member.host()), || {
+    until(&format!("{} copies the state of the task", member.host()), || {
         let copies = member.metric("kapacitor_task_copies_total")?;
         if copies > 0.0 { Ok(()) } else { Err("not yet".to_owned()) }
     });
@@ -85,13 +80,13 @@ fn raise(members: &[Member], host: &str) {
 
 /// Checks that exactly these alerts have arrived, once each, and that all members list them.
 fn have_arrived(receiver: &Receiver, members: &[Member], hosts: &[&str]) {
-    receiver.wait_for(hosts.len(), SOON);
+    receiver.wait_for(hosts.len());
     let mut sent: Vec<String> =
         all_received(receiver, members).into_iter().map(|alert| alert.id).collect();
     sent.sort();
     assert_eq!(sent, hosts);
     for member in members {
-        until(SOON, &format!("{} lists the alerts", member.host()), || {
+        until(&format!("{} lists the alerts", member.host()), || {
             let events = member.events("cpu")?;
             if events.keys().eq(hosts) { Ok(()) } else { Err(format!("{events:?}")) }
         });
@@ -109,7 +104,7 @@ fn specs(member: &Member) -> Result<BTreeMap<String, Json>, String> {
 
 /// Adds a field to the task and to the handler, and shares a new kind of definition.
 fn use_new_features(member: &Member) -> BTreeMap<String, Json> {
-    let mut specs = until(SOON, "the member lists its definitions", || {
+    let mut specs = until("the member lists its definitions", || {
         let specs = specs(member)?;
         if specs.len() == 2 { Ok(specs) } else { Err(format!("{specs:?}")) }
     });
@@ -129,7 +124,7 @@ fn use_new_features(member: &Member) -> BTreeMap<String, Json> {
 #[test]
 fn alerts_arrive_once_whichever_release_raises_them() {
     let receiver = Receiver::start();
-    let Some(mut members) = mixed_cluster(&receiver) else { return };
+    let mut members = mixed_cluster(&receiver);
     raise(&members, "all");
     raise(&members[..1], "later");
     raise(&members[1..2], "old");
@@ -141,7 +136,7 @@ fn alerts_arrive_once_whichever_release_raises_them() {
     members[0].kill();
     members[2].kill();
     raise(&members[1..2], "while-alone");
-    receiver.wait_for(4, SOON);
+    receiver.wait_for(4);
     run_later_release(&mut members[0]);
     has_copied_the_task(&members[0]);
     run_later_release(&mut members[2]);
@@ -159,17 +154,17 @@ fn alerts_arrive_once_whichever_release_raises_them() {
 #[test]
 fn an_old_member_keeps_and_passes_on_kinds_and_fields_that_it_does_not_know() {
     let receiver = Receiver::start();
-    let Some(mut members) = mixed_cluster(&receiver) else { return };
+    let mut members = mixed_cluster(&receiver);
     let [first, old, last] = &mut members;
     last.kill();
     let shared = use_new_features(first);
     old.wait_for_log("a shared definition of a later release has no effect here");
     // Now only the disk of the old member can tell the last one.
     first.kill();
-    assert!(old.stop(SOON).success());
+    assert!(old.stop().success());
     old.run();
     run_later_release(last);
-    until(SOON, "the definitions arrive unchanged", || {
+    until("the definitions arrive unchanged", || {
         let specs = specs(last)?;
         if specs == shared { Ok(()) } else { Err(format!("{specs:?}")) }
     });
@@ -177,12 +172,12 @@ fn an_old_member_keeps_and_passes_on_kinds_and_fields_that_it_does_not_know() {
     // The task and the handler still work on the old member, and edits there do not drop the
     // fields.
     raise(std::slice::from_ref(old), "a");
-    receiver.wait_for(1, SOON);
+    receiver.wait_for(1);
     let patch = json!([{"op": "replace", "path": "/match", "value": "changed()"}]);
     let refused = old.send("PATCH", "/alerts/topics/cpu/handlers/pager", &patch).unwrap_err();
     assert!(refused.contains("this release does not know its field"), "{refused}");
     old.send("PATCH", "/tasks/cpu", &json!({"status": "disabled"})).expect("disabled");
-    let task = until(SOON, "the edit arrives", || {
+    let task = until("the edit arrives", || {
         let task = specs(last)?["task"].clone();
         if task["status"] == "disabled" { Ok(task) } else { Err(task.to_string()) }
     });
@@ -196,7 +191,7 @@ fn an_old_member_keeps_and_passes_on_kinds_and_fields_that_it_does_not_know() {
 #[test]
 fn the_old_release_starts_on_the_data_of_the_later_one() {
     let receiver = Receiver::start();
-    let Some(mut members) = mixed_cluster(&receiver) else { return };
+    let mut members = mixed_cluster(&receiver);
     let id = members[0].id();
     let shared = use_new_features(&members[0]);
     members[1].wait_for_log("a shared definition of a later release has no effect here");
@@ -209,7 +204,7 @@ fn the_old_release_starts_on_the_data_of_the_later_one() {
     let member = &mut members[0];
     receiver.behave(Behaviour::Answer(503, Duration::ZERO));
     raise(std::slice::from_ref(member), "pending");
-    receiver.wait_for(2, SOON);
+    receiver.wait_for(2);
     member.kill();
     let failed = receiver.settled(Duration::from_millis(500)).len();
     receiver.behave(Behaviour::Answer(200, Duration::ZERO));
@@ -217,14 +212,14 @@ fn the_old_release_starts_on_the_data_of_the_later_one() {
     member.run();
     assert_eq!(member.id(), id);
     assert_eq!(member.roster().expect("responds").len(), 3);
-    receiver.wait_for(failed + 1, SOON);
+    receiver.wait_for(failed + 1);
     let sent = all_received(&receiver, [&*member]).split_off(failed);
     assert_eq!(sent.iter().map(|alert| &alert.id).collect::<Vec<_>>(), ["pending"]);
     assert!(member.events("cpu").expect("responds").keys().eq(["pending", "sent"]));
 
     // The next upgrade finds everything again.
-    assert!(member.stop(SOON).success());
+    assert!(member.stop().success());
     std::fs::remove_file(member.directory().join("specs.json")).expect("removed");
     run_later_release(member);
-    assert_eq!(until(SOON, "the member lists its definitions", || specs(member)), shared);
+    assert_eq!(until("the member lists its definitions", || specs(member)), shared);
 }

@@ -1,9 +1,7 @@
 //! A level that only one member has sent is corrected.
 
-use e2e::cluster::cluster_of;
+use e2e::cluster::{all_warm, cluster_of, define};
 use e2e::{Member, Receiver, until};
-
-use crate::task_state::{SOON, all_warm};
 
 const SCRIPT: &str = r#"stream|from().measurement('cpu').groupBy('host')
     |alert().id('{{ index .Tags "host" }}').crit(lambda: "v" > 90).stateChangesOnly().topic('cpu')"#;
@@ -13,12 +11,10 @@ fn the_wrong_levels_of_a_member_that_is_gone_are_corrected() {
     let prepare = |member: &mut Member| {
         member.set("[alert]", "full-sync-interval", "\"1s\"");
     };
-    let Some(mut members) = cluster_of(3, prepare) else { return };
+    let mut members = cluster_of(3, prepare);
     let receiver = Receiver::start();
     members[0].define_post_handler("cpu", "post", &receiver.url("/")).expect("defined");
-    for member in &members {
-        member.define("t", SCRIPT);
-    }
+    define(&members, "t", SCRIPT);
     all_warm(&members, 1, 3);
     let mut time = 0;
     let mut send_true_points = |members: &[Member]| {
@@ -29,16 +25,16 @@ fn the_wrong_levels_of_a_member_that_is_gone_are_corrected() {
         }
     };
     send_true_points(&members);
-    receiver.wait_for(1, SOON);
+    receiver.wait_for(1);
 
     members[2].write("cpu,host=hot v=1 3\ncpu,host=cold v=99 3").expect("accepted");
-    receiver.wait_for(3, SOON);
-    until(SOON, "another member knows of the false alerts", || {
+    receiver.wait_for(3);
+    until("another member knows of the false alerts", || {
         let states = members[0].events("cpu")?;
         if states.len() == 2 { Ok(()) } else { Err(format!("{states:?}")) }
     });
     members[2].kill();
-    until(SOON, "the receiver has the true levels", || {
+    until("the receiver has the true levels", || {
         send_true_points(&members[..2]);
         let alerts = receiver.alerts();
         let last = ["cold", "hot"].map(|id| alerts.iter().rfind(|alert| alert.id == id));

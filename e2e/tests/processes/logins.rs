@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::process::Command;
-use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,16 +13,16 @@ use serde_json::json;
 
 use crate::problems::{LOGINS, put, reported};
 
-const SOON: Duration = Duration::from_secs(15);
 const SCRIPT: &str =
     "stream|from()|alert().message('KEY-IN-SCRIPT').crit(lambda: TRUE).topic('cpu')|httpOut('o')";
 const MUTING: &str = r#"{"topic": "*", "end": "2200-01-01T00:00:00Z"}"#;
 const SILENCE: &str = r#"{"task": "cpu", "end": "2200-01-01T00:00:00Z", "author": "boss"}"#;
 
-fn member() -> Option<Member> {
-    let mut member = Member::prepare()?;
-    member.set("[auth]", "anonymous", "[\"default\"]").set("[logging]", "level", "\"ERROR\"");
-    Some(member)
+/// The audit trail is written at every log level, so these tests choose the quietest.
+fn member() -> Member {
+    let mut member = Member::prepare();
+    member.set("[logging]", "level", "\"ERROR\"");
+    member
 }
 
 /// `line` is a method and a path. `login` is `USER:PASSWORD`, or empty.
@@ -54,7 +53,7 @@ fn define(member: &Member) -> String {
 }
 
 fn wait_for_audit(member: &Member, parts: &[&str]) {
-    until(SOON, &format!("the audit trail has {parts:?}"), || {
+    until(&format!("the audit trail has {parts:?}"), || {
         let log = member.log();
         let has_all = |line: &str| {
             line.contains("service=audit") && parts.iter().all(|part| line.contains(part))
@@ -65,7 +64,7 @@ fn wait_for_audit(member: &Member, parts: &[&str]) {
 
 #[test]
 fn without_a_login_people_can_look_write_points_and_silence() {
-    let Some(mut member) = member() else { return };
+    let mut member = member();
     member.run();
     let login = define(&member);
     for (line, body, status) in [
@@ -131,7 +130,7 @@ fn without_a_login_people_can_look_write_points_and_silence() {
 
 #[test]
 fn silences_without_a_login_leave_room_for_tasks() {
-    let Some(mut member) = member() else { return };
+    let mut member = member();
     member.run();
     let silence = |tags: usize| {
         let tags: BTreeMap<_, _> = (0..tags).map(|n| (n.to_string(), "x".repeat(900))).collect();
@@ -146,7 +145,7 @@ fn silences_without_a_login_leave_room_for_tasks() {
 
 #[test]
 fn hosts_with_an_old_password_are_a_problem_and_lock_no_one_out() {
-    let Some(mut member) = member() else { return };
+    let mut member = member();
     let users = put(&member, "users.yaml", "[{name: host, password: new, permissions: [all]}]");
     member.set("[http]", "auth-enabled", "true").set("[auth]", "enabled", "true");
     member.set("[auth]", "users-file", &format!("\"{}\"", users.display()));
@@ -181,7 +180,8 @@ http {
 
 #[test]
 fn a_trusted_proxy_logs_people_in() {
-    let Some((mut member, nginx)) = member().zip(program::need("nginx")) else { return };
+    let nginx = program::need("nginx");
+    let mut member = member();
     let directory = member.directory().to_owned();
     for (name, text) in [
         ("nginx.conf", &*NGINX.replace("HOST", &member.host().to_string())),
@@ -199,7 +199,7 @@ fn a_trusted_proxy_logs_people_in() {
     command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(&directory);
     let _nginx = Process::start(command, "nginx", &directory.join("nginx.log")).expect("it starts");
     let proxy = SocketAddr::from((member.host(), 8080));
-    until(SOON, "nginx listens", || std::net::TcpStream::connect(proxy));
+    until("nginx listens", || std::net::TcpStream::connect(proxy));
 
     for (login, line, body, status) in [
         ("bob:pw", "GET /metrics", "", 200),
@@ -220,7 +220,7 @@ fn a_trusted_proxy_logs_people_in() {
     let users = "[{name: ann, permissions: [api]}, {name: bob, permissions: [silence]}, \
                  {name: '*', permissions: [read]}]";
     put(&member, "users.yaml", users);
-    until(SOON, "all colleagues may look", || ask(proxy, "eve:pw", "GET /ui/alerts", "").success());
+    until("all colleagues may look", || ask(proxy, "eve:pw", "GET /ui/alerts", "").success());
     for (to, login, line, body, status) in [
         (proxy, "eve:pw", "POST /v1/silences", SILENCE, 403),
         (proxy, "bob:pw", "POST /v1/silences", SILENCE, 200),

@@ -7,7 +7,6 @@ use e2e::program::need;
 use e2e::{Member, until};
 
 use crate::problems::{MEMORY, reported};
-use crate::task_state::SOON;
 
 const LINES: usize = 1_000;
 
@@ -30,8 +29,8 @@ fn write_new_groups(member: &Member, number: usize) {
 
 #[test]
 fn a_task_with_unbounded_groups_refuses_new_ones_and_the_others_lose_nothing() {
-    let Some(mut member) = Member::prepare() else { return };
-    let Some(program) = need("kapacitord") else { return };
+    let mut member = Member::prepare();
+    let program = need("kapacitord");
     let limited = member.directory().join("limited.sh");
     let script =
         format!("#!/bin/sh\nulimit -d {PROCESS_KIB}\nexec '{}' \"$@\"\n", program.display());
@@ -43,7 +42,7 @@ fn a_task_with_unbounded_groups_refuses_new_ones_and_the_others_lose_nothing() {
 
     write_new_groups(&member, 0);
     assert_eq!(member.json("/tasks/grows").expect("served")["executing"], true);
-    until(SOON, "the task has all points of the write", || {
+    until("the task has all points of the write", || {
         let shown = member.cli(&["show", "grows"]).out;
         let is_size = |line: &str| line.starts_with("Memory: 2") && line.ends_with(" MiB");
         if shown.lines().any(is_size) { Ok(()) } else { Err(shown) }
@@ -66,7 +65,7 @@ fn a_task_with_unbounded_groups_refuses_new_ones_and_the_others_lose_nothing() {
 
 #[test]
 fn a_task_that_cannot_shrink_is_reported_then_stopped_and_starts_again() {
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     member.set("[task]", "memory-limit", "4").set("[task]", "snapshot-interval", "\"0s\"").run();
     member
         .define("grows", "stream|from()|window().periodCount(1000).everyCount(1000)|httpOut('o')");
@@ -81,7 +80,7 @@ fn a_task_that_cannot_shrink_is_reported_then_stopped_and_starts_again() {
     assert!(!member.log().contains("stopping the largest task"));
 
     write(20);
-    until(SOON, "the task runs again, without its state", || {
+    until("the task runs again, without its state", || {
         let task = member.json("/tasks/grows?memory=true")?;
         let is_empty = task["memory"].as_u64().is_some_and(|bytes| bytes < 2 << 20);
         if task["executing"] == true && is_empty { Ok(()) } else { Err(task.to_string()) }
@@ -90,7 +89,7 @@ fn a_task_that_cannot_shrink_is_reported_then_stopped_and_starts_again() {
 }
 
 fn problem_says(member: &Member, text: &str) {
-    until(SOON, text, || {
+    until(text, || {
         let problems = member.json("/problems")?.to_string();
         if problems.contains(text) { Ok(()) } else { Err(problems) }
     });

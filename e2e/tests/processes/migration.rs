@@ -24,11 +24,18 @@ stream
         .post('URL')
 "#;
 
+/// Like the original, it lets anyone read and change everything.
+pub(crate) fn stand_in_for_the_original() -> Member {
+    let mut member = Member::prepare();
+    member.set("[auth]", "anonymous", "[\"all\"]").run();
+    member
+}
+
 /// No alert is missed, and none comes twice.
 #[test]
 fn a_member_takes_over_what_another_kapacitor_runs() {
-    let Some(old) = Member::start() else { return };
-    let new = Member::start().expect("the program exists");
+    let old = stand_in_for_the_original();
+    let new = Member::start();
     let receiver = Receiver::start();
     let script = CPU.replace("URL", &receiver.url("/script"));
     old.send("POST", "/templates", &json!({"id": "cpu", "script": script})).expect("defined");
@@ -40,7 +47,7 @@ fn a_member_takes_over_what_another_kapacitor_runs() {
     old.send("POST", "/tasks", &task).expect("defined");
     old.define_post_handler("page", "pager", &receiver.url("/topic")).expect("defined");
     old.write("cpu,host=a value=95 1").expect("written");
-    receiver.wait_for(2, Duration::from_secs(30));
+    receiver.wait_for(2);
 
     let url = old.url();
     let tried = new.cli(&["import", "--dry-run", &url]);
@@ -56,7 +63,7 @@ fn a_member_takes_over_what_another_kapacitor_runs() {
         member.write("cpu,host=a value=96 2").expect("written");
         member.write("cpu,host=a value=1 3").expect("written");
     }
-    receiver.wait_for(4, Duration::from_secs(30));
+    receiver.wait_for(4);
     let alerts = receiver.settled(Duration::from_secs(2));
     let levels: Vec<&str> = alerts.iter().map(|alert| alert.level.as_str()).collect();
     assert_eq!(levels, ["CRITICAL", "CRITICAL", "OK", "OK"], "once for each handler");
@@ -64,10 +71,8 @@ fn a_member_takes_over_what_another_kapacitor_runs() {
 
 #[test]
 fn the_package_uses_the_paths_of_the_original() {
-    let Some(daemon) = need("kapacitord") else { return };
-    if need("dpkg-deb").is_none() {
-        return;
-    }
+    let daemon = need("kapacitord");
+    let dpkg = need("dpkg-deb");
     let directory = tempfile::tempdir().expect("a directory");
     let programs = daemon.parent().expect("a folder");
     let build = Command::new(root().join("daemon/package/build.sh"))
@@ -78,8 +83,7 @@ fn the_package_uses_the_paths_of_the_original() {
     let said = String::from_utf8_lossy(&build.stdout);
     assert!(build.status.success(), "{build:?}");
     let files = directory.path().join("files");
-    let unpacked =
-        Command::new("dpkg-deb").arg("-x").args([Path::new(said.trim()), &files]).status();
+    let unpacked = Command::new(dpkg).arg("-x").args([Path::new(said.trim()), &files]).status();
     assert!(unpacked.expect("it runs").success());
     let unit = std::fs::read_to_string(files.join("usr/lib/systemd/system/kapacitor.service"));
     let unit = unit.expect("the unit");

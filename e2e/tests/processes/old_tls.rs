@@ -3,7 +3,6 @@
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use e2e::program::{need, run};
 use e2e::{Member, Process, host, until};
@@ -22,9 +21,8 @@ fn certify(directory: &Path, name: &str, bits: u32, extensions: &str) {
 
 #[test]
 fn old_certificates_work_without_verification_and_what_is_refused_is_explained() {
-    let Some(nginx) = need("nginx") else { return };
-    let Some(_) = need("openssl") else { return };
-    let Some(mut member) = Member::prepare() else { return };
+    let nginx = need("nginx");
+    let mut member = Member::prepare();
     let directory = tempfile::tempdir().expect("a directory");
     let directory = directory.path();
     certify(directory, "v1", 2048, "");
@@ -52,7 +50,7 @@ fn old_certificates_work_without_verification_and_what_is_refused_is_explained()
     let mut command = Command::new(nginx);
     command.arg("-p").arg(directory).args(["-c", "nginx.conf", "-e", "stderr"]);
     let nginx = Process::start(command, "nginx", &directory.join("log")).expect("it starts");
-    until(Duration::from_secs(30), "nginx listens", || {
+    until("nginx listens", || {
         TcpStream::connect(SocketAddr::from((host, 8443))).map_err(|_| nginx.log())
     });
     member.run();
@@ -78,9 +76,7 @@ fn old_certificates_work_without_verification_and_what_is_refused_is_explained()
 
 #[test]
 fn a_member_serves_https_with_a_certificate_of_version_1() {
-    let Some(_) = need("openssl") else { return };
-    let Some(_) = need("kapacitor") else { return };
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     certify(member.directory(), "v1", 2048, "");
     for (option, file) in [("https-certificate", "v1.crt"), ("https-private-key", "v1.key")] {
         let path = member.directory().join(file).display().to_string();
@@ -88,7 +84,7 @@ fn a_member_serves_https_with_a_certificate_of_version_1() {
     }
     member.set("[http]", "https-enabled", "true").spawn();
     let url = format!("https://{}", member.http());
-    until(Duration::from_secs(30), "the API responds over HTTPS", || {
+    until("the API responds over HTTPS", || {
         let said = run("kapacitor", &["-url", &url, "-skipVerify", "list", "tasks"]);
         if said.code == Some(0) { Ok(()) } else { Err(said.err) }
     });

@@ -2,15 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::time::Duration;
 
 use e2e::http::{self, Answer};
 use e2e::{Influxd, Member, until};
 use serde_json::Value as Json;
 
 use crate::problems::follow;
-
-const SOON: Duration = Duration::from_secs(30);
 
 /// The operations in an order in which their examples work. `NAME:TEXT` is repeated until its
 /// response has the text. `NAME=STATUS` is expected to fail.
@@ -63,10 +60,9 @@ fn the_description_has_each_route_with_its_permission() {
 
 #[test]
 fn each_example_gets_the_response_that_is_described() {
-    let prepare = || Member::prepare().map(Member::with_own_key);
-    let Some(influxd) = Influxd::start() else { return };
-    let Some(mut member) = prepare() else { return };
-    let Some(mut other) = prepare() else { return };
+    let influxd = Influxd::start();
+    let mut member = Member::prepare();
+    let mut other = Member::prepare();
     influxd.query("CREATE DATABASE telegraf");
     influxd.write("telegraf", "cpu,host=db2 usage_idle=50");
     follow(&mut member, &influxd);
@@ -79,7 +75,7 @@ fn each_example_gets_the_response_that_is_described() {
         let (name, awaited) = step.split_once(':').unwrap_or((step, ""));
         let (name, status) = name.split_once('=').unwrap_or((name, "2"));
         untried.remove(name);
-        until(SOON, step, || {
+        until(step, || {
             let response = description.call(member, &operations[name], input);
             assert!(response.status.to_string().starts_with(status), "{step}: {}", response.text());
             if response.text().contains(awaited) { Ok(response) } else { Err(response.text()) }

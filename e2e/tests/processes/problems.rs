@@ -7,17 +7,15 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
-use e2e::cluster::join;
+use e2e::cluster::{join, prepare};
 use e2e::program::need;
-use e2e::{Behaviour, Influxd, Member, Receiver, holds, until};
+use e2e::{Behaviour, Influxd, Member, Receiver, holds, until, within};
 use serde_json::{Value as Json, json};
 
 use crate::gaps::gets_points;
 
 /// The time in which every member reports a problem.
 const REPORTED: Duration = Duration::from_mins(2);
-
-const SOON: Duration = Duration::from_secs(30);
 
 pub(crate) const CPU: &str = "stream|from().measurement('cpu').groupBy('host')";
 
@@ -61,7 +59,7 @@ pub(crate) fn problems(member: &Member) -> Result<Vec<Json>, String> {
 /// Waits until every member reports all `kinds`, each with its time, place, text and remedy. Calls
 /// `meanwhile` in between.
 pub(crate) fn reported(members: &[Member], kinds: &[&str], mut meanwhile: impl FnMut()) {
-    until(REPORTED, &format!("every member reports {kinds:?}"), || {
+    let all_report = || {
         meanwhile();
         for member in members {
             let all = problems(member)?;
@@ -75,18 +73,13 @@ pub(crate) fn reported(members: &[Member], kinds: &[&str], mut meanwhile: impl F
             }
         }
         Ok::<_, String>(())
-    });
-}
-
-pub(crate) fn prepare(count: usize) -> Option<Vec<Member>> {
-    need("kapacitorctl")?;
-    (0..count).map(|_| Member::prepare()).collect()
+    };
+    within(REPORTED, || until(&format!("every member reports {kinds:?}"), all_report));
 }
 
 pub(crate) fn follow(member: &mut Member, influxd: &Influxd) {
     member.set("[[influxdb]]", "enabled", "true");
     member.set("[[influxdb]]", "urls", &format!("[{:?}]", influxd.url()));
-    member.set("[[influxdb]]", "subscriptions-sync-interval", "\"1s\"");
 }
 
 /// Writes a file below the member's directory.
@@ -110,7 +103,7 @@ pub(crate) fn set_load_directory(member: &mut Member) {
 
 #[test]
 fn these_tests_cause_every_kind() {
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     let metrics = member.get("/metrics").expect("served").text();
     let series = metrics.lines().filter_map(|line| line.strip_prefix("kapacitor_problems{kind=\""));
     let kinds: BTreeSet<&str> = series.filter_map(|rest| rest.split('"').next()).collect();
@@ -139,13 +132,15 @@ fn these_tests_cause_every_kind() {
 
 #[test]
 fn mistakes_and_an_outage_of_influxdb_are_reported_by_every_member() {
-    let Some(mut influxd) = Influxd::start() else { return };
-    let Some(mut members) = prepare(3) else { return };
+    let mut influxd = Influxd::start();
+    let mut members = prepare(3);
     influxd.query("CREATE DATABASE telegraf");
     influxd.query("CREATE DATABASE results");
     influxd.write("results", "cpu value=\"a text\"");
     for member in &mut members {
         follow(member, &influxd);
+        // Members notice the outage when they check their subscriptions.
+        member.set("[[influxdb]]", "subscriptions-sync-interval", "\"1s\"");
     }
     let old = quoted(&put(&members[0], "kapacitor.db", "the database of the original"));
     members[0].set("[storage]", "boltdb", &old);
@@ -197,8 +192,8 @@ fn mistakes_and_an_outage_of_influxdb_are_reported_by_every_member() {
 
 #[test]
 fn a_gap_that_cannot_be_filled_is_reported_by_every_member() {
-    let Some(mut influxd) = Influxd::start() else { return };
-    let Some(mut members) = prepare(2) else { return };
+    let mut influxd = Influxd::start();
+    let mut members = prepare(2);
     influxd.query("CREATE DATABASE telegraf");
     for member in &mut members {
         follow(member, &influxd);
@@ -209,7 +204,7 @@ fn a_gap_that_cannot_be_filled_is_reported_by_every_member() {
         gets_points(member, &influxd);
     }
     for member in &mut members {
-        member.stop(SOON);
+        member.stop();
     }
     influxd.kill();
     members.iter_mut().for_each(Member::run);
@@ -218,15 +213,15 @@ fn a_gap_that_cannot_be_filled_is_reported_by_every_member() {
 
 #[test]
 fn absent_members_and_tasks_are_reported_by_every_member() {
-    let Some(mut members) = prepare(3) else { return };
-    let Some(mut joining) = Member::prepare() else { return };
+    let mut members = prepare(3);
+    let mut joining = Member::prepare();
     put(
         &members[0],
         "load/tasks/here.tick",
         &format!("dbrp \"telegraf\".\"autogen\"\n{CPU}|log()"),
     );
     set_load_directory(&mut members[0]);
-    joining.set("[cluster]", "seeds", "[\"127.0.0.1:9\"]").run();
+    joining.set_shared_key().set("[cluster]", "seeds", "[\"127.0.0.1:9\"]").run();
     join(&mut members);
     members[2].kill();
     // Any change of a task makes a member compare the tasks now instead of within a minute.
@@ -242,7 +237,7 @@ fn absent_members_and_tasks_are_reported_by_every_member() {
 
 #[test]
 fn a_task_with_a_file_and_a_shared_definition_is_reported_until_the_file_is_removed() {
-    let Some(mut members) = prepare(2) else { return };
+    let mut members = prepare(2);
     let script = format!("dbrp \"telegraf\".\"autogen\"\n{CPU}|httpOut('file')");
     let file = put(&members[1], "load/tasks/oven.tick", &script);
     set_load_directory(&mut members[1]);
@@ -257,7 +252,7 @@ fn a_task_with_a_file_and_a_shared_definition_is_reported_until_the_file_is_remo
     let doctor = members[0].ctl(&["doctor"]);
     assert!(doctor.out.contains("task oven is defined both in a load directory"), "{doctor:?}");
     fs::remove_file(file).expect("removed");
-    until(REPORTED, "the shared task runs, and the problem is gone", || {
+    until("the shared task runs, and the problem is gone", || {
         members[1].get("/kapacitor/v1/tasks/oven/shared")?;
         let all = problems(&members[0])?;
         if all.is_empty() { Ok(()) } else { Err(json!(all).to_string()) }
@@ -266,8 +261,8 @@ fn a_task_with_a_file_and_a_shared_definition_is_reported_until_the_file_is_remo
 
 #[test]
 fn crashed_members_and_tasks_are_reported_by_every_member() {
-    let Some(mut members) = prepare(2) else { return };
-    let Some(first) = members[0].set_faulty() else { return };
+    let mut members = prepare(2);
+    let first = members[0].set_faulty();
     first.run();
     first.kill();
     join(&mut members);
@@ -278,8 +273,7 @@ fn crashed_members_and_tasks_are_reported_by_every_member() {
 
 #[test]
 fn a_task_that_takes_all_of_its_thread_is_named_and_its_usage_is_shown() {
-    let Some(_) = need("kapacitor") else { return };
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     let medians = "all|median('value')\n".repeat(200);
     member.define("slow", &format!("var all = {CPU}|window().period(1h)\n{medians}"));
     member.define("cheap", &format!("{CPU}|httpOut('last')"));
@@ -313,10 +307,10 @@ fn a_task_that_takes_all_of_its_thread_is_named_and_its_usage_is_shown() {
 #[test]
 #[ignore = "takes an hour"]
 fn ordinary_operation_with_restarts_and_an_upgrade_reports_no_problem() {
-    let Some(influxd) = Influxd::start() else { return };
-    let Some(mut members) = prepare(3) else { return };
+    let influxd = Influxd::start();
+    let mut members = prepare(3);
     let minutes = std::env::var("MINUTES").map_or(60, |text| text.parse().expect("a number"));
-    let new = need("kapacitord").expect("the members have it");
+    let new = need("kapacitord");
     let old = std::env::var_os("UPGRADE_FROM").map_or(new.clone(), PathBuf::from);
     influxd.query("CREATE DATABASE telegraf");
     influxd.write("telegraf", "cpu,host=a value=1");
@@ -365,7 +359,7 @@ fn ordinary_operation_with_restarts_and_an_upgrade_reports_no_problem() {
             member.kill();
             killed.borrow_mut().insert(format!("member {}", member.http()));
         } else {
-            member.stop(SOON);
+            member.stop();
         }
         operate(&others.iter().collect::<Vec<_>>(), 15);
         member.set_program(if began.elapsed() < duration / 2 { &old } else { &new }).run();
@@ -376,7 +370,7 @@ fn ordinary_operation_with_restarts_and_an_upgrade_reports_no_problem() {
 
 #[test]
 fn a_member_that_keeps_missing_writes_is_reported_with_the_database() {
-    let Some(mut members) = prepare(2) else { return };
+    let mut members = prepare(2);
     join(&mut members);
     members[0].define("cpu", &format!("{CPU}|httpOut('last')"));
     members[1].write_as_subscription("cpu value=0 0").expect("accepted");

@@ -10,8 +10,6 @@ use serde_json::{Value as Json, json};
 
 #[test]
 fn both_forms_of_each_alert_fire_once_and_on_time() {
-    let Some(_) = need("kapacitor") else { return };
-    let Some(_) = need("promtool") else { return };
     let page = fs::read_to_string(root().join("docs/coming-from-prometheus.md")).expect("the page");
     let cases =
         fs::read_to_string(root().join("e2e/tests/processes/promql.yaml")).expect("the data");
@@ -62,8 +60,10 @@ fn prometheus(folder: &Path, rule: &str, case: &Json) -> Result<(), String> {
     let tests = json!({"rule_files": ["rules.yaml"], "tests": [test]});
     fs::write(folder.join("rules.yaml"), rules.to_string()).expect("written");
     fs::write(folder.join("tests.yaml"), tests.to_string()).expect("written");
-    let output =
-        Command::new("promtool").args(["test", "rules"]).arg(folder.join("tests.yaml")).output();
+    let output = Command::new(need("promtool"))
+        .args(["test", "rules"])
+        .arg(folder.join("tests.yaml"))
+        .output();
     let output = output.expect("promtool runs");
     if output.status.success() { Ok(()) } else { Err(format!("{output:?}")) }
 }

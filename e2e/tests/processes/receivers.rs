@@ -4,13 +4,10 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
-use e2e::cluster::{all_have_raised_and_sent, all_received, cluster_of};
+use e2e::cluster::{all_have_raised_and_sent, all_received, cluster_of, define};
 use e2e::program::need;
 use e2e::{LineReceiver, Member, Process, Receiver, host, until};
-
-const SOON: Duration = Duration::from_secs(30);
 
 /// The section of `kapacitor.conf`, its address key, other required options, the secrets among
 /// them, and the handler in a script.
@@ -54,13 +51,11 @@ fn every_service_gets_an_alert_once_from_three_members() {
             }
         }
     };
-    let Some(members) = cluster_of(3, prepare) else { return };
+    let members = cluster_of(3, prepare);
     let handlers: Vec<&str> = SERVICES.iter().map(|(.., handler)| *handler).collect();
     let handlers = handlers.join(".");
     let alert = format!("|alert().id('load').crit(lambda: \"value\" > 90.0).{handlers}");
-    for member in &members {
-        member.define("load", &format!("stream|from().measurement('cpu'){alert}"));
-    }
+    define(&members, "load", &format!("stream|from().measurement('cpu'){alert}"));
     for member in &members {
         member.write("cpu value=95 1700000000000000000").expect("written");
     }
@@ -72,7 +67,7 @@ fn every_service_gets_an_alert_once_from_three_members() {
         }
         heard
     };
-    until(SOON, "every service gets it", || {
+    until("every service gets it", || {
         let heard = heard();
         if heard.len() == SERVICES.len() { Ok(()) } else { Err(format!("{heard:?}")) }
     });
@@ -93,9 +88,9 @@ const MESSAGE: &str = "load is CRITICAL";
 
 #[test]
 fn every_receiver_without_http_gets_an_alert_once_from_three_members() {
-    let Some(broker) = need("mosquitto") else { return };
-    let Some(subscriber) = need("mosquitto_sub") else { return };
-    let Some(traps) = need("snmptrapd") else { return };
+    let broker = need("mosquitto");
+    let subscriber = need("mosquitto_sub");
+    let traps = need("snmptrapd");
     let host = host::fresh().to_string();
     let directory = tempfile::tempdir().expect("a directory");
     let directory = directory.path();
@@ -107,7 +102,7 @@ fn every_receiver_without_http_gets_an_alert_once_from_three_members() {
         Process::start(command, &name, &log).expect("it starts")
     };
     let says = |process: &Process, words: &str| {
-        until(SOON, words, || {
+        until(words, || {
             let said = process.log();
             if said.contains(words) { Ok(()) } else { Err(said) }
         });
@@ -140,7 +135,7 @@ fn every_receiver_without_http_gets_an_alert_once_from_three_members() {
             member.set(section, "enabled", "true").set(section, key, &value);
         }
     };
-    let Some(members) = cluster_of(3, prepare) else { return };
+    let members = cluster_of(3, prepare);
     let [log, program] = ["alerts.log", "program"].map(|name| directory.join(name));
     let handlers = format!(
         ".mqtt('alerts/{{{{ .ID }}}}').qos(1)\
@@ -150,9 +145,7 @@ fn every_receiver_without_http_gets_an_alert_once_from_three_members() {
         program.display()
     );
     let alert = "|alert().id('load').details('at once').crit(lambda: \"value\" > 90.0)";
-    for member in &members {
-        member.define("load", &format!("stream|from().measurement('cpu'){alert}{handlers}"));
-    }
+    define(&members, "load", &format!("stream|from().measurement('cpu'){alert}{handlers}"));
     for member in &members {
         member.write("cpu value=95 1700000000000000000").expect("written");
     }
@@ -169,7 +162,7 @@ fn every_receiver_without_http_gets_an_alert_once_from_three_members() {
         ]
         .map(|(receiver, text)| (receiver, text.matches(MESSAGE).count()))
     };
-    until(SOON, "every receiver gets it", || {
+    until("every receiver gets it", || {
         let heard = heard();
         if heard.iter().all(|(_, times)| *times > 0) { Ok(()) } else { Err(format!("{heard:?}")) }
     });
@@ -188,18 +181,16 @@ fn a_service_configured_on_one_member_gets_every_alert() {
             member.set("[[slack]]", "enabled", "true").set("[[slack]]", "url", &url);
         }
     };
-    let Some(members) = cluster_of(3, prepare) else { return };
+    let members = cluster_of(3, prepare);
     // A different member comes first for each task.
     let tasks = ["a", "b", "c", "d", "e"];
-    for member in &members {
-        for task in tasks {
-            member.define(task, "stream|from()|alert().crit(lambda: TRUE).slack()");
-        }
+    for task in tasks {
+        define(&members, task, "stream|from()|alert().crit(lambda: TRUE).slack()");
     }
     for member in &members {
         member.write("cpu value=95 1700000000000000000").expect("written");
     }
-    until(SOON, "an alert of each task is sent", || {
+    until("an alert of each task is sent", || {
         let heard = receiver.count();
         if heard >= tasks.len() { Ok(()) } else { Err(format!("{heard} are")) }
     });

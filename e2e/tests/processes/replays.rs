@@ -4,14 +4,12 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use e2e::cluster::cluster;
+use e2e::cluster::{all_received, cluster};
 use e2e::program::{need, root};
 use e2e::{Member, Receiver, until};
 use serde_json::{Value as Json, json};
 
-use crate::single_member::{EVERY, SHUTDOWN};
-
-const SOON: Duration = Duration::from_secs(20);
+use crate::single_member::EVERY;
 
 /// Posts every point of `cpu` whose value is above 80.
 fn define(member: &Member, id: &str, status: &str, receiver: &Receiver) {
@@ -39,7 +37,7 @@ fn record(member: &Member, id: &str) {
 
 /// Waits until a recording or a replay has this status, and returns it.
 fn wait(member: &Member, kind: &str, id: &str, status: &str) -> Json {
-    until(SOON, &format!("{id} is {status}"), || {
+    until(&format!("{id} is {status}"), || {
         let run = member.json(&format!("/{kind}/{id}"))?;
         if run["status"] == status { Ok(run) } else { Err(run.to_string()) }
     })
@@ -47,12 +45,12 @@ fn wait(member: &Member, kind: &str, id: &str, status: &str) -> Json {
 
 #[test]
 fn a_recording_alerts_again_and_survives_restarts_and_a_crash() {
-    let Some(mut member) = Member::start() else { return };
+    let mut member = Member::start();
     let receiver = Receiver::start();
     define(&member, "live", "enabled", &receiver);
     define(&member, "new", "disabled", &receiver);
     record(&member, "r1");
-    let live = receiver.wait_for(4, SOON);
+    let live = receiver.wait_for(4);
 
     let said = member.cli(&[
         "replay",
@@ -65,7 +63,7 @@ fn a_recording_alerts_again_and_survives_restarts_and_a_crash() {
         "p1",
     ]);
     assert_eq!((said.code, said.out.as_str()), (Some(0), "p1\n"), "{}", said.err);
-    let alerts = receiver.wait_for(7, SOON);
+    let alerts = receiver.wait_for(7);
     assert_eq!(alerts[4..], live[..3], "the point that ended the recording is not in it");
 
     // A recording that is running when the member is killed fails; the others are unchanged.
@@ -77,11 +75,11 @@ fn a_recording_alerts_again_and_survives_restarts_and_a_crash() {
     let run = wait(&member, "recordings", "r2", "failed");
     assert_eq!(run["error"], "unexpected Kapacitor shutdown");
     wait(&member, "replays", "p1", "finished");
-    assert!(member.stop(SHUTDOWN).success());
+    assert!(member.stop().success());
     member.run();
     let said = member.cli(&["replay", "-recording", "r1", "-task", "new"]);
     assert_eq!(said.code, Some(0), "{}", said.err);
-    assert_eq!(receiver.wait_for(10, SOON)[7].level, "CRITICAL");
+    assert_eq!(receiver.wait_for(10)[7].level, "CRITICAL");
 
     let said = member.cli(&["delete", "recordings", "r*"]);
     assert_eq!(said.code, Some(0), "{}", said.err);
@@ -89,7 +87,7 @@ fn a_recording_alerts_again_and_survives_restarts_and_a_crash() {
     assert_eq!(left, 0, "deleted recordings leave no files");
 
     record(&member, "r3");
-    assert!(member.stop(SHUTDOWN).success());
+    assert!(member.stop().success());
     std::fs::remove_dir_all(member.data_dir().join("replay")).expect("removed");
     member.run();
     let listed = member.json("/recordings").expect("a response");
@@ -98,15 +96,15 @@ fn a_recording_alerts_again_and_survives_restarts_and_a_crash() {
 
 #[test]
 fn a_crash_costs_a_recording_its_last_second() {
-    let Some(mut member) = Member::start() else { return };
+    let mut member = Member::start();
     let receiver = Receiver::start();
     define(&member, "live", "enabled", &receiver);
     let request = json!({"id": "r", "task": "live", "stop": "2050-01-01T00:00:00Z"});
     member.send("POST", "/recordings/stream", &request).expect("it begins");
     member.write("cpu,host=a value=99").expect("written");
-    receiver.wait_for(1, SOON);
+    receiver.wait_for(1);
     let is_there = |run: &Json| run["size"].as_u64() > Some(50);
-    until(SOON, "the point is in the file", || {
+    until("the point is in the file", || {
         let run = member.json("/recordings/r")?;
         if is_there(&run) { Ok(()) } else { Err(run.to_string()) }
     });
@@ -116,29 +114,29 @@ fn a_crash_costs_a_recording_its_last_second() {
     assert!(is_there(&run), "{run}");
     let said = member.cli(&["replay", "-recording", "r", "-task", "live"]);
     assert!(said.err.contains("was cut off"), "{}", said.err);
-    receiver.wait_for(2, SOON);
+    receiver.wait_for(2);
 }
 
 #[test]
 fn a_replay_by_the_real_clock_keeps_the_spacing_and_ends_when_it_is_deleted() {
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     let receiver = Receiver::start();
     define(&member, "live", "enabled", &receiver);
     define(&member, "new", "disabled", &receiver);
     record(&member, "r");
-    receiver.wait_for(4, SOON);
+    receiver.wait_for(4);
     let began = Instant::now();
     let replay = json!({"id": "p", "task": "new", "recording": "r", "clock": "real"});
     member.send("POST", "/replays", &replay).expect("it begins");
     let task =
-        until(SOON, "the task of the replay can be seen", || member.json("/tasks/new?replay-id=p"));
+        until("the task of the replay can be seen", || member.json("/tasks/new?replay-id=p"));
     assert_eq!((&task["status"], &task["executing"]), (&json!("disabled"), &json!(true)));
-    receiver.wait_for(7, SOON);
+    receiver.wait_for(7);
     assert!(began.elapsed() >= Duration::from_secs(2), "{:?}", began.elapsed());
     wait(&member, "replays", "p", "finished");
 
     member.send("POST", "/replays", &replay).expect("it begins again");
-    receiver.wait_for(8, SOON);
+    receiver.wait_for(8);
     member.ask("DELETE", "/kapacitor/v1/replays/p", b"").expect("a response");
     assert!(member.json("/replays/p").is_err());
     receiver.settle(Duration::from_secs(3));
@@ -147,8 +145,8 @@ fn a_replay_by_the_real_clock_keeps_the_spacing_and_ends_when_it_is_deleted() {
 
 #[test]
 fn a_replayed_task_has_separate_agents() {
-    let Some(mut member) = Member::prepare() else { return };
-    let Some(python) = need("python3") else { return };
+    let mut member = Member::prepare();
+    let python = need("python3");
     let agent = root().join("e2e/conformance/udf/agent.py").display().to_string();
     member.set("[udf.functions.count]", "prog", &format!("{:?}", python.display().to_string()));
     member.set("[udf.functions.count]", "args", &format!("[{agent:?}, \"count\"]"));
@@ -159,7 +157,7 @@ fn a_replayed_task_has_separate_agents() {
     member.define("live", &script);
     record(&member, "r");
     let counted = |n: usize| {
-        until(SOON, &format!("{n} points are counted"), || match receiver.count() {
+        until(&format!("{n} points are counted"), || match receiver.count() {
             found if found >= n => Ok(()),
             found => Err(format!("{found}: {}", member.log())),
         });
@@ -181,12 +179,12 @@ fn a_replayed_task_has_separate_agents() {
 
 #[test]
 fn in_a_cluster_each_alert_of_a_replay_comes_once() {
-    let Some(members) = cluster(3) else { return };
+    let members = cluster(3);
     let receiver = Receiver::start();
     let member = &members[1];
     member.define("live", "stream|from().measurement('cpu')|log()");
     members[0].define_post_handler("cpu", "post", &receiver.url("/topic")).expect("defined");
-    until(SOON, "the handler is everywhere", || match member.handlers("cpu")?.len() {
+    until("the handler is everywhere", || match member.handlers("cpu")?.len() {
         1 => Ok(()),
         n => Err(format!("{n} handlers")),
     });
@@ -200,22 +198,21 @@ fn in_a_cluster_each_alert_of_a_replay_comes_once() {
     record(member, "r");
     let said = member.cli(&["replay", "-recording", "r", "-task", "new", "-rec-time"]);
     assert_eq!(said.code, Some(0), "{}", said.err);
-    receiver.wait_for(6, SOON);
-    // Longer than the others would wait for their turns.
-    receiver.settle(Duration::from_secs(8));
+    receiver.wait_for(6);
+    all_received(&receiver, &members);
     let of = |path: &str| receiver.received().iter().filter(|r| r.path == path).count();
     assert_eq!((of("/topic"), of("/script")), (3, 3));
 }
 
 #[test]
 fn a_backup_of_a_running_member_brings_everything_back_on_another_disk() {
-    let Some(mut member) = Member::start() else { return };
-    let Some(mut other) = Member::prepare() else { return };
+    let mut member = Member::start();
+    let mut other = Member::prepare();
     let receiver = Receiver::start();
     member.define_post_handler("cpu", "post", &receiver.url("/alerts")).expect("defined");
     member.define("every", EVERY);
     member.write("cpu,host=a value=99").expect("written");
-    receiver.wait_for(1, SOON);
+    receiver.wait_for(1);
     let events = member.events("cpu").expect("listed");
     let file = member.directory().join("backup").display().to_string();
     let said = member.cli(&["backup", &file]);
@@ -237,15 +234,16 @@ fn a_backup_of_a_running_member_brings_everything_back_on_another_disk() {
 
 #[test]
 fn watch_shows_what_a_task_logs() {
-    let Some(member) = Member::start() else { return };
-    let Some(program) = need("kapacitor") else { return };
+    let member = Member::start();
+    let program = need("kapacitor");
     member.define("seen", "stream|from().measurement('cpu')|log().prefix('here')");
     let mut watch = Command::new(program);
     watch.args(["-url", &member.url(), "watch", "seen", "lvl=info+"]).stdout(Stdio::piped());
+    watch.env("KAPACITOR_ADMIN_TOKEN", member.token());
     let mut watch = watch.spawn().expect("it runs");
     let lines = BufReader::new(watch.stdout.take().expect("piped")).lines();
     let reader = std::thread::spawn(move || lines.map_while(Result::ok).next());
-    until(SOON, "a line is shown", || {
+    until("a line is shown", || {
         member.write("cpu value=1")?;
         if reader.is_finished() { Ok(()) } else { Err("none yet".to_owned()) }
     });

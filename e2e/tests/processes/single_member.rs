@@ -9,8 +9,6 @@ use e2e::{Behaviour, Member, Receiver, until};
 use rustix::process::Signal;
 use serde_json::json;
 
-const SOON: Duration = Duration::from_secs(10);
-
 /// `shutdown-timeout` of the tests that depend on it.
 pub(crate) const SHUTDOWN: Duration = Duration::from_secs(3);
 
@@ -20,7 +18,7 @@ pub(crate) const EVERY: &str = "stream|from().measurement('cpu').groupBy('host')
 
 #[test]
 fn the_sample_configuration_starts_a_member() {
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     let sample = run("kapacitord", &["config"]);
     assert_eq!((sample.code, sample.err.as_str()), (Some(0), ""));
     let host = member.host().to_string();
@@ -36,11 +34,11 @@ fn the_sample_configuration_starts_a_member() {
     member.set_variable("KAPACITOR_DATA_DIR", &data);
     member.set_variable("KAPACITOR_INFLUXDB_0_URLS_0", &format!("http://{host}:8086"));
     member.spawn_with(&file);
-    until(SOON, "a member with the sample configuration serves", || {
+    until("a member with the sample configuration serves", || {
         assert!(member.process().ended().is_none(), "it ended: {}", member.log());
         member.get("/kapacitor/v1/ping").map(|_| ())
     });
-    assert!(member.stop(SOON).success(), "SIGTERM is a normal end");
+    assert!(member.stop().success(), "SIGTERM is a normal end");
     member.set("[alert]", "delay-per-member", "\"2s\"");
     let shown =
         run("kapacitord", &["config", "-config", &member.write_config().display().to_string()]);
@@ -49,9 +47,6 @@ fn the_sample_configuration_starts_a_member() {
 
 #[test]
 fn version_help_and_invalid_arguments_follow_conventions() {
-    if need("kapacitord").is_none() {
-        return;
-    }
     let version = run("kapacitord", &["version"]);
     assert!(version.code == Some(0) && version.out.contains("version 0."), "{version:?}");
     let help = run("kapacitord", &["help"]);
@@ -62,7 +57,7 @@ fn version_help_and_invalid_arguments_follow_conventions() {
 
 #[test]
 fn every_problem_of_a_configuration_is_shown_at_once() {
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     member.set("[cluster]", "gosip-interval", "\"1s\"");
     member.set("[alert]", "redundancy", "\"many\"");
     member.set("[http]", "log-enabled", "3");
@@ -77,12 +72,12 @@ fn every_problem_of_a_configuration_is_shown_at_once() {
 
 #[test]
 fn health_tells_a_member_that_serves_from_one_that_does_not() {
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     let file = member.write_config().display().to_string();
     let dead = run("kapacitord", &["health", "-config", &file]);
     assert!(dead.code == Some(1) && dead.err.contains(":9092"), "{dead:?}");
     member.run();
-    until(SOON, "the member is healthy", || {
+    until("the member is healthy", || {
         let alive = run("kapacitord", &["health", "-config", &file]);
         if alive.code == Some(0) { Ok(()) } else { Err(format!("{alive:?}")) }
     });
@@ -91,7 +86,7 @@ fn health_tells_a_member_that_serves_from_one_that_does_not() {
 
 #[test]
 fn configuration_is_found_and_overridden_by_environment() {
-    let Some(member) = Member::prepare() else { return };
+    let member = Member::prepare();
     let file = member.write_config().display().to_string();
     let found = run_with("kapacitord", &["health"], &[("KAPACITOR_CONFIG_PATH", &file)]);
     let host = member.host().to_string();
@@ -105,7 +100,7 @@ fn configuration_is_found_and_overridden_by_environment() {
 #[test]
 fn a_port_in_use_is_named() {
     for port in [9090, 9091, 9092] {
-        let Some(mut member) = Member::prepare() else { return };
+        let mut member = Member::prepare();
         let _taken = TcpListener::bind((member.host(), port)).expect("the host is fresh");
         let (status, log) = member.run_to_its_end();
         assert!(!status.success());
@@ -124,7 +119,7 @@ fn a_start_that_fails_says_why() {
         (https, "[http] https-certificate: failed to read /no.pem: "),
         (seeds, "[cluster] seeds: all members need the same key"),
     ] {
-        let Some(mut member) = Member::prepare() else { return };
+        let mut member = Member::prepare();
         for (section, key, value) in options {
             member.set(section, key, value);
         }
@@ -136,7 +131,7 @@ fn a_start_that_fails_says_why() {
 
 #[test]
 fn an_unknown_time_zone_is_reported() {
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     member.set_variable("TZ", "Asia/Tokio").run();
     let expect = "TZ=Asia/Tokio: unknown time zone";
     assert!(member.log().contains(expect), "{}", member.log());
@@ -144,8 +139,8 @@ fn an_unknown_time_zone_is_reported() {
 
 #[test]
 fn a_second_daemon_on_the_same_data_is_refused() {
-    let Some(mut first) = Member::start() else { return };
-    let mut second = Member::prepare().expect("the program exists");
+    let mut first = Member::start();
+    let mut second = Member::prepare();
     second.set_data_dir(&first.data_dir());
     let pidfile = first.pidfile().to_owned();
     second.set_pidfile(&pidfile);
@@ -161,49 +156,49 @@ fn a_second_daemon_on_the_same_data_is_refused() {
 
 #[test]
 fn sigterm_ends_within_the_shutdown_timeout_even_with_a_hanging_handler() {
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     member.set("[http]", "shutdown-timeout", &format!("\"{SHUTDOWN:?}\"")).run();
     let receiver = Receiver::start();
     receiver.behave(Behaviour::Hang);
     member.define_post_handler("cpu", "hang", &receiver.url("/hang")).expect("defined");
     member.define("every", EVERY);
     member.write("cpu,host=a value=99").expect("accepted");
-    until(SOON, "the handler is sending", || {
+    until("the handler is sending", || {
         if receiver.received().is_empty() { Err("nothing received") } else { Ok(()) }
     });
     // An idle connection must not delay the shutdown either.
     let _idle = TcpStream::connect(member.http()).expect("it listens");
     let start = Instant::now();
-    assert!(member.stop(SOON).success());
+    assert!(member.stop().success());
     let took = start.elapsed();
     assert!(took < 2 * SHUTDOWN, "shutdown-timeout is {SHUTDOWN:?}, it took {took:?}");
 }
 
 #[test]
 fn sigterm_of_an_idle_member_waits_for_no_timeout() {
-    let Some(mut member) = Member::start() else { return };
+    let mut member = Member::start();
     let start = Instant::now();
-    assert!(member.stop(SOON).success());
+    assert!(member.stop().success());
     assert!(!member.pidfile().exists(), "the pid file is removed on exit");
     assert!(start.elapsed() < Duration::from_secs(5), "it took {:?}", start.elapsed());
 }
 
 #[test]
 fn ready_reports_the_state() {
-    let Some(member) = Member::start() else { return };
-    let ready = until(SOON, "the member is ready", || member.json("/ready"));
+    let member = Member::start();
+    let ready = until("the member is ready", || member.json("/ready"));
     assert_eq!((&ready["ready"], &ready["warnings"]), (&json!(true), &json!([])));
 }
 
 #[test]
 fn metrics_pass_promtool() {
-    let Some(promtool) = need("promtool") else { return };
-    let Some(member) = Member::start() else { return };
+    let promtool = need("promtool");
+    let member = Member::start();
     member.define("every", EVERY);
     member.define_post_handler("cpu", "nobody", "http://127.0.0.1:9/").expect("defined");
     member.write("cpu,host=a value=99").expect("accepted");
     let raised = "kapacitor_alert_events_raised_total";
-    until(SOON, "the alert is counted", || match member.metric(raised)? {
+    until("the alert is counted", || match member.metric(raised)? {
         1.0 => Ok(()),
         other => Err(format!("{raised} is {other}")),
     });
@@ -225,15 +220,16 @@ fn metrics_pass_promtool() {
 
 #[test]
 fn the_log_level_changes_while_it_runs() {
-    let Some(member) = Member::start() else { return };
+    let mut member = Member::prepare();
+    member.set("[logging]", "level", "\"DEBUG\"").run();
     let requests = || member.log().matches("/kapacitor/v1/tasks").count();
     member.json("/tasks").expect("listed");
-    until(SOON, "requests are logged", || if requests() == 1 { Ok(()) } else { Err(requests()) });
+    until("requests are logged", || if requests() == 1 { Ok(()) } else { Err(requests()) });
     member.send("POST", "/loglevel", &json!({"level": "ERROR"})).expect("accepted");
     member.json("/tasks").expect("listed");
     member.send("POST", "/loglevel", &json!({"level": "DEBUG"})).expect("accepted");
     member.json("/tasks?limit=1").expect("listed");
-    until(SOON, "requests are logged again", || {
+    until("requests are logged again", || {
         if member.log().contains("limit=1") { Ok(()) } else { Err("no line of it") }
     });
     assert_eq!(requests(), 2, "nothing was logged in between");
@@ -243,16 +239,16 @@ fn the_log_level_changes_while_it_runs() {
 
 #[test]
 fn secrets_stay_out_of_the_log() {
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     let key = "c2VjcmV0IGtleSBvZiB0aGlzIGNsdXN0ZXIsIDMyIGI=";
     member.set("[cluster]", "keys", &format!("[{key:?}]"));
-    member.run();
+    member.set("[logging]", "level", "\"DEBUG\"").run();
     let token = std::fs::read_to_string(member.data_dir().join("admin.token")).expect("written");
     let headers = [("Authorization", format!("Bearer {}", token.trim()))];
     let headers: Vec<(&str, &str)> = headers.iter().map(|(n, v)| (*n, v.as_str())).collect();
     let path = "/kapacitor/v1/cluster/members/x?p=hunter2";
     e2e::http::request(member.http(), "DELETE", path, &headers, b"").expect("a response");
-    until(SOON, "the request is logged", || {
+    until("the request is logged", || {
         if member.log().contains("/cluster/members/x") { Ok(()) } else { Err("no line of it") }
     });
     for secret in [key, token.trim(), "hunter2"] {
@@ -265,10 +261,7 @@ fn secrets_stay_out_of_the_log() {
 
 #[test]
 fn local_commands_need_no_password_when_logins_are_required() {
-    let Some(mut member) = Member::prepare() else { return };
-    if need("kapacitorctl").is_none() || need("kapacitor").is_none() {
-        return;
-    }
+    let mut member = Member::prepare();
     let users = member.directory().join("users.yaml");
     std::fs::write(&users, "- {name: ann, password: hunter2, permissions: [api]}")
         .expect("written");
@@ -311,7 +304,7 @@ fn local_commands_need_no_password_when_logins_are_required() {
 
 #[test]
 fn sighup_reads_the_load_directory_again() {
-    let Some(mut member) = Member::prepare() else { return };
+    let mut member = Member::prepare();
     let load = member.directory().join("load");
     for folder in ["tasks", "handlers"] {
         std::fs::create_dir_all(load.join(folder)).expect("created");
@@ -324,7 +317,7 @@ fn sighup_reads_the_load_directory_again() {
     let handler = "id: file\ntopic: cpu\nkind: log\noptions:\n  path: /tmp/x\n";
     std::fs::write(load.join("handlers/file.yaml"), handler).expect("written");
     member.signal(Signal::HUP);
-    until(SOON, "task and handler are loaded", || {
+    until("task and handler are loaded", || {
         let task = member.json("/tasks/every")?;
         if task["executing"] != true {
             return Err(format!("the task does not run: {}", task["error"]));

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use e2e::cluster::{add, cluster_of, everyone_lists, has_status};
-use e2e::program::need;
+use e2e::cluster::{add, cluster_of, define, everyone_lists, has_status};
 use e2e::{Influxd, Member, Receiver, holds, until};
 use rustix::fs::{Mode, OFlags, open};
 use rustix::process::Signal;
@@ -14,16 +13,14 @@ use serde_json::json;
 
 use crate::single_member::EVERY;
 
-const SOON: Duration = Duration::from_secs(15);
-
 /// A member that is not started yet and subscribes to this InfluxDB in mode `server`.
-pub(crate) fn follower(influxd: &Influxd) -> Option<Member> {
-    let mut member = Member::prepare()?;
+pub(crate) fn follower(influxd: &Influxd) -> Member {
+    let mut member = Member::prepare();
     member.set("[[influxdb]]", "enabled", "true");
     member.set("[[influxdb]]", "urls", &format!("[{:?}]", influxd.url()));
     member.set("[[influxdb]]", "subscription-mode", "\"server\"");
     member.set("[[influxdb]]", "subscriptions-sync-interval", "\"1s\"");
-    Some(member)
+    member
 }
 
 /// Waits until exactly these subscriptions exist.
@@ -32,7 +29,7 @@ fn has(influxd: &Influxd, login: &str, expect: &[(&str, &str, &str)]) {
         .iter()
         .map(|(db, name, to)| (((*db).to_owned(), (*name).to_owned()), vec![(*to).to_owned()]))
         .collect();
-    until(SOON, &format!("subscriptions are {expect:?}"), || {
+    until(&format!("subscriptions are {expect:?}"), || {
         let found = influxd.subscriptions(login);
         if found == expect { Ok(()) } else { Err(format!("{found:?}")) }
     });
@@ -48,11 +45,11 @@ fn own_name(member: &Member) -> String {
 
 #[test]
 fn each_member_subscribes_separately_to_databases_with_any_name() {
-    let Some(influxd) = Influxd::start() else { return };
+    let influxd = Influxd::start();
     influxd.query("CREATE DATABASE telegraf");
     influxd.query(r#"CREATE DATABASE "a\"b""#);
-    let Some(mut first) = follower(&influxd) else { return };
-    let Some(mut second) = follower(&influxd) else { return };
+    let mut first = follower(&influxd);
+    let mut second = follower(&influxd);
     first.run();
     second.run();
     let one = own_name(&first);
@@ -71,13 +68,13 @@ fn each_member_subscribes_separately_to_databases_with_any_name() {
     );
     // The next pass finds a database created later. Points of the oddly named one arrive.
     influxd.query("CREATE DATABASE later");
-    until(SOON, "the new database is subscribed to", || {
+    until("the new database is subscribed to", || {
         let found = influxd.subscriptions("");
         let mine = found.contains_key(&("later".to_owned(), one.clone()));
         if mine { Ok(()) } else { Err(format!("{found:?}")) }
     });
     influxd.write("a\"b", "cpu,host=odd value=1");
-    until(SOON, "the point of a\"b arrives", || {
+    until("the point of a\"b arrives", || {
         let text = first.get("/metrics")?.text();
         let counted = text.contains(r#"kapacitor_points_received_total{database="a\"b""#);
         if counted { Ok(()) } else { Err("not counted".to_owned()) }
@@ -86,15 +83,15 @@ fn each_member_subscribes_separately_to_databases_with_any_name() {
 
 #[test]
 fn over_udp_each_database_has_a_port_that_a_restart_keeps() {
-    let Some(influxd) = Influxd::start() else { return };
+    let influxd = Influxd::start();
     influxd.query("CREATE DATABASE one");
     influxd.query("CREATE DATABASE two");
-    let Some(mut member) = follower(&influxd) else { return };
+    let mut member = follower(&influxd);
     member.set("[[influxdb]]", "subscription-protocol", "\"udp\"");
     member.run();
     let name = own_name(&member);
     let ports = || {
-        until(SOON, "both databases have a port", || {
+        until("both databases have a port", || {
             let found = influxd.subscriptions("");
             let port = |db: &str| {
                 let to = found.get(&(db.to_owned(), name.clone()))?;
@@ -107,7 +104,7 @@ fn over_udp_each_database_has_a_port_that_a_restart_keeps() {
         })
     };
     let arrives = |member: &Member, db: &str| {
-        until(SOON, &format!("a point of {db} arrives"), || {
+        until(&format!("a point of {db} arrives"), || {
             influxd.write(db, "cpu,host=a value=1");
             let text = member.get("/metrics")?.text();
             let counted = format!("kapacitor_points_received_total{{database={db:?}");
@@ -123,7 +120,7 @@ fn over_udp_each_database_has_a_port_that_a_restart_keeps() {
     arrives(&member, "two");
     assert_eq!(ports(), before);
     influxd.query("DROP DATABASE two");
-    until(SOON, "the socket of the dropped database is closed", || {
+    until("the socket of the dropped database is closed", || {
         let text = member.get("/metrics")?.text();
         let open = text.matches("kapacitor_udp_packets_total{").count();
         if open == 1 { Ok(()) } else { Err(format!("{open} are open")) }
@@ -132,7 +129,7 @@ fn over_udp_each_database_has_a_port_that_a_restart_keeps() {
 
 #[test]
 fn subscriptions_of_others_are_never_touched() {
-    let Some(influxd) = Influxd::start() else { return };
+    let influxd = Influxd::start();
     influxd.query("CREATE DATABASE telegraf");
     let foreign = "kapacitor-13eeefdd-41b5-453f-928e-cb9c55fd2a5d";
     let create = |name: &str, to: &str| {
@@ -141,7 +138,7 @@ fn subscriptions_of_others_are_never_touched() {
     };
     create(foreign, "http://127.0.0.1:1");
     create("archive", "udp://127.0.0.1:1");
-    let Some(mut member) = follower(&influxd) else { return };
+    let mut member = follower(&influxd);
     member.run();
     let name = own_name(&member);
     let url = destination(&member);
@@ -153,7 +150,7 @@ fn subscriptions_of_others_are_never_touched() {
     // Another section may name the same InfluxDB, so the option in the file drops nothing.
     member.set("[[influxdb]]", "disable-subscriptions", "true").run();
     let passed = || member.metric("kapacitor_influxdb_up").and_then(|up| same(up, 1.0));
-    until(SOON, "a pass over InfluxDB has ended", passed);
+    until("a pass over InfluxDB has ended", passed);
     has(&influxd, "", &with_mine);
     for is_disabled in [false, true] {
         let change = json!({"set": {"disable-subscriptions": is_disabled}});
@@ -164,11 +161,12 @@ fn subscriptions_of_others_are_never_touched() {
 
 #[test]
 fn a_replaced_member_leaves_the_subscription_of_its_successor_alone() {
-    let Some(influxd) = Influxd::start() else { return };
+    let influxd = Influxd::start();
     influxd.query("CREATE DATABASE telegraf");
-    let Some(mut peer) = Member::start() else { return };
-    let Some(mut old) = follower(&influxd) else { return };
-    old.set("[cluster]", "seeds", &format!("[\"{}\"]", peer.rpc())).run();
+    let mut peer = Member::prepare();
+    peer.set_shared_key().run();
+    let mut old = follower(&influxd);
+    old.set_shared_key().set("[cluster]", "seeds", &format!("[\"{}\"]", peer.rpc())).run();
     everyone_lists(&[&peer, &old], 2);
     let address = destination(&old);
     has(&influxd, "", &[("telegraf", &own_name(&old), &address)]);
@@ -197,17 +195,17 @@ fn a_replaced_member_leaves_the_subscription_of_its_successor_alone() {
 
 #[test]
 fn a_subscription_that_still_sends_to_its_previous_destination_is_replaced() {
-    let Some(mut influxd) = Influxd::prepare() else { return };
+    let mut influxd = Influxd::prepare();
     let directory = tempfile::tempdir().unwrap();
     let ca_certs = directory.path().join("ca.pem");
     assert!(std::process::Command::new("mkfifo").arg(&ca_certs).status().unwrap().success());
     influxd.set_ca_certs(&ca_certs).run();
     influxd.query("CREATE DATABASE telegraf");
-    let Some(mut member) = follower(&influxd) else { return };
+    let mut member = follower(&influxd);
     member.run();
     let subscription = format!("SUBSCRIPTION {:?} ON telegraf.autogen", own_name(&member));
     // With any other token, the member would replace the subscription for that reason.
-    let valid = until(SOON, "the member has subscribed", || {
+    let valid = until("the member has subscribed", || {
         influxd.subscriptions_with_tokens("").into_values().flatten().next().ok_or("not yet")
     });
     member.kill();
@@ -215,14 +213,14 @@ fn a_subscription_that_still_sends_to_its_previous_destination_is_replaced() {
         let stats = influxd.query("SHOW STATS FOR 'subscriber'").to_string();
         if stats.contains(&valid) == expect { Ok(()) } else { Err(stats) }
     };
-    until(SOON, "InfluxDB has noticed the subscription", || sends(true));
+    until("InfluxDB has noticed the subscription", || sends(true));
     influxd.query(&format!("DROP {subscription}"));
-    until(SOON, "InfluxDB has noticed its end", || sends(false));
+    until("InfluxDB has noticed its end", || sends(false));
 
     // While InfluxDB waits for the certificates of the first destination, it misses the change to
     // the second.
     influxd.query(&format!("CREATE {subscription} DESTINATIONS ANY 'https://127.0.0.1:1'"));
-    let pipe = until(SOON, "InfluxDB reads its certificates", || {
+    let pipe = until("InfluxDB reads its certificates", || {
         open(&ca_certs, OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())
     });
     influxd.query(&format!("DROP {subscription}"));
@@ -230,7 +228,7 @@ fn a_subscription_that_still_sends_to_its_previous_destination_is_replaced() {
     drop(pipe);
 
     member.run();
-    until(SOON, "points arrive", || {
+    until("points arrive", || {
         influxd.write("telegraf", "cpu value=1");
         member.metric("kapacitor_points_received_total{database=\"telegraf\"")
     });
@@ -238,11 +236,11 @@ fn a_subscription_that_still_sends_to_its_previous_destination_is_replaced() {
 
 #[test]
 fn a_changed_destination_is_replaced_and_exclusions_are_honoured() {
-    let Some(influxd) = Influxd::start() else { return };
+    let influxd = Influxd::start();
     for name in ["telegraf", "other", "third"] {
         influxd.query(&format!("CREATE DATABASE {name}"));
     }
-    let Some(mut member) = follower(&influxd) else { return };
+    let mut member = follower(&influxd);
     member.set("[influxdb.excluded-subscriptions]", "other", "[\"autogen\"]").run();
     let name = own_name(&member);
     let url = destination(&member);
@@ -251,7 +249,7 @@ fn a_changed_destination_is_replaced_and_exclusions_are_honoured() {
     member.set("[influxdb.subscriptions]", "telegraf", "[\"autogen\"]");
     member.set("[[influxdb]]", "http-port", "19092").run();
     let moved = format!("http://{}:19092/subscription", member.host());
-    until(SOON, "the destination of telegraf is replaced", || {
+    until("the destination of telegraf is replaced", || {
         let found = influxd.subscriptions("");
         let to = found.get(&("telegraf".to_owned(), name.clone())).cloned();
         if to == Some(vec![moved.clone()]) { Ok(()) } else { Err(format!("{found:?}")) }
@@ -261,10 +259,10 @@ fn a_changed_destination_is_replaced_and_exclusions_are_honoured() {
 
 #[test]
 fn an_unreachable_influxdb_stops_nothing_and_is_used_when_it_returns() {
-    let Some(mut influxd) = Influxd::prepare() else { return };
-    let Some(mut member) = follower(&influxd) else { return };
+    let mut influxd = Influxd::prepare();
+    let mut member = follower(&influxd);
     member.run();
-    let warned = until(SOON, "/ready says what is wrong", || {
+    let warned = until("/ready says what is wrong", || {
         let ready = member.json("/ready")?;
         let warning = ready["warnings"][0].as_str().map(str::to_owned);
         warning.ok_or_else(|| ready.to_string())
@@ -276,12 +274,12 @@ fn an_unreachable_influxdb_stops_nothing_and_is_used_when_it_returns() {
     let name = own_name(&member);
     let url = destination(&member);
     has(&influxd, "", &[("telegraf", &name, &url)]);
-    until(SOON, "the warning is gone", || match member.metric("kapacitor_influxdb_up")? {
+    until("the warning is gone", || match member.metric("kapacitor_influxdb_up")? {
         1.0 => Ok(()),
         other => Err(format!("up is {other}")),
     });
     influxd.kill();
-    until(SOON, "a later outage is detected", || match member.metric("kapacitor_influxdb_up")? {
+    until("a later outage is detected", || match member.metric("kapacitor_influxdb_up")? {
         0.0 => Ok(()),
         other => Err(format!("up is {other}")),
     });
@@ -291,17 +289,17 @@ fn an_unreachable_influxdb_stops_nothing_and_is_used_when_it_returns() {
 
 #[test]
 fn credentials_are_used_and_wrong_ones_are_reported() {
-    let Some(mut influxd) = Influxd::prepare() else { return };
+    let mut influxd = Influxd::prepare();
     influxd.run();
     influxd.query("CREATE DATABASE telegraf");
     influxd.query("CREATE USER ann WITH PASSWORD 'it\\'s \"secret\"' WITH ALL PRIVILEGES");
     influxd.kill();
     influxd.set_auth(true).run();
     let login = "&u=ann&p=it%27s%20%22secret%22";
-    let Some(mut member) = follower(&influxd) else { return };
+    let mut member = follower(&influxd);
     member.set("[[influxdb]]", "username", "\"ann\"");
     member.set("[[influxdb]]", "password", "\"wrong\"").run();
-    until(SOON, "the refusal is reported", || {
+    until("the refusal is reported", || {
         let ready = member.json("/ready")?;
         let said = ready["warnings"].to_string().contains("auth");
         if said { Ok(()) } else { Err(ready.to_string()) }
@@ -316,13 +314,10 @@ fn credentials_are_used_and_wrong_ones_are_reported() {
 
 #[test]
 fn points_written_once_to_influxdb_raise_one_alert_in_a_cluster_of_two() {
-    let Some(influxd) = Influxd::start() else { return };
-    if need("kapacitorctl").is_none() {
-        return;
-    }
+    let influxd = Influxd::start();
     influxd.query("CREATE DATABASE telegraf");
-    let Some(mut first) = follower(&influxd) else { return };
-    let Some(mut second) = follower(&influxd) else { return };
+    let mut first = follower(&influxd);
+    let mut second = follower(&influxd);
     // Without any option for clusters, as in an old kapacitor.conf.
     for member in [&mut first, &mut second] {
         member.set("[[influxdb]]", "subscription-mode", "\"cluster\"").run();
@@ -332,7 +327,7 @@ fn points_written_once_to_influxdb_raise_one_alert_in_a_cluster_of_two() {
     first.define_post_handler("cpu", "one", &receiver.url("/alerts")).expect("defined");
     first.define("every", EVERY);
     for member in [&first, &second] {
-        until(SOON, "both members are ready, and know the handler and the task", || {
+        until("both members are ready, and know the handler and the task", || {
             let ready = member.cluster()?["members"].as_array().is_some_and(|all| {
                 all.len() == 2 && all.iter().all(|m| m["ready"] == true && m["status"] == "alive")
             });
@@ -354,12 +349,12 @@ fn points_written_once_to_influxdb_raise_one_alert_in_a_cluster_of_two() {
     influxd.write("telegraf", "cpu,host=a value=99");
     let raised = "kapacitor_alert_events_raised_total";
     for member in [&first, &second] {
-        until(SOON, "both raise it", || match member.metric(raised)? {
+        until("both raise it", || match member.metric(raised)? {
             1.0 => Ok(()),
             other => Err(format!("raised {other}")),
         });
     }
-    receiver.wait_for(1, SOON);
+    receiver.wait_for(1);
     holds(Duration::from_millis(2500), "one copy is delivered", || {
         let n = receiver.received().len();
         if n == 1 { Ok(()) } else { Err(format!("{n} copies")) }
@@ -368,10 +363,10 @@ fn points_written_once_to_influxdb_raise_one_alert_in_a_cluster_of_two() {
 
 #[test]
 fn each_subscription_logs_in_with_a_separate_token() {
-    let Some(influxd) = Influxd::start() else { return };
+    let influxd = Influxd::start();
     influxd.query("CREATE DATABASE telegraf");
     influxd.query("CREATE DATABASE other");
-    let Some(mut member) = follower(&influxd) else { return };
+    let mut member = follower(&influxd);
     member.run();
     let name = own_name(&member);
     let url = destination(&member);
@@ -383,12 +378,12 @@ fn each_subscription_logs_in_with_a_separate_token() {
             to.as_deref().and_then(|to| to.strip_prefix("http://~subscriber:")?.split_once('@'));
         login.map(|(token, _)| token.to_owned()).ok_or_else(|| format!("{to:?}"))
     };
-    let first = until(SOON, "the subscription has a token", || token("telegraf"));
-    until(SOON, "each has its own", || match token("other")? {
+    let first = until("the subscription has a token", || token("telegraf"));
+    until("each has its own", || match token("other")? {
         other if other != first => Ok(()),
         _ => Err("the same".to_owned()),
     });
-    until(SOON, "points arrive through it", || {
+    until("points arrive through it", || {
         influxd.write("telegraf", "cpu value=1");
         member.metric("kapacitor_points_received_total{database=\"telegraf\"").map(|_| ())
     });
@@ -422,15 +417,15 @@ fn each_subscription_logs_in_with_a_separate_token() {
     member.kill();
     member.run();
     let linked = || member.metric("kapacitor_subscriptions").and_then(|n| same(n, 2.0));
-    until(SOON, "a pass over InfluxDB has ended", linked);
+    until("a pass over InfluxDB has ended", linked);
     assert_eq!(token("telegraf").as_ref(), Ok(&first), "it outlives a restart");
 }
 
 #[test]
 fn a_change_over_the_api_links_and_unlinks_at_once_and_outlives_a_crash() {
-    let Some(influxd) = Influxd::start() else { return };
+    let influxd = Influxd::start();
     influxd.query("CREATE DATABASE telegraf");
-    let Some(mut member) = follower(&influxd) else { return };
+    let mut member = follower(&influxd);
     member.run();
     let name = own_name(&member);
     let url = destination(&member);
@@ -445,7 +440,7 @@ fn a_change_over_the_api_links_and_unlinks_at_once_and_outlives_a_crash() {
     member.kill();
     member.run();
     let passed = || member.metric("kapacitor_influxdb_up").and_then(|up| same(up, 1.0));
-    until(SOON, "a pass over InfluxDB has ended", passed);
+    until("a pass over InfluxDB has ended", passed);
     assert_eq!(influxd.subscriptions("").len(), 0, "a restart changes nothing");
     let on = json!({"delete": ["disable-subscriptions"]});
     assert_eq!(change(&member, element, on.clone()), 1, "there after the response");
@@ -464,22 +459,18 @@ fn same(seen: f64, wanted: f64) -> Result<(), String> {
 
 #[test]
 fn chronograf_finds_each_alert_in_the_history_once() {
-    let Some(influxd) = Influxd::start() else { return };
+    let influxd = Influxd::start();
     influxd.query("CREATE DATABASE telegraf");
-    let Some(members) = cluster_of(2, |member| {
+    let members = cluster_of(2, |member| {
         member.set("[[influxdb]]", "enabled", "true");
         member.set("[[influxdb]]", "urls", &format!("[{:?}]", influxd.url()));
         member.set("[alert]", "history-influxdb", "true");
-    }) else {
-        return;
-    };
+    });
     let alert = "stream|from().groupBy('host')|alert().crit(lambda: \"load\" > 90).topic('cpu')";
     let own = "|default().field('value', 1.5)|influxDBOut().database('chronograf')\
                .measurement('alerts').tag('alertName', 'own').flushInterval(100ms)";
-    for member in &members {
-        member.define("plain", &format!("{alert}.log('/dev/null').id('two\nlines\\\\ ')"));
-        member.define("own", &format!("{alert}{own}"));
-    }
+    define(&members, "plain", &format!("{alert}.log('/dev/null').id('two\nlines\\\\ ')"));
+    define(&members, "own", &format!("{alert}{own}"));
     for member in &members {
         member
             .write("cpu,host=a load=99i 1000000000\ncpu,host=a load=5i 2000000000")
@@ -491,7 +482,7 @@ fn chronograf_finds_each_alert_in_the_history_once() {
         ["1970-01-01T00:00:02Z", "a", 1.5, null, "own"],
         ["1970-01-01T00:00:02Z", "a", 5, "OK", "plain"],
     ]);
-    until(SOON, "Chronograf's query returns the alerts", || {
+    until("Chronograf's query returns the alerts", || {
         let query = "q=SELECT+host,value,level,alertName+FROM+alerts&db=chronograf";
         let found = e2e::http::request(influxd.http(), "GET", &format!("/query?{query}"), &[], b"");
         let found = found.map_err(|e| e.to_string())?.json();
@@ -504,10 +495,10 @@ fn chronograf_finds_each_alert_in_the_history_once() {
 
 #[test]
 fn define_notes_a_field_that_the_measurement_lacks() {
-    let Some(influxd) = Influxd::start() else { return };
+    let influxd = Influxd::start();
     influxd.query("CREATE DATABASE telegraf");
     influxd.write("telegraf", "cpu,host=a usage_idle=1\nmem,host=a used=1");
-    let Some(mut member) = follower(&influxd) else { return };
+    let mut member = follower(&influxd);
     member.run();
     let typo = r#"InfluxDB has no field or tag "usage_idel" (line 2) in measurement "cpu": did you mean "usage_idle"?"#;
     let other = r#"InfluxDB has no field or tag "used" (line 2) in measurement "cpu": it has usage_idle, host"#;
@@ -532,10 +523,10 @@ fn define_notes_a_field_that_the_measurement_lacks() {
 #[test]
 fn similar_definitions_share_their_queries_and_still_see_a_new_field() {
     const TASKS: usize = 20;
-    let Some(influxd) = Influxd::start() else { return };
+    let influxd = Influxd::start();
     influxd.query("CREATE DATABASE telegraf");
     influxd.write("telegraf", "cpu old=1");
-    let Some(mut member) = follower(&influxd) else { return };
+    let mut member = follower(&influxd);
     member.run();
     let define = |n: usize, field: &str| {
         let task = json!({

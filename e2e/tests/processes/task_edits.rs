@@ -7,18 +7,16 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::ops::Range;
 use std::sync::LazyLock;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
-use e2e::cluster::{cluster_of, holds_nothing};
+use e2e::cluster::{all_warm, cluster, holds_nothing};
 use e2e::{Member, Receiver, http, until};
 use rustix::process::Signal;
 use serde_json::{Value as Json, json};
 
 use crate::gaps::sends;
+use crate::migration::stand_in_for_the_original;
 use crate::problems::{put, set_load_directory};
-use crate::task_state::{all_warm, shares};
-
-const SOON: Duration = Duration::from_secs(30);
 
 /// The minutes in which each host is busy. It then sends one point a minute, and otherwise two.
 /// `d` stays healthy, the alert of `c` ends with the change, that of `b` is not yet due, and that
@@ -96,19 +94,19 @@ const WAYS: [Way; 6] =
 
 #[test]
 fn an_edit_changes_only_the_levels_that_it_should() {
-    let Some(member) = loading_member() else { return };
+    let member = loading_member();
     Trial::begin(vec![member], &cover(&WAYS)).edit().finish(CHANGE);
 }
 
 #[test]
 fn an_edit_in_a_cluster_changes_only_the_levels_that_it_should() {
-    let Some(members) = cluster_of(3, shares) else { return };
+    let members = cluster(3);
     Trial::begin(members, &cover(&[Way::Define, Way::Chronograf])).edit().finish(CHANGE);
 }
 
 #[test]
 fn a_new_id_ends_the_old_alert_and_raises_the_new_one() {
-    let Some(member) = loading_member() else { return };
+    let member = loading_member();
     // The old alerts may end at the time of the clock.
     let alerts = "a 29 29-999, a2 30 60, b2 35 60, c 22 22-999";
     let cases = [("duration", DURATION, ID, alerts), ("count", COUNT, ID, alerts)];
@@ -117,7 +115,7 @@ fn a_new_id_ends_the_old_alert_and_raises_the_new_one() {
 
 #[test]
 fn points_between_a_disable_and_an_enable_are_handled() {
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     let cases = [("duration", DURATION, MESSAGE, KEPT), ("window", WINDOW, MESSAGE, KEPT_WINDOW)];
     let trial = Trial::begin(vec![member], &each(&cases, &[Way::Chronograf]));
     let member = &trial.members[0];
@@ -137,7 +135,7 @@ fn points_between_a_disable_and_an_enable_are_handled() {
 
 #[test]
 fn a_reloaded_task_keeps_its_alerts_on_until_it_has_seen_enough() {
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     let trial = Trial::begin(vec![member], &each(&RESTARTS, &[Way::Define]));
     let member = &trial.members[0];
     for task in &trial.tasks {
@@ -149,8 +147,8 @@ fn a_reloaded_task_keeps_its_alerts_on_until_it_has_seen_enough() {
 
 #[test]
 fn an_imported_task_keeps_its_alerts_on_until_it_has_seen_enough() {
-    let Some(old) = Member::start() else { return };
-    let Some(new) = Member::start() else { return };
+    let old = stand_in_for_the_original();
+    let new = Member::start();
     let mut trial = Trial::begin(vec![old], &each(&RESTARTS, &[Way::Define]));
     succeeds(&new, &["import", "-switch-over", &trial.members[0].url()]);
     trial.members.push(new);
@@ -159,7 +157,7 @@ fn an_imported_task_keeps_its_alerts_on_until_it_has_seen_enough() {
 
 #[test]
 fn an_edited_alert_goes_on_inhibiting() {
-    let Some(member) = loading_member() else { return };
+    let member = loading_member();
     let rule = r#"CPU|stateDuration(lambda: "v" > 90.0).unit(1m)
         |alert()EVENT.crit(lambda: "state_duration" >= 10).inhibit('TASK', 'host').post('URL')"#;
     let cases = [("message", rule, MESSAGE, KEPT), ("last-node", rule, LAST_NODE, KEPT)];
@@ -188,7 +186,7 @@ fn an_edited_alert_goes_on_inhibiting() {
 
 #[test]
 fn an_edited_deadman_still_knows_its_hosts() {
-    let Some(mut member) = loading_member() else { return };
+    let mut member = loading_member();
     let receiver = Receiver::start();
     let rule =
         "stream|from().measurement('TASK').groupBy('host')|deadman(0.0, 2s)EVENT.post('URL')";
@@ -210,7 +208,7 @@ fn an_edited_deadman_still_knows_its_hosts() {
 
 #[test]
 fn a_typo_in_a_message_is_refused_and_changes_nothing() {
-    let Some(member) = Member::start() else { return };
+    let member = Member::start();
     let typo: Edit = &[("is busy", r#"is {{ prinft "busy" }}"#)];
     let ways = [Way::Define, Way::Template, Way::Operator];
     let trial = Trial::begin(vec![member], &each(&[("typo", DURATION, typo, KEPT)], &ways));
@@ -300,7 +298,7 @@ impl Trial {
             }
             if wrong.is_empty() { Ok(()) } else { Err(wrong) }
         };
-        until(SOON, "each task has sent the right alerts", compare);
+        until("each task has sent the right alerts", compare);
         self.members.iter().for_each(holds_nothing);
         assert_eq!(compare(), Ok(()));
     }
@@ -329,7 +327,7 @@ impl Trial {
     }
 
     fn has_sent(&self, host: &str, minute: u64) {
-        until(SOON, &format!("each task has sent the alert of {host} at minute {minute}"), || {
+        until(&format!("each task has sent the alert of {host} at minute {minute}"), || {
             let sent = self.sent();
             self.tasks.iter().try_for_each(|Task { id, .. }| {
                 let events = sent.get(id).and_then(|hosts| hosts.get(host));
@@ -477,16 +475,16 @@ fn script(rule: &str, task: &str, receiver: &Receiver) -> String {
     format!("dbrp \"telegraf\".\"autogen\"\n{rule}\n")
 }
 
-fn loading_member() -> Option<Member> {
-    let mut member = Member::prepare()?;
+fn loading_member() -> Member {
+    let mut member = Member::prepare();
     set_load_directory(&mut member);
-    member.set("[logging]", "level", "\"INFO\"").run();
-    Some(member)
+    member.run();
+    member
 }
 
 /// Waits until a task runs with this script.
 fn runs(member: &Member, id: &str, script: &str) {
-    until(SOON, &format!("{id} runs with {script}"), || {
+    until(&format!("{id} runs with {script}"), || {
         let task = member.json(&format!("/tasks/{id}?script-format=raw"))?;
         let runs = task["executing"] == true && task["script"] == script;
         if runs { Ok(()) } else { Err(task.to_string()) }

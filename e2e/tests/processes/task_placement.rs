@@ -4,17 +4,16 @@ use std::cell::Cell;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use e2e::cluster::{add, all_received, cluster_of};
+use e2e::cluster::{add, all_received, all_warm, cluster_of};
 use e2e::{Member, Receiver, until};
 use serde_json::{Value as Json, json};
 
-use crate::task_state::{SOON, Writer, all_warm, counting_script, restart, shares};
+use crate::task_state::{Writer, counting_script, restart};
 
 const TASKS: u64 = 4;
 
 fn on(count: usize) -> impl Fn(&mut Member) {
     move |member| {
-        shares(member);
         member.set("[cluster]", "task-members", &count.to_string());
         // A member that stops gives up handing its tasks over after a fifth of this, and their
         // state is lost.
@@ -24,7 +23,7 @@ fn on(count: usize) -> impl Fn(&mut Member) {
 
 /// Waits until the task runs on this many members, and returns their addresses.
 fn runs_on(asked: &Member, task: &str, count: usize) -> Vec<Json> {
-    until(SOON, &format!("{task} runs on {count} members"), || {
+    until(&format!("{task} runs on {count} members"), || {
         let task = asked.json(&format!("/tasks/{task}"))?;
         let members = task["members"].as_array().cloned().unwrap_or_default();
         if members.len() == count { Ok(members) } else { Err(task.to_string()) }
@@ -32,7 +31,7 @@ fn runs_on(asked: &Member, task: &str, count: usize) -> Vec<Json> {
 }
 
 fn moves_without_loss(each_on: usize) {
-    let Some(mut members) = cluster_of(2, on(each_on)) else { return };
+    let mut members = cluster_of(2, on(each_on));
     let receiver = Receiver::start();
     members[0].define_post_handler("all", "h", &receiver.url("/")).expect("defined");
     let handlers = [".topic('all')".to_owned(), format!(".post('{}')", receiver.url("/"))];
@@ -42,7 +41,7 @@ fn moves_without_loss(each_on: usize) {
     let writer = Writer::start(&members, TASKS);
     for _ in 0..2 {
         writer.flow();
-        let mut joiner = Member::prepare().expect("the program exists");
+        let mut joiner = Member::prepare();
         on(each_on)(&mut joiner);
         joiner.run();
         add(&members[0], &joiner);
@@ -82,7 +81,7 @@ fn killing_all_members_of_a_zone_under_load_loses_no_alert() {
         let zone = if started.replace(started.get() + 1) < 3 { "kept" } else { "lost" };
         member.set("[cluster]", "zone", &format!("{zone:?}"));
     };
-    let Some(mut members) = cluster_of(6, in_a_zone) else { return };
+    let mut members = cluster_of(6, in_a_zone);
     let list = members[0].ctl(&["member", "list"]).out;
     let listed = ["worker kept alive", "worker lost alive"].map(|row| list.matches(row).count());
     assert_eq!(listed, [3, 3], "{list}");
@@ -100,7 +99,7 @@ fn killing_all_members_of_a_zone_under_load_loses_no_alert() {
     writer.write_to(&members);
     writer.flow();
     writer.write_to(&[]);
-    writer.events.all_received(&receiver, SOON);
+    writer.events.all_received(&receiver);
     // An alert that was in flight may arrive twice.
     let alerts = all_received(&receiver, &members);
     assert!(alerts.iter().all(|alert| !alert.id.ends_with(":nil")), "a task has miscounted");
@@ -108,7 +107,7 @@ fn killing_all_members_of_a_zone_under_load_loses_no_alert() {
 
 #[test]
 fn any_member_serves_requests_about_a_task_and_stands_in_for_its_member() {
-    let Some(mut members) = cluster_of(2, on(1)) else { return };
+    let mut members = cluster_of(2, on(1));
     let receiver = Receiver::start();
     let alert = format!("alert().crit(lambda: TRUE).post('{}')", receiver.url("/"));
     members[0].define("t", &format!("stream|from()|httpOut('last')|{alert}"));
@@ -116,14 +115,16 @@ fn any_member_serves_requests_about_a_task_and_stands_in_for_its_member() {
     let address = runs_on(&members[0], "t", 1).remove(0);
     members.sort_by_key(|member| address != member.http().to_string());
     let other = &members[1];
+    let login = format!("Authorization: Bearer {}", other.token());
+    let request = format!("GET /kapacitor/v1/logs?task=t HTTP/1.0\r\n{login}\r\n\r\n");
     let mut watch = TcpStream::connect(other.http()).expect("it listens");
-    watch.write_all(b"GET /kapacitor/v1/logs?task=t HTTP/1.0\r\n\r\n").expect("sent");
+    watch.write_all(request.as_bytes()).expect("sent");
     watch.set_nonblocking(true).expect("a socket");
     let recording = json!({"id": "r", "task": "t", "stop": "2001-01-01T00:00:00Z"});
     other.send("POST", "/recordings/stream", &recording).expect("it records");
     let mut log = Vec::new();
     let mut time = 0;
-    until(SOON, "the log of the task arrives", || {
+    until("the log of the task arrives", || {
         time += 1;
         for member in &members {
             member.write(&format!("m v=7 {time}"))?;
@@ -147,31 +148,31 @@ fn any_member_serves_requests_about_a_task_and_stands_in_for_its_member() {
     let listed = other.json("/tasks?fields=stats&fields=executing").expect("listed");
     assert_eq!(listed["tasks"][0]["stats"]["node-stats"]["from1"]["collected"], time);
     assert_eq!(listed["tasks"][0]["executing"], true);
-    until(SOON, "the alert is listed", || match other.events("main:t:alert3")?.get("m:nil") {
+    until("the alert is listed", || match other.events("main:t:alert3")?.get("m:nil") {
         Some(level) if level == "CRITICAL" => Ok(()),
         level => Err(format!("{level:?}")),
     });
     other.write("m v=7 1000000000000000000").expect("accepted");
-    until(SOON, "the recording ends", || {
+    until("the recording ends", || {
         let recording = other.json("/recordings/r")?;
         if recording["status"] == "finished" { Ok(()) } else { Err(recording.to_string()) }
     });
 
     members[0].kill();
-    until(SOON, "the other member stands in", || {
+    until("the other member stands in", || {
         let task = members[1].json("/tasks/t")?;
         let is_there = task["members"] == json!([members[1].http().to_string()]);
         if is_there { Ok(()) } else { Err(task.to_string()) }
     });
     members[1].write("n v=7 1").expect("accepted");
-    until(SOON, "it sends", || {
+    until("it sends", || {
         receiver.alerts().iter().any(|alert| alert.id == "n:nil").then_some(()).ok_or("not yet")
     });
 }
 
 #[test]
 fn tasks_that_depend_on_each_other_run_on_all_members() {
-    let Some(members) = cluster_of(3, on(1)) else { return };
+    let members = cluster_of(3, on(1));
     let first = &members[0];
     let alert = "stream|from()|alert().crit(lambda: TRUE)";
     first.define("inhibits", &format!("{alert}.inhibit('c')"));

@@ -4,11 +4,10 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use e2e::cluster::{add, all_received, cluster_of, everyone_lists};
+use e2e::cluster::{add, all_received, cluster, everyone_lists};
 use e2e::{Events, Member, Receiver, repeated, until};
 use serde_json::Value as Json;
 
-pub(crate) const SOON: Duration = Duration::from_mins(1);
 const WRITE_INTERVAL: Duration = Duration::from_millis(40);
 
 /// Sums `v` over the last three points, and joins `m` with `late`.
@@ -28,12 +27,12 @@ fn sum_after(member: &Member, line: &str) -> Json {
 }
 
 /// A member whose task has seen `m v=1 1` and `m v=2 2`.
-fn member_with_state(snapshot_interval: &str) -> Option<Member> {
-    let mut member = Member::prepare()?;
+fn member_with_state(snapshot_interval: &str) -> Member {
+    let mut member = Member::prepare();
     member.set("[task]", "snapshot-interval", &format!("{snapshot_interval:?}")).run();
     member.define("t", REMEMBERS);
     assert_eq!(sum_after(&member, "m v=1 1\nm v=2 2"), 3);
-    Some(member)
+    member
 }
 
 fn snapshots(member: &Member) -> Vec<std::path::PathBuf> {
@@ -44,8 +43,8 @@ fn snapshots(member: &Member) -> Vec<std::path::PathBuf> {
 
 #[test]
 fn a_planned_restart_keeps_windows_and_the_points_that_a_join_holds() {
-    let Some(mut member) = member_with_state("1h") else { return };
-    member.stop(SOON);
+    let mut member = member_with_state("1h");
+    member.stop();
     member.run();
     assert_eq!(shown(&member, "joined"), Ok(Json::Null), "the stop has emitted nothing");
     assert_eq!(sum_after(&member, "m v=4 3\nlate v=7 1"), 7);
@@ -54,8 +53,8 @@ fn a_planned_restart_keeps_windows_and_the_points_that_a_join_holds() {
 
 #[test]
 fn after_a_crash_a_task_continues_from_its_last_snapshot() {
-    let Some(mut member) = member_with_state("2s") else { return };
-    until(SOON, "the member has saved the points", || {
+    let mut member = member_with_state("2s");
+    until("the member has saved the points", || {
         let saved = snapshots(&member).pop().and_then(|file| std::fs::read(file).ok());
         let has_points =
             saved.is_some_and(|bytes| bytes.windows(8).any(|w| w == 2_f64.to_le_bytes()));
@@ -70,21 +69,21 @@ fn after_a_crash_a_task_continues_from_its_last_snapshot() {
 fn a_task_starts_over_after_a_reload_a_change_or_damage_to_its_snapshot() {
     let reload: fn(&mut Member) = |member| {
         assert_eq!(member.cli(&["reload", "t"]).code, Some(0));
-        member.stop(SOON);
+        member.stop();
     };
     let change = |member: &mut Member| {
         let script = REMEMBERS.replace("periodCount(3)", "periodCount(4)");
         member.send("PATCH", "/tasks/t", &serde_json::json!({"script": script})).expect("valid");
-        member.stop(SOON);
+        member.stop();
     };
     let damage = |member: &mut Member| {
-        member.stop(SOON);
+        member.stop();
         let file = snapshots(member).pop().expect("a snapshot");
         let bytes = std::fs::read(&file).expect("readable");
         std::fs::write(file, &bytes[..bytes.len() / 2]).expect("writable");
     };
     for (n, interrupt) in [reload, change, damage].into_iter().enumerate() {
-        let Some(mut member) = member_with_state("1h") else { return };
+        let mut member = member_with_state("1h");
         interrupt(&mut member);
         member.run();
         assert_eq!(sum_after(&member, "m v=4 3"), 4);
@@ -97,14 +96,14 @@ fn a_task_starts_over_after_a_reload_a_change_or_damage_to_its_snapshot() {
 
 #[test]
 fn a_new_member_is_warm_at_once_and_catches_up_when_its_first_points_arrive() {
-    let Some(members) = cluster_of(2, shares) else { return };
+    let members = cluster(2);
     members[0].define("t", REMEMBERS);
     members[0].write("m v=1 1\nm v=2 2\nm v=4 3").expect("accepted");
-    let Some(joiner) = Member::start() else { return };
+    let joiner = Member::start();
     members[0].ctl(&["member", "remove", members[1].id().trim()]);
     add(&members[0], &joiner);
     let shows = |sum: i64| {
-        until(SOON, &format!("the new member shows {sum}"), || {
+        until(&format!("the new member shows {sum}"), || {
             let seen = shown(&joiner, "sum")?;
             if seen[0] == sum { Ok(()) } else { Err(seen.to_string()) }
         });
@@ -117,10 +116,6 @@ fn a_new_member_is_warm_at_once_and_catches_up_when_its_first_points_arrive() {
         member.write_as_subscription("m v=16 5").expect("accepted");
     }
     shows(4 + 8 + 16);
-}
-
-pub(crate) fn shares(member: &mut Member) {
-    member.set("[cluster]", "share-definitions", "true").set("[logging]", "level", "\"INFO\"");
 }
 
 /// A task for the load's measurement `topic` of `topics`. It raises an alert for each point, and a
@@ -168,7 +163,7 @@ impl Writer {
     /// Waits for some more writes.
     pub(crate) fn flow(&self) {
         let goal = self.events.taken() + 30;
-        until(SOON, "more events are written", || {
+        until("more events are written", || {
             (self.events.taken() >= goal).then_some(()).ok_or("not yet")
         });
     }
@@ -177,45 +172,29 @@ impl Writer {
     pub(crate) fn each_arrives_once(&self, receiver: &Receiver, members: &[Member]) {
         self.flow();
         self.write_to(&[]);
-        self.events.all_received(receiver, SOON);
+        self.events.all_received(receiver);
         all_received(receiver, members);
         assert_eq!(repeated(receiver), [].into());
         assert_eq!(receiver.count() as u64, self.events.next());
     }
 }
 
-/// Waits until all members agree that the tasks run where they should.
-pub(crate) fn all_warm(members: &[Member], tasks: usize, each_on: usize) {
-    for member in members {
-        until(SOON, "all tasks run where they should", || {
-            let cluster = member.cluster()?;
-            let all = cluster["tasks"].as_array().cloned().unwrap_or_default();
-            let is_placed = |task: &Json| {
-                let runs = task["runs"].as_array().cloned().unwrap_or_default();
-                runs.len() == each_on && runs.iter().all(|run| run["warm"] == true)
-            };
-            let is_done = all.len() == tasks && all.iter().all(is_placed);
-            if is_done { Ok(()) } else { Err(cluster["tasks"].to_string()) }
-        });
-    }
-}
-
 /// Restarts a member, and waits until it is ready.
 pub(crate) fn restart(member: &mut Member) {
-    member.stop(SOON);
+    member.stop();
     member.run();
-    until(SOON, "the member is ready", || member.get("/kapacitor/v1/ready"));
+    until("the member is ready", || member.get("/kapacitor/v1/ready"));
 }
 
 #[test]
 fn under_load_a_join_and_a_rolling_restart_neither_miss_nor_repeat_a_point() {
-    let Some(mut members) = cluster_of(2, shares) else { return };
+    let mut members = cluster(2);
     let receiver = Receiver::start();
     members[0].define_post_handler("all", "h", &receiver.url("/")).expect("defined");
     members[0].define("t", &counting_script(0, 1, ".topic('all')"));
     let writer = Writer::start(&members, 1);
     writer.flow();
-    members.extend(Member::start());
+    members.push(Member::start());
     add(&members[0], &members[2]);
     everyone_lists(&members.iter().collect::<Vec<_>>(), 3);
     writer.write_to(&members);

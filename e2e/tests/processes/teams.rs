@@ -1,11 +1,8 @@
 //! Teams that share a cluster: a real InfluxDB decides what their tasks may read and write.
 
-use std::time::Duration;
-
 use e2e::{Influxd, Member, http, until};
 use serde_json::{Value as Json, json};
 
-const SOON: Duration = Duration::from_secs(15);
 const ADMIN: &str = "&u=admin&p=secret";
 
 /// Members take the text between the slashes for a regular expression. InfluxDB sees a division and
@@ -16,8 +13,8 @@ const READ: &str = "batch|query('SELECT v FROM lab.autogen.m').period(1h).every(
 const WRITE: &str = "stream|from()|stats(1s)|influxDBOut().measurement('stats').flushInterval(1s)";
 
 /// An InfluxDB in which the user `blue` may use the database `lab`, but not `hr`.
-fn influxd() -> Option<Influxd> {
-    let mut influxd = Influxd::prepare()?;
+fn influxd() -> Influxd {
+    let mut influxd = Influxd::prepare();
     influxd.run();
     influxd.query(
         "CREATE DATABASE lab; CREATE DATABASE hr; \
@@ -28,12 +25,12 @@ fn influxd() -> Option<Influxd> {
     influxd.write("hr", "salary eur=1");
     influxd.kill();
     influxd.set_auth(true).run();
-    Some(influxd)
+    influxd
 }
 
 /// A member with the InfluxDBs `main` and `blue`, as the operator configures them.
-fn member(influxd: &Influxd) -> Option<Member> {
-    let mut member = Member::prepare()?;
+fn member(influxd: &Influxd) -> Member {
+    let mut member = Member::prepare();
     let entries = [
         ("[[influxdb]]", "main", "admin", "server"),
         ("[[influxdb]] # of the team", "blue", "blue", "none"),
@@ -48,7 +45,7 @@ fn member(influxd: &Influxd) -> Option<Member> {
         member.set(section, "subscription-mode", &format!("{mode:?}"));
     }
     member.run();
-    Some(member)
+    member
 }
 
 /// Defines a task as the operator does, and returns the reason for a rejection.
@@ -74,8 +71,8 @@ fn measurements(influxd: &Influxd, database: &str) -> Json {
 
 #[test]
 fn a_team_queries_and_writes_only_with_its_own_login() {
-    let Some(influxd) = influxd() else { return };
-    let Some(member) = member(&influxd) else { return };
+    let influxd = influxd();
+    let member = member(&influxd);
     let no_login = Some("need an InfluxDB login");
     let not_yours = Some("may use only InfluxDB");
     let copy = "|influxDBOut().cluster('blue').database('lab').measurement('copy').buffer(1)";
@@ -96,7 +93,7 @@ fn a_team_queries_and_writes_only_with_its_own_login() {
     }
     // It does not matter here whether the member sees through this query.
     let is_spying = define(&member, "spy", Some("blue"), SPY).is_none();
-    until(SOON, "InfluxDB refuses the other database, and permits the team's", || {
+    until("InfluxDB refuses the other database, and permits the team's", || {
         let log = member.log();
         let lab = measurements(&influxd, "lab");
         let is_done = (!is_spying || log.contains("requires READ on hr"))

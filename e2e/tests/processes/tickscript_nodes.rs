@@ -3,17 +3,12 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
-use e2e::cluster::{all_received, cluster_of};
+use e2e::cluster::{all_received, all_run, cluster_of};
 use e2e::program::{need, root};
 use e2e::{Influxd, Member, Receiver, until};
 use serde_json::json;
-
-const SOON: Duration = Duration::from_secs(30);
-
-/// The default of `[task] lateness`. Windows wait this long, because they combine two cores.
-const LATENESS: Duration = Duration::from_secs(30);
 
 /// The start of every script; most nodes follow it directly.
 const CPU: &str = "stream|from().measurement('cpu').groupBy('host')";
@@ -123,8 +118,8 @@ fn documented() -> Vec<String> {
 
 #[test]
 fn the_alert_of_each_node_is_sent_once_by_three_members() {
-    let Some(influxd) = Influxd::start() else { return };
-    let Some(python) = need("python3") else { return };
+    let influxd = Influxd::start();
+    let python = need("python3");
     influxd.query("CREATE DATABASE telegraf");
     let agent = root().join("e2e/conformance/udf/agent.py").display().to_string();
     let prepare = |member: &mut Member| {
@@ -139,7 +134,7 @@ fn the_alert_of_each_node_is_sent_once_by_three_members() {
             member.set(section, key, &value);
         }
     };
-    let Some(members) = cluster_of(3, prepare) else { return };
+    let members = cluster_of(3, prepare);
     let receiver = Receiver::start();
     let posted = Receiver::start();
     let url = receiver.url("/");
@@ -168,13 +163,15 @@ fn the_alert_of_each_node_is_sent_once_by_three_members() {
     let missing: Vec<String> = documented().into_iter().filter(|name| !known(name)).collect();
     assert!(missing.is_empty(), "no task has {missing:?}");
     let loops = json!({"id": "loops", "status": "enabled", "script": LOOPS});
-    for member in &members {
-        member.send("POST", "/tasks", &loops).expect("defined");
-        for (name, script) in &tasks {
-            let id = format!(".id('{name} {{{{ .Group }}}}')");
-            let script = format!("{script}{id}.stateChangesOnly().post('{url}')");
-            member.define_of(if name == "query" { "batch" } else { "stream" }, name, &script);
-        }
+    members[0].send("POST", "/tasks", &loops).expect("defined");
+    for (name, script) in &tasks {
+        let id = format!(".id('{name} {{{{ .Group }}}}')");
+        let script = format!("{script}{id}.stateChangesOnly().post('{url}')");
+        members[0].define_of(if name == "query" { "batch" } else { "stream" }, name, &script);
+    }
+    all_run(&members, "loops");
+    for name in tasks.keys() {
+        all_run(&members, name);
     }
     let points = points();
     influxd.write("telegraf", &points);
@@ -183,7 +180,7 @@ fn the_alert_of_each_node_is_sent_once_by_three_members() {
         let path = "/kapacitor/v1/write?db=raw&rp=autogen";
         member.ask("POST", path, points.as_bytes()).expect("a response");
     }
-    until(LATENESS + SOON, "the receiver gets each node's alert", || {
+    until("the receiver gets each node's alert", || {
         let ids: Vec<String> = receiver.alerts().into_iter().map(|alert| alert.id).collect();
         let is_silent = |name: &&String| !ids.iter().any(|id| id.starts_with(&format!("{name} ")));
         let silent: Vec<&String> = tasks.keys().filter(is_silent).collect();

@@ -1,13 +1,10 @@
 //! What a new user does first: following the tutorial, and installing the library of rules.
 
 use std::process::Command;
-use std::time::Duration;
 
 use e2e::program::{need, root};
 use e2e::{Member, Receiver, until};
 use serde_json::{Value as Json, json};
-
-const SOON: Duration = Duration::from_mins(1);
 
 /// The language and the text of each code block.
 fn blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
@@ -18,9 +15,9 @@ fn blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
 /// of a message.
 #[test]
 fn the_tutorial_leads_to_messages_in_slack() {
-    let Some(kapacitor) = need("kapacitor") else { return };
-    let Some(_) = need("curl") else { return };
-    let Some(member) = Member::start() else { return };
+    let kapacitor = need("kapacitor");
+    need("curl");
+    let member = Member::start();
     let slack = Receiver::start();
     let folder = tempfile::tempdir().expect("a folder");
     let page = std::fs::read_to_string(root().join("docs/tutorial.md")).expect("the page");
@@ -39,13 +36,14 @@ fn the_tutorial_leads_to_messages_in_slack() {
                     .env_clear()
                     .env("PATH", &path)
                     .env("KAPACITOR_URL", member.url())
+                    .env("KAPACITOR_CONFIG_PATH", member.config())
                     .output()
                     .expect("bash runs");
                 assert!(output.status.success(), "{text}{output:?}");
                 said = String::from_utf8_lossy(&output.stdout).into_owned();
             }
             "text" => assert!(said.contains(text), "the page shows\n{text}but it printed\n{said}"),
-            "slack" => until(SOON, text, || {
+            "slack" => until(text, || {
                 let all = slack.received();
                 let bodies: Vec<_> =
                     all.iter().map(|request| String::from_utf8_lossy(&request.body)).collect();
@@ -67,7 +65,7 @@ fn apply(member: &Member, folder: &str) -> String {
 
 /// Waits until there are `count` tasks, of which only these do not run.
 fn all_run_except(member: &Member, count: usize, disabled: &[&str]) {
-    until(SOON, "the tasks run", || {
+    until("the tasks run", || {
         let list = member.json("/tasks?fields=executing&fields=error")?;
         let tasks = list["tasks"].as_array().expect("a list");
         let is_right = |task: &Json| {
@@ -84,7 +82,7 @@ fn all_run_except(member: &Member, count: usize, disabled: &[&str]) {
 
 #[test]
 fn one_command_installs_the_library_and_all_tasks_run() {
-    let Some(member) = need("kapacitor").and_then(|_| Member::start()) else { return };
+    let member = Member::start();
     let library = root().join("library");
     let count = std::fs::read_dir(library.join("tasks")).expect("readable").count();
     let library = library.to_string_lossy();
@@ -102,7 +100,7 @@ fn one_command_installs_the_library_and_all_tasks_run() {
 
     let point = "x509_cert,host=a,source=b,common_name=c expiry=60i";
     member.write(&format!("{point} 0\n{point} 60000000000")).expect("written");
-    until(SOON, "a rule raises its alert", || {
+    until("a rule raises its alert", || {
         let events = member.events("alerts")?;
         let level = events.get("certificate-expiry/b from a");
         if level.is_some_and(|level| level == "CRITICAL") {

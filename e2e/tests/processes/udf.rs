@@ -2,14 +2,11 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
-use e2e::program::{root, skip};
+use e2e::program::root;
 use e2e::{Member, Receiver, until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value as Json;
-
-const SOON: Duration = Duration::from_secs(30);
 
 /// Returns the page's first code block in this language.
 fn block(language: &str) -> String {
@@ -19,12 +16,9 @@ fn block(language: &str) -> String {
 }
 
 /// Writes the agent into a folder, and returns the Python interpreter that runs it.
-fn install(folder: &Path) -> Option<String> {
+fn install(folder: &Path) -> String {
     let installed = Command::new(root().join("e2e/install/python_tools.sh")).arg("agents").status();
-    if !installed.is_ok_and(|status| status.success()) {
-        skip("e2e/install/python_tools.sh cannot install the packages of Python agents");
-        return None;
-    }
+    assert!(installed.expect("it runs").success(), "the packages of Python agents are installed");
     let python = root().join("target/agents/bin/python").display().to_string();
     let compiled = Command::new(&python)
         .args(["-m", "grpc_tools.protoc", "-I", "examples", "udf.proto"])
@@ -33,7 +27,7 @@ fn install(folder: &Path) -> Option<String> {
         .status();
     assert!(compiled.expect("it runs").success(), "the protocol compiles");
     std::fs::write(folder.join("ewma.py"), block("python")).expect("written");
-    Some(python)
+    python
 }
 
 /// The last value that left the task.
@@ -47,8 +41,8 @@ fn last(receiver: &Receiver) -> Option<f64> {
 
 #[test]
 fn the_agent_of_the_docs_works_and_its_state_outlives_agent_and_member_and_reaches_a_new_member() {
-    let Some(mut member) = Member::prepare() else { return };
-    let Some(python) = install(member.directory()) else { return };
+    let mut member = Member::prepare();
+    let python = install(member.directory());
     let agent = member.directory().join("ewma.py");
     let run = |member: &mut Member| {
         member.set("[udf.functions.ewma]", "prog", &format!("{python:?}"));
@@ -64,7 +58,7 @@ fn the_agent_of_the_docs_works_and_its_state_outlives_agent_and_member_and_reach
     member.define("of_the_docs", block("").trim_start());
     let becomes = |member: &Member, value: f64, average: f64| {
         member.write(&format!("cpu,host=a usage={value}")).expect("written");
-        until(SOON, "the average is there", || match last(&receiver) {
+        until("the average is there", || match last(&receiver) {
             Some(last) if (last - average).abs() < 1e-9 => Ok(()),
             other => Err(format!("{other:?} in place of {average}: {}", member.log())),
         });
@@ -72,20 +66,20 @@ fn the_agent_of_the_docs_works_and_its_state_outlives_agent_and_member_and_reach
     becomes(&member, 10.0, 10.0);
     becomes(&member, 20.0, 15.0);
 
-    member.stop(SOON);
+    member.stop();
     member.run();
     kill(&agent);
-    until(SOON, "another agent takes its place", || {
+    until("another agent takes its place", || {
         let task = member.json("/tasks/averages")?;
         let restarts = &task["stats"]["node-stats"]["ewma2"]["restarts"];
         if restarts == 1 && task["executing"] == true { Ok(()) } else { Err(task.to_string()) }
     });
     becomes(&member, 25.0, 20.0);
 
-    let mut joiner = Member::prepare().expect("the program exists");
+    let mut joiner = Member::prepare();
     run(&mut joiner);
     e2e::cluster::add(&member, &joiner);
-    crate::task_state::all_warm(std::slice::from_ref(&joiner), 2, 2);
+    e2e::cluster::all_warm(std::slice::from_ref(&joiner), 2, 2);
     becomes(&joiner, 30.0, 25.0);
 }
 

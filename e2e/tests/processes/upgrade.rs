@@ -1,22 +1,19 @@
 //! Upgrades from the previous release, and back. `UPGRADE_FROM` names its `kapacitord`;
-//! `e2e/processes.sh` sets that from the last tag. Without it, the members only restart.
+//! `e2e/release.sh` sets that from the last tag. Without it, the members only restart.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use e2e::cluster::{all_received, cluster_of, everyone_lists};
 use e2e::program::need;
 use e2e::{Member, Receiver, until};
 use serde_json::json;
 
-const SOON: Duration = Duration::from_secs(30);
-
 const TASK: &str = "stream|from().measurement('cpu').groupBy('host')\
     |alert().id('{{ index .Tags \"host\" }}').crit(lambda: \"value\" > 90.0).stateChangesOnly().topic('cpu')";
 
 /// Waits until a member runs the task and has the handler and the silence.
 fn has_the_definitions(member: &Member) {
-    until(SOON, &format!("{} has the definitions", member.host()), || {
+    until(&format!("{} has the definitions", member.host()), || {
         let seen = json!([
             member.json("/tasks/cpu")?["executing"],
             member.handlers("cpu")?,
@@ -32,13 +29,11 @@ fn has_the_definitions(member: &Member) {
 
 #[test]
 fn upgrades_and_a_downgrade_keep_all_state_and_send_each_alert_once() {
-    let Some(new) = need("kapacitord") else { return };
+    let new = need("kapacitord");
     let old = std::env::var_os("UPGRADE_FROM").map_or(new.clone(), PathBuf::from);
-    let Some(mut members) = cluster_of(3, |member| {
-        member.set("[cluster]", "share-definitions", "true").set_program(&old);
-    }) else {
-        return;
-    };
+    let mut members = cluster_of(3, |member| {
+        member.set_program(&old);
+    });
     let ids: Vec<String> = members.iter().map(Member::id).collect();
     let receiver = Receiver::start();
     members[0].define("cpu", TASK);
@@ -59,7 +54,7 @@ fn upgrades_and_a_downgrade_keep_all_state_and_send_each_alert_once() {
         for member in members {
             member.write(&points).expect("accepted");
         }
-        receiver.wait_for(hosts.len(), SOON);
+        receiver.wait_for(hosts.len());
         let sent: Vec<String> =
             all_received(&receiver, members).into_iter().map(|alert| alert.id).collect();
         assert_eq!(sent, hosts);
@@ -67,7 +62,7 @@ fn upgrades_and_a_downgrade_keep_all_state_and_send_each_alert_once() {
     step(&members);
     // First all at once, so that the state can only come from the old release's files.
     for member in &mut members {
-        assert!(member.stop(SOON).success());
+        assert!(member.stop().success());
     }
     for member in &mut members {
         member.set_program(&new).run();
@@ -75,7 +70,7 @@ fn upgrades_and_a_downgrade_keep_all_state_and_send_each_alert_once() {
     step(&members);
     for program in [&old, &new] {
         for n in 0..members.len() {
-            assert!(members[n].stop(SOON).success());
+            assert!(members[n].stop().success());
             members[n].set_program(program).run();
             step(&members);
         }

@@ -3,7 +3,7 @@
 use e2e::until;
 use serde_json::{Value as Json, json};
 
-use crate::cluster::{Cluster, SOON};
+use crate::cluster::Cluster;
 use crate::namespace::{Namespace, must};
 
 /// The workload `shop`, and the right to scale it.
@@ -16,10 +16,10 @@ const SPEC: &str = "{replicas: 2, storage: {size: 64Mi}, \
 
 #[test]
 fn a_task_scales_a_deployment_up_and_down() {
-    let Some(namespace) = Namespace::new("autoscale") else { return };
+    let namespace = Namespace::new("autoscale");
     must(namespace.apply(SHOP));
     let cluster = Cluster::apply(&namespace, SPEC);
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     let script = format!(
         "stream|from().measurement('requests')\
          |k8sAutoscale().resourceNameTag('deployment').namespace('{}').max(3)\
@@ -36,7 +36,7 @@ fn a_task_scales_a_deployment_up_and_down() {
         // Both members get each point, and one of them sets the number.
         let line = format!("requests,deployment=shop load={load:?}");
         (0..2).for_each(|member| must(cluster.write(member, &line)));
-        until(SOON, &format!("a load of {load} makes {replicas} pods"), || {
+        until(&format!("a load of {load} makes {replicas} pods"), || {
             let shop = namespace.get("deployment", "shop");
             let seen =
                 (shop["spec"]["replicas"].as_u64(), shop["status"]["readyReplicas"].as_u64());

@@ -9,7 +9,7 @@ use e2e::{Receiver, until};
 use serde_json::{Value as Json, json};
 
 use super::logins::users;
-use crate::cluster::{Cluster, LONG, SOON, node, text};
+use crate::cluster::{Cluster, node, text};
 use crate::namespace::{Namespace, must};
 
 const SPEC: &str = "{replicas: 2, storage: {size: 64Mi, whenDeleted: Delete}}";
@@ -31,7 +31,7 @@ fn succeed(command: &mut Command) -> String {
 /// The script of the example's job, to be run on this host with the rights of its service account.
 fn example_job(namespace: &Namespace, volume: &Path) -> Command {
     let mut job = Command::new("timeout");
-    job.arg(LONG.as_secs().to_string());
+    job.arg(e2e::DEADLINE.as_secs().to_string());
     for document in include_str!("../../../../examples/backup.yaml").split("\n---\n") {
         let object: Json = serde_yaml::from_str(document).expect("YAML");
         match &*text(&object["kind"]) {
@@ -58,24 +58,24 @@ fn example_job(namespace: &Namespace, volume: &Path) -> Command {
 /// Runs the job while the first of two members is down, and returns its output.
 fn succeed_without_first_member(cluster: &Cluster<'_>, job: &mut Command) -> String {
     cluster.patch(&json!({"paused": true}));
-    cluster.await_condition("Ready", "Unknown", "Paused", SOON);
+    cluster.await_condition("Ready", "Unknown", "Paused");
     let pod = cluster.pod(0);
     cluster.namespace.kubectl(&["set", "image", "pod", &pod, "kapacitord=127.0.0.1:1/absent"]);
-    until(SOON, "the first member is down", || cluster.view(0).err().ok_or("it responds"));
+    until("the first member is down", || cluster.view(0).err().ok_or("it responds"));
     let said = succeed(job);
     assert!(said.starts_with("trying demo-0\ntrying demo-1\n"), "{said}");
     cluster.namespace.kubectl(&["delete", "pod", &pod]);
     cluster.patch(&json!({"paused": false}));
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     said
 }
 
 #[test]
 fn a_backup_restores_a_cluster_that_has_lost_all_volumes() {
-    let Some(namespace) = Namespace::new("backup") else { return };
+    let namespace = Namespace::new("backup");
     let receiver = Receiver::start_on(node());
     let cluster = Cluster::apply(&namespace, SPEC);
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     cluster.define_hot(2);
     cluster.define_handler(0, &receiver.url("/alerts"));
     let silence =
@@ -84,7 +84,7 @@ fn a_backup_restores_a_cluster_that_has_lost_all_volumes() {
     for (path, body) in [("/silences", silence), ("/templates", template)] {
         must(must(cluster.http(0, "POST", path, &body.to_string())).success());
     }
-    until(SOON, "the second member has the last definition", || {
+    until("the second member has the last definition", || {
         cluster.exec(1, &["kapacitor", "show-template", "any"])
     });
     let volume = tempfile::tempdir().expect("a folder");
@@ -93,11 +93,11 @@ fn a_backup_restores_a_cluster_that_has_lost_all_volumes() {
     let file = listed.split_whitespace().find(|word| word.contains(".redb")).expect("a backup");
     let old_id = cluster.cluster_id(2);
 
-    cluster.delete(LONG);
+    cluster.delete();
     cluster.await_claims(0);
     assert_eq!(job.output().expect("it runs").status.code(), Some(1), "there is no member");
     let cluster = Cluster::apply(&namespace, SPEC);
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     assert_ne!(cluster.cluster_id(2), old_id);
     let said = succeed_without_first_member(&cluster, job.env("RESTORE", file));
     assert!(said.ends_with("4 added, 0 kept\n"), "{said}");
@@ -107,14 +107,14 @@ fn a_backup_restores_a_cluster_that_has_lost_all_volumes() {
         must(cluster.exec(ordinal, &["kapacitor", "show-template", "any"]));
         must(cluster.write(ordinal, "m,host=quiet v=10 1000000000\nm,host=loud v=10 2000000000"));
     }
-    let received = receiver.wait_for(1, SOON);
+    let received = receiver.wait_for(1);
     let ids: Vec<_> = received.iter().map(|alert| &*alert.id).collect();
     assert_eq!(ids, ["loud"], "the other alert is silenced");
 }
 
 #[test]
 fn the_tools_in_a_pod_need_no_login() {
-    let Some(namespace) = Namespace::new("tools") else { return };
+    let namespace = Namespace::new("tools");
     users(&namespace, &["ann"]);
     let http = "{authEnabled: true, usersSecretRef: {name: people}}";
     let cluster = Cluster::apply(
@@ -123,6 +123,6 @@ fn the_tools_in_a_pod_need_no_login() {
     );
     cluster.wait_ready();
     assert!(succeed(&mut piped(&cluster, "backup")).starts_with("redb"));
-    let said = until(SOON, "nothing is wrong", || cluster.exec(0, &["kapacitorctl", "doctor"]));
+    let said = until("nothing is wrong", || cluster.exec(0, &["kapacitorctl", "doctor"]));
     assert!(said.starts_with("2 of 2 members responded"), "{said}");
 }

@@ -10,7 +10,7 @@ use super::maintenance::{await_roll, uids};
 use super::subscriptions::await_subscriptions;
 use super::tls::certificate;
 use super::volumes::{CLASS, growing_class, requested};
-use crate::cluster::{Cluster, LONG, SOON, text};
+use crate::cluster::{Cluster, text};
 use crate::kubectl::helm_with;
 use crate::namespace::{Namespace, must};
 
@@ -49,7 +49,7 @@ load:
 
 #[test]
 fn the_chart_installs_upgrades_tests_and_removes_a_cluster() {
-    let Some(namespace) = Namespace::new("chart") else { return };
+    let namespace = Namespace::new("chart");
     let influx = namespace.influxdb();
     influx.query("CREATE DATABASE smoke");
     influx.query(
@@ -57,11 +57,11 @@ fn the_chart_installs_upgrades_tests_and_removes_a_cluster() {
          'http://elsewhere.example:9092'",
     );
     let cluster = upgrade(&namespace, &values(2));
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     helm(&namespace, &["test", "demo", "--timeout", "60s"], "");
     upgrade(&namespace, &values(3));
-    cluster.await_sync(3, SOON);
-    until(SOON, "what the values say is on every member", || {
+    cluster.await_sync(3);
+    until("what the values say is on every member", || {
         (0..3).try_for_each(|ordinal| {
             let get =
                 |path| Ok::<_, String>(cluster.http(ordinal, "GET", path, "")?.success()?.json());
@@ -86,11 +86,11 @@ fn the_chart_installs_upgrades_tests_and_removes_a_cluster() {
         let before = uids(&cluster);
         upgrade(&namespace, &values);
         await_roll(&cluster, &before);
-        cluster.await_condition("Ready", "True", "InSync", SOON);
+        cluster.await_condition("Ready", "True", "InSync");
         helm(&namespace, &["test", "demo", "--timeout", "60s"], "");
     }
     helm(&namespace, &["uninstall", "demo"], "");
-    until(LONG, "the resource goes with its chart", || {
+    until("the resource goes with its chart", || {
         if cluster.resource().is_null() { Ok(()) } else { Err(cluster.condition("Ready").1) }
     });
     await_subscriptions(&cluster, &influx, 0);
@@ -98,7 +98,7 @@ fn the_chart_installs_upgrades_tests_and_removes_a_cluster() {
 
 #[test]
 fn an_upgrade_keeps_what_kubectl_scale_has_set() {
-    let Some(namespace) = Namespace::new("chart-scale") else { return };
+    let namespace = Namespace::new("chart-scale");
     let members_after_upgrade = |replicas: &str| {
         let cluster = upgrade(&namespace, &format!("{{stopped: true, replicas: {replicas}}}"));
         cluster.resource()["spec"]["replicas"].clone()
@@ -114,22 +114,22 @@ fn an_upgrade_keeps_what_kubectl_scale_has_set() {
 
 #[test]
 fn a_rollback_keeps_volumes_that_have_grown() {
-    let Some(namespace) = Namespace::new("chart-rollback") else { return };
+    let namespace = Namespace::new("chart-rollback");
     growing_class();
     let values =
         |size| format!("{{replicas: 1, persistence: {{size: {size}, storageClass: {CLASS}}}}}");
     let cluster = upgrade(&namespace, &values("64Mi"));
-    cluster.await_sync(1, SOON);
+    cluster.await_sync(1);
     let pods = uids(&cluster);
     upgrade(&namespace, &values("96Mi"));
     cluster.await_message("Ready", "False", "expanding volume claim");
     // What a storage driver would do.
     let grown = json!({"status": {"capacity": {"storage": "96Mi"}}}).to_string();
     namespace.kubectl(&["patch", "pvc", "data-demo-0", "--subresource=status", "-p", &grown]);
-    cluster.await_sync(1, SOON);
+    cluster.await_sync(1);
 
     helm(&namespace, &["rollback", "demo", "1"], "");
-    cluster.await_sync(1, SOON);
+    cluster.await_sync(1);
     assert_eq!(cluster.resource()["spec"]["storage"]["size"], "64Mi");
     assert_eq!(requested(&cluster), BTreeSet::from(["96Mi".to_owned()]));
     assert_eq!(uids(&cluster), pods);
@@ -137,10 +137,10 @@ fn a_rollback_keeps_volumes_that_have_grown() {
 
 #[test]
 fn helm_test_runs_the_image_that_the_operator_chose() {
-    let Some(namespace) = Namespace::new("chart-test") else { return };
+    let namespace = Namespace::new("chart-test");
     // Any user can run a member, as on OpenShift.
     let values = "{replicas: 1, persistence: {size: 64Mi}, \
                   podSecurityContext: {runAsUser: 1000680000, runAsGroup: 0, fsGroup: 1000680000}}";
-    upgrade(&namespace, values).await_sync(1, SOON);
+    upgrade(&namespace, values).await_sync(1);
     helm(&namespace, &["test", "demo", "--timeout", "60s"], "");
 }

@@ -4,7 +4,7 @@
 use e2e::until;
 use serde_json::json;
 
-use crate::cluster::{Cluster, LONG, SOON, text};
+use crate::cluster::{Cluster, text};
 use crate::namespace::Namespace;
 
 /// A ConfigMap with one file.
@@ -32,7 +32,7 @@ fn handlers(namespace: &Namespace, path: &str) {
 
 #[test]
 fn config_maps_reach_old_and_new_members_without_a_restart() {
-    let Some(namespace) = Namespace::new("config-maps") else { return };
+    let namespace = Namespace::new("config-maps");
     tasks(&namespace, 9);
     handlers(&namespace, "first");
     let cluster = Cluster::apply(
@@ -40,9 +40,9 @@ fn config_maps_reach_old_and_new_members_without_a_restart() {
         "{replicas: 2, storage: {size: 64Mi}, load: [{kind: tasks, configMapRef: {name: tasks}}, \
          {kind: handlers, configMapRef: {name: handlers}}]}",
     );
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     let await_content = |n: usize, threshold: u32, path: &str| {
-        until(LONG, &format!("{n} members have threshold {threshold} and path {path}"), || {
+        until(&format!("{n} members have threshold {threshold} and path {path}"), || {
             for ordinal in 0..n {
                 let get = |path| {
                     Ok::<_, String>(cluster.http(ordinal, "GET", path, "")?.success()?.json())
@@ -65,7 +65,7 @@ fn config_maps_reach_old_and_new_members_without_a_restart() {
     };
     let before = pods(&cluster);
     cluster.scale(3);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     await_content(3, 9, "/first");
     tasks(&namespace, 8);
     handlers(&namespace, "second");

@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 
 use super::maintenance::uids;
 use super::subscriptions::{await_subscriptions, subscribed};
-use crate::cluster::{BEST_EFFORT, Cluster, LONG, SOON, subscribing, text};
+use crate::cluster::{BEST_EFFORT, Cluster, subscribing, text};
 use crate::namespace::{Namespace, must};
 
 const TWO: &str = "{replicas: 2, storage: {size: 64Mi}}";
@@ -18,9 +18,9 @@ fn patch(namespace: &Namespace, kind: &str, name: &str, patch: &Json) {
 
 #[test]
 fn objects_that_were_changed_by_hand_are_set_back() {
-    let Some(namespace) = Namespace::new("drift") else { return };
+    let namespace = Namespace::new("drift");
     let cluster = Cluster::apply(&namespace, TWO);
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     let pods = uids(&cluster);
     let changes = [
         ("networkpolicy", "demo", "spec", json!({"ingress": [{}]})),
@@ -40,24 +40,24 @@ fn objects_that_were_changed_by_hand_are_set_back() {
         let before = namespace.get(kind, name)[field].clone();
         patch(&namespace, kind, name, &json!({ field: change }));
         cluster.annotate(&format!("change={number}"));
-        until(SOON, &format!("the {kind} is set back"), || {
+        until(&format!("the {kind} is set back"), || {
             let now = namespace.get(kind, name)[field].clone();
             if now == before { Ok(()) } else { Err(now.to_string()) }
         });
     }
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     assert_eq!(uids(&cluster), pods, "no pod has restarted");
 }
 
 #[test]
 fn a_label_that_cannot_exist_is_a_mistake() {
-    let Some(namespace) = Namespace::new("label") else { return };
+    let namespace = Namespace::new("label");
     let cluster = Cluster::apply(&namespace, TWO);
     for (field, value, says) in [
         ("service", json!({"labels": {"a b": "c"}}), "failed to apply Service demo"),
         ("taskSelector", json!({"matchLabels": {"a b": "c"}}), "spec.taskSelector"),
     ] {
-        cluster.await_sync(2, SOON);
+        cluster.await_sync(2);
         patch(&namespace, "kc", "demo", &json!({"spec": {field: value}}));
         cluster.await_message("Stalled", "True", says);
         patch(&namespace, "kc", "demo", &json!({"spec": {field: null}}));
@@ -66,15 +66,14 @@ fn a_label_that_cannot_exist_is_a_mistake() {
 
 #[test]
 fn a_deleted_secret_of_keys_is_put_back() {
-    let Some(namespace) = Namespace::new("keys") else { return };
+    let namespace = Namespace::new("keys");
     let cluster = Cluster::apply(&namespace, TWO);
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     let keys = || namespace.get("secret", "demo-cluster-keys")["data"].clone();
     let before = keys();
     namespace.kubectl(&["delete", "secret", "demo-cluster-keys"]);
     cluster.annotate("deleted=keys");
-    let after =
-        until(SOON, "the Secret is back", || Some(keys()).filter(Json::is_object).ok_or("no"));
+    let after = until("the Secret is back", || Some(keys()).filter(Json::is_object).ok_or("no"));
     assert_eq!(after, before);
 }
 
@@ -104,18 +103,18 @@ impl Drop for Partition {
 
 #[test]
 fn members_that_cannot_reach_each_other_are_not_ready() {
-    let Some(namespace) = Namespace::new("split") else { return };
+    let namespace = Namespace::new("split");
     let cluster = Cluster::apply(&namespace, TWO);
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     let partition = Partition::between(&namespace, ["demo-0", "demo-1"]);
     cluster.await_message("Ready", "False", "cannot reach");
     drop(partition);
-    cluster.await_sync(2, LONG);
+    cluster.await_sync(2);
 }
 
 #[test]
 fn a_changed_variable_reaches_the_members_and_a_missing_one_stops_no_pod() {
-    let Some(namespace) = Namespace::new("variables") else { return };
+    let namespace = Namespace::new("variables");
     namespace.kubectl(&[
         "create",
         "configmap",
@@ -124,7 +123,7 @@ fn a_changed_variable_reaches_the_members_and_a_missing_one_stops_no_pod() {
     ]);
     let spec = "{replicas: 1, storage: {size: 64Mi}, envFrom: [{configMapRef: {name: page}}]}";
     let cluster = Cluster::apply(&namespace, spec);
-    cluster.await_sync(1, SOON);
+    cluster.await_sync(1);
     let first = uids(&cluster);
     patch(
         &namespace,
@@ -133,8 +132,8 @@ fn a_changed_variable_reaches_the_members_and_a_missing_one_stops_no_pod() {
         &json!({"data": {"KAPACITOR_HTTP_LOG_ENABLED": "false"}}),
     );
     cluster.annotate("changed=page");
-    until(SOON, "the pod is replaced", || if uids(&cluster) == first { Err("no") } else { Ok(()) });
-    cluster.await_sync(1, SOON);
+    until("the pod is replaced", || if uids(&cluster) == first { Err("no") } else { Ok(()) });
+    cluster.await_sync(1);
 
     let second = uids(&cluster);
     namespace.kubectl(&["delete", "configmap", "page"]);
@@ -145,10 +144,10 @@ fn a_changed_variable_reaches_the_members_and_a_missing_one_stops_no_pod() {
 
 #[test]
 fn subscriptions_are_dropped_in_an_influxdb_that_leaves_the_spec() {
-    let Some(namespace) = Namespace::new("influx-left") else { return };
+    let namespace = Namespace::new("influx-left");
     let (cluster, influx) = subscribed(&namespace, 1);
     let await_recorded = |expected: &[&str]| {
-        until(LONG, &format!("the status records {expected:?}"), || {
+        until(&format!("the status records {expected:?}"), || {
             let recorded = cluster.resource()["status"]["influxdb"].clone();
             let all = recorded.as_array().into_iter().flatten();
             let urls: Vec<String> = all.map(|influxdb| text(&influxdb["urls"][0])).collect();
@@ -169,7 +168,7 @@ fn subscriptions_are_dropped_in_an_influxdb_that_leaves_the_spec() {
 
     // One that does not respond is given up after its deadline.
     cluster.patch(&json!({"influxdb": null}));
-    cluster.await_event("SubscriptionsOrphaned", LONG);
+    cluster.await_event("SubscriptionsOrphaned");
     await_recorded(&[]);
-    cluster.await_condition("SubscriptionsClean", "True", "", SOON);
+    cluster.await_condition("SubscriptionsClean", "True", "");
 }

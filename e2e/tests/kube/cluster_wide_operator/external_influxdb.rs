@@ -3,7 +3,7 @@
 use e2e::{Influx, Influxd, Receiver, until};
 use serde_json::json;
 
-use crate::cluster::{Cluster, LONG, SOON, node};
+use crate::cluster::{Cluster, node};
 use crate::namespace::{Namespace, must};
 
 /// Ports of the node, one for each member; the number of the pod follows.
@@ -29,7 +29,7 @@ fn await_subscribed(influx: Influx, ordinals: &[usize]) {
         .iter()
         .map(|ordinal| format!("http://{}:{PORTS}{ordinal}/subscription", node()))
         .collect();
-    until(LONG, &format!("{expected:?} are subscribed"), || {
+    until(&format!("{expected:?} are subscribed"), || {
         let all = influx.subscriptions("");
         let ours = all.iter().filter(|((db, _), _)| db == "smoke");
         let mut seen: Vec<String> = ours.flat_map(|(_, to)| to.clone()).collect();
@@ -40,8 +40,8 @@ fn await_subscribed(influx: Influx, ordinals: &[usize]) {
 
 #[test]
 fn an_influxdb_outside_reaches_each_member_at_an_address_of_its_own() {
-    let Some(namespace) = Namespace::new("external") else { return };
-    let influxd = Influxd::start_on(node()).expect("the scenarios need influxd");
+    let namespace = Namespace::new("external");
+    let influxd = Influxd::start_on(node());
     influxd.query("CREATE DATABASE smoke");
     let receiver = Receiver::start_on(node());
     (0..2).for_each(|ordinal| expose(&namespace, ordinal));
@@ -54,16 +54,16 @@ fn an_influxdb_outside_reaches_each_member_at_an_address_of_its_own() {
         influxd.url()
     );
     let cluster = Cluster::apply(&namespace, &spec);
-    cluster.await_sync(2, LONG);
+    cluster.await_sync(2);
     await_subscribed(*influxd, &[0, 1]);
 
     // Both members receive a point, and one alert is sent.
     cluster.define_hot(2);
     cluster.define_handler(0, &receiver.url("/"));
     influxd.write("smoke", "m,host=a v=10 1000000000");
-    receiver.wait_for(1, SOON);
+    receiver.wait_for(1);
     for ordinal in 0..2 {
-        until(SOON, &format!("member {ordinal} has seen the point"), || {
+        until(&format!("member {ordinal} has seen the point"), || {
             let event = cluster.http(ordinal, "GET", "/alerts/topics/hot/events/a", "")?;
             event.success().map(drop)
         });
@@ -75,7 +75,7 @@ fn an_influxdb_outside_reaches_each_member_at_an_address_of_its_own() {
 
     // A removed member is unsubscribed.
     cluster.scale(1);
-    cluster.await_sync(1, LONG);
-    cluster.await_recorded(1, LONG);
+    cluster.await_sync(1);
+    cluster.await_recorded(1);
     await_subscribed(*influxd, &[0]);
 }

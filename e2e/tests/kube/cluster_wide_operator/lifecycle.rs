@@ -1,6 +1,6 @@
 //! A cluster is made, deleted, made again; two do not mix; mistakes are refused.
 
-use crate::cluster::{Cluster, LONG, SOON};
+use crate::cluster::Cluster;
 use crate::namespace::Namespace;
 
 /// Small volumes, a delay that a test can wait for.
@@ -8,9 +8,9 @@ pub(crate) const THREE: &str = "{replicas: 3, alert: {delayPerMember: 2s}, stora
 
 #[test]
 fn three_members_become_one_cluster_under_their_stable_names() {
-    let Some(namespace) = Namespace::new("create") else { return };
+    let namespace = Namespace::new("create");
     let cluster = Cluster::apply(&namespace, THREE);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     cluster.cluster_id(3);
     for ordinal in 0..3 {
         let list = cluster.exec(ordinal, &["kapacitorctl", "member", "list"]);
@@ -29,32 +29,32 @@ fn three_members_become_one_cluster_under_their_stable_names() {
 
 #[test]
 fn a_recreated_cluster_has_the_same_members() {
-    let Some(namespace) = Namespace::new("recreate") else { return };
+    let namespace = Namespace::new("recreate");
     let cluster = Cluster::apply(&namespace, THREE);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     let before = (cluster.cluster_id(3), cluster.member_ids(3));
-    cluster.delete(SOON);
+    cluster.delete();
     // storage.whenDeleted is Retain: the volumes, and so the members, are the same.
     cluster.apply_spec(THREE).expect("the resource is taken");
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     assert_eq!((cluster.cluster_id(3), cluster.member_ids(3)), before);
 }
 
 #[test]
 fn two_clusters_of_one_name_stay_apart() {
-    let Some(one) = Namespace::new("twins") else { return };
-    let Some(two) = Namespace::new("twins") else { return };
+    let one = Namespace::new("twins");
+    let two = Namespace::new("twins");
     let spec = "{replicas: 2, storage: {size: 64Mi}}";
     let here = Cluster::apply(&one, spec);
     let there = Cluster::apply(&two, spec);
-    here.await_sync(2, SOON);
-    there.await_sync(2, SOON);
+    here.await_sync(2);
+    there.await_sync(2);
     assert_ne!(here.cluster_id(2), there.cluster_id(2));
 }
 
 #[test]
 fn mistakes_are_refused_with_what_to_change() {
-    let Some(namespace) = Namespace::new("mistakes") else { return };
+    let namespace = Namespace::new("mistakes");
     let cluster = Cluster { namespace: &namespace, name: "demo" };
     let digest = format!("sha256:{}", "0".repeat(64));
     let both = format!("{{image: {{tag: a, digest: '{digest}'}}}}");
@@ -94,24 +94,24 @@ fn mistakes_are_refused_with_what_to_change() {
 
 #[test]
 fn the_status_says_why_a_pod_cannot_run() {
-    let Some(namespace) = Namespace::new("stuck") else { return };
+    let namespace = Namespace::new("stuck");
     let one = "replicas: 1, storage: {size: 64Mi}";
     let cluster = Cluster::apply(&namespace, &format!("{{{one}, image: {{tag: none-such}}}}"));
-    cluster.await_condition("Stalled", "True", "PodStuck", SOON);
-    cluster.await_event("PodStuck", SOON);
+    cluster.await_condition("Stalled", "True", "PodStuck");
+    cluster.await_event("PodStuck");
     let apply = |more: &str| cluster.apply_spec(&format!("{{{one}, {more}}}")).expect(more);
     apply("extraConfig: '[smpt]'");
     cluster.await_message("Stalled", "True", "smpt");
     apply("load: [{kind: tasks, configMapRef: {name: later}}]");
     cluster.await_message("Stalled", "True", "ConfigMap later does not exist");
     namespace.kubectl(&["create", "configmap", "later"]);
-    cluster.await_sync(1, LONG);
-    cluster.await_condition("Stalled", "False", "", SOON);
+    cluster.await_sync(1);
+    cluster.await_condition("Stalled", "False", "");
 }
 
 #[test]
 fn an_object_of_another_application_is_left_alone() {
-    let Some(namespace) = Namespace::new("foreign") else { return };
+    let namespace = Namespace::new("foreign");
     namespace.kubectl(&["create", "service", "clusterip", "demo", "--tcp=80"]);
     let cluster = Cluster::apply(&namespace, "{replicas: 1, storage: {size: 64Mi}}");
     cluster.await_message("Stalled", "True", "Service demo already exists");
@@ -121,12 +121,12 @@ fn an_object_of_another_application_is_left_alone() {
 
 #[test]
 fn the_built_in_roles_include_clusters() {
-    let Some(namespace) = Namespace::new("roles") else { return };
+    let namespace = Namespace::new("roles");
     for (role, may_change) in [("view", false), ("edit", true), ("admin", true)] {
         let flags = [format!("--clusterrole={role}"), format!("--user={role}")];
         namespace.kubectl(&["create", "rolebinding", role, &flags[0], &flags[1]]);
         let may = |verb| namespace.try_kubectl(&["auth", "can-i", verb, "kc", "--as", role]);
-        e2e::until(SOON, &format!("{role} may list clusters"), || may("list"));
+        e2e::until(&format!("{role} may list clusters"), || may("list"));
         assert_eq!(may("create").is_ok(), may_change, "{role}");
     }
 }

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::maintenance::{await_roll, uids};
 use super::tls::await_sync_by_exec;
-use crate::cluster::{BEST_EFFORT, Cluster, LONG, SOON, subscribing, text};
+use crate::cluster::{BEST_EFFORT, Cluster, subscribing, text};
 use crate::namespace::{Namespace, must};
 
 /// `Authorization` of ann with the password sesame, of ann with another one, and of bob.
@@ -39,7 +39,7 @@ fn await_subscribers(cluster: &Cluster<'_>, influx: Influx, n: usize) {
     let expected: BTreeSet<(bool, String)> = (0..n)
         .map(|ordinal| (true, format!("{}:9092/subscription", cluster.host(ordinal))))
         .collect();
-    until(LONG, &format!("{n} members are subscribed with a token"), || {
+    until(&format!("{n} members are subscribed with a token"), || {
         let all = influx.subscriptions_with_tokens("");
         let ours = all.into_iter().filter(|((db, _), _)| db == "smoke").flat_map(|(_, to)| to);
         let seen = ours.map(|destination| {
@@ -58,18 +58,18 @@ fn await_subscribers(cluster: &Cluster<'_>, influx: Influx, n: usize) {
 
 #[test]
 fn logins_are_turned_on_and_off_in_a_running_cluster() {
-    let Some(namespace) = Namespace::new("logins") else { return };
+    let namespace = Namespace::new("logins");
     let influx = namespace.influxdb();
     influx.query("CREATE DATABASE smoke");
     let cluster = Cluster::apply(&namespace, &subscribing(2, BEST_EFFORT, ""));
-    cluster.await_sync(2, LONG);
+    cluster.await_sync(2);
     await_subscribers(&cluster, influx, 2);
     let ids = cluster.member_ids(2);
     let before = uids(&cluster);
 
     let locked = json!({"http": {"authEnabled": true, "usersSecretRef": {"name": "people"}}});
     cluster.patch(&locked);
-    cluster.await_condition("Stalled", "True", "MissingDependency", SOON);
+    cluster.await_condition("Stalled", "True", "MissingDependency");
     assert_eq!(uids(&cluster), before, "nothing changes before the users are there");
     users(&namespace, &["ann"]);
     await_roll(&cluster, &before);
@@ -86,7 +86,7 @@ fn logins_are_turned_on_and_off_in_a_running_cluster() {
     }
     await_subscribers(&cluster, influx, 2);
     for ordinal in 0..2 {
-        until(SOON, &format!("points reach member {ordinal}"), || {
+        until(&format!("points reach member {ordinal}"), || {
             // The member misses points that come before InfluxDB has connected again.
             influx.write("smoke", "m v=1 1000000000");
             let said = cluster.exec(ordinal, &["kapacitor", "stats", "ingress"])?;
@@ -99,21 +99,21 @@ fn logins_are_turned_on_and_off_in_a_running_cluster() {
     let old = key();
     let before = uids(&cluster);
     namespace.kubectl(&["delete", "secret", "demo-admin-key"]);
-    until(SOON, "there is another key", || match key() {
+    until("there is another key", || match key() {
         new if new == old || new == "?" => Err(new),
         _ => Ok(()),
     });
     cluster.scale(3);
-    cluster.await_recorded(3, LONG);
+    cluster.await_recorded(3);
     await_sync_by_exec(&cluster, 3);
     await_subscribers(&cluster, influx, 3);
     cluster.scale(2);
-    cluster.await_recorded(2, LONG);
+    cluster.await_recorded(2);
     await_sync_by_exec(&cluster, 2);
     await_subscribers(&cluster, influx, 2);
 
     users(&namespace, &["ann", "bob"]);
-    until(LONG, "both members know bob", || {
+    until("both members know bob", || {
         (0..2).try_for_each(|ordinal| match answer(&cluster, ordinal, "/tasks", BOB)? {
             200 => Ok(()),
             status => Err(format!("member {ordinal} says {status}")),
@@ -123,7 +123,7 @@ fn logins_are_turned_on_and_off_in_a_running_cluster() {
 
     cluster.patch(&json!({"http": null}));
     await_roll(&cluster, &before);
-    cluster.await_sync(2, LONG);
+    cluster.await_sync(2);
     await_subscribers(&cluster, influx, 2);
     assert_eq!(cluster.member_ids(2), ids, "they have the same IDs");
 }

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::lifecycle::THREE;
 use super::subscriptions::{await_subscriptions, subscribed};
-use crate::cluster::{Cluster, LONG, SOON, text};
+use crate::cluster::{Cluster, text};
 use crate::kubectl::kubectl_with;
 use crate::namespace::Namespace;
 
@@ -21,7 +21,7 @@ pub(crate) fn uids(cluster: &Cluster<'_>) -> BTreeMap<String, String> {
 
 /// Waits until every pod was replaced; never more than one member at a time may be unavailable.
 pub(crate) fn await_roll(cluster: &Cluster<'_>, before: &BTreeMap<String, String>) {
-    until(LONG, "every pod is replaced, one at a time", || {
+    until("every pod is replaced, one at a time", || {
         let pods = cluster.namespace.list("pods");
         let ready = pods
             .iter()
@@ -38,14 +38,14 @@ pub(crate) fn await_roll(cluster: &Cluster<'_>, before: &BTreeMap<String, String
 
 #[test]
 fn changes_of_configuration_and_image_roll_one_at_a_time() {
-    let Some(namespace) = Namespace::new("roll") else { return };
+    let namespace = Namespace::new("roll");
     let cluster = Cluster::apply(&namespace, THREE);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     let before = uids(&cluster);
     let ids = (cluster.cluster_id(3), cluster.member_ids(3));
     cluster.patch(&json!({"alert": {"delayPerMember": "3s"}}));
     await_roll(&cluster, &before);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     assert_eq!((cluster.cluster_id(3), cluster.member_ids(3)), ids, "membership is unchanged");
 
     // The same programs under another name. `Ready` means that the change is rolled out.
@@ -59,19 +59,19 @@ fn changes_of_configuration_and_image_roll_one_at_a_time() {
 
 #[test]
 fn an_image_that_never_starts_stops_at_the_first_pod_and_can_be_taken_back() {
-    let Some(namespace) = Namespace::new("bad-image") else { return };
+    let namespace = Namespace::new("bad-image");
     let cluster = Cluster::apply(&namespace, THREE);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     let mut before = uids(&cluster);
     let ids = cluster.member_ids(3);
     cluster.patch(&json!({"image": {"tag": "missing", "pullPolicy": "Never"}}));
-    until(SOON, "the last pod is replaced and does not start", || {
+    until("the last pod is replaced and does not start", || {
         let pod = namespace.get("pod", "demo-2");
         let waits = &pod["status"]["containerStatuses"][0]["state"]["waiting"]["reason"];
         if waits == "ErrImageNeverPull" { Ok(()) } else { Err(waits.to_string()) }
     });
-    cluster.await_condition("Stalled", "True", "PodStuck", SOON);
-    cluster.await_condition("Ready", "False", "PodStuck", SOON);
+    cluster.await_condition("Stalled", "True", "PodStuck");
+    cluster.await_condition("Ready", "False", "PodStuck");
     before.remove("demo-2").expect("there were three");
     let others_stay = || {
         let mut now = uids(&cluster);
@@ -80,19 +80,19 @@ fn an_image_that_never_starts_stops_at_the_first_pod_and_can_be_taken_back() {
     };
     holds(Duration::from_secs(8), "the roll stops there", others_stay);
     cluster.patch(&json!({"image": null}));
-    cluster.await_sync(3, LONG);
+    cluster.await_sync(3);
     others_stay().expect("no other pod was changed");
     assert_eq!(cluster.member_ids(3), ids);
 }
 
 #[test]
 fn an_eviction_respects_the_budget() {
-    let Some(namespace) = Namespace::new("eviction") else { return };
+    let namespace = Namespace::new("eviction");
     let cluster = Cluster::apply(&namespace, THREE);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     let ids = cluster.member_ids(3);
     let await_budget = || {
-        until(SOON, "the budget allows one", || {
+        until("the budget allows one", || {
             let status = namespace.get("pdb", "demo")["status"].clone();
             if status["disruptionsAllowed"] == 1 { Ok(()) } else { Err(status.to_string()) }
         });
@@ -108,43 +108,43 @@ fn an_eviction_respects_the_budget() {
     evict(0).expect("the first may go");
     let said = evict(1).expect_err("the second may not go at the same time");
     assert!(said.contains("disruption budget"), "{said}");
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     await_budget();
     evict(1).expect("once all are there again the next may go");
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     assert_eq!(cluster.member_ids(3), ids);
 }
 
 #[test]
 fn a_paused_cluster_is_not_changed_but_can_be_deleted() {
-    let Some(namespace) = Namespace::new("paused") else { return };
+    let namespace = Namespace::new("paused");
     let cluster = Cluster::apply(&namespace, "{replicas: 2, storage: {size: 64Mi}}");
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     cluster.patch(&json!({"paused": true, "replicas": 3}));
-    cluster.await_condition("Ready", "Unknown", "Paused", SOON);
+    cluster.await_condition("Ready", "Unknown", "Paused");
     holds(Duration::from_secs(5), "no member is added while paused", || {
         let pods = cluster.pods();
         if pods.len() == 2 { Ok(()) } else { Err(format!("{pods:?}")) }
     });
     cluster.patch(&json!({"paused": false}));
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     cluster.patch(&json!({"paused": true}));
-    cluster.await_condition("Ready", "Unknown", "Paused", SOON);
-    cluster.delete(SOON);
+    cluster.await_condition("Ready", "Unknown", "Paused");
+    cluster.delete();
 }
 
 #[test]
 fn a_stopped_cluster_starts_again_with_the_same_members() {
-    let Some(namespace) = Namespace::new("stopped") else { return };
+    let namespace = Namespace::new("stopped");
     let (cluster, influx) = subscribed(&namespace, 3);
     let ids = (cluster.cluster_id(3), cluster.member_ids(3));
     cluster.scale(0);
-    cluster.await_stopped(SOON);
+    cluster.await_stopped();
     assert!(cluster.pods().is_empty());
     await_subscriptions(&cluster, &influx, 0);
     cluster.await_claims(3);
     cluster.scale(3);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     await_subscriptions(&cluster, &influx, 3);
     assert_eq!((cluster.cluster_id(3), cluster.member_ids(3)), ids);
 }

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use e2e::{http, until};
 use serde_json::{Value as Json, json};
 
-use crate::cluster::{Cluster, SOON, text};
+use crate::cluster::{Cluster, text};
 use crate::kubectl::list;
 use crate::namespace::{Namespace, must};
 use crate::operator::SYSTEM;
@@ -24,7 +24,7 @@ fn apply(namespace: &Namespace, kind: &str, name: &str, spec: &str) {
 
 /// Waits until the current generation has this reason, and returns the resource.
 fn await_reason(namespace: &Namespace, kind: &str, name: &str, reason: &str) -> Json {
-    until(SOON, &format!("{name} is {reason}"), || {
+    until(&format!("{name} is {reason}"), || {
         let resource = namespace.get(kind, name);
         let status = &resource["status"];
         let is_current = status["observedGeneration"] == resource["metadata"]["generation"];
@@ -53,12 +53,12 @@ fn metrics() -> String {
 
 #[test]
 fn a_rule_that_does_not_work_is_loud_until_it_is_corrected() {
-    let Some(namespace) = Namespace::new("rules") else { return };
+    let namespace = Namespace::new("rules");
     let cluster = Cluster::apply(
         &namespace,
         "{replicas: 2, storage: {size: 64Mi}, cluster: {taskMembers: 1}}",
     );
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     let broken = [
         ("KapacitorTask", "typo", TYPO, "Failing"),
         ("KapacitorHandler", "slack", "{topic: other, kind: slack}", "NotConfigured"),
@@ -84,8 +84,8 @@ fn a_rule_that_does_not_work_is_loud_until_it_is_corrected() {
             "definition_ready{{kind=\"{kind}\",name=\"{name}\",namespace=\"{}\",reason=\"{reason}\"}} 0",
             namespace.name
         );
-        until(SOON, &series, || metrics().contains(&series).then_some(()).ok_or("it is missing"));
-        until(SOON, &format!("{name} has one event"), || {
+        until(&series, || metrics().contains(&series).then_some(()).ok_or("it is missing"));
+        until(&format!("{name} has one event"), || {
             let events = namespace
                 .events()
                 .into_iter()
@@ -115,7 +115,7 @@ fn a_rule_that_does_not_work_is_loud_until_it_is_corrected() {
         (TYPO, true, "Pending"),
     ] {
         cluster.patch(&json!({"paused": paused}));
-        cluster.await_condition("Ready", if paused { "Unknown" } else { "True" }, "", SOON);
+        cluster.await_condition("Ready", if paused { "Unknown" } else { "True" }, "");
         apply(&namespace, "KapacitorTask", "hot", spec);
         let status = &await_reason(&namespace, "kt", "hot", reason)["status"];
         let has_counts = status["members"] == "1/1" && status["firing"] == 1;
@@ -125,9 +125,9 @@ fn a_rule_that_does_not_work_is_loud_until_it_is_corrected() {
 
 #[test]
 fn one_command_installs_the_library_and_its_rules_are_ready() {
-    let Some(namespace) = Namespace::new("library") else { return };
+    let namespace = Namespace::new("library");
     let cluster = Cluster::apply(&namespace, "{replicas: 2, storage: {size: 64Mi}}");
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     let library = e2e::program::root().join("library");
     namespace.kubectl(&["apply", "-f", &library.join("kubernetes.yaml").to_string_lossy()]);
     let rules = namespace.names("kt");

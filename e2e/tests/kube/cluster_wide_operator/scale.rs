@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::lifecycle::THREE;
 use super::subscriptions::{await_subscriptions, subscribed};
-use crate::cluster::{Cluster, LONG, SOON, UNSHARED, hot};
+use crate::cluster::{Cluster, UNSHARED, hot};
 use crate::kubectl::kubectl;
 use crate::namespace::Namespace;
 
@@ -16,12 +16,12 @@ const ONE: &str = "{replicas: 1, alert: {delayPerMember: 2s}, storage: {size: 64
 
 #[test]
 fn scaling_down_removes_each_member_before_its_pod() {
-    let Some(namespace) = Namespace::new("shrink") else { return };
+    let namespace = Namespace::new("shrink");
     let (cluster, influx) = subscribed(&namespace, 5);
     let ids = cluster.member_ids(5);
     cluster.scale(3);
     // A member without a pod is on no member list: checked at each step, not only at the end.
-    until(LONG, "three are in sync", || {
+    until("three are in sync", || {
         let pods = cluster.pods();
         let view = cluster.view(0)?;
         let listed: Vec<String> = view["members"]
@@ -41,8 +41,8 @@ fn scaling_down_removes_each_member_before_its_pod() {
             Err(format!("{seen:?}"))
         }
     });
-    cluster.await_sync(3, SOON);
-    cluster.await_recorded(3, SOON);
+    cluster.await_sync(3);
+    cluster.await_recorded(3);
     await_subscriptions(&cluster, &influx, 3);
     cluster.await_claims(3);
     let events = namespace.events().into_iter().filter(|(_, reason, _)| reason == "MemberRemoved");
@@ -52,44 +52,44 @@ fn scaling_down_removes_each_member_before_its_pod() {
 
 #[test]
 fn a_new_volume_makes_a_new_member_and_a_retained_one_brings_back_the_old() {
-    let Some(namespace) = Namespace::new("regrow") else { return };
+    let namespace = Namespace::new("regrow");
     let cluster = Cluster::apply(&namespace, THREE);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     let before = cluster.member_ids(3);
     cluster.scale(2);
-    cluster.await_sync(2, SOON);
-    cluster.await_recorded(2, SOON);
+    cluster.await_sync(2);
+    cluster.await_recorded(2);
     cluster.scale(3);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     let after = cluster.member_ids(3);
     assert_ne!(before[&2], after[&2], "a new volume is a new member");
     assert_eq!((&before[&0], &before[&1]), (&after[&0], &after[&1]));
 
     cluster.patch(&json!({"replicas": 2, "storage": {"whenScaled": "Retain"}}));
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     cluster.await_claims(3);
     cluster.scale(3);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     assert_eq!(cluster.member_ids(3), after, "the member with the retained volume is back");
 }
 
 #[test]
 fn a_cluster_shrinks_to_one_member_and_grows_again() {
-    let Some(namespace) = Namespace::new("up-and-down") else { return };
+    let namespace = Namespace::new("up-and-down");
     let cluster = Cluster::apply(&namespace, ONE);
     for n in [1, 3, 1, 3] {
         cluster.scale(n);
-        cluster.await_sync(n, LONG);
-        cluster.await_recorded(n, LONG);
+        cluster.await_sync(n);
+        cluster.await_recorded(n);
     }
     cluster.cluster_id(3);
 }
 
 #[test]
 fn the_scale_subresource_tells_what_an_autoscaler_needs() {
-    let Some(namespace) = Namespace::new("subresource") else { return };
+    let namespace = Namespace::new("subresource");
     let cluster = Cluster::apply(&namespace, ONE);
-    cluster.await_sync(1, SOON);
+    cluster.await_sync(1);
     let path = format!(
         "/apis/kapacitor.dev/v1alpha1/namespaces/{}/kapacitorclusters/demo/scale",
         namespace.name
@@ -103,18 +103,18 @@ fn the_scale_subresource_tells_what_an_autoscaler_needs() {
     let scaled = json!({"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": scale["metadata"], "spec": {"replicas": 2}});
     crate::kubectl::kubectl_with(&["replace", "--raw", &path, "-f", "-"], &scaled.to_string())
         .expect("the scale is taken");
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
 }
 
 #[test]
 fn raising_replicas_during_a_removal_keeps_the_other_members() {
-    let Some(namespace) = Namespace::new("undo-removal") else { return };
+    let namespace = Namespace::new("undo-removal");
     let (cluster, influx) = subscribed(&namespace, 3);
     let before = cluster.member_ids(3);
     cluster.scale(2);
-    cluster.await_event("MemberRemoved", SOON);
+    cluster.await_event("MemberRemoved");
     cluster.scale(3);
-    cluster.await_sync(3, LONG);
+    cluster.await_sync(3);
     await_subscriptions(&cluster, &influx, 3);
     let after = cluster.member_ids(3);
     assert_eq!((&before[&0], &before[&1]), (&after[&0], &after[&1]));
@@ -122,66 +122,66 @@ fn raising_replicas_during_a_removal_keeps_the_other_members() {
 
 #[test]
 fn a_dead_member_can_be_scaled_away() {
-    let Some(namespace) = Namespace::new("dead-leaver") else { return };
+    let namespace = Namespace::new("dead-leaver");
     let cluster = Cluster::apply(&namespace, THREE);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     let gone = cluster.member_ids(3)[&2].clone();
     // Only the last pod is updated, and it is never scheduled again.
     let nowhere = json!({"spec": {"nodeSelector": {"none": "such"}}});
     cluster.patch(&json!({"updateStrategy": {"partition": 2}, "podTemplate": nowhere}));
-    until(SOON, "the last pod is pending", || {
+    until("the last pod is pending", || {
         let phase = namespace.get("pod", "demo-2")["status"]["phase"].clone();
         if phase == "Pending" { Ok(()) } else { Err(phase) }
     });
     cluster.scale(2);
-    cluster.await_sync(2, LONG);
+    cluster.await_sync(2);
     let ids = cluster.member_ids(2);
     assert!(!ids.values().any(|id| *id == gone));
-    cluster.await_recorded(2, LONG);
+    cluster.await_recorded(2);
     cluster.await_claims(2);
 }
 
 #[test]
 fn a_removal_finishes_although_another_member_restarts() {
-    let Some(namespace) = Namespace::new("survivor") else { return };
+    let namespace = Namespace::new("survivor");
     let cluster = Cluster::apply(&namespace, THREE);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     let before = cluster.member_ids(3);
     cluster.scale(2);
     namespace.kubectl(&["delete", "pod", "demo-0", "--wait=false"]);
-    cluster.await_sync(2, LONG);
+    cluster.await_sync(2);
     let after = cluster.member_ids(2);
     assert_eq!(after, BTreeMap::from([(0, before[&0].clone()), (1, before[&1].clone())]));
 }
 
 #[test]
 fn tasks_found_nowhere_else_hold_a_removal_until_it_is_allowed() {
-    let Some(namespace) = Namespace::new("task-loss") else { return };
+    let namespace = Namespace::new("task-loss");
     let cluster =
         Cluster::apply(&namespace, &format!("{}, {UNSHARED}}}", &THREE[..THREE.len() - 1]));
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     cluster.define(2, &hot());
     cluster.scale(2);
-    cluster.await_condition("Stalled", "True", "MembershipBlocked", SOON);
+    cluster.await_condition("Stalled", "True", "MembershipBlocked");
     assert_eq!(cluster.member_ids(3).len(), 3, "it stays");
     cluster.annotate("kapacitor.dev/allow-task-loss=true");
-    cluster.await_sync(2, LONG);
+    cluster.await_sync(2);
 }
 
 #[test]
 fn a_set_scaled_by_hand_is_put_back_and_no_member_is_lost() {
-    let Some(namespace) = Namespace::new("by-hand") else { return };
+    let namespace = Namespace::new("by-hand");
     let cluster = Cluster::apply(&namespace, THREE);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     let before = (cluster.cluster_id(3), cluster.member_ids(3));
     for stray in ["1", "4", "0"] {
         namespace.kubectl(&["scale", "sts", "demo", &format!("--replicas={stray}")]);
-        until(SOON, "the set has three again", || {
+        until("the set has three again", || {
             let n = namespace.get("sts", "demo")["spec"]["replicas"].as_u64();
             if n == Some(3) { Ok(()) } else { Err(format!("{n:?}")) }
         });
-        cluster.await_pods(3, SOON);
-        cluster.await_sync(3, SOON);
+        cluster.await_pods(3);
+        cluster.await_sync(3);
         assert_eq!((cluster.cluster_id(3), cluster.member_ids(3)), before, "after {stray}");
     }
 }

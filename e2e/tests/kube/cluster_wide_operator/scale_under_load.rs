@@ -7,7 +7,7 @@ use std::time::Duration;
 use e2e::{Events, Load, Receiver, repeated, until};
 use serde_json::json;
 
-use crate::cluster::{BEST_EFFORT, Cluster, LONG, SOON, node, subscribing};
+use crate::cluster::{BEST_EFFORT, Cluster, node, subscribing};
 use crate::namespace::{Namespace, must};
 
 /// Alerts a second, each raised by every member that runs the task.
@@ -35,13 +35,13 @@ pub(super) static TURN: Mutex<()> = Mutex::new(());
 
 fn three_to_five_to_two(test: &str, delay_seconds: u64) {
     let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
-    let Some(namespace) = Namespace::new(test) else { return };
+    let namespace = Namespace::new(test);
     let influx = namespace.influxdb();
     influx.query("CREATE DATABASE smoke");
     let receiver = Receiver::start_on(node());
     let alert = format!("alert: {{delayPerMember: {delay_seconds}s}}");
     let cluster = Cluster::apply(&namespace, &subscribing(3, BEST_EFFORT, &alert));
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     let task = json!({
         "id": "t0", "type": "stream", "status": "enabled", "script": Load::script(0),
         "dbrps": [{"db": "telegraf", "rp": "autogen"}],
@@ -57,7 +57,7 @@ fn three_to_five_to_two(test: &str, delay_seconds: u64) {
     cluster.define(0, &task);
     cluster.await_task("t0", 3);
     send(0, "/alerts/topics/t0/handlers", &handler);
-    until(SOON, "the handler is on every member", || {
+    until("the handler is on every member", || {
         (0..3).try_for_each(|ordinal| {
             cluster.http(ordinal, "GET", "/alerts/topics/t0/handlers/tell", "")?.success().map(drop)
         })
@@ -69,16 +69,16 @@ fn three_to_five_to_two(test: &str, delay_seconds: u64) {
     let write_to = |n: usize| load.set(&events, &(0..n).map(address).collect::<Vec<_>>());
     write_to(3);
     cluster.scale(5);
-    cluster.await_sync(5, LONG);
+    cluster.await_sync(5);
     cluster.await_task("t0", 5);
     write_to(5);
     cluster.scale(2);
-    cluster.await_sync(2, LONG);
-    cluster.await_recorded(2, LONG);
-    cluster.await_subscriptions(&influx, 2, SOON);
+    cluster.await_sync(2);
+    cluster.await_recorded(2);
+    cluster.await_subscriptions(&influx, 2);
     load.stop();
     assert!(events.taken() > 0, "something was written");
-    events.all_received(&receiver, LONG);
+    events.all_received(&receiver);
     receiver.settle(Duration::from_secs(delay_seconds + 2));
     // No member crashed and no link was cut: each event was sent once.
     let twice = repeated(&receiver);

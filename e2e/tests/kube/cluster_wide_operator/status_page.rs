@@ -9,7 +9,7 @@ use e2e::http::{self, Answer};
 use e2e::until;
 
 use super::chart::upgrade;
-use crate::cluster::{SOON, node, text};
+use crate::cluster::{node, text};
 use crate::namespace::{Namespace, must};
 
 /// Browsers leave the default port out of `Origin`.
@@ -44,7 +44,7 @@ impl Browser {
 
     /// Opens a page, and submits its form.
     fn submit(&self, page: &str, action: &str, fields: &str) -> Answer {
-        let token = until(SOON, &format!("{page} has a form"), || {
+        let token = until(&format!("{page} has a form"), || {
             let html = self.send("GET", page, "")?.success()?.text();
             let (_, rest) = html.split_once(r#"name="token" value=""#).ok_or("it has no token")?;
             Ok::<_, String>(rest.split('"').next().unwrap_or_default().to_owned())
@@ -55,9 +55,9 @@ impl Browser {
 
 #[test]
 fn silences_and_acknowledgements_work_under_the_external_name() {
-    let Some(namespace) = Namespace::new("page") else { return };
+    let namespace = Namespace::new("page");
     let cluster = upgrade(&namespace, VALUES);
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     cluster.define_hot(2);
     let now = UNIX_EPOCH.elapsed().expect("it is after 1970").as_nanos();
     for ordinal in 0..2 {
@@ -79,7 +79,7 @@ fn silences_and_acknowledgements_work_under_the_external_name() {
         assert_eq!(stranger.submit(page, action, fields).status, 403, "{action}");
         let answer = browser.submit(page, action, fields);
         assert_eq!(answer.status, 303, "{action}: {}", answer.text());
-        until(SOON, &format!("both members list one of {list}"), || {
+        until(&format!("both members list one of {list}"), || {
             (0..2).try_for_each(|ordinal| {
                 let all = cluster.http(ordinal, "GET", &format!("/{list}"), "")?.success()?.json();
                 let count = all[list].as_array().map(Vec::len);
@@ -89,7 +89,7 @@ fn silences_and_acknowledgements_work_under_the_external_name() {
     }
 
     upgrade(&namespace, &VALUES.replace("NodePort", "ClusterIP"));
-    until(SOON, "the port on the node is closed again", || {
+    until("the port on the node is closed again", || {
         let spec = &namespace.get("service", "demo")["spec"];
         if spec["ports"][0]["nodePort"].is_null() { Ok(()) } else { Err(spec.to_string()) }
     });

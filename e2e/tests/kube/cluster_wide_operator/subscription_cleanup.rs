@@ -6,7 +6,7 @@ use e2e::{holds, until};
 use serde_json::json;
 
 use super::subscriptions::subscribed;
-use crate::cluster::{BEST_EFFORT, Cluster, LONG, SOON, subscribing};
+use crate::cluster::{BEST_EFFORT, Cluster, subscribing};
 use crate::kubectl::{get, kubectl};
 use crate::namespace::{Namespace, must};
 use crate::operator::SYSTEM;
@@ -27,18 +27,18 @@ fn signed_in() -> String {
 }
 
 fn await_gone(cluster: &Cluster<'_>) {
-    until(SOON, "the resource is gone", || {
+    until("the resource is gone", || {
         if cluster.resource().is_null() { Ok(()) } else { Err(cluster.condition("Ready").1) }
     });
 }
 
 #[test]
 fn a_deletion_while_influxdb_is_away_follows_the_cleanup_policy() {
-    let Some(namespace) = Namespace::new("orphans") else { return };
+    let namespace = Namespace::new("orphans");
     let (cluster, _) = subscribed(&namespace, 1);
     let id = cluster.member_ids(1)[&0].clone();
     namespace.stop_influxdb();
-    cluster.delete(LONG);
+    cluster.delete();
     let events = namespace.events();
     let orphaned = events.iter().find(|(_, reason, _)| reason == "SubscriptionsOrphaned");
     let (.., note) = orphaned.unwrap_or_else(|| panic!("a warning is left: {events:?}"));
@@ -48,13 +48,13 @@ fn a_deletion_while_influxdb_is_away_follows_the_cleanup_policy() {
     let influx = namespace.influxdb();
     influx.query("CREATE DATABASE smoke");
     must(cluster.apply_spec(&subscribing(1, "{policy: Required}", "")));
-    cluster.await_sync(1, LONG);
-    cluster.await_subscriptions(&influx, 1, LONG);
+    cluster.await_sync(1);
+    cluster.await_subscriptions(&influx, 1);
     namespace.stop_influxdb();
     namespace.kubectl(&["delete", "kc", "demo", "--wait=false"]);
-    cluster.await_pods(0, LONG);
-    cluster.await_condition("Ready", "False", "Deleting", SOON);
-    cluster.await_condition("SubscriptionsClean", "False", "", SOON);
+    cluster.await_pods(0);
+    cluster.await_condition("Ready", "False", "Deleting");
+    cluster.await_condition("SubscriptionsClean", "False", "");
     holds(Duration::from_secs(12), "Required holds the resource", || {
         if cluster.resource().is_null() { Err("it is gone") } else { Ok(()) }
     });
@@ -65,16 +65,16 @@ fn a_deletion_while_influxdb_is_away_follows_the_cleanup_policy() {
 /// The finalizer must not hold a namespace for ever when its Secret and its InfluxDB go first.
 #[test]
 fn a_namespace_can_be_deleted_after_the_secret_of_its_login() {
-    let Some(namespace) = Namespace::new("delete-all") else { return };
+    let namespace = Namespace::new("delete-all");
     let influx = namespace.influxdb();
     influx.query("CREATE DATABASE smoke");
     login(&namespace, "somebody", "secret");
     let cluster = Cluster::apply(&namespace, &signed_in());
-    cluster.await_sync(1, LONG);
-    cluster.await_subscriptions(&influx, 1, LONG);
+    cluster.await_sync(1);
+    cluster.await_subscriptions(&influx, 1);
     namespace.kubectl(&["delete", "secret", "login"]);
     must(kubectl(&["delete", "namespace", &namespace.name, "--wait=false"]));
-    until(LONG, "the namespace is gone", || {
+    until("the namespace is gone", || {
         let left = get(&["namespace", &namespace.name]);
         if left.is_null() { Ok(()) } else { Err(left["status"].to_string()) }
     });
@@ -82,7 +82,7 @@ fn a_namespace_can_be_deleted_after_the_secret_of_its_login() {
 
 #[test]
 fn a_refused_login_shows_as_a_problem_until_it_is_right() {
-    let Some(namespace) = Namespace::new("wrong-login") else { return };
+    let namespace = Namespace::new("wrong-login");
     namespace.influxdb();
     namespace.kubectl(&["set", "env", "deployment/influxdb", "INFLUXDB_HTTP_AUTH_ENABLED=true"]);
     namespace.kubectl(&["rollout", "status", "deployment/influxdb", "--timeout=120s"]);
@@ -93,7 +93,7 @@ fn a_refused_login_shows_as_a_problem_until_it_is_right() {
     login(&namespace, "root", "wrong-word");
     let cluster = Cluster::apply(&namespace, &signed_in());
     cluster.await_message("ProblemFree", "False", "(influxdb)");
-    cluster.await_sync(1, LONG);
+    cluster.await_sync(1);
     let seen = (cluster.resource().to_string(), format!("{:?}", namespace.events()));
     let said = must(kubectl(&[
         "-n",
@@ -107,9 +107,9 @@ fn a_refused_login_shows_as_a_problem_until_it_is_right() {
         assert!(!text.contains("wrong-word"), "a password in the {place}: {text}");
     }
     login(&namespace, "root", "right-word");
-    cluster.await_condition("ProblemFree", "True", "", LONG);
-    cluster.await_sync(1, LONG);
-    until(LONG, "the member is subscribed", || {
+    cluster.await_condition("ProblemFree", "True", "");
+    cluster.await_sync(1);
+    until("the member is subscribed", || {
         let all = influx.subscriptions("&u=root&p=right-word");
         if all.keys().any(|(db, _)| db == "smoke") { Ok(()) } else { Err(format!("{all:?}")) }
     });
@@ -117,8 +117,8 @@ fn a_refused_login_shows_as_a_problem_until_it_is_right() {
 
 #[test]
 fn a_missing_login_is_named_and_does_not_delay_the_deletion() {
-    let Some(namespace) = Namespace::new("no-login") else { return };
+    let namespace = Namespace::new("no-login");
     let cluster = Cluster::apply(&namespace, &signed_in().replace("deadline: 10s", "deadline: 1h"));
     cluster.await_message("Stalled", "True", "Secret login does not exist");
-    cluster.delete(SOON);
+    cluster.delete();
 }

@@ -2,13 +2,12 @@
 
 use std::net::SocketAddr;
 use std::sync::PoisonError;
-use std::time::Duration;
 
 use e2e::{Events, Load, until};
 use serde_json::json;
 
 use super::scale_under_load::TURN;
-use crate::cluster::{Cluster, LONG, SOON};
+use crate::cluster::Cluster;
 use crate::namespace::{Namespace, must};
 
 const TASKS: usize = 120;
@@ -28,9 +27,7 @@ fn tasks_per_point(cluster: &Cluster<'_>, members: usize, events: &Events) -> Ve
     };
     let before: Vec<_> = (0..members).map(counts).collect();
     let goal = events.next() + 10 * POINTS_PER_SECOND;
-    until(Duration::from_mins(1), "the points are written", || {
-        (events.next() >= goal).then_some(()).ok_or("not yet")
-    });
+    until("the points are written", || (events.next() >= goal).then_some(()).ok_or("not yet"));
     let after = (0..members).map(counts);
     after.zip(before).map(|(after, before)| (after.0 - before.0) / (after.1 - before.1)).collect()
 }
@@ -38,10 +35,10 @@ fn tasks_per_point(cluster: &Cluster<'_>, members: usize, events: &Events) -> Ve
 #[test]
 fn scaling_out_lowers_the_load_of_each_member() {
     let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
-    let Some(namespace) = Namespace::new("spread") else { return };
+    let namespace = Namespace::new("spread");
     let spec = "{replicas: 2, storage: {size: 64Mi}, cluster: {taskMembers: 2}}";
     let cluster = Cluster::apply(&namespace, spec);
-    cluster.await_sync(2, SOON);
+    cluster.await_sync(2);
     let script = "stream|from().groupBy('host')|window().periodCount(20).everyCount(1)\
                   |median('value')|alert().crit(lambda: \"median\" > 100.0).topic('t')";
     for task in 0..TASKS {
@@ -56,7 +53,7 @@ fn scaling_out_lowers_the_load_of_each_member() {
     let measure = |members: usize| {
         let address = |n| SocketAddr::new(must(namespace.pod_ip(&cluster.pod(n))), 9092);
         load.set(&events, &(0..members).map(address).collect::<Vec<_>>());
-        until(LONG, "each task is warm on two members", || {
+        until("each task is warm on two members", || {
             let tasks = cluster.view(0)?["tasks"].as_array().cloned().unwrap_or_default();
             let runs = tasks.iter().flat_map(|task| task["runs"].as_array().into_iter().flatten());
             let all = runs.clone().count();
@@ -72,7 +69,7 @@ fn scaling_out_lowers_the_load_of_each_member() {
     };
     let before = measure(2);
     cluster.scale(5);
-    cluster.await_sync(5, LONG);
+    cluster.await_sync(5);
     let after = measure(5);
     let least = before.iter().copied().fold(f64::MAX, f64::min);
     // An even share is two fifths.
@@ -82,9 +79,9 @@ fn scaling_out_lowers_the_load_of_each_member() {
 
 #[test]
 fn a_member_knows_the_zone_and_the_name_of_its_node() {
-    let Some(namespace) = Namespace::new("zone") else { return };
+    let namespace = Namespace::new("zone");
     let cluster = Cluster::apply(&namespace, "{replicas: 1, storage: {size: 64Mi}}");
-    cluster.await_sync(1, SOON);
+    cluster.await_sync(1);
     let member = &must(cluster.view(0))["members"][0];
     assert_eq!((&member["zone"], &member["node"]), (&json!("zone-a"), &json!("e2e")));
 }

@@ -7,7 +7,7 @@ use e2e::{Influx, until};
 use serde_json::json;
 
 use super::maintenance::{await_roll, uids};
-use crate::cluster::{BEST_EFFORT, Cluster, LONG, SOON, subscribing};
+use crate::cluster::{BEST_EFFORT, Cluster, subscribing};
 use crate::namespace::Namespace;
 
 /// A Secret `api` with a certificate for all members and the Service of the cluster `demo`.
@@ -57,8 +57,8 @@ fn trusting_influxdb(namespace: &Namespace) -> Influx {
 
 /// All are in sync, and list one another, asked as the programs in their pods ask.
 pub(crate) fn await_sync_by_exec(cluster: &Cluster<'_>, n: usize) {
-    cluster.await_condition("Ready", "True", "InSync", LONG);
-    until(SOON, &format!("each of {n} members lists all"), || {
+    cluster.await_condition("Ready", "True", "InSync");
+    until(&format!("each of {n} members lists all"), || {
         (0..n).try_for_each(|ordinal| {
             let said = cluster.exec(ordinal, &["kapacitorctl", "member", "list"])?;
             let alive = said.lines().filter(|line| line.trim_end().ends_with("alive")).count();
@@ -71,7 +71,7 @@ pub(crate) fn await_destinations(cluster: &Cluster<'_>, influx: Influx, scheme: 
     let expected: BTreeSet<String> = (0..n)
         .map(|ordinal| format!("{scheme}://{}:9092/subscription", cluster.host(ordinal)))
         .collect();
-    until(LONG, &format!("{expected:?} are subscribed"), || {
+    until(&format!("{expected:?} are subscribed"), || {
         let all = influx.subscriptions("");
         let ours = all.into_iter().filter(|((db, _), _)| db == "smoke");
         let seen: BTreeSet<String> = ours.flat_map(|(_, destinations)| destinations).collect();
@@ -81,11 +81,11 @@ pub(crate) fn await_destinations(cluster: &Cluster<'_>, influx: Influx, scheme: 
 
 #[test]
 fn tls_is_turned_on_and_off_in_a_running_cluster() {
-    let Some(namespace) = Namespace::new("tls") else { return };
+    let namespace = Namespace::new("tls");
     certificate(&namespace);
     let influx = trusting_influxdb(&namespace);
     let cluster = Cluster::apply(&namespace, &subscribing(2, BEST_EFFORT, ""));
-    cluster.await_sync(2, LONG);
+    cluster.await_sync(2);
     let ids = cluster.member_ids(2);
     await_destinations(&cluster, influx, "http", 2);
 
@@ -95,7 +95,7 @@ fn tls_is_turned_on_and_off_in_a_running_cluster() {
     await_sync_by_exec(&cluster, 2);
     await_destinations(&cluster, influx, "https", 2);
     for ordinal in 0..2 {
-        until(SOON, &format!("points reach member {ordinal}"), || {
+        until(&format!("points reach member {ordinal}"), || {
             // The member misses points that come before InfluxDB has connected again.
             influx.write("smoke", "m v=1 1000000000");
             let said = cluster.exec(ordinal, &["kapacitor", "stats", "ingress"])?;
@@ -104,18 +104,18 @@ fn tls_is_turned_on_and_off_in_a_running_cluster() {
     }
 
     cluster.scale(3);
-    cluster.await_recorded(3, LONG);
+    cluster.await_recorded(3);
     await_sync_by_exec(&cluster, 3);
     await_destinations(&cluster, influx, "https", 3);
     cluster.scale(2);
-    cluster.await_recorded(2, LONG);
+    cluster.await_recorded(2);
     await_sync_by_exec(&cluster, 2);
     await_destinations(&cluster, influx, "https", 2);
 
     let before = uids(&cluster);
     cluster.patch(&json!({"tls": {"api": null}}));
     await_roll(&cluster, &before);
-    cluster.await_sync(2, LONG);
+    cluster.await_sync(2);
     await_destinations(&cluster, influx, "http", 2);
     assert_eq!(cluster.member_ids(2), ids, "they have the same IDs");
 }

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::lifecycle::THREE;
 use super::maintenance::uids;
-use crate::cluster::{Cluster, SOON, text};
+use crate::cluster::{Cluster, text};
 use crate::kubectl::{kubectl_with, list};
 use crate::namespace::{Namespace, must};
 
@@ -42,16 +42,16 @@ fn set(cluster: &Cluster<'_>) -> (String, String) {
 
 #[test]
 fn volumes_grow_and_no_pod_notices() {
-    let Some(namespace) = Namespace::new("volumes") else { return };
+    let namespace = Namespace::new("volumes");
     growing_class();
     let spec = format!("{{replicas: 3, storage: {{size: 64Mi, storageClassName: {CLASS}}}}}");
     let cluster = Cluster::apply(&namespace, &spec);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     let pods = uids(&cluster);
     let ids = cluster.member_ids(3);
     let (old, _) = set(&cluster);
     cluster.patch(&json!({"storage": {"size": "96Mi"}}));
-    until(SOON, "all claims ask for more, and the set is another one", || {
+    until("all claims ask for more, and the set is another one", || {
         let asked = requested(&cluster);
         let (uid, size) = set(&cluster);
         let grown = asked == BTreeSet::from(["96Mi".to_owned()]) && size == "96Mi";
@@ -70,7 +70,7 @@ fn volumes_grow_and_no_pod_notices() {
 
     // A new member gets the new size, and scaling down still works.
     cluster.scale(4);
-    until(SOON, "a fourth member is in sync", || {
+    until("a fourth member is in sync", || {
         let seen = cluster.recorded();
         if seen.values().filter(|(state, _)| state == "InSync").count() == 4 {
             Ok(())
@@ -80,19 +80,19 @@ fn volumes_grow_and_no_pod_notices() {
     });
     assert_eq!(requested(&cluster), BTreeSet::from(["96Mi".to_owned()]));
     cluster.scale(3);
-    cluster.await_pods(3, SOON);
+    cluster.await_pods(3);
 }
 
 #[test]
 fn where_volumes_cannot_grow_the_status_says_so() {
-    let Some(namespace) = Namespace::new("volumes-fixed") else { return };
+    let namespace = Namespace::new("volumes-fixed");
     let cluster = Cluster::apply(&namespace, THREE);
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     let pods = uids(&cluster);
     cluster.patch(&json!({"storage": {"size": "96Mi"}}));
     cluster.await_message("Stalled", "True", "allowVolumeExpansion");
     assert_eq!(requested(&cluster), BTreeSet::from(["64Mi".to_owned()]));
     cluster.patch(&json!({"storage": {"size": "64Mi"}}));
-    cluster.await_sync(3, SOON);
+    cluster.await_sync(3);
     assert_eq!(uids(&cluster), pods);
 }

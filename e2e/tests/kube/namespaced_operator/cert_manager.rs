@@ -3,7 +3,7 @@
 use e2e::until;
 use serde_json::json;
 
-use crate::cluster::{BEST_EFFORT, Cluster, LONG, SOON, subscribing, text};
+use crate::cluster::{BEST_EFFORT, Cluster, subscribing, text};
 use crate::cluster_wide_operator::maintenance::{await_roll, uids};
 use crate::cluster_wide_operator::tls::{await_destinations, await_sync_by_exec, sign};
 use crate::namespace::{Namespace, define_foreign_kinds};
@@ -11,21 +11,21 @@ use crate::operator::Operator;
 
 #[test]
 fn cert_manager_makes_the_certificate_and_influxdb_sends_over_udp() {
-    let Some(namespace) = Namespace::new("cert") else { return };
+    let namespace = Namespace::new("cert");
     let influx = namespace.influxdb();
     influx.query("CREATE DATABASE smoke");
     let operator = Operator::install(&namespace, &["replicas=1"]);
     let cluster = Cluster::apply(&namespace, &subscribing(2, BEST_EFFORT, ""));
-    cluster.await_sync(2, LONG);
+    cluster.await_sync(2);
     await_destinations(&cluster, influx, "http", 2);
 
     let before = uids(&cluster);
     cluster.patch(&json!({"tls": {"certManager": {"issuerRef": {"name": "ca"}}}}));
-    cluster.await_condition("Stalled", "True", "MissingDependency", SOON);
+    cluster.await_condition("Stalled", "True", "MissingDependency");
     assert_eq!(uids(&cluster), before, "nothing changes before it can be made");
     define_foreign_kinds();
     operator.upgrade(&["replicas=1", "rights.certificates=true"]);
-    let names = until(SOON, "a certificate is asked for", || {
+    let names = until("a certificate is asked for", || {
         let certificate = namespace.get("certificate", "demo");
         let names = certificate["spec"]["dnsNames"].as_array().cloned();
         names.ok_or_else(|| certificate.to_string())
@@ -42,15 +42,15 @@ fn cert_manager_makes_the_certificate_and_influxdb_sends_over_udp() {
     cluster.patch(&json!({"influxdb": influxdb}));
     await_roll(&cluster, &before);
     for ordinal in 0..2 {
-        until(SOON, &format!("points reach member {ordinal}"), || {
+        until(&format!("points reach member {ordinal}"), || {
             influx.write("smoke", "m v=1 1000000000");
             let said = cluster.exec(ordinal, &["kapacitor", "stats", "ingress"])?;
             if said.contains("smoke") { Ok(()) } else { Err(said) }
         });
     }
     cluster.scale(1);
-    cluster.await_recorded(1, LONG);
-    until(LONG, "the subscriptions of the member that left are gone", || {
+    cluster.await_recorded(1);
+    until("the subscriptions of the member that left are gone", || {
         let all = influx.subscriptions("");
         let ours: Vec<String> = all.into_values().flatten().collect();
         let host = format!("udp://{}:", cluster.host(0));
@@ -60,6 +60,6 @@ fn cert_manager_makes_the_certificate_and_influxdb_sends_over_udp() {
     let before = uids(&cluster);
     cluster.patch(&json!({"tls": {"certManager": null}}));
     await_roll(&cluster, &before);
-    cluster.await_sync(1, LONG);
+    cluster.await_sync(1);
     assert!(namespace.get("certificate", "demo").is_null(), "it is not needed any more");
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use e2e::{Receiver, until};
 use serde_json::Value as Json;
 
-use crate::cluster::{BEST_EFFORT, Cluster, LONG, SOON, node, subscribing};
+use crate::cluster::{BEST_EFFORT, Cluster, node, subscribing};
 use crate::namespace::{Namespace, define_foreign_kinds, must};
 use crate::operator::Operator;
 use crate::prometheus::{Prometheus, one, render};
@@ -20,7 +20,7 @@ fn dashboard(objects: &[serde_yaml::Value]) -> Json {
 
 #[test]
 fn every_panel_of_the_dashboards_shows_something() {
-    let Some(namespace) = Namespace::new("panels") else { return };
+    let namespace = Namespace::new("panels");
     define_foreign_kinds();
     let operator = Operator::install(&namespace, &["replicas=2", "rights.podMonitors=true"]);
     let members = render("kapacitor", "demo", &namespace, &["dashboard.enabled=true"]);
@@ -34,21 +34,21 @@ fn every_panel_of_the_dashboards_shows_something() {
     let receiver = Receiver::start_on(node());
     let more = "alert: {delayPerMember: 3s}, monitoring: {podMonitor: {enabled: true}}";
     let cluster = Cluster::apply(&namespace, &subscribing(3, BEST_EFFORT, more));
-    cluster.await_sync(3, LONG);
+    cluster.await_sync(3);
     cluster.define_hot(3);
     cluster.define_handler(0, &receiver.url("/"));
     let of_members = serde_yaml::to_value(namespace.get("podmonitor", "demo")).expect("YAML");
     let monitors = [&of_members, one(&operators, "ServiceMonitor")];
     let prometheus = Prometheus::start(&namespace, &monitors);
-    until(SOON, "three members and two operators are scraped", || match prometheus.up()? {
+    until("three members and two operators are scraped", || match prometheus.up()? {
         5 => Ok(()),
         n => Err(format!("{n} targets are up")),
     });
     // A member leaves, so that the panels about removals have data, too.
     cluster.scale(2);
-    cluster.await_sync(2, LONG);
-    cluster.await_recorded(2, LONG);
-    cluster.await_subscriptions(&influx, 2, LONG);
+    cluster.await_sync(2);
+    cluster.await_recorded(2);
+    cluster.await_subscriptions(&influx, 2);
 
     let written = AtomicU64::new(0);
     let write = || {
@@ -57,7 +57,7 @@ fn every_panel_of_the_dashboards_shows_something() {
     };
     for (name, objects) in [("cluster", &members), ("operator", &operators)] {
         let dashboard = dashboard(objects);
-        until(SOON, &format!("every query of the dashboard of the {name} has an answer"), || {
+        until(&format!("every query of the dashboard of the {name} has an answer"), || {
             write();
             let empty = prometheus.empty(&dashboard)?;
             if empty.is_empty() { Ok(()) } else { Err(format!("nothing for {empty:#?}")) }
@@ -65,7 +65,7 @@ fn every_panel_of_the_dashboards_shows_something() {
     }
     // The values are right.
     let shows = |query: &str, expect: f64| {
-        until(SOON, &format!("{query} is {expect}"), || match prometheus.query(query)?[..] {
+        until(&format!("{query} is {expect}"), || match prometheus.query(query)?[..] {
             [(_, value)] if (value - expect).abs() < f64::EPSILON => Ok(()),
             ref other => Err(format!("{other:?}")),
         });

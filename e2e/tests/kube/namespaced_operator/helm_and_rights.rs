@@ -2,17 +2,17 @@
 
 use e2e::until;
 
-use crate::cluster::{Cluster, LONG, SOON};
+use crate::cluster::Cluster;
 use crate::kubectl::{get, kubectl};
 use crate::namespace::Namespace;
 use crate::operator::Operator;
 
 #[test]
 fn an_uninstalled_operator_leaves_its_clusters_running_and_finds_them_again() {
-    let Some(namespace) = Namespace::new("helm") else { return };
+    let namespace = Namespace::new("helm");
     let operator = Operator::install(&namespace, &["replicas=1"]);
     let cluster = Cluster::apply(&namespace, "{replicas: 2, storage: {size: 64Mi}}");
-    cluster.await_sync(2, LONG);
+    cluster.await_sync(2);
     let ids = (cluster.cluster_id(2), cluster.member_ids(2));
     let pods = || {
         cluster
@@ -24,12 +24,12 @@ fn an_uninstalled_operator_leaves_its_clusters_running_and_finds_them_again() {
     let before = pods();
     operator.test().expect("helm finds that it works");
     operator.upgrade(&["replicas=2", "logLevel=debug"]);
-    cluster.await_sync(2, LONG);
+    cluster.await_sync(2);
     assert_eq!(pods(), before, "an upgrade of the operator rolls no member");
     let deployment = format!("deployment/{}", operator.name());
-    until(SOON, "a new operator leads", || operator.leader().ok_or("none"));
+    until("a new operator leads", || operator.leader().ok_or("none"));
     namespace.kubectl(&["scale", &deployment, "--replicas=0"]);
-    until(SOON, "the leader releases the lease", || match operator.holder() {
+    until("the leader releases the lease", || match operator.holder() {
         holder if holder.is_empty() => Ok(()),
         holder => Err(holder),
     });
@@ -40,18 +40,18 @@ fn an_uninstalled_operator_leaves_its_clusters_running_and_finds_them_again() {
     assert_eq!((cluster.cluster_id(2), cluster.member_ids(2)), ids, "the members work on");
     cluster.scale(1);
     operator.upgrade(&["replicas=1"]);
-    cluster.await_sync(1, LONG);
-    cluster.await_recorded(1, LONG);
+    cluster.await_sync(1);
+    cluster.await_recorded(1);
     assert_eq!(cluster.member_ids(1)[&0], ids.1[&0]);
-    cluster.delete(LONG);
+    cluster.delete();
 }
 
 #[test]
 fn the_operator_has_rights_in_its_namespace_only() {
-    let Some(namespace) = Namespace::new("rights") else { return };
+    let namespace = Namespace::new("rights");
     let operator = Operator::install(&namespace, &[]);
     let cluster = Cluster::apply(&namespace, "{replicas: 2, storage: {size: 64Mi}}");
-    cluster.await_sync(2, LONG);
+    cluster.await_sync(2);
     assert!(!operator.manifest().contains("kind: ClusterRole"), "no rights beyond the namespace");
     let account = format!("system:serviceaccount:{}:{}", namespace.name, operator.name());
     let may = |verb: &str, what: &str, namespace: &str| {
@@ -68,10 +68,10 @@ fn the_operator_has_rights_in_its_namespace_only() {
 /// enforced.
 #[test]
 fn everything_runs_under_pod_security_restricted() {
-    let Some(namespace) = Namespace::new("policy") else { return };
+    let namespace = Namespace::new("policy");
     Operator::install(&namespace, &[]);
     let cluster = Cluster::apply(&namespace, "{replicas: 1, storage: {size: 64Mi}}");
-    cluster.await_sync(1, LONG);
+    cluster.await_sync(1);
     let said = namespace.try_kubectl(&["run", "loose", "--image=localhost/kapacitord:e2e"]);
     let said = said.expect_err("a pod without a security context is refused");
     assert!(said.contains("violates PodSecurity"), "{said}");

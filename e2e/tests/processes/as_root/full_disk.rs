@@ -6,23 +6,22 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use e2e::cluster::{add, join};
-use e2e::program::skip;
-use e2e::{Behaviour, Events, Influxd, Load, Member, Receiver, until};
+use e2e::cluster::{add, join, prepare};
+use e2e::{Behaviour, Events, Influxd, Load, Member, Receiver, until, within};
 use serde_json::json;
 
 use crate::faults::{
-    LONG, RATE, SOON, TOPICS, addresses, all, at_most, each_once, pass, prepare, produce,
-    received_once, states_are_equal, watch,
+    DEFAULT_DELAY, RATE, TOPICS, addresses, all, at_most, each_once, pass, produce, received_once,
+    states_are_equal, watch,
 };
-use crate::problems::{self, CPU, HOST, put, reported};
+use crate::problems::{CPU, HOST, put, reported};
 use crate::single_member::{EVERY, SHUTDOWN};
 use crate::subscriptions::follower;
 
 #[test]
 fn a_full_disk_is_an_error_to_the_client_and_a_metric() {
-    let Some(mut member) = Member::prepare() else { return };
-    let Some(disk) = SmallDisk::mount(member.directory()) else { return };
+    let mut member = Member::prepare();
+    let disk = SmallDisk::mount(member.directory());
     // Shared tasks are written like handlers, so the first one would hit the full disk.
     member.set("[cluster]", "share-definitions", "false");
     member.set_data_dir(&disk.0.join("data")).run();
@@ -40,7 +39,7 @@ fn a_full_disk_is_an_error_to_the_client_and_a_metric() {
         )
     };
     let mut n = 0;
-    let refused = until(SOON * 3, "a definition is refused", || {
+    let refused = until("a definition is refused", || {
         n += 1;
         match define(n) {
             Err(refused) => Ok(refused),
@@ -50,7 +49,7 @@ fn a_full_disk_is_an_error_to_the_client_and_a_metric() {
     assert!(refused.starts_with("status 5"), "{refused}");
     assert!(refused.contains("space"), "the reason is given: {refused}");
     assert_eq!(member.metric("kapacitor_disk_failing"), Ok(1.0));
-    until(SOON, "/ready reports it", || {
+    until("/ready reports it", || {
         let ready = member.ask("GET", "/kapacitor/v1/ready", b"").expect("a response").text();
         if ready.contains("disk") { Ok(()) } else { Err(ready) }
     });
@@ -59,15 +58,15 @@ fn a_full_disk_is_an_error_to_the_client_and_a_metric() {
     let shown = member.json("/alerts/topics/cpu/events").expect_err("not on disk");
     assert!(shown.starts_with("status 503") && shown.contains("space"), "{shown}");
     fs::remove_file(&filler).expect("removed");
-    until(SOON, "definitions are accepted again", || {
+    until("definitions are accepted again", || {
         n += 1;
         define(n)
     });
-    until(SOON, "the disk recovers", || match member.metric("kapacitor_disk_failing")? {
+    until("the disk recovers", || match member.metric("kapacitor_disk_failing")? {
         0.0 => Ok(()),
         other => Err(format!("kapacitor_disk_failing is {other}")),
     });
-    let seen = until(SOON, "events are shown again", || member.events("cpu"));
+    let seen = until("events are shown again", || member.events("cpu"));
     assert!(!seen.is_empty());
     member.kill();
     member.run();
@@ -78,15 +77,15 @@ fn a_full_disk_is_an_error_to_the_client_and_a_metric() {
 
 #[test]
 fn sigterm_ends_within_the_shutdown_timeout_even_on_a_full_disk() {
-    let Some(mut member) = Member::prepare() else { return };
-    let Some(disk) = SmallDisk::mount(member.directory()) else { return };
+    let mut member = Member::prepare();
+    let disk = SmallDisk::mount(member.directory());
     member.set("[http]", "shutdown-timeout", &format!("\"{SHUTDOWN:?}\""));
     member.set_data_dir(&disk.0.join("data")).run();
     member.define("every", EVERY);
     let filler = disk.fill();
     define_while_full(&member);
     let start = Instant::now();
-    assert!(member.stop(SOON).success());
+    assert!(member.stop().success());
     let took = start.elapsed();
     assert!(took < 2 * SHUTDOWN, "shutdown-timeout is {SHUTDOWN:?}, it took {took:?}");
     assert!(member.log().contains("the last writes did not reach the disk"), "{}", member.log());
@@ -97,19 +96,15 @@ fn sigterm_ends_within_the_shutdown_timeout_even_on_a_full_disk() {
 
 #[test]
 fn a_full_disk_at_one_member_loses_nothing_and_delays_little() {
-    if e2e::program::need("kapacitorctl").is_none() {
-        return;
-    }
-    let members: Option<Vec<Member>> = (0..3).map(|n| prepare(None, n)).collect();
-    let Some(mut members) = members else { return };
-    let Some(disk) = SmallDisk::mount(members[0].directory()) else { return };
+    let mut members = prepare(3);
+    let disk = SmallDisk::mount(members[0].directory());
     members[0].set_data_dir(&disk.0.join("data"));
     join(&mut members);
     let receiver = Receiver::start();
     let events = Events::default();
     watch(&members, TOPICS, &receiver);
     produce(&members, &events, &receiver, Duration::from_secs(2));
-    each_once(&receiver, 3);
+    each_once(&receiver, &members);
     let before = events.next();
 
     let load = Load::start(&events, RATE, TOPICS);
@@ -117,7 +112,7 @@ fn a_full_disk_at_one_member_loses_nothing_and_delays_little() {
     let mut n = 0;
     let filler = disk.fill();
     // The preallocated space is used up first.
-    until(LONG, "the disk is full", || {
+    until("the disk is full", || {
         disk.fill();
         let large = format!("http://127.0.0.1:9/{}", "x".repeat(20_000));
         n += 1;
@@ -127,38 +122,34 @@ fn a_full_disk_at_one_member_loses_nothing_and_delays_little() {
             other => Err(format!("{other:?}")),
         }
     });
-    pass(SOON);
+    pass(Duration::from_secs(10));
     load.stop();
     // No member waits for the one whose disk is full.
-    events.all_received(&receiver, SOON);
+    within(DEFAULT_DELAY, || events.all_received(&receiver));
     let during = events.next();
     fs::remove_file(&filler).expect("removed");
-    until(SOON, "the disk accepts writes again", || {
-        match members[0].metric("kapacitor_disk_failing") {
-            Ok(0.0) => Ok(()),
-            other => Err(format!("{other:?}")),
-        }
+    until("the disk accepts writes again", || match members[0].metric("kapacitor_disk_failing") {
+        Ok(0.0) => Ok(()),
+        other => Err(format!("{other:?}")),
     });
-    let twice = at_most(&receiver, 3, 2);
+    let twice = at_most(&receiver, &members, 2);
     assert!(twice <= 32, "{twice} events were sent twice: more than one member has in flight");
     produce(&members, &events, &receiver, Duration::from_secs(2));
-    at_most(&receiver, 3, 2);
+    at_most(&receiver, &members, 2);
     received_once(&receiver, 0..before);
     received_once(&receiver, during..events.next());
-    states_are_equal(&all(&members), TOPICS, SOON * 2);
+    states_are_equal(&all(&members), TOPICS);
     println!("{twice} of {} events were sent twice", during - before);
 }
 
 #[test]
 fn crashes_silence_and_a_full_disk_are_reported_by_every_member() {
-    let Some(mut members) = problems::prepare(2) else { return };
-    let Some(disk) = SmallDisk::mount(members[0].directory()) else { return };
+    let mut members = prepare(2);
+    let disk = SmallDisk::mount(members[0].directory());
     let clock = members[0].directory().join("clock").display().to_string();
     let [first, second] = &mut members[..] else { unreachable!() };
     first.set_data_dir(&disk.0.join("data"));
-    if first.set_faulty().is_none() {
-        return;
-    }
+    first.set_faulty();
     first.run();
     let hanging = Receiver::start();
     hanging.behave(Behaviour::Hang);
@@ -168,7 +159,7 @@ fn crashes_silence_and_a_full_disk_are_reported_by_every_member() {
     first.write("cpu,host=a value=1").expect("accepted");
     for attempts in 1..=2 {
         let tried = || (hanging.count() >= attempts).then_some(()).ok_or("no attempt");
-        until(SOON, "the alert is being sent", tried);
+        until("the alert is being sent", tried);
         first.kill();
         first.set_variable("KAPACITOR_FAULT_CLOCK", &clock).run();
     }
@@ -185,7 +176,7 @@ fn crashes_silence_and_a_full_disk_are_reported_by_every_member() {
             first.write("memory value=1").expect("accepted");
         }
         first.define(&format!("step{step}"), "stream|from().database('elsewhere')|log()");
-        until(SOON, "the member has seen the step", || {
+        until("the member has seen the step", || {
             let seen = first.metric("kapacitor_problems{kind=\"task-definition\"}")?;
             (seen > f64::from(step)).then_some(()).ok_or(format!("{seen} steps"))
         });
@@ -206,8 +197,8 @@ fn crashes_silence_and_a_full_disk_are_reported_by_every_member() {
 
 #[test]
 fn recordings_leave_a_tenth_of_a_small_disk_free() {
-    let Some(mut member) = Member::prepare() else { return };
-    let Some(disk) = SmallDisk::mount(member.directory()) else { return };
+    let mut member = Member::prepare();
+    let disk = SmallDisk::mount(member.directory());
     let filler = disk.fill();
     let all = 48 << 20;
     let filler = fs::File::options().write(true).open(filler).expect("exists");
@@ -229,7 +220,7 @@ fn recordings_leave_a_tenth_of_a_small_disk_free() {
         lines += "\"\n";
     }
     member.write(&lines).expect("accepted");
-    let run = until(SOON * 4, "the recording has ended", || {
+    let run = until("the recording has ended", || {
         let run = member.json("/recordings/r")?;
         if run["status"] == "failed" { Ok(run) } else { Err(run.to_string()) }
     });
@@ -240,25 +231,25 @@ fn recordings_leave_a_tenth_of_a_small_disk_free() {
 
 #[test]
 fn a_token_that_cannot_be_stored_works_all_the_same() {
-    let Some(influxd) = Influxd::start() else { return };
-    let Some(mut member) = follower(&influxd) else { return };
-    let Some(disk) = SmallDisk::mount(member.directory()) else { return };
+    let influxd = Influxd::start();
+    let mut member = follower(&influxd);
+    let disk = SmallDisk::mount(member.directory());
     member.set("[cluster]", "share-definitions", "false");
     member.set_data_dir(&disk.0.join("data")).run();
     let script = format!("dbrp \"d\".\"r\"\nstream|from()|log() // {}", "x".repeat(20_000));
-    until(SOON * 3, "the space that the member has preallocated is used up", || {
+    until("the space that the member has preallocated is used up", || {
         disk.fill();
         member.send("POST", "/tasks", &json!({"script": script})).err().ok_or("it was stored")
     });
     let mut databases = 0;
-    until(SOON * 3, "a token cannot be stored", || {
+    until("a token cannot be stored", || {
         disk.fill();
         databases += 1;
         influxd.query(&format!("CREATE DATABASE d{databases}"));
         member.send("POST", "/subscriptions", &json!({})).expect("it subscribes");
         member.log().contains("failed to save the subscription tokens").then_some(()).ok_or("no")
     });
-    until(SOON, "points arrive", || {
+    until("points arrive", || {
         influxd.write(&format!("d{databases}"), "cpu value=1");
         member.metric(&format!("kapacitor_points_received_total{{database=\"d{databases}\""))
     });
@@ -270,7 +261,7 @@ fn a_token_that_cannot_be_stored_works_all_the_same() {
 /// not be saved.
 fn define_while_full(member: &Member) -> String {
     let mut n = 0;
-    let refused = until(SOON * 3, "a handler that is being saved is refused", || {
+    let refused = until("a handler that is being saved is refused", || {
         n += 1;
         let id = format!("h{n}");
         let options = json!({"path": "/tmp/x".repeat(1000)});
@@ -288,16 +279,17 @@ fn define_while_full(member: &Member) -> String {
 struct SmallDisk(PathBuf);
 
 impl SmallDisk {
-    fn mount(below: &Path) -> Option<Self> {
+    fn mount(below: &Path) -> Self {
         let at = below.join("disk");
         fs::create_dir(&at).expect("created");
         let mut mount = Command::new("mount");
         mount.args(["-t", "tmpfs", "-o", "size=48m", "tmpfs"]).arg(&at);
-        if mount.output().is_ok_and(|o| o.status.success()) {
-            return Some(Self(at));
-        }
-        skip("only root can mount the small file system of this test: run it by e2e/rootless.sh");
-        None
+        let mounted = mount.output().expect("mount runs");
+        assert!(
+            mounted.status.success(),
+            "run the test as root or with e2e/rootless.sh: {mounted:?}"
+        );
+        Self(at)
     }
 
     /// Fills the free space with a file. Remove the file to free the space again.

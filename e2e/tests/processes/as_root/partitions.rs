@@ -5,9 +5,10 @@ use std::time::{Duration, Instant};
 use e2e::cluster::{everyone_lists, has_status};
 use e2e::{Events, Lab, Member, Receiver, until};
 
+use super::lab_of;
 use crate::faults::{
-    RATE, SOON, SYNCED, TOPICS, addresses, all, at_most, each_once, lab_of, pass, produce,
-    received_once, states_are_equal, watch,
+    RATE, TOPICS, addresses, all, at_most, each_once, pass, produce, received_once,
+    states_are_equal, watch,
 };
 
 /// Duration of the partition.
@@ -18,13 +19,13 @@ const HEALS: Duration = Duration::from_secs(10);
 
 /// Both sides of a partition raise and send alerts; nothing is sent again after it heals.
 fn apart(hosts: u8, groups: &[&[usize]]) {
-    let Some((lab, members)) = lab_of(hosts) else { return };
+    let (lab, members) = lab_of(hosts, |_| ());
     let n = usize::from(hosts);
     let receiver = Receiver::start_on(Lab::HERE);
     let events = Events::default();
     watch(&members, TOPICS, &receiver);
     produce(&members, &events, &receiver, Duration::from_secs(2));
-    each_once(&receiver, n);
+    each_once(&receiver, &members);
     let before = events.next();
 
     lab.split(groups);
@@ -44,8 +45,8 @@ fn apart(hosts: u8, groups: &[&[usize]]) {
     let alone: Vec<_> = groups.iter().map(heard_by).collect();
     pass(APART.saturating_sub(cut.elapsed()));
     load.stop();
-    events.all_taken(SOON);
-    events.all_received(&receiver, SOON);
+    events.all_taken();
+    events.all_received(&receiver);
     let during = events.next();
 
     lab.heal();
@@ -53,16 +54,16 @@ fn apart(hosts: u8, groups: &[&[usize]]) {
     everyone_lists(&all(&members), n);
     let took = healed.elapsed();
     assert!(took < HEALS, "healed after {took:?}");
-    states_are_equal(&all(&members), TOPICS, SYNCED);
-    at_most(&receiver, n, groups.len());
+    states_are_equal(&all(&members), TOPICS);
+    at_most(&receiver, &members, groups.len());
     produce(&members, &events, &receiver, Duration::from_secs(2));
-    at_most(&receiver, n, groups.len());
+    at_most(&receiver, &members, groups.len());
     received_once(&receiver, 0..before);
     for numbers in alone {
         received_once(&receiver, numbers);
     }
     received_once(&receiver, during..events.next());
-    states_are_equal(&all(&members), TOPICS, SOON);
+    states_are_equal(&all(&members), TOPICS);
 }
 
 #[test]
@@ -78,27 +79,26 @@ fn a_partition_of_two_members_from_two_sends_at_most_one_copy_per_side() {
 #[test]
 #[ignore = "takes a minute, and the simulator loses packets, too: make soak"]
 fn losing_every_fifth_udp_packet_causes_no_duplicates() {
-    let Some((lab, members)) = lab_of(3) else { return };
+    let (lab, members) = lab_of(3, |_| ());
     let receiver = Receiver::start_on(Lab::HERE);
     let events = Events::default();
     watch(&members, TOPICS, &receiver);
     lab.lose_udp(20);
     produce(&members, &events, &receiver, Duration::from_secs(40));
-    each_once(&receiver, 3);
-    states_are_equal(&all(&members), TOPICS, SOON);
+    each_once(&receiver, &members);
+    states_are_equal(&all(&members), TOPICS);
     let lost: u64 = (0..3).map(|n| lab.lost(n)).sum();
     assert!(lost > 20, "packets were lost: {lost}");
 }
 
 #[test]
 fn the_doctor_reports_two_members_that_are_connected_only_through_a_third() {
-    let Some((lab, members)) = lab_of(3) else { return };
+    let (lab, members) = lab_of(3, |_| ());
     let doctor = |expect: bool| {
         let at = members[0].http();
         let of = members[1].http().ip();
         let wanted = format!("{at} cannot receive UDP from {of}:9090");
-        // Five probe rounds per member, plus the duration of a probe.
-        until(Duration::from_secs(40), &format!("the doctor finds it: {expect}"), || {
+        until(&format!("the doctor finds it: {expect}"), || {
             let said = members[2].ctl(&["doctor"]);
             if said.out.contains(&wanted) == expect { Ok(()) } else { Err(format!("{said:?}")) }
         });
@@ -112,7 +112,7 @@ fn the_doctor_reports_two_members_that_are_connected_only_through_a_third() {
 
 #[test]
 fn a_member_that_can_send_but_not_receive_causes_at_most_one_duplicate() {
-    let Some((lab, members)) = lab_of(3) else { return };
+    let (lab, members) = lab_of(3, |_| ());
     let receiver = Receiver::start_on(Lab::HERE);
     let events = Events::default();
     watch(&members, TOPICS, &receiver);
@@ -120,13 +120,13 @@ fn a_member_that_can_send_but_not_receive_causes_at_most_one_duplicate() {
     produce(&members, &events, &receiver, Duration::from_secs(20));
     lab.heal();
     everyone_lists(&all(&members), 3);
-    at_most(&receiver, 3, 2);
-    states_are_equal(&all(&members), TOPICS, SOON);
+    at_most(&receiver, &members, 2);
+    states_are_equal(&all(&members), TOPICS);
 }
 
 #[test]
 fn handlers_are_defined_on_both_sides_of_a_cut_and_the_losing_edit_is_shown() {
-    let Some((lab, members)) = lab_of(3) else { return };
+    let (lab, members) = lab_of(3, |_| ());
     let url = |n: usize| format!("http://127.0.0.1:{n}/");
     lab.split(&[&[0], &[1, 2]]);
     for (n, id) in [(0, "left"), (1, "right"), (0, "both"), (1, "both")] {
@@ -140,7 +140,7 @@ fn handlers_are_defined_on_both_sides_of_a_cut_and_the_losing_edit_is_shown() {
         let both = member.json("/alerts/topics/cpu/handlers/both")?;
         Ok(both["options"]["url"].as_str().unwrap_or("?").to_owned())
     };
-    until(SOON * 2, "all members have all handlers and the same winning edit", || {
+    until("all members have all handlers and the same winning edit", || {
         let urls = members.iter().map(&read).collect::<Result<Vec<_>, _>>()?;
         let lists = members.iter().map(|m| m.handlers("cpu")).collect::<Result<Vec<_>, _>>()?;
         let whole = lists.iter().all(|l| l == &["both", "left", "right"]);
@@ -148,7 +148,7 @@ fn handlers_are_defined_on_both_sides_of_a_cut_and_the_losing_edit_is_shown() {
         if whole && same { Ok(()) } else { Err(format!("{lists:?} {urls:?}")) }
     });
     let winner = usize::from(read(&members[0]).expect("served") == url(2));
-    until(SOON, "all members list the conflict", || {
+    until("all members list the conflict", || {
         for member in &members {
             let conflict = member.cluster()?["conflicts"][0].clone();
             if conflict["winner"].as_str() != Some(&*members[winner].id()) {
@@ -158,7 +158,7 @@ fn handlers_are_defined_on_both_sides_of_a_cut_and_the_losing_edit_is_shown() {
         Ok(())
     });
     // Its text is kept only by the losing member, or by the member that merged both edits.
-    let (by, shown) = until(SOON, "the losing edit is shown", || {
+    let (by, shown) = until("the losing edit is shown", || {
         for member in &members {
             let conflict = member.cluster()?["conflicts"][0].clone();
             if conflict["lost"].is_string() {

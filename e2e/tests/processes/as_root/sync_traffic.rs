@@ -5,7 +5,8 @@ use std::time::Duration;
 use e2e::{Lab, Member, Receiver, until};
 use serde_json::json;
 
-use crate::faults::{SOON, lab_of, pass};
+use super::lab_of;
+use crate::faults::pass;
 
 /// Topics with states and done marks.
 const TOPICS: usize = 1_000;
@@ -42,7 +43,7 @@ fn raise(member: &Member, host: &str) {
 
 fn everywhere(members: &[Member], states: usize) {
     for member in members {
-        until(SOON * 4, "every state is there, nothing is pending", || {
+        until("every state is there, nothing is pending", || {
             let of = |name: &str| member.metric(name);
             let n = of("kapacitor_alert_states")?;
             let pending = of("kapacitor_alert_pending")?;
@@ -58,7 +59,7 @@ fn everywhere(members: &[Member], states: usize) {
 /// Waits for a member's view of the other one: their last sync, and whether their digests are
 /// equal.
 fn knows(member: &Member, equal: bool) {
-    until(SOON, &format!("{} says digest-equal: {equal}", member.host()), || {
+    until(&format!("{} says digest-equal: {equal}", member.host()), || {
         let cluster = member.cluster()?;
         let own = member.id();
         let other =
@@ -71,7 +72,8 @@ fn knows(member: &Member, equal: bool) {
 
 #[test]
 fn a_full_sync_is_cheap_when_nothing_or_little_differs() {
-    let Some((lab, members)) = lab_of(2) else { return };
+    let (lab, members) =
+        lab_of(2, |member| _ = member.set("[alert]", "full-sync-interval", "\"5s\""));
     let receiver = Receiver::start_on(Lab::HERE);
     let without = cost(&lab, &members);
     let names: Vec<String> = (0..TOPICS).map(|n| format!("topic-number-{n}")).collect();
@@ -107,7 +109,7 @@ fn a_full_sync_is_cheap_when_nothing_or_little_differs() {
     members[0].define("one", &one);
     lab.split(&[&[0], &[1]]);
     members[0].write("one,host=b value=99 1700000001000000000").expect("accepted");
-    until(SOON, "one more is received", || {
+    until("one more is received", || {
         let count = receiver.count();
         if count > before { Ok(()) } else { Err(count.to_string()) }
     });

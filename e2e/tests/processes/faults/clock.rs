@@ -3,10 +3,10 @@
 
 use std::time::{Duration, SystemTime};
 
-use e2e::cluster::{everyone_lists, join};
+use e2e::cluster::{everyone_lists, join, prepare};
 use e2e::{Events, Member, Receiver, until};
 
-use super::{LONG, SOON, TOPICS, all, each_once, prepare, produce, states_are_equal, watch};
+use super::{TOPICS, all, each_once, produce, states_are_equal, watch};
 
 /// Sets the clock of a member that was started with this file.
 fn set(clock: &std::path::Path, seconds: i64) {
@@ -17,14 +17,10 @@ fn set(clock: &std::path::Path, seconds: i64) {
 
 #[test]
 fn setting_a_clock_back_or_forward_changes_nothing() {
-    if e2e::program::need("kapacitorctl").is_none() {
-        return;
-    }
-    let members: Option<Vec<Member>> = (0..3).map(|n| prepare(None, n)).collect();
-    let Some(mut members) = members else { return };
+    let mut members = prepare(3);
     let clock = members[0].directory().join("clock");
     let variable = clock.display().to_string();
-    let Some(wrong) = members[0].set_faulty() else { return };
+    let wrong = members[0].set_faulty();
     wrong.set_variable("KAPACITOR_FAULT_CLOCK", &variable);
     join(&mut members);
     let receiver = Receiver::start();
@@ -43,24 +39,23 @@ fn setting_a_clock_back_or_forward_changes_nothing() {
         set(&clock, seconds);
         produce(&members, &events, &receiver, step);
         // A restart takes its boot generation from the clock only if that is higher.
-        members[0].stop(SOON);
+        members[0].stop();
         members[0].set_variable("KAPACITOR_FAULT_CLOCK", &variable);
         members[0].run();
         everyone_lists(&all(&members), 3);
         produce(&members, &events, &receiver, step);
     }
     assert!(boot(&members) > first + 86_000_000, "still over a day ahead");
-    each_once(&receiver, 3);
-    states_are_equal(&all(&members), TOPICS, SOON);
+    each_once(&receiver, &members);
+    states_are_equal(&all(&members), TOPICS);
 }
 
-/// Two members that share their tasks. The first one's clock can be set with the returned file.
-fn pair() -> Option<(Vec<Member>, std::path::PathBuf)> {
-    e2e::program::need("kapacitorctl")?;
-    let mut members = vec![Member::prepare()?, Member::prepare()?];
+/// Two members. The first one's clock can be set with the returned file.
+fn pair() -> (Vec<Member>, std::path::PathBuf) {
+    let mut members = prepare(2);
     let clock = members[0].directory().join("clock");
-    members[0].set_faulty()?.set_variable("KAPACITOR_FAULT_CLOCK", &clock.display().to_string());
-    Some((members, clock))
+    members[0].set_faulty().set_variable("KAPACITOR_FAULT_CLOCK", &clock.display().to_string());
+    (members, clock)
 }
 
 fn nanos_from_now(seconds: u64) -> u128 {
@@ -74,7 +69,7 @@ fn wait_for_level(
     level: &str,
     mut meanwhile: impl FnMut(),
 ) {
-    until(LONG, &format!("the receiver and the topic have {level}"), || {
+    until(&format!("the receiver and the topic have {level}"), || {
         meanwhile();
         let mut levels = vec![receiver.alerts().pop().map(|alert| alert.level)];
         for member in members {
@@ -87,7 +82,7 @@ fn wait_for_level(
 
 #[test]
 fn a_point_from_the_future_mutes_no_alert() {
-    let Some((mut members, _)) = pair() else { return };
+    let (mut members, _) = pair();
     join(&mut members);
     let receiver = Receiver::start();
     members[0].define_post_handler("cpu", "post", &receiver.url("/")).expect("defined");
@@ -108,7 +103,7 @@ fn a_point_from_the_future_mutes_no_alert() {
 
 #[test]
 fn a_deadman_goes_on_after_the_clock_was_ahead() {
-    let Some((mut members, clock)) = pair() else { return };
+    let (mut members, clock) = pair();
     members.truncate(1);
     members[0].run();
     let receiver = Receiver::start();
@@ -126,7 +121,7 @@ fn a_deadman_goes_on_after_the_clock_was_ahead() {
 
 #[test]
 fn a_difference_between_clocks_is_a_problem_while_it_lasts() {
-    let Some((mut members, clock)) = pair() else { return };
+    let (mut members, clock) = pair();
     join(&mut members);
     let wrong = members[0].http();
     let right = members[1].http();
@@ -136,7 +131,7 @@ fn a_difference_between_clocks_is_a_problem_while_it_lasts() {
     {
         set(&clock, seconds);
         for member in &members {
-            until(LONG, &format!("the problems are {expect:?}"), || {
+            until(&format!("the problems are {expect:?}"), || {
                 let list = member.json("/problems")?;
                 let problems = list["problems"].as_array().expect("a list").iter();
                 let texts: Vec<_> =
@@ -149,17 +144,13 @@ fn a_difference_between_clocks_is_a_problem_while_it_lasts() {
 
 #[test]
 fn the_doctor_finds_nothing_until_a_clock_is_off() {
-    if e2e::program::need("kapacitorctl").is_none() {
-        return;
-    }
-    let members: Option<Vec<Member>> = (0..3).map(|n| prepare(None, n)).collect();
-    let Some(mut members) = members else { return };
+    let mut members = prepare(3);
     let clock = members[0].directory().join("clock");
-    let Some(wrong) = members[0].set_faulty() else { return };
+    let wrong = members[0].set_faulty();
     wrong.set_variable("KAPACITOR_FAULT_CLOCK", &clock.display().to_string());
     join(&mut members);
     let doctor = |code: i32, expect: &str| {
-        until(SOON, &format!("the doctor says {expect:?}"), || {
+        until(&format!("the doctor says {expect:?}"), || {
             let said = members[1].ctl(&["doctor"]);
             let well = said.code == Some(code) && said.out.contains(expect);
             if well { Ok(()) } else { Err(format!("{said:?}")) }

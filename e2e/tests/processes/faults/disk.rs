@@ -1,33 +1,24 @@
-//! A disk that is full, or hangs.
+//! A disk that hangs. Full ones are in `as_root`.
 
 use std::time::{Duration, Instant};
 
-use e2e::cluster::join;
-use e2e::{Events, Member, Receiver, until};
+use e2e::cluster::{join, prepare};
+use e2e::{Events, Member, Receiver, until, within};
 
-use super::{
-    LONG, SOON, TOPICS, addresses, prepare,
-    received_once, watch,
-};
+use super::{DEFAULT_DELAY, TOPICS, addresses, received_once, watch};
 
 #[test]
 fn a_hanging_disk_holds_up_no_alert_and_is_the_only_problem() {
-    let members: Option<Vec<Member>> = (0..2).map(|n| prepare(None, n)).collect();
-    let Some(mut members) = members else { return };
-    if e2e::program::need("kapacitorctl").is_none() {
-        return;
-    }
-    if members[0].set_faulty().is_none() {
-        return;
-    }
+    let mut members = prepare(2);
+    members[0].set_faulty();
     join(&mut members);
     let receiver = Receiver::start();
     let events = Events::default();
     watch(&members, TOPICS, &receiver);
     members[0].arm("hang write");
     events.write(&addresses(&members), TOPICS, TOPICS);
-    events.all_received(&receiver, SOON);
-    until(LONG, "/ready reports the disk", || {
+    within(DEFAULT_DELAY, || events.all_received(&receiver));
+    until("/ready reports the disk", || {
         let warnings = members[1].json("/ready")?["warnings"].to_string();
         warnings.contains("a write has not finished").then_some(()).ok_or(warnings)
     });
@@ -38,7 +29,7 @@ fn a_hanging_disk_holds_up_no_alert_and_is_the_only_problem() {
     assert!(refused.contains("a write has not finished"), "{refused}");
 
     members[0].disarm();
-    until(SOON, "the member accepts changes again", || {
+    until("the member accepts changes again", || {
         members[0].define_post_handler("other", "h", &receiver.url("/"))
     });
     received_once(&receiver, 0..events.next());
@@ -46,10 +37,8 @@ fn a_hanging_disk_holds_up_no_alert_and_is_the_only_problem() {
 
 #[test]
 fn an_alert_waits_for_its_write_but_not_for_long() {
-    let Some(mut member) = Member::prepare() else { return };
-    if member.set_faulty().is_none() {
-        return;
-    }
+    let mut member = Member::prepare();
+    member.set_faulty();
     member.run();
     let receiver = Receiver::start();
     member.define(
@@ -57,11 +46,11 @@ fn an_alert_waits_for_its_write_but_not_for_long() {
         &format!("stream|from()|alert().crit(lambda: TRUE).post('{}')", receiver.url("/")),
     );
     member.write("m value=1").expect("accepted");
-    receiver.wait_for(1, SOON);
+    receiver.wait_for(1);
     member.arm("hang write:event");
     let start = Instant::now();
     member.write("m value=2").expect("accepted");
-    receiver.wait_for(2, SOON);
+    receiver.wait_for(2);
     let took = receiver.received()[1].at - start;
     assert!(took >= Duration::from_millis(100), "it was sent after {took:?}");
 }

@@ -1,17 +1,16 @@
 //! kill -9 of a member at each step of an alert, a sync, a join and a removal. Nothing may be lost,
 //! and only alerts that the killed member may have sent can arrive twice. The programs under test
-//! are built with debug assertions, which enable fault points
-//! (`daemon/src/system/fault_injection.rs`).
+//! are built with debug assertions, which enable fault points (`fault_injection.rs` in the daemon).
 
 use std::time::{Duration, Instant};
 
-use e2e::cluster::{add, everyone_lists, holds_nothing, join};
+use e2e::cluster::{add, all_received, all_warm, everyone_lists, holds_nothing, join, prepare};
 use e2e::http::Answer;
 use e2e::program::need;
 use e2e::{Events, Member, Receiver, copies, until};
 
-use super::{DELAY, SOON, addresses, all, prepare, received_once, states_are_equal, watch};
-use crate::task_state::all_warm;
+use super::{addresses, all, received_once, states_are_equal, watch};
+use crate::cluster::take_over_sooner;
 
 /// An action that has killed no member is repeated after this time.
 const AGAIN: Duration = Duration::from_millis(3_600);
@@ -52,17 +51,15 @@ struct Scene {
 }
 
 impl Scene {
-    fn set() -> Option<Self> {
-        need("kapacitorctl")?;
-        let members: Option<Vec<Member>> = (0..3).map(|n| prepare(None, n)).collect();
-        let mut members = members?;
+    fn set() -> Self {
+        let mut members = prepare(3);
         for member in &mut members {
-            member.set_faulty()?;
+            take_over_sooner(member.set_faulty());
         }
         join(&mut members);
         let receiver = Receiver::start();
         watch(&members, TOPICS, &receiver);
-        Some(Self { members, events: Events::default(), receiver })
+        Self { members, events: Events::default(), receiver }
     }
 
     /// Raises one event per topic, on all members or on only one.
@@ -73,12 +70,14 @@ impl Scene {
     }
 
     /// Repeats an action until a member has died at this step.
+    #[expect(clippy::print_stdout, reason = "a failure shows the step that led to it")]
     fn dies(&mut self, who: &[usize], step: &str, mut act: impl FnMut(&mut Self)) {
+        println!("next step: {step}");
         for n in who {
             self.members[*n].arm(step);
         }
         let mut next = Instant::now();
-        until(SOON * 2, &format!("a member dies at {step}"), || {
+        until(&format!("a member dies at {step}"), || {
             if next <= Instant::now() {
                 act(self);
                 next = Instant::now() + AGAIN;
@@ -89,7 +88,7 @@ impl Scene {
     }
 
     /// Restarts the members that died, and checks that the cluster has fully recovered.
-    fn recover(&mut self, who: &[usize], step: &str) {
+    fn recover(&mut self, who: &[usize]) {
         for n in who {
             self.members[*n].kill();
             self.members[*n].disarm();
@@ -99,23 +98,21 @@ impl Scene {
             self.members[*n].wait_until_it_serves();
         }
         everyone_lists(&all(&self.members), 3);
-        let start = Instant::now();
-        self.events.all_received(&self.receiver, SOON);
-        assert!(start.elapsed() < SOON, "{step}");
+        self.events.all_received(&self.receiver);
         // A member is ready before its tasks have their state, and each task that gets it changes
         // the delivery order.
         all_warm(&self.members, TOPICS as usize, 3);
         self.members.iter().for_each(holds_nothing);
         let first = self.events.next();
         self.raise(None);
-        self.events.all_received(&self.receiver, SOON);
+        self.events.all_received(&self.receiver);
         self.members.iter().for_each(holds_nothing);
         received_once(&self.receiver, first..self.events.next());
     }
 
     fn end(self) {
-        states_are_equal(&all(&self.members), TOPICS, SOON);
-        self.receiver.settle(DELAY * 4);
+        states_are_equal(&all(&self.members), TOPICS);
+        all_received(&self.receiver, &self.members);
         let worst = copies(&self.receiver).into_iter().max_by_key(|(_, copies)| *copies);
         assert!(worst.is_some_and(|(_, copies)| copies <= 2), "one death, two copies: {worst:?}");
     }
@@ -123,14 +120,14 @@ impl Scene {
 
 #[test]
 fn a_member_may_die_at_any_step_of_an_alert() {
-    let Some(mut scene) = Scene::set() else { return };
+    let mut scene = Scene::set();
     for (n, step) in ALERT.iter().enumerate() {
         scene.dies(&[n % 3], step, |scene| scene.raise(None));
-        scene.recover(&[n % 3], step);
+        scene.recover(&[n % 3]);
     }
     for (who, step) in [(0, "send:offer"), (0, "sent:offer"), (1, "recv:offer")] {
         scene.dies(&[who], step, |scene| scene.raise(Some(0)));
-        scene.recover(&[who], step);
+        scene.recover(&[who]);
     }
     scene.end();
 }
@@ -138,7 +135,7 @@ fn a_member_may_die_at_any_step_of_an_alert() {
 #[test]
 fn members_may_die_at_any_step_of_a_sync() {
     const AWAY: usize = 2;
-    let Some(mut scene) = Scene::set() else { return };
+    let mut scene = Scene::set();
     for step in SYNC {
         // The changes to sync come first: a member that dies at once may lose points that it has
         // only in memory.
@@ -147,13 +144,13 @@ fn members_may_die_at_any_step_of_a_sync() {
         let url = scene.receiver.url("/");
         scene.members[0].define_post_handler("missed", &id, &url).expect("defined");
         scene.events.write(&addresses(&scene.members[..AWAY]), TOPICS, TOPICS);
-        scene.events.all_received(&scene.receiver, SOON);
+        scene.events.all_received(&scene.receiver);
         // Each side syncs with the other; the first to reach the step dies.
         scene.dies(&[0, 1, AWAY], step, |scene| {
             scene.members[AWAY].kill();
             scene.members[AWAY].spawn();
         });
-        scene.recover(&[0, 1, AWAY], step);
+        scene.recover(&[0, 1, AWAY]);
         same_handlers(&scene.members, "missed");
     }
     scene.end();
@@ -161,7 +158,7 @@ fn members_may_die_at_any_step_of_a_sync() {
 
 #[test]
 fn members_may_die_as_a_definition_spreads() {
-    let Some(mut scene) = Scene::set() else { return };
+    let mut scene = Scene::set();
     let url = scene.receiver.url("/");
     for (who, step) in [(0, "send:push"), (0, "sent:push"), (1, "recv:push")] {
         let mut promised = Vec::new();
@@ -172,7 +169,7 @@ fn members_may_die_as_a_definition_spreads() {
             promised.extend(said.and_then(Answer::success).is_ok().then_some(id));
             round += 1;
         });
-        scene.recover(&[who], step);
+        scene.recover(&[who]);
         let kept = same_handlers(&scene.members, "defined");
         assert!(promised.iter().all(|id| kept.contains(id)), "{step}: {promised:?}, {kept:?}");
     }
@@ -181,7 +178,7 @@ fn members_may_die_as_a_definition_spreads() {
 
 /// The handlers of a topic, once all members have the same.
 fn same_handlers(members: &[Member], topic: &str) -> Vec<String> {
-    until(SOON, "all have the same handlers", || {
+    until("all have the same handlers", || {
         let mut lists = members.iter().map(|member| member.handlers(topic));
         let first = lists.next().expect("a member")?;
         for other in lists {
@@ -196,9 +193,6 @@ fn same_handlers(members: &[Member], topic: &str) -> Vec<String> {
 
 #[test]
 fn an_adder_and_a_joiner_may_die_at_any_step_of_the_join() {
-    if need("kapacitorctl").is_none() {
-        return;
-    }
     for (who, step) in [
         (0, "send:hello"),
         (1, "recv:hello"),
@@ -209,11 +203,9 @@ fn an_adder_and_a_joiner_may_die_at_any_step_of_the_join() {
         (1, "write:row@2"),
         (1, "written:row@2"),
     ] {
-        let members: Option<Vec<Member>> = (0..2).map(|n| prepare(None, n)).collect();
-        let Some(mut members) = members else { return };
+        let mut members = prepare(2);
         for (n, member) in members.iter_mut().enumerate() {
-            let Some(member) = member.set_faulty() else { return };
-            member.run();
+            member.set_faulty().set_shared_key().run();
             if n == who {
                 member.arm(step);
             }
@@ -221,7 +213,7 @@ fn an_adder_and_a_joiner_may_die_at_any_step_of_the_join() {
         // The result does not matter, because one of the two is dead.
         members[0].ctl(&["member", "add", &members[1].rpc().to_string()]);
         let process = members[who].process();
-        until(SOON, &format!("member {who} dies at {step}"), || {
+        until(&format!("member {who} dies at {step}"), || {
             process.ended().map(|_| ()).ok_or("it runs")
         });
         members[who].kill();
@@ -234,7 +226,7 @@ fn an_adder_and_a_joiner_may_die_at_any_step_of_the_join() {
 
 #[test]
 fn a_member_may_die_at_any_step_of_its_removal() {
-    let Some(mut scene) = Scene::set() else { return };
+    let mut scene = Scene::set();
     for (who, step) in [
         (0, "send:drain"),
         (2, "recv:drain"),
@@ -253,14 +245,14 @@ fn a_member_may_die_at_any_step_of_its_removal() {
         scene.members[who].disarm();
         scene.members[who].run();
         let members = &scene.members;
-        until(SOON * 3, "the member is removed", || {
+        until("the member is removed", || {
             let said = members[0].ctl(&["member", "remove", &gone]);
             let alone = members[2].cluster()?["state"] == "uninitialized";
             let two = members[0].roster()?.len() == 2;
             if alone && two { Ok(()) } else { Err(format!("{said:?}")) }
         });
         add(&members[0], &members[2]);
-        scene.recover(&[], step);
+        scene.recover(&[]);
     }
     scene.end();
 }
@@ -268,12 +260,9 @@ fn a_member_may_die_at_any_step_of_its_removal() {
 #[test]
 #[ignore = "needs the release programs: make soak"]
 fn release_programs_have_no_fault_points() {
-    let Some(file) = need("kapacitord") else { return };
-    let Some(debug) = e2e::program::need_debug("kapacitord") else { return };
-    if debug == file {
-        e2e::program::skip("KAPACITOR_PROGRAMS does not name the release programs");
-        return;
-    }
+    let file = need("kapacitord");
+    let debug = e2e::program::need_debug("kapacitord");
+    assert_ne!(debug, file, "set KAPACITOR_PROGRAMS to the folder of the release programs");
     let has = |file: &std::path::Path| {
         let bytes = std::fs::read(file).expect("readable");
         let name = b"KAPACITOR_FAULT_";

@@ -1,40 +1,19 @@
 //! Changes under load. These use the whole machine, so parallel test runs skip them. To run them:
-//! `cargo test -p e2e --test processes -- --ignored --test-threads 1`.
+//! `cargo test --test processes -- --ignored --test-threads 1`.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use e2e::cluster::{add, everyone_lists, join};
-use e2e::{Events, Load, Member, Receiver, until};
+use e2e::cluster::{add, cluster, everyone_lists};
+use e2e::{Events, Load, Member, Receiver, until, within};
 use serde_json::json;
 
-use super::{
-    DELAY, LONG, SOON, SYNCED, TOPICS, addresses, all, each_once, pass, prepare, states_are_equal,
-    watch,
-};
-
-fn cluster(n: usize) -> Option<Vec<Member>> {
-    e2e::program::need("kapacitorctl")?;
-    let members: Option<Vec<Member>> = (0..n).map(|n| prepare(None, n)).collect();
-    let mut members = members?;
-    for member in &mut members {
-        member.set("[logging]", "level", "\"WARN\"");
-    }
-    join(&mut members);
-    Some(members)
-}
-
-/// Defines the load's tasks on a member that has joined.
-fn take_part(member: &Member) {
-    for topic in 0..TOPICS {
-        member.define(&format!("t{topic}"), &Load::script(topic));
-    }
-}
+use super::{DEFAULT_DELAY, TOPICS, addresses, all, each_once, pass, states_are_equal, watch};
 
 #[test]
 #[ignore = "needs the machine for itself"]
 fn a_rolling_restart_and_a_join_at_a_thousand_events_a_second_send_each_once() {
-    let Some(mut members) = cluster(3) else { return };
+    let mut members = cluster(3);
     let receiver = Receiver::start();
     let events = Events::default();
     watch(&members, TOPICS, &receiver);
@@ -43,37 +22,32 @@ fn a_rolling_restart_and_a_join_at_a_thousand_events_a_second_send_each_once() {
     load.set(&events, &addresses(&members));
     for n in 0..3 {
         pass(Duration::from_secs(2));
-        members[n].stop(SOON * 2);
+        members[n].stop();
         members[n].run();
         everyone_lists(&all(&members), 3);
     }
-    let mut joiner = prepare(None, 3).expect("the program exists");
+    let mut joiner = Member::prepare();
     joiner.run();
-    take_part(&joiner);
     members.push(joiner);
     add(&members[0], &members[3]);
     load.set(&events, &addresses(&members));
     everyone_lists(&all(&members), 4);
     pass(Duration::from_secs(2));
     load.stop();
-    events.all_taken(SOON);
+    events.all_taken();
     println!("{} events in {:?}", events.next(), begun.elapsed());
-    events.all_received(&receiver, LONG);
-    each_once(&receiver, 4);
-    states_are_equal(&all(&members), TOPICS, SYNCED);
+    events.all_received(&receiver);
+    each_once(&receiver, &members);
+    states_are_equal(&all(&members), TOPICS);
 }
 
 /// Events per second while the cluster grows and shrinks.
 const CHANGING: u64 = 100;
 
-/// Maximum delay of an event: the turns of seven members, each of which may hold it for three
-/// delays.
-const LATEST: Duration = Duration::from_secs(DELAY.as_secs() * 7 * 3);
-
 #[test]
 #[ignore = "needs the machine for itself"]
 fn a_cluster_that_grows_to_seven_and_shrinks_to_one_under_load_loses_nothing() {
-    let Some(mut members) = cluster(1) else { return };
+    let mut members = cluster(1);
     let receiver = Receiver::start();
     let events = Events::default();
     watch(&members, TOPICS, &receiver);
@@ -82,12 +56,12 @@ fn a_cluster_that_grows_to_seven_and_shrinks_to_one_under_load_loses_nothing() {
     let load = Load::start(&events, CHANGING, TOPICS);
     load.set(&events, &addresses(&members));
     let first = members[0].http();
+    let login = format!("Bearer {}", members[0].token());
     std::thread::scope(|scope| {
-        scope.spawn(|| edit(first, &receiver, &editing, &edits));
+        scope.spawn(|| edit(first, &login, &receiver, &editing, &edits));
         for n in 1..7 {
-            let mut joiner = prepare(None, n).expect("the program exists");
-            joiner.set("[logging]", "level", "\"WARN\"").run();
-            take_part(&joiner);
+            let mut joiner = Member::prepare();
+            joiner.run();
             add(&members[n / 2], &joiner);
             members.push(joiner);
             load.set(&events, &addresses(&members));
@@ -102,7 +76,7 @@ fn a_cluster_that_grows_to_seven_and_shrinks_to_one_under_load_loses_nothing() {
         load.set(&events, &addresses(&members));
         editing.store(true, Ordering::Relaxed);
         std::thread::scope(|scope| {
-            scope.spawn(|| edit(first, &receiver, &editing, &edits));
+            scope.spawn(|| edit(first, &login, &receiver, &editing, &edits));
             while members.len() > left {
                 pass(Duration::from_secs(1));
                 let gone = members.pop().expect("more than one");
@@ -115,24 +89,33 @@ fn a_cluster_that_grows_to_seven_and_shrinks_to_one_under_load_loses_nothing() {
         });
         comes_to_rest(load, &events, &receiver, &members);
     }
-    each_once(&receiver, 7);
+    each_once(&receiver, &members);
 }
 
-/// Ends the load, and checks that everything has arrived and all members are equal within one sync.
+/// Ends the load, and checks that everything has arrived and all members are equal.
 fn comes_to_rest(load: Load, events: &Events, receiver: &Receiver, members: &[Member]) {
     load.stop();
-    events.all_taken(SOON);
-    events.all_received(receiver, LATEST);
-    states_are_equal(&all(members), TOPICS, SYNCED);
+    events.all_taken();
+    // Each of seven members may hold an event for three delays.
+    within(DEFAULT_DELAY * 7 * 3, || events.all_received(receiver));
+    states_are_equal(&all(members), TOPICS);
     handlers_are_equal(members);
 }
 
 /// Edits handlers repeatedly: changes the path of the load's handlers, and creates and deletes
 /// others.
-fn edit(member: std::net::SocketAddr, receiver: &Receiver, go_on: &AtomicBool, edits: &AtomicU64) {
+fn edit(
+    member: std::net::SocketAddr,
+    login: &str,
+    receiver: &Receiver,
+    go_on: &AtomicBool,
+    edits: &AtomicU64,
+) {
+    let headers = [("Authorization", login)];
     let send = |method: &str, path: &str, body: &serde_json::Value| {
         let path = format!("/kapacitor/v1/alerts/topics/{path}");
-        let answer = e2e::http::request(member, method, &path, &[], body.to_string().as_bytes());
+        let answer =
+            e2e::http::request(member, method, &path, &headers, body.to_string().as_bytes());
         answer.expect("a response").success().unwrap_or_else(|e| panic!("{method} {path}: {e}"));
     };
     while go_on.load(Ordering::Relaxed) {
@@ -151,7 +134,7 @@ fn edit(member: std::net::SocketAddr, receiver: &Receiver, go_on: &AtomicBool, e
 }
 
 fn handlers_are_equal(members: &[Member]) {
-    until(SOON, "every member has the same handlers", || {
+    until("every member has the same handlers", || {
         for topic in (0..TOPICS).flat_map(|t| [format!("t{t}"), format!("x{t}")]) {
             let path = format!("/alerts/topics/{topic}/handlers");
             let lists = members.iter().map(|m| m.json(&path)).collect::<Result<Vec<_>, _>>()?;
@@ -170,7 +153,7 @@ const MANY_TOPICS: usize = 1_000;
 #[test]
 #[ignore = "needs the machine for itself"]
 fn ten_thousand_handlers_converge_on_five_members_and_a_joiner_has_them_all() {
-    let Some(mut members) = cluster(5) else { return };
+    let mut members = cluster(5);
     std::thread::scope(|scope| {
         for part in 0..20 {
             let member = &members[part % 5];
@@ -189,13 +172,13 @@ fn ten_thousand_handlers_converge_on_five_members_and_a_joiner_has_them_all() {
         if n == SPECS as f64 { Ok(()) } else { Err(n.to_string()) }
     };
     for member in &members {
-        until(SOON, "a member has every handler", || have_all(member));
+        until("a member has every handler", || have_all(member));
     }
-    let mut joiner = prepare(None, 5).expect("the program exists");
+    let mut joiner = Member::prepare();
     joiner.run();
     let start = Instant::now();
     add(&members[0], &joiner);
-    until(LONG, "the joiner has every handler", || have_all(&joiner));
+    until("the joiner has every handler", || have_all(&joiner));
     println!("the joiner took {:?}", start.elapsed());
     members.push(joiner);
     everyone_lists(&all(&members), 6);

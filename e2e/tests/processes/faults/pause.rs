@@ -3,23 +3,27 @@
 use std::net::TcpListener;
 use std::time::{Duration, Instant};
 
-use e2e::cluster::everyone_lists;
-use e2e::{Events, Lab, Load, Receiver, until};
+use e2e::cluster::{cluster, cluster_of, everyone_lists};
+use e2e::{Events, Load, Receiver, until};
 use rustix::process::Signal;
 
 use super::{
-    DELAY, LONG, RATE, SOON, TOPICS, addresses, all, at_most, each_once, lab_of, pass, produce,
-    received_once, states_are_equal, watch,
+    RATE, TOPICS, addresses, all, at_most, each_once, pass, produce, received_once,
+    states_are_equal, watch,
 };
+use crate::cluster::{DELAY, take_over_sooner};
+
+/// `member add` gives up on a silent peer within this time.
+const GIVES_UP: Duration = Duration::from_secs(10);
 
 #[test]
 fn a_member_paused_for_half_a_minute_duplicates_only_what_was_in_flight() {
-    let Some((_lab, mut members)) = lab_of(3) else { return };
-    let receiver = Receiver::start_on(Lab::HERE);
+    let mut members = cluster(3);
+    let receiver = Receiver::start();
     let events = Events::default();
     watch(&members, TOPICS, &receiver);
     produce(&members, &events, &receiver, Duration::from_secs(2));
-    each_once(&receiver, 3);
+    each_once(&receiver, &members);
     let before = events.next();
     let load = Load::start(&events, RATE, TOPICS);
     load.set(&events, &addresses(&members));
@@ -30,22 +34,22 @@ fn a_member_paused_for_half_a_minute_duplicates_only_what_was_in_flight() {
     pass(Duration::from_secs(2));
     load.stop();
     everyone_lists(&all(&members), 3);
-    events.all_received(&receiver, LONG);
-    let twice = at_most(&receiver, 3, 2);
+    events.all_received(&receiver);
+    let twice = at_most(&receiver, &members, 2);
     assert!(twice <= 32, "{twice} events were sent twice: more than one member has in flight");
     let after = events.next();
     produce(&members, &events, &receiver, Duration::from_secs(2));
-    at_most(&receiver, 3, 2);
+    at_most(&receiver, &members, 2);
     received_once(&receiver, 0..before);
     received_once(&receiver, after..events.next());
-    states_are_equal(&all(&members), TOPICS, SOON);
+    states_are_equal(&all(&members), TOPICS);
     println!("{twice} of {} events were sent twice", after - before);
 }
 
 #[test]
 fn a_member_that_accepts_but_never_responds_stalls_no_other() {
-    let Some((_lab, mut members)) = lab_of(3) else { return };
-    let receiver = Receiver::start_on(Lab::HERE);
+    let mut members = cluster_of(3, take_over_sooner);
+    let receiver = Receiver::start();
     let events = Events::default();
     watch(&members, TOPICS, &receiver);
     produce(&members, &events, &receiver, Duration::from_secs(1));
@@ -62,38 +66,38 @@ fn a_member_that_accepts_but_never_responds_stalls_no_other() {
         members[2].cluster().expect("served");
         members[2].events("t0").expect("served");
         assert!(start.elapsed() < quick, "a request took {:?}", start.elapsed());
-        events.all_received(&receiver, DELAY + quick);
+        events.all_received(&receiver);
         slowest = slowest.max(start.elapsed());
     }
     // For topics where it came first, the next member waits only for its turn, not for a response.
     assert!(slowest < DELAY + quick, "an event took {slowest:?}");
     members[0].signal(Signal::CONT);
     everyone_lists(&all(&members), 3);
-    at_most(&receiver, 3, 2);
+    at_most(&receiver, &members, 2);
     println!("20 events, slowest {slowest:?}, all in {:?}", stopped.elapsed());
 }
 
 #[test]
 fn adding_a_peer_that_never_responds_times_out_without_stalling_the_cluster() {
-    let Some((_lab, members)) = lab_of(2) else { return };
-    let receiver = Receiver::start_on(Lab::HERE);
+    let members = cluster(2);
+    let receiver = Receiver::start();
     let events = Events::default();
     watch(&members, TOPICS, &receiver);
-    let mute = TcpListener::bind((Lab::HERE, 0)).expect("a port is free");
+    let mute = TcpListener::bind("127.0.0.1:0").expect("a port is free");
     let address = mute.local_addr().expect("bound").to_string();
     std::thread::scope(|scope| {
         let adding = scope.spawn(|| {
             let start = Instant::now();
             (members[0].ctl(&["member", "add", &address]), start.elapsed())
         });
-        until(SOON, "it was dialled", || {
+        until("it was dialled", || {
             mute.set_nonblocking(true).map_err(|e| e.to_string())?;
             mute.accept().map(std::mem::forget).map_err(|e| e.to_string())
         });
         produce(&members, &events, &receiver, Duration::from_secs(2));
         let (said, took) = adding.join().expect("it ends");
         assert!(said.code == Some(1) && said.err.contains(&address), "{said:?}");
-        assert!(took < SOON, "it took {took:?}");
+        assert!(took < GIVES_UP, "it took {took:?}");
     });
-    each_once(&receiver, 2);
+    each_once(&receiver, &members);
 }

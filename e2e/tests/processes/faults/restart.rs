@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use e2e::cluster::{everyone_lists, holds_nothing, join};
+use e2e::cluster::{all_received, cluster, define, everyone_lists, holds_nothing};
 use e2e::{Behaviour, Events, Load, Member, Receiver, copies, until};
 
 use super::{
-    DELAY, LONG, RATE, SOON, SYNCED, TOPICS, addresses, all, each_once, prepare, produce,
-    received_once, states_are_equal, watch,
+    RATE, TOPICS, addresses, all, each_once, produce, received_once, states_are_equal, watch,
 };
 
 /// Three members are killed, with up to one event in flight for each id of two topics.
@@ -17,28 +16,20 @@ const MAX_IN_FLIGHT: usize = 3 * 2;
 /// How long a starting member waits for the others before it sends.
 const START_WAIT: Duration = Duration::from_secs(2);
 
-fn three() -> Option<Vec<Member>> {
-    e2e::program::need("kapacitorctl")?;
-    let members: Option<Vec<Member>> = (0..3).map(|n| prepare(None, n)).collect();
-    let mut members = members?;
-    join(&mut members);
-    Some(members)
-}
-
 #[test]
 fn all_members_killed_at_once_lose_nothing_and_repeat_only_what_was_in_flight() {
-    let Some(mut members) = three() else { return };
+    let mut members = cluster(3);
     let receiver = Receiver::start();
     let events = Events::default();
     watch(&members, TOPICS, &receiver);
     produce(&members, &events, &receiver, Duration::from_secs(1));
-    each_once(&receiver, 3);
+    each_once(&receiver, &members);
     receiver.behave(Behaviour::Hang);
     let pending = 200;
     let first = events.next();
     events.write(&addresses(&members), pending, TOPICS);
     for member in &members {
-        until(SOON, "each member holds each event", || {
+        until("each member holds each event", || {
             let held = member.metric("kapacitor_alert_pending")?;
             if held >= pending as f64 { Ok(()) } else { Err(held.to_string()) }
         });
@@ -57,16 +48,16 @@ fn all_members_killed_at_once_lose_nothing_and_repeat_only_what_was_in_flight() 
         // send one (DEDUP.md).
         allowed += if killed.elapsed() < START_WAIT { 1 } else { members.len() };
     }
-    events.all_received(&receiver, LONG);
-    receiver.settle(DELAY * 5);
+    events.all_received(&receiver);
+    all_received(&receiver, &members);
     let copies = copies(&receiver);
     let worst =
         copies.iter().filter(|(n, c)| **n >= first && **c > allowed).collect::<BTreeMap<_, _>>();
     assert!(worst.is_empty(), "more than {allowed} copies: {worst:?}");
     let last = events.next();
     produce(&members, &events, &receiver, Duration::from_secs(1));
-    states_are_equal(&all(&members), TOPICS, SYNCED);
-    receiver.settle(DELAY * 4);
+    states_are_equal(&all(&members), TOPICS);
+    all_received(&receiver, &members);
     received_once(&receiver, 0..first);
     received_once(&receiver, last..events.next());
 }
@@ -77,8 +68,8 @@ fn a_restart_with_a_window_of_ten_minutes_raises_nothing_that_a_running_member_w
         |window().period(10m).every(10s)\n\
         all|count('value').as('n')|alert().crit(lambda: \"n\" < 55).topic('few')\n\
         all|mean('value').as('m')|alert().crit(lambda: \"m\" > 60.0).topic('high')";
-    let Some(mut members) = three() else { return };
-    let Some(mut reference) = prepare(None, 0) else { return };
+    let mut members = cluster(3);
+    let mut reference = Member::prepare();
     reference.run();
     let receiver = Receiver::start();
     let wanted = Receiver::start();
@@ -91,9 +82,8 @@ fn a_restart_with_a_window_of_ten_minutes_raises_nothing_that_a_running_member_w
             member.write(lines).expect("accepted");
         }
     };
-    for member in members.iter().chain([&reference]) {
-        member.define("windowed", script);
-    }
+    define(&members, "windowed", script);
+    reference.define("windowed", script);
     // One point every 10 s of data time for an hour; high in the middle, with none for a while near
     // the end.
     let line = |n: u64| {
@@ -117,13 +107,13 @@ fn a_restart_with_a_window_of_ten_minutes_raises_nothing_that_a_running_member_w
         everyone(&members, &line(n));
     }
     let raised = |receiver: &Receiver| -> BTreeSet<_> { receiver.alerts().into_iter().collect() };
-    until(LONG, "the cluster has raised what one member alone has", || {
+    until("the cluster has raised what one member alone has", || {
         let has = raised(&receiver);
         let wants = raised(&wanted);
         let lacks: Vec<_> = wants.difference(&has).collect();
         if lacks.is_empty() && wants.len() > 20 { Ok(()) } else { Err(format!("{lacks:?}")) }
     });
-    receiver.settle(DELAY * 4);
+    all_received(&receiver, &members);
     let has = raised(&receiver);
     let wants = raised(&wanted);
     let more: Vec<_> = has.difference(&wants).collect();
@@ -135,7 +125,7 @@ fn a_restart_with_a_window_of_ten_minutes_raises_nothing_that_a_running_member_w
 
 /// All members agree on the states that are not OK. OK states are not kept across a restart.
 fn states_are_equal_to(members: &[Member]) {
-    until(SOON, "the members show the same", || {
+    until("the members show the same", || {
         for topic in ["few", "high"] {
             let shown = |member: &Member| -> Result<BTreeMap<_, _>, String> {
                 let mut events = member.events(topic)?;
@@ -153,7 +143,7 @@ fn states_are_equal_to(members: &[Member]) {
 
 #[test]
 fn redundancy_is_changed_by_restarting_one_member_at_a_time() {
-    let Some(mut members) = three() else { return };
+    let mut members = cluster(3);
     let receiver = Receiver::start();
     let events = Events::default();
     watch(&members, TOPICS, &receiver);
@@ -161,25 +151,25 @@ fn redundancy_is_changed_by_restarting_one_member_at_a_time() {
         for n in 0..3 {
             let load = Load::start(&events, RATE, TOPICS);
             load.set(&events, &addresses(&members));
-            members[n].stop(SOON);
+            members[n].stop();
             members[n].set("[alert]", "redundancy", redundancy);
             members[n].run();
             everyone_lists(&all(&members), 3);
             load.stop();
-            events.all_received(&receiver, LONG);
+            events.all_received(&receiver);
         }
         let owners = if redundancy == "0" { 3 } else { redundancy.parse().expect("a number") };
         owned_by(&members, owners);
         produce(&members, &events, &receiver, Duration::from_secs(1));
-        states_are_equal(&all(&members), TOPICS, SYNCED);
+        states_are_equal(&all(&members), TOPICS);
     }
-    each_once(&receiver, 3);
+    each_once(&receiver, &members);
 }
 
 /// Waits until every member lists this number of owners for each topic of the load.
 fn owned_by(members: &[Member], owners: usize) {
     for member in members {
-        until(SOON, &format!("each topic has {owners} owners"), || {
+        until(&format!("each topic has {owners} owners"), || {
             let cluster = member.cluster()?;
             let topics = cluster["topics"].as_array().into_iter().flatten();
             let counts: Vec<usize> =

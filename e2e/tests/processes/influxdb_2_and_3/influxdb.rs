@@ -21,8 +21,8 @@ pub(super) struct NewerInfluxdb {
 }
 
 impl NewerInfluxdb {
-    pub(super) fn start(version: Version) -> Option<Self> {
-        let store = Influxd::start()?;
+    pub(super) fn start(version: Version) -> Self {
+        let store = Influxd::start();
         store.query("CREATE DATABASE telegraf");
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let address = listener.local_addr().expect("bound");
@@ -32,17 +32,16 @@ impl NewerInfluxdb {
                 std::thread::spawn(move || serve(&stream, version, store_address));
             }
         });
-        Some(Self { store, address })
+        Self { store, address }
     }
 
     /// Prepares a member that logs in with this token.
-    pub(super) fn member(&self, token: &str) -> Option<Member> {
-        let mut member = Member::prepare()?;
-        member.set("[logging]", "level", "\"INFO\"");
+    pub(super) fn member(&self, token: &str) -> Member {
+        let mut member = Member::prepare();
         member.set("[[influxdb]]", "enabled", "true");
         member.set("[[influxdb]]", "urls", &format!("['http://{}']", self.address));
         member.set("[[influxdb]]", "token", &format!("{token:?}"));
-        Some(member)
+        member
     }
 }
 
