@@ -3,6 +3,9 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use app::App;
+use app::status::doctor::{CHECK, Checks};
+use app::status::problems::{PROBLEMS, Problems};
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::{ConnectInfo, Extension, State};
@@ -10,30 +13,26 @@ use axum::http::{HeaderValue, header};
 use axum::middleware::from_fn_with_state;
 use axum::response::Response;
 use axum::routing::any;
+use host::access::listener::rejections::Rejections;
+use host::access::listener::{ConnectionInfo, bodies};
+use host::system::clock;
 use member::{Command, Input};
 use model::{MemberId, Str};
 use rpc::{
     Call, Header, MAX_INBOUND_CALLS, Question, Refusal, Reply, Request, WireError, WriteKind,
 };
+use rules::end_alerts::{self, END_ALERTS};
+use rules::inspect;
+use rules::inspect::live::LIVE;
+use rules::tasks::alerts_of_deleted::HAS_TASK;
+use runtime::cluster::ask::HISTORY;
+use runtime::cluster::call::{CONTENT_TYPE, RETRY_AFTER_MS};
+use runtime::cluster::member_handle::MemberHandle;
+use runtime::cluster::remote_log::{LOG, RemoteFollowers};
+use runtime::input::write_body;
 use serde_json::json;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
-
-use crate::access::listener::rejections::Rejections;
-use crate::access::listener::{ConnectionInfo, bodies};
-use crate::app::App;
-use crate::cluster::ask::HISTORY;
-use crate::cluster::call::{CONTENT_TYPE, RETRY_AFTER_MS};
-use crate::cluster::member_handle::MemberHandle;
-use crate::cluster::remote_log::{LOG, RemoteFollowers};
-use crate::end_alerts::{self, END_ALERTS};
-use crate::input::write_body;
-use crate::inspect;
-use crate::inspect::live::LIVE;
-use crate::status::doctor::{CHECK, Checks};
-use crate::status::problems::{PROBLEMS, Problems};
-use crate::system::clock;
-use crate::tasks::alerts_of_deleted::HAS_TASK;
 
 #[derive(Clone)]
 pub(crate) struct Port {

@@ -108,7 +108,6 @@ pub const MAX_REPLICAS: i32 = 100;
     )
     .message("metadata.name names pods and Services: at most 40 characters of a-z, 0-9 and -, starting with a letter")
 )]
-#[cfg_attr(test, kube(cel))]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
     validation = Rule::new("self.replicas == 0 || self.stopped || self.alert.redundancy <= self.replicas")

@@ -16,8 +16,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use member::{Command, Member};
-
-use crate::cluster::member_handle::MemberHandle;
+use runtime::cluster::member_handle::MemberHandle;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 

@@ -3,21 +3,21 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use app::App;
 use gossip::Key;
+use host::store::files::write_whole;
 use member::{Member, Readiness};
 use model::{ClusterId, Str};
 use rpc::{ClusterState, SpecKey};
+use rules::tasks::shared;
+use runtime::cluster::keys::new_cluster;
+use runtime::input::subscriptions::warn_of_mode;
+use runtime::runner::ClusterInfo;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 
 use super::member_outputs::Notice;
-use crate::app::App;
-use crate::cluster::keys::new_cluster;
-use crate::input::subscriptions::warn_of_mode;
-use crate::runner::ClusterInfo;
-use crate::store::files::write_whole;
-use crate::tasks::shared;
 
 #[derive(Clone)]
 pub(crate) struct MemberNotices {
@@ -132,7 +132,7 @@ impl MemberNotices {
 
 fn write(file: &Path, json: &str) -> std::io::Result<()> {
     if let Some(dir) = file.parent().filter(|dir| !dir.is_dir()) {
-        crate::store::create_dir(dir)?;
+        host::store::create_dir(dir)?;
     }
     write_whole(file, json.as_bytes())
 }

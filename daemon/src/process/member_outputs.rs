@@ -4,19 +4,18 @@
 use std::sync::{Arc, LazyLock};
 
 use gossip::Key;
+use host::system::fault_injection;
 use member::{Input, LogLine, Output, Severity};
 use model::{ClusterId, Str};
 use notify::{Attempt, Handler};
 use rpc::{ClusterState, SpecKey};
+use rules::tasks::shared::SharedChanges;
+use runtime::cluster::member_handle::{Disk, Executor, MemberHandle};
+use runtime::cluster::{gossip_tcp, gossip_udp, probe::Dialer};
+use runtime::output::deliver::Deliverer;
+use runtime::runner::workers::{Job, Worker};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::mpsc::UnboundedSender;
-
-use crate::cluster::member_handle::{Disk, Executor, MemberHandle};
-use crate::cluster::{gossip_tcp, gossip_udp, probe::Dialer};
-use crate::output::deliver::Deliverer;
-use crate::runner::workers::{Job, Worker};
-use crate::system::fault_injection;
-use crate::tasks::shared::SharedChanges;
 
 /// A message from the member to the rest of the daemon.
 pub(crate) enum Notice {

@@ -2,13 +2,13 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use host::config::Config;
+use host::system::logging::Log;
+use host::system::panics;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::command::pidfile::Pidfile;
 use super::start::start;
-use crate::config::Config;
-use crate::system::logging::Log;
-use crate::system::panics;
 
 /// Work that is cut off by the end of the runtime may panic, which is not a crash.
 static HAS_STOPPED: AtomicBool = AtomicBool::new(false);

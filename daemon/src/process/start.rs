@@ -11,35 +11,37 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use app::App;
+use app::status::problems::{self, Problems};
+use app::status::statistics;
+use assemble::Base;
+use host::access::listener::{ListenerLimits, serve};
+use host::access::tls;
+use host::config::{Config, Environment};
+use host::store::Store;
+use host::store::crashes::CrashFile;
+use host::system::logging::Log;
+use host::system::{clock, open_files};
 use member::Input;
 use model::MemberId;
+use rules::deploy::load_directory;
+use rules::tasks::shared;
+use runtime::cluster;
+use runtime::cluster::member_handle::Disk;
+use runtime::input::catch_up::gap_probe::Prober;
+use runtime::input::compare_writes::Comparison;
+use runtime::input::subscriptions::{FirstPasses, warn_of_mode};
+use runtime::input::udp::UdpListener;
+use runtime::output::history_recorder::chronograf;
+use runtime::runner::workers::Job;
+use sockets::Sockets;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
+use web::{api, ui};
 
 use super::member_notices::MemberNotices;
-use crate::access::listener::{ListenerLimits, serve};
-use crate::access::tls;
-use crate::app::App;
-use crate::cluster::member_handle::Disk;
-use crate::config::{Config, Environment};
-use crate::deploy::load_directory;
-use crate::input::catch_up::gap_probe::Prober;
-use crate::input::compare_writes::Comparison;
-use crate::input::subscriptions::{FirstPasses, warn_of_mode};
-use crate::input::udp::UdpListener;
-use crate::output::history_recorder::chronograf;
-use crate::runner::workers::Job;
-use crate::status::problems::{self, Problems};
-use crate::status::statistics;
-use crate::store::Store;
-use crate::store::crashes::CrashFile;
-use crate::system::logging::Log;
-use crate::system::{clock, open_files};
-use crate::tasks::shared;
-use crate::{api, cluster, rpc_port, ui};
-use assemble::Base;
-use sockets::Sockets;
+use crate::rpc_port;
 
 /// How long the start waits for subscriptions, and for user-defined functions.
 const STARTUP_WAIT: Duration = Duration::from_secs(3);
@@ -274,7 +276,7 @@ impl Handle {
         if let Err(error) = self.app.log.reopen() {
             tracing::error!(service = "run", %error, "failed to reopen the log file");
         }
-        match crate::config::load(&self.app.config.flags, &Environment::of_process()) {
+        match host::config::load(&self.app.config.flags, &Environment::of_process()) {
             Ok(config) => {
                 self.app.log.set_level(config.logging.level);
                 self.app.keys.set(&config);

@@ -2,8 +2,9 @@
 //! daemon.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::process::Command;
 
-use cargo_metadata::{DependencyKind, MetadataCommand};
+use serde_json::Value;
 
 use crate::tidy::{root, sources};
 
@@ -80,20 +81,42 @@ const IO: &[&str] = &[
     "anyhow",
 ];
 
-fn imports(kinds: &[DependencyKind]) -> BTreeMap<String, BTreeSet<String>> {
-    let metadata = MetadataCommand::new().no_deps().exec().expect("cargo metadata runs");
-    let named = |d: &cargo_metadata::Dependency| kinds.contains(&d.kind).then(|| d.name.clone());
-    metadata
-        .packages
-        .iter()
-        .map(|p| (p.name.to_string(), p.dependencies.iter().filter_map(named).collect()))
-        .collect()
+/// Runs cargo in the workspace, and returns what it prints.
+fn cargo(arguments: &str) -> String {
+    let mut command = Command::new(env!("CARGO"));
+    let output = command.args(arguments.split(' ')).current_dir(root()).output().expect("cargo");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).expect("UTF-8")
+}
+
+/// The dependencies of each crate, without those of its tests.
+fn imports() -> BTreeMap<String, BTreeSet<String>> {
+    let metadata = cargo("metadata --no-deps --format-version=1");
+    let metadata: Value = serde_json::from_str(&metadata).expect("JSON");
+    let list = |value: &Value| value.as_array().expect("a list").clone();
+    let name = |value: &Value| value["name"].as_str().expect("a name").to_owned();
+    let imported = |package: &Value| {
+        list(&package["dependencies"]).iter().filter(|dependency| dependency["kind"] != "dev").map(name).collect()
+    };
+    list(&metadata["packages"]).iter().map(|package| (name(package), imported(package))).collect()
+}
+
+/// A library whose features differ is compiled twice, and so is every crate that uses it.
+#[test]
+fn tests_share_the_build_of_the_programs() {
+    let libraries = |edges: &str| -> BTreeSet<String> {
+        let tree = cargo(&format!("tree --offline --prefix=none --format={{p}}:{{f}} -e={edges}"));
+        tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+    };
+    let (of_programs, of_tests) = (libraries("no-dev"), libraries("normal,build,dev"));
+    let changed: Vec<_> = of_programs.difference(&of_tests).collect();
+    assert!(changed.is_empty(), "tests add features to {changed:?}: name them in e2e/Cargo.toml");
 }
 
 #[test]
 fn crates_import_only_what_the_table_allows() {
     let crates: BTreeSet<&str> = TABLE.iter().map(|(name, _)| *name).collect();
-    let imports = imports(&[DependencyKind::Normal, DependencyKind::Build]);
+    let imports = imports();
     for (name, imported) in &imports {
         let allowed = TABLE.iter().find(|(n, _)| n == name).map(|(_, allowed)| *allowed);
         let allowed = allowed
@@ -111,7 +134,7 @@ fn crates_import_only_what_the_table_allows() {
 
 #[test]
 fn layers_import_no_io() {
-    let imports = imports(&[DependencyKind::Normal, DependencyKind::Build]);
+    let imports = imports();
     for name in LAYERS {
         for library in IO {
             assert!(
@@ -124,7 +147,7 @@ fn layers_import_no_io() {
 
 #[test]
 fn only_the_operator_knows_kubernetes() {
-    for (name, imported) in imports(&[DependencyKind::Normal, DependencyKind::Build]) {
+    for (name, imported) in imports() {
         let kube = imported.iter().find(|i| i.starts_with("kube") || *i == "k8s-openapi");
         assert!(name == "kapacitor-operator" || kube.is_none(), "{name} imports {kube:?}");
     }

@@ -1,6 +1,7 @@
 //! The rules of validation, each with what it accepts and what it refuses: bounds and patterns of
 //! the schema first, then CEL, as the API server checks them.
 
+use kube_cel::Validator;
 use regex::Regex;
 use serde_json::{Value, json};
 
@@ -9,19 +10,16 @@ use super::*;
 /// The first reason to refuse a resource with this name and spec; `old` is what it replaces.
 pub(super) fn refusal(name: &str, spec: &Value, old: Option<&Value>) -> Option<String> {
     let crd = serde_json::to_value(KapacitorCluster::crd()).expect("JSON");
-    let schema = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
-    if let Some(why) = breach(schema, spec, "spec") {
+    let schema = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
+    if let Some(why) = breach(&schema["properties"]["spec"], spec, "spec") {
         return Some(why);
     }
     let resource = |spec: &Value| {
         // Serde's defaults are the schema's: `generated_definitions_are_fresh` shows them.
         let spec = serde_json::from_value(spec.clone()).expect("the schema let it through");
-        KapacitorCluster::new(name, spec)
+        json!(KapacitorCluster::new(name, spec))
     };
-    let checked = match old {
-        None => resource(spec).validate_cel(),
-        Some(old) => resource(spec).validate_cel_update(&resource(old)),
-    };
+    let checked = Validator::new().validate(schema, &resource(spec), old.map(resource).as_ref());
     checked.err().map(|errors| errors.to_string())
 }
 

@@ -2,8 +2,9 @@
 
 use std::path::PathBuf;
 
+use host::config::Flags;
+
 use super::health::Question;
-use crate::config::Flags;
 
 #[derive(Clone, Debug)]
 pub enum Command {

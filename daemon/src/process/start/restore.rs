@@ -4,15 +4,14 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use gossip::{Addresses, KeyRing};
+use host::config::Config;
+use host::store::Store;
+use host::system::clock;
 use member::{Identity, Member, NewCluster, Readiness, Stored};
 use model::{BootGeneration, MemberId, Str};
 use rpc::Header;
-
-use crate::cluster::keys::{self, new_cluster};
-use crate::cluster::member_handle;
-use crate::config::Config;
-use crate::store::Store;
-use crate::system::clock;
+use runtime::cluster::keys::{self, new_cluster};
+use runtime::cluster::member_handle;
 
 /// A member that is ready to run.
 pub(super) struct Restored {
@@ -93,7 +92,7 @@ fn random() -> [u8; 8] {
 
 fn member_config(config: &Config, addresses: Addresses) -> member::Config {
     member::Config {
-        release: crate::VERSION.into(),
+        release: host::VERSION.into(),
         roles: config.cluster.roles.iter().map(|r| Str::from(r.as_str())).collect(),
         gossip_members: u32::try_from(config.cluster.gossip_members).unwrap_or(u32::MAX),
         gossip_interval: config.cluster.gossip_interval,
@@ -108,7 +107,7 @@ fn member_config(config: &Config, addresses: Addresses) -> member::Config {
         delivery_timeout: config.alert.delivery_timeout,
         deduplicate_inline: config.alert.deduplicate_inline,
         persist_topics: config.alert.persist_topics,
-        limits: member::Limits::within(crate::system::memory::allowed()),
+        limits: member::Limits::within(host::system::memory::allowed()),
         seed: u64::from_ne_bytes(random()),
         ..member::Config::new(addresses)
     }

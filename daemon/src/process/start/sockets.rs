@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use gossip::Addresses;
+use host::config::Config;
+use host::config::address::Listen;
 use model::{ClusterId, MemberId};
 use rpc::ClusterState;
 use tokio::net::{TcpListener, UdpSocket};
 
 use super::Addrs;
-use crate::config::Config;
-use crate::config::address::Listen;
 
 /// Attempts to find a gossip port when the configured port is 0.
 const PORT_TRIES: usize = 16;

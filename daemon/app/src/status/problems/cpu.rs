@@ -1,0 +1,173 @@
+//! Notices when the process is near its CPU limit, or a worker thread is nearly always busy.
+
+use std::fmt;
+use std::time::Duration;
+
+use futures::future::join_all;
+use host::system::{clock, cpu};
+use model::Str;
+use runtime::runner::workers::{Load, Worker};
+
+/// A shortage begins at this part of a limit.
+const SHORT_FROM: f64 = 0.8;
+
+/// A shortage ends below this part, so that it does not come and go with each flush of the writers.
+const SHORT_UNTIL: f64 = 0.6;
+
+/// The time constant of the averages.
+const AVERAGED_OVER: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Copy)]
+pub(super) enum Limit {
+    /// The cores that the process may use.
+    Process(f64),
+    /// The time of one worker.
+    Thread,
+}
+
+pub(super) struct Shortage {
+    pub(super) limit: Limit,
+    /// The part of the limit that is used.
+    used: f64,
+    /// See [`Load::heaviest`].
+    heaviest: Option<(Str, f64)>,
+}
+
+impl fmt::Display for Shortage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let used = 100.0 * self.used.min(1.0);
+        match self.limit {
+            Limit::Process(cores) => {
+                write!(f, "CPU is short: this member uses {used:.0}% of its {cores:.2} cores")?;
+            }
+            Limit::Thread => write!(f, "CPU is short: a thread is busy {used:.0}% of the time")?,
+        }
+        let Some((task, cores)) = &self.heaviest else { return Ok(()) };
+        write!(f, ", and task {task} takes the most ({:.1}% of a core)", 100.0 * cores)
+    }
+}
+
+/// The readings at one moment.
+struct Sample {
+    at: Duration,
+    used: Duration,
+    allowed_cores: f64,
+    workers: Vec<Load>,
+}
+
+#[derive(Default)]
+pub(super) struct CpuWatch {
+    last: Option<Sample>,
+    process: Average,
+    workers: Vec<Average>,
+}
+
+impl CpuWatch {
+    pub(super) async fn check(&mut self, workers: &[Worker]) -> Option<Shortage> {
+        self.add(Sample {
+            workers: join_all(workers.iter().map(Worker::load)).await,
+            at: clock::elapsed(),
+            used: cpu::of_process(),
+            allowed_cores: cpu::allowed_cores(),
+        })
+    }
+
+    fn add(&mut self, sample: Sample) -> Option<Shortage> {
+        let before = self.last.take();
+        let now = self.last.insert(sample);
+        let before = before.filter(|before| before.at < now.at)?;
+        let passed = now.at.saturating_sub(before.at);
+        let cores = now.used.saturating_sub(before.used).div_duration_f64(passed);
+        self.process.add(passed, cores / now.allowed_cores.max(before.allowed_cores));
+        self.workers.resize_with(now.workers.len(), Average::default);
+        for (index, average) in self.workers.iter_mut().enumerate() {
+            let idle = now.workers[index].idle.saturating_sub(before.workers[index].idle);
+            average.add(passed, 1.0 - idle.div_duration_f64(passed));
+        }
+        if self.process.is_short {
+            let tasks = now.workers.iter().filter_map(|load| load.heaviest.clone());
+            return Some(Shortage {
+                limit: Limit::Process(now.allowed_cores),
+                used: self.process.used,
+                heaviest: tasks.max_by(|a, b| a.1.total_cmp(&b.1)),
+            });
+        }
+        let mut workers = self.workers.iter().zip(&now.workers);
+        let (average, load) = workers.find(|(average, _)| average.is_short)?;
+        Some(Shortage { limit: Limit::Thread, used: average.used, heaviest: load.heaviest.clone() })
+    }
+}
+
+/// The part of a limit that was recently used.
+#[derive(Default)]
+struct Average {
+    used: f64,
+    is_short: bool,
+}
+
+impl Average {
+    fn add(&mut self, passed: Duration, used: f64) {
+        // One long interval does not decide alone, because the process may have been paused.
+        let weight = 1.0 - (-passed.div_duration_f64(AVERAGED_OVER).min(1.0)).exp();
+        self.used += weight * (used - self.used);
+        self.is_short = self.used >= if self.is_short { SHORT_UNTIL } else { SHORT_FROM };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A phase has a number of samples, the seconds between them, the cores that the process uses
+    /// of its two, and how busy the first worker is. Returns the text at the end.
+    fn after(phases: &[(usize, u64, f64, f64)]) -> Option<String> {
+        let mut watch = CpuWatch::default();
+        let mut at = Duration::ZERO;
+        let mut used = Duration::ZERO;
+        let mut idle = Duration::ZERO;
+        let mut shortage = None;
+        for &(samples, seconds, cores, busy) in phases {
+            for passed in std::iter::repeat_n(Duration::from_secs(seconds), samples) {
+                at += passed;
+                used += passed.mul_f64(cores);
+                idle += passed.mul_f64(1.0 - busy);
+                let first = Load { idle, heaviest: Some(("a".into(), 0.3)) };
+                let second = Load { idle: at / 2, heaviest: Some(("b".into(), 0.5)) };
+                let workers = vec![first, second];
+                shortage = watch.add(Sample { at, used, allowed_cores: 2.0, workers });
+            }
+        }
+        shortage.map(|shortage| shortage.to_string())
+    }
+
+    #[test]
+    fn a_shortage_names_the_limit_and_the_task() {
+        assert_eq!(
+            after(&[(90, 1, 1.7, 0.9)]).expect("a shortage"),
+            "CPU is short: this member uses 85% of its 2.00 cores, and task b takes the most (50.0% of a core)"
+        );
+        assert_eq!(
+            after(&[(90, 1, 1.5, 0.9)]).expect("a shortage"),
+            "CPU is short: a thread is busy 90% of the time, and task a takes the most (30.0% of a core)"
+        );
+    }
+
+    #[test]
+    fn only_a_lasting_load_is_a_shortage() {
+        let calm = (30, 1, 0.1, 0.1);
+        let high = (90, 1, 1.5, 0.75);
+        let peak = (10, 1, 2.0, 1.0);
+        let pause = (1, 600, 0.0, 1.0);
+        let cases: [(&[_], bool); 6] = [
+            (&[high], false),
+            (&[calm, peak], false),
+            (&[calm, pause], false),
+            (&[calm, peak, peak], true),
+            (&[peak, peak, high], true),
+            (&[peak, peak, calm], false),
+        ];
+        for (phases, is_short) in cases {
+            assert_eq!(after(phases).is_some(), is_short, "{phases:?}");
+        }
+    }
+}

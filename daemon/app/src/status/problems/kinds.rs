@@ -1,0 +1,528 @@
+//! The kinds of problems. A new kind needs a function here, a line in [`KINDS`], a row in
+//! `docs/troubleshooting.md`, and a cause in `e2e/tests/processes/problems.rs`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use gossip::Status;
+use member::{Readiness, SharedId};
+use model::{Str, Time};
+use notify::Silence;
+use replica::{Cause, Gap};
+use rules::deploy::load_directory::LoadError;
+use rules::inspect::findings::FindingKind;
+use rules::tasks::restart_crashed::TaskCrashes;
+
+use super::REMEMBERED;
+use super::clocks::Skew;
+use super::cpu::Limit;
+use super::losses::Loss;
+use super::observer::Observation;
+
+/// Long enough to ignore a failure that the next attempt fixes.
+const RETRY: Duration = Duration::from_secs(5);
+
+/// Long enough to restart or upgrade a member.
+pub(super) const RESTART: Duration = Duration::from_secs(90);
+
+/// An invalid line is a problem for this long. A writer that has a fault repeats it.
+const INVALID_LINE_SHOWN: Duration = Duration::from_mins(10);
+
+pub(super) struct ProblemKind {
+    pub(super) name: &'static str,
+    /// A problem is reported only after it has lasted this long.
+    pub(super) delay: Duration,
+    pub(super) find: Find,
+}
+
+type Find = fn(&Observation<'_>) -> Vec<Symptom>;
+
+/// Something that is wrong at this moment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Symptom {
+    /// With `task ID`, it also appears in the `Problem:` line of `kapacitor show ID`.
+    pub(super) subject: String,
+    pub(super) count: u64,
+    pub(super) text: String,
+    pub(super) remedy: String,
+    /// True if waiting cannot undo it. It is then reported without the delay of its kind.
+    pub(super) is_final: bool,
+}
+
+/// The kind for handlers that fail to deliver.
+pub const RECEIVER: &str = "receiver";
+/// The kind for silences that match all alerts.
+pub(super) const MUTED: &str = "muted";
+/// The kind for handlers whose service is not set up.
+pub const SECTION: &str = "section";
+/// The kind for tasks that fail on every input.
+pub const TASK_FAILS: &str = "task-fails";
+
+const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
+    ProblemKind { name, delay, find }
+}
+
+/// All kinds, the worst first.
+pub(super) const KINDS: [ProblemKind; 37] = [
+    kind(RECEIVER, RETRY, receivers),
+    kind(MUTED, Duration::ZERO, mutings),
+    kind("crash", Duration::ZERO, crashes),
+    kind("member-crashed", Duration::ZERO, crashed_member),
+    kind("task-crashed", Duration::ZERO, crashed_tasks),
+    kind(SECTION, Duration::ZERO, sections),
+    kind("disk", Duration::ZERO, disk),
+    kind("influxdb", RETRY, influxdbs),
+    kind("subscription", Duration::ZERO, subscriptions),
+    kind("no-source", RESTART, unconnected_databases),
+    kind("no-points", Duration::ZERO, silent_databases),
+    kind("memory", Duration::ZERO, super::memory::find),
+    kind("task-stopped", RETRY, stopped_tasks),
+    kind(TASK_FAILS, Duration::ZERO, failing_tasks),
+    kind("task-definition", Duration::ZERO, definitions),
+    kind("task-missing", RESTART, missing_tasks),
+    kind("lost", Duration::ZERO, losses),
+    kind("invalid-lines", Duration::ZERO, invalid_lines),
+    kind("cpu", Duration::ZERO, cpu),
+    kind("no-handler", RETRY, unrouted_alerts),
+    kind("shared-id", Duration::ZERO, shared_ids),
+    kind("no-history", Duration::ZERO, lacking_history),
+    kind("gap", Duration::ZERO, gaps),
+    kind("behind", Duration::ZERO, lagging_tasks),
+    kind("point-time", Duration::ZERO, point_times),
+    kind("clock", Duration::ZERO, clocks),
+    kind("time-zone", Duration::ZERO, time_zones),
+    kind("member-away", RESTART, members_away),
+    kind("member-not-ready", RESTART, members_not_ready),
+    kind("options", Duration::ZERO, options),
+    kind("file", Duration::ZERO, files),
+    kind("two-sources", Duration::ZERO, two_sources),
+    kind("logins", Duration::ZERO, logins),
+    kind("users", Duration::ZERO, users),
+    kind("waiting-points", RETRY, waiting_points),
+    kind("old-database", Duration::ZERO, old_database),
+    kind("disagreement", Duration::ZERO, disagreements),
+];
+
+pub(super) fn symptom(
+    subject: impl Into<String>,
+    text: impl Into<String>,
+    remedy: &str,
+) -> Symptom {
+    let remedy = remedy.to_owned();
+    Symptom { subject: subject.into(), count: 1, text: text.into(), remedy, is_final: false }
+}
+
+fn receivers(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "check its options and the receiver; this clears with the next delivered alert";
+    let found = seen.member.failing_handlers.iter().map(|(handler, counters)| {
+        let lost = counters.lost;
+        let given_up =
+            if lost > 0 { format!(" ({lost} refused or given up)") } else { String::new() };
+        let text = format!("{handler} cannot deliver alerts{given_up}: {}", counters.error);
+        Symptom {
+            count: lost.max(1),
+            is_final: counters.is_final,
+            ..symptom(handler, text, remedy)
+        }
+    });
+    found.collect()
+}
+
+fn mutings(seen: &Observation<'_>) -> Vec<Symptom> {
+    let found = seen.member.mutings.iter().map(|Silence { id, author, end, selector, .. }| {
+        let end = end.truncate(model::Duration::from_secs(1));
+        let text = format!("the silence {selector} by {author} mutes all rules until {end}");
+        let remedy = format!("end it with `kapacitor silence end {id}`");
+        symptom(format!("silence {id}"), text, &remedy)
+    });
+    found.collect()
+}
+
+fn unrouted_alerts(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "check the name of the topic and the match of its handlers, or add one with `notify: {fallback: true}`";
+    let found = seen.member.unrouted.iter().map(|(topic, (example, count))| {
+        let others = if *count > 1 { format!(" and {} more", count - 1) } else { String::new() };
+        let text = format!("no handler of topic {topic} matches the alert {example}{others}");
+        Symptom { count: *count, ..symptom(format!("topic {topic}"), text, remedy) }
+    });
+    found.collect()
+}
+
+fn shared_ids(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "give each its own .id(), for example one that begins with {{ .TaskName }}";
+    let found = seen.member.shared_ids.iter().map(|SharedId { tasks: [a, b], id }| {
+        let text = format!("tasks {a} and {b} both raise the alert {id}, so the recovery of one ends the other's incident");
+        symptom(format!("tasks {a} and {b}"), text, remedy)
+    });
+    found.collect()
+}
+
+fn crashes(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "read the alert in its topic, and report this as a bug with the log";
+    let alerts = seen.app.services.crash_guard.reported(seen.now, REMEMBERED);
+    let text = |alert| format!("{alert} crashed this member twice and is no longer retried");
+    alerts.iter().map(|alert| symptom(alert, text(alert), remedy)).collect()
+}
+
+fn crashed_member(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "look for a panic in its log, and for a lack of memory in that of its host; a planned restart clears this";
+    let crashes = seen.app.crash_file.crashes;
+    let count = crashes.count(seen.now);
+    let own =
+        seen.member.members.iter().filter(|member| member.id == seen.app.member_id && count > 0);
+    let found = own.map(|member| {
+        let name = format!("member {}", member.addresses.api);
+        let text = format!(
+            "{name} crashed or was killed {}, and last started at {}",
+            times(count),
+            crashes.last
+        );
+        Symptom { count, ..symptom(name, text, remedy) }
+    });
+    found.collect()
+}
+
+fn crashed_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy =
+        "report this as a bug, with the script and the log; disabling the task clears this";
+    let found =
+        seen.app.tasks.crashed(seen.now).into_iter().map(|(id, TaskCrashes { crashes, panic })| {
+            let count = crashes.count(seen.now);
+            let text = format!(
+                "task {id} crashed {} and lost its state, last at {}: {panic}",
+                times(count),
+                crashes.last
+            );
+            Symptom { count, ..symptom(format!("task {id}"), text, remedy) }
+        });
+    found.collect()
+}
+
+fn times(count: u64) -> String {
+    if count == 1 { "once".to_owned() } else { format!("{count} times") }
+}
+
+fn sections(seen: &Observation<'_>) -> Vec<Symptom> {
+    let tasks =
+        seen.audit.tasks.iter().filter(|(_, finding)| finding.kind == FindingKind::MissingSection);
+    let all = tasks.chain(&seen.audit.handlers);
+    all.map(|(subject, finding)| {
+        symptom(subject, format!("{subject}: {}", finding.text), &finding.remedy)
+    })
+    .collect()
+}
+
+fn disk(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "free some space or repair the volume; the member then recovers by itself";
+    let found = |why| symptom("disk", format!("cannot write to the disk: {why}"), remedy);
+    seen.app.disk_trouble().map(found).into_iter().collect()
+}
+
+fn influxdbs(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "check that it is running, and the urls, login and privileges in [[influxdb]]";
+    let health = seen.app.subscriptions.health().into_iter();
+    let refusing = health.filter_map(|(name, health)| Some((name, health.trouble?)));
+    let all = seen.app.tasks.runner.context.influxdbs.away().into_iter().chain(refusing);
+    let failing = all.map(|(name, why)| {
+        symptom(format!("InfluxDB {name}"), format!("InfluxDB {name:?}: {why}"), remedy)
+    });
+    let logins =
+        seen.app.tasks.runner.context.influxdbs.refusals().into_iter().map(|(name, why)| {
+            let text = format!("InfluxDB {name:?} refuses the login: {why}");
+            let remedy = "correct the token, or the username and password, in [[influxdb]]";
+            symptom(format!("InfluxDB {name}"), text, remedy)
+        });
+    failing.chain(logins).collect()
+}
+
+/// Finds the databases whose points have no way to come here. Some get points only once a day, so
+/// after a restart a database is reported only if InfluxDB has got points for it since.
+fn unconnected_databases(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy =
+        "give Telegraf an output for /cluster, or replicate the database: see docs/influxdb.md";
+    let sources = &seen.app.tasks.runner.context.reader.sources;
+    let mut dbrps = seen.app.ingest.wanted_dbrps();
+    dbrps.retain(|dbrp| {
+        sources.is_unconnected(dbrp)
+            && (seen.audit.newly_read.contains(dbrp)
+                || seen.app.ingest.write_log.read().is_broken(dbrp))
+    });
+    let found = dbrps.iter().map(|(database, policy)| {
+        let text = format!("tasks read {database}.{policy}, but it has no subscription, and no point of it has come");
+        symptom(format!("database {database}.{policy}"), text, remedy)
+    });
+    found.collect()
+}
+
+fn subscriptions(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "check that it can reach the address in SHOW SUBSCRIPTIONS and trusts the certificate; its log has the error";
+    let found = seen.app.subscriptions.unheard().into_iter().map(|source| {
+        let text =
+            format!("InfluxDB receives points for {source}, but fails to send them to this member");
+        symptom(format!("subscription to {source}"), text, remedy)
+    });
+    found.collect()
+}
+
+fn silent_databases(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "check InfluxDB and the programs that write to it, such as Telegraf";
+    let found = seen.audit.silent.iter().map(|(database, last)| {
+        let text = format!("the steady flow of points for database {database:?} stopped at {last}");
+        symptom(format!("database {database}"), text, remedy)
+    });
+    found.collect()
+}
+
+fn stopped_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
+    let found = seen.app.tasks.stopped().into_iter().map(|(id, why)| {
+        let text = format!("task {id} is not running: {why}");
+        symptom(format!("task {id}"), text, "fix the error, then enable the task again")
+    });
+    found.collect()
+}
+
+fn failing_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "fix the script, or the program that writes the points";
+    let found = seen.failing_tasks.iter().map(|(id, failure)| {
+        let text = format!("task {id} fails on every input of {}: {}", failure.node, failure.error);
+        Symptom { count: failure.messages, ..symptom(format!("task {id}"), text, remedy) }
+    });
+    found.collect()
+}
+
+fn definitions(seen: &Observation<'_>) -> Vec<Symptom> {
+    let others = [FindingKind::MissingSection, FindingKind::NoDataYet];
+    let all = seen.audit.tasks.iter().filter(|(_, finding)| !others.contains(&finding.kind));
+    all.map(|(subject, finding)| {
+        symptom(subject, format!("{subject}: {}", finding.text), &finding.remedy)
+    })
+    .collect()
+}
+
+fn missing_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy =
+        "define and enable it there too, or remove share-definitions = false from [cluster]";
+    let found = seen.member.missing_tasks.iter().map(|(id, members)| {
+        let text = format!("task {id} is not running on {}", members.join(", "));
+        symptom(format!("task {id}"), text, remedy)
+    });
+    found.collect()
+}
+
+fn losses(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "see docs/monitoring.md for the metric that counts them";
+    let found = seen.losses.iter().map(|Loss { what, lost, why }| {
+        let text = format!("{lost} {what} were lost, most recently within the last hour: {why}");
+        Symptom { count: *lost, ..symptom(what, text, remedy) }
+    });
+    found.collect()
+}
+
+fn invalid_lines(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "fix the program that writes them; this clears ten minutes after the last one";
+    let last = seen.app.ingest.invalid_lines.last();
+    let found =
+        last.filter(|last| seen.now.since(last.at).to_std() < INVALID_LINE_SHOWN).map(|last| {
+            let text = format!(
+                "invalid lines are dropped, {} so far; the last came {}",
+                last.total, last.text
+            );
+            Symptom { count: last.total, ..symptom("invalid lines", text, remedy) }
+        });
+    found.into_iter().collect()
+}
+
+fn cpu(seen: &Observation<'_>) -> Vec<Symptom> {
+    let found = seen.cpu.iter().map(|shortage| {
+        let remedy = match shortage.limit {
+            Limit::Process(_) => "give it more CPU, or simplify the tasks that take the most in kapacitor list tasks",
+            Limit::Thread => "simplify or split the task, which cannot use more than one core, and check the load of the host",
+        };
+        symptom("CPU", shortage.to_string(), remedy)
+    });
+    found.collect()
+}
+
+fn lacking_history(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "wait, or shorten its period; if InfluxDB has the points, raise [task] catch-up and reload the task";
+    let found = seen.lacking_history.iter().map(|(id, until)| {
+        let text = format!("task {id} cannot alert until {until}, because it lacks history");
+        symptom(format!("task {id}"), text, remedy)
+    });
+    found.collect()
+}
+
+fn gaps(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "look in InfluxDB for incidents in that time, and check that this member may query it; this clears after an hour";
+    let mut by_reason = BTreeMap::<&str, Vec<_>>::new();
+    for (task, gap) in &seen.gaps {
+        by_reason.entry(&gap.why).or_default().push((task, gap));
+    }
+    let describe = |(why, gaps): (&str, Vec<(&Str, &Gap)>)| {
+        let second = |time: Time| time.truncate(model::Duration::from_secs(1));
+        let from = second(gaps.iter().map(|(_, gap)| gap.from).min()?);
+        let until = second(gaps.iter().map(|(_, gap)| gap.until).max()?);
+        let (subject, tasks) = match gaps[..] {
+            [(task, _)] => (format!("task {task}"), format!("task {task} has")),
+            _ => (why.to_owned(), format!("{} tasks have", gaps.len())),
+        };
+        let text = format!("{tasks} not seen the points from {from} to {until}: {why}");
+        Some(Symptom { count: gaps.len() as u64, ..symptom(subject, text, remedy) })
+    };
+    by_reason.into_iter().filter_map(describe).collect()
+}
+
+fn lagging_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
+    let found = seen.lagging_tasks.iter().map(|(cause, tasks)| {
+        let (subject, remedy) = match cause {
+            Cause::MissedWrite(database) | Cause::Gap(database) => (
+                format!("database {database}"),
+                "check its subscription (SHOW SUBSCRIPTIONS), replication or output of Telegraf, and the network between the writer and this member",
+            ),
+            Cause::Stall => ("stalls".to_owned(), "check for VM snapshots, swapping and CPU limits on its host"),
+            Cause::CutOff => ("network".to_owned(), "check the network between the members"),
+            Cause::DroppedPoints => ("load".to_owned(), "give it more CPU, or spread the tasks with task-members"),
+        };
+        let text = match &tasks[..] {
+            [task] => format!("task {task} keeps falling behind: {cause}"),
+            _ => format!("{} tasks keep falling behind: {cause}", tasks.len()),
+        };
+        Symptom { count: tasks.len() as u64, ..symptom(subject, text, remedy) }
+    });
+    found.collect()
+}
+
+fn point_times(seen: &Observation<'_>) -> Vec<Symptom> {
+    let describe = |series: &engine::DroppedSeries| {
+        let minutes = (series.ahead().as_secs_f64() / 60.0).round();
+        let side = if minutes > 0.0 { "ahead" } else { "behind" };
+        format!("{series} (about {} min {side})", minutes.abs().max(1.0))
+    };
+    let found = seen.mistimed.iter().map(|(id, dropped)| {
+        let remedy = if dropped.iter().all(|series| series.reason == engine::DropReason::Ahead) {
+            "correct the clock or the time zone of the host that writes them"
+        } else {
+            "correct the clock of the host that writes them, or raise the task's stream.lateness()"
+        };
+        let series: BTreeSet<String> = dropped.iter().map(describe).collect();
+        let series = series.into_iter().collect::<Vec<_>>().join("; ");
+        let text = format!("task {id} keeps dropping points because of their times: {series}");
+        Symptom { count: dropped.len() as u64, ..symptom(format!("task {id}"), text, remedy) }
+    });
+    found.collect()
+}
+
+fn clocks(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy =
+        "synchronize the clocks with NTP: deadman, barrier, queries and now() depend on them";
+    let found = seen.skews.iter().map(|Skew { fast, slow, seconds }| {
+        let text = format!("the clock of {fast} is {seconds} s ahead of that of {slow}");
+        symptom(format!("members {fast} and {slow}"), text, remedy)
+    });
+    found.collect()
+}
+
+fn time_zones(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy =
+        "set TZ to the same value on all members and restart them: hour() and cron depend on it";
+    let found = seen.zones.iter().map(|[(a, zone_a), (b, zone_b)]| {
+        let text =
+            format!("members have different time zones: {a} has {zone_a}, and {b} has {zone_b}");
+        symptom(format!("members {a} and {b}"), text, remedy)
+    });
+    found.collect()
+}
+
+fn members_away(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy =
+        "start it or check the network; if it is gone for good, run kapacitorctl member remove";
+    let away = seen.member.members.iter().filter(|member| !member.status.is_active());
+    let away = away.filter(|member| member.id != seen.app.member_id);
+    let names = away.map(|member| format!("member {}", member.addresses.api));
+    names.map(|name| symptom(&name, format!("{name} is not responding"), remedy)).collect()
+}
+
+fn members_not_ready(seen: &Observation<'_>) -> Vec<Symptom> {
+    let found = seen.member.members.iter().filter_map(|member| {
+        let why = match seen.member.readiness {
+            _ if member.id != seen.app.member_id => (member.status == Status::Alive
+                && !member.ready)
+                .then_some("it has not synced yet")?,
+            Readiness::Ready | Readiness::Leaving => return None,
+            Readiness::Unsynced => "it has not synced with any other member",
+            Readiness::Joining => "none of its [cluster] seeds has added it yet",
+            Readiness::Syncing => "it is waiting for its first sync with another member",
+        };
+        let name = format!("member {}", member.addresses.api);
+        let remedy = "run kapacitorctl doctor, which checks the ports between members";
+        Some(symptom(&name, format!("{name} is not ready: {why}"), remedy))
+    });
+    found.collect()
+}
+
+fn options(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "fix kapacitor.conf and restart the member";
+    seen.audit.options.iter().map(|text| symptom(text, text, remedy)).collect()
+}
+
+fn files(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "fix the file, then send SIGHUP unless [load] watch is on; its previous definition stays in effect";
+    let found = |LoadError { file, error }| {
+        symptom(&file, format!("failed to load {file}: {error}"), remedy)
+    };
+    seen.app.loader.errors().into_iter().map(found).collect()
+}
+
+fn two_sources(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "remove the file and send SIGHUP, or delete the definition on a member without the file and give every member the file";
+    let found = seen.audit.two_sources.iter().map(|key| {
+        let text = format!("{key} is defined both in a load directory and for the whole cluster, so members may use different scripts");
+        symptom(key.to_string(), text, remedy)
+    });
+    found.collect()
+}
+
+fn logins(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "look for login=failed in the log, then correct the password on those hosts or block them; this clears two minutes after the last one";
+    let found = seen.app.auth.failing_logins().map(|series| {
+        let text = format!(
+            "logins keep failing, {} so far; the last came from {}",
+            series.count, series.last_from
+        );
+        Symptom { count: series.count, ..symptom("logins", text, remedy) }
+    });
+    found.into_iter().collect()
+}
+
+fn users(seen: &Observation<'_>) -> Vec<Symptom> {
+    let found = |why| {
+        symptom("users", format!("the previous users stay in effect: {why}"), "fix the users-file")
+    };
+    seen.app.auth.trouble().map(found).into_iter().collect()
+}
+
+fn waiting_points(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "check that InfluxDB is running, and that the login may write there";
+    let found = seen.app.influxdb_writer.status().into_iter().filter_map(|(database, status)| {
+        let text = format!("points are waiting to be written to {database}: {}", status.trouble?);
+        Some(symptom(database.to_string(), text, remedy))
+    });
+    found.collect()
+}
+
+fn old_database(seen: &Observation<'_>) -> Vec<Symptom> {
+    let found = |text| symptom("old database", text, "or remove that file");
+    seen.app.old_database().map(found).into_iter().collect()
+}
+
+fn disagreements(seen: &Observation<'_>) -> Vec<Symptom> {
+    let found = seen.audit.disagreements.iter().map(|found| {
+        let subject = format!("{} of task {}", found.node, found.task);
+        let text = format!(
+            "members may raise the alerts of task {} at different times, causing duplicates: {}: {}",
+            found.task, found.node, found.why
+        );
+        symptom(subject, text, "base the node on the timestamps of its points instead")
+    });
+    found.collect()
+}

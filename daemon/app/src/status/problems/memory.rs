@@ -1,0 +1,34 @@
+//! The problem `memory`: which limit is nearly reached, which task takes the most, and which tasks
+//! leave out groups.
+
+use model::{ByteSize, Duration};
+use rules::tasks::memory_limit::Usage;
+
+use super::kinds::{Symptom, symptom};
+use super::observer::Observation;
+
+/// Tasks begin to refuse groups a little above this percentage of a limit.
+const SHORT_PERCENT: usize = 80;
+
+/// A task that has left out groups is named for this long.
+const SHED_SHOWN: Duration = Duration::from_secs(60);
+
+const REMEDY: &str = "give the member more memory, or let the largest task group by tags with \
+                      fewer values, or shorten its windows";
+
+pub(super) fn find(seen: &Observation<'_>) -> Vec<Symptom> {
+    let tasks = &seen.app.tasks;
+    let usages = [tasks.memory_usage(), Usage::of_process()];
+    let short = usages.into_iter().find(|usage| usage.percent() >= SHORT_PERCENT).map(|usage| {
+        let largest = tasks.sizes().into_iter().max_by_key(|(_, bytes)| *bytes);
+        let largest = largest
+            .map(|(id, bytes)| format!("; task {id} takes the most, {}", ByteSize(bytes)))
+            .unwrap_or_default();
+        symptom("memory", format!("memory is short: {usage} is in use{largest}"), REMEDY)
+    });
+    let shed = tasks.shed_since(seen.now.minus(SHED_SHOWN)).into_iter().map(|id| {
+        let text = format!("task {id} does not watch all of its groups, because memory is short");
+        symptom(format!("task {id}"), text, REMEDY)
+    });
+    short.into_iter().chain(shed).collect()
+}

@@ -1,0 +1,501 @@
+//! Collects the facts in which [`KINDS`] look for problems: a quick check every second, and an
+//! audit of all definitions every minute or after a task has changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use alert::HandlerSpec;
+use gossip::Status;
+use host::config::check_protocols;
+use host::system::{clock, fault_injection};
+use member::{Member, MemberView, Readiness};
+use model::{MemberId, Str, Time};
+use receiver::Action;
+use rpc::SpecKey;
+use rules::inspect;
+use rules::inspect::disagreements::Disagreement;
+use rules::inspect::findings::{Finding, missing_section};
+use runtime::cluster::member_handle::Gone;
+use runtime::output::deliver::ATTEMPT_LIMIT;
+use runtime::runner::workers::RunningTask;
+use tokio::time::Instant;
+
+use super::Problems;
+use super::alerts::{self, ProblemAlerts};
+use super::clocks::Skew;
+use super::cpu::{CpuWatch, Shortage};
+use super::heartbeat::Heartbeat;
+use super::kinds::KINDS;
+use super::losses::{Loss, Losses};
+use super::silent_databases::Traffic;
+use crate::App;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+const AUDIT_INTERVAL: Duration = Duration::from_mins(1);
+
+/// The observer waits this many times as long as its last check or audit took, which caps that work
+/// at 2 % of the time.
+const DELAY_FACTOR: u32 = 50;
+
+/// A task that failed on fewer inputs is reported only if no input succeeds for [`AUDIT_INTERVAL`].
+const CERTAIN_FAILURES: u64 = 3;
+
+/// A gap is a problem for this long after its end.
+const GAP_SHOWN: Duration = Duration::from_hours(1);
+
+/// The result of one check.
+pub(super) struct Observation<'a> {
+    pub(super) app: &'a App,
+    pub(super) now: Time,
+    pub(super) member: MemberFacts,
+    pub(super) failing_tasks: Vec<(Str, engine::Failure)>,
+    /// The tasks that have been behind for long or often, by cause.
+    pub(super) lagging_tasks: BTreeMap<replica::Cause, Vec<Str>>,
+    /// The recent times whose points tasks could not read from InfluxDB.
+    pub(super) gaps: Vec<(Str, replica::Gap)>,
+    /// Tasks that lack history, and the time until which they cannot alert.
+    pub(super) lacking_history: Vec<(Str, Time)>,
+    /// The losses of the last hour.
+    pub(super) losses: Vec<Loss>,
+    /// Tasks that have recently dropped data because of its times.
+    pub(super) mistimed: Vec<(Str, Vec<engine::DroppedSeries>)>,
+    /// Pairs of members whose clocks differ.
+    pub(super) skews: Vec<Skew>,
+    /// Pairs of members with different time zones.
+    pub(super) zones: Vec<[(Str, String); 2]>,
+    pub(super) cpu: Option<Shortage>,
+    pub(super) audit: &'a Audit,
+}
+
+/// Facts that are expensive to collect.
+#[derive(Default)]
+pub(super) struct Audit {
+    /// Findings in task definitions, by subject.
+    pub(super) tasks: Vec<(String, Finding)>,
+    /// Topic handlers that lack a section of the configuration, by subject.
+    pub(super) handlers: Vec<(String, Finding)>,
+    /// Tasks and the members that did not run them. Each check confirms these.
+    missing_tasks: Vec<(Str, Vec<(MemberId, Str)>)>,
+    pub(super) disagreements: Vec<Disagreement>,
+    /// Definitions that are in the load directory, and are shared, too.
+    pub(super) two_sources: Vec<SpecKey>,
+    /// Contradictions between options.
+    pub(super) options: Vec<String>,
+    /// Databases whose points have stopped, and the time of the last ones.
+    pub(super) silent: Vec<(Str, Time)>,
+    /// The databases of the tasks that were enabled while this member was running.
+    pub(super) newly_read: BTreeSet<replica::Dbrp>,
+}
+
+/// Facts from the workers.
+#[derive(Default)]
+struct TaskFacts {
+    /// The tasks that are starting, behind or catching up.
+    quiet: Vec<Str>,
+    failing: Vec<(Str, engine::Failure)>,
+    lagging: BTreeMap<replica::Cause, Vec<Str>>,
+    gaps: Vec<(Str, replica::Gap)>,
+    lacking_history: Vec<(Str, Time)>,
+    /// The number of points that each task has dropped because it could not keep up.
+    dropped: Vec<(Str, u64)>,
+    mistimed: Vec<(Str, Vec<engine::DroppedSeries>)>,
+}
+
+/// What is wrong with one running task.
+struct TaskSymptoms {
+    failure: Option<engine::Failure>,
+    /// Why it has been behind for long or often.
+    cause: Option<replica::Cause>,
+    /// The number of points that its queue has dropped.
+    dropped: u64,
+    /// The series that it keeps dropping because of their times.
+    mistimed: Vec<engine::DroppedSeries>,
+    gap: Option<replica::Gap>,
+    /// The time until which it lacks the history to alert.
+    ready: Option<Time>,
+}
+
+/// Facts from the member thread.
+pub(super) struct MemberFacts {
+    pub(super) members: Vec<MemberView>,
+    pub(super) readiness: Readiness,
+    /// Handlers whose last attempt failed, by subject.
+    pub(super) failing_handlers: BTreeMap<String, HandlerFailure>,
+    /// The last delivery of handlers that work here and fail on other members.
+    delivered: BTreeMap<String, Time>,
+    pub(super) missing_tasks: Vec<(Str, Vec<Str>)>,
+    /// For each topic: one alert that none of its handlers matches, and the number of them.
+    pub(super) unrouted: BTreeMap<Str, (Str, u64)>,
+    pub(super) shared_ids: Vec<member::SharedId>,
+    /// The active silences that match all alerts.
+    pub(super) mutings: Vec<notify::Silence>,
+    overflowed: u64,
+    /// True if this member raises the alerts about problems, and sends the heartbeat.
+    is_first: bool,
+}
+
+pub(super) struct HandlerFailure {
+    at: Time,
+    pub(super) error: String,
+    /// Alerts that were refused or given up.
+    pub(super) lost: u64,
+    /// True if the error has lost an alert, and no retry is pending.
+    pub(super) is_final: bool,
+}
+
+impl MemberFacts {
+    /// `reconnected` is the last time at which the member ceased to be cut off.
+    fn of(
+        member: &Member,
+        failing_elsewhere: &BTreeSet<String>,
+        audit: &Audit,
+        reconnected: Option<Duration>,
+    ) -> Self {
+        let missing_tasks = audit.missing_tasks.iter().filter_map(|(task, members)| {
+            let lacking = members.iter().filter(|(id, _)| !member.runs_on(task, *id));
+            let names: Vec<Str> = lacking.map(|(_, name)| name.clone()).collect();
+            (!names.is_empty()).then(|| (task.clone(), names))
+        });
+        let now = clock::now();
+        let elapsed = clock::elapsed();
+        let mut failing_handlers = BTreeMap::new();
+        let mut delivered = BTreeMap::new();
+        for (name, counters) in member.deliveries() {
+            let subject = || format!("handler {} of topic {}", name.handler, name.topic);
+            let age = elapsed.saturating_sub(counters.last_attempt);
+            let at = now.minus(model::Duration(age.as_nanos() as i64));
+            if let Some(error) = counters.last_error {
+                let lost = counters.refused + counters.given_up;
+                // Attempts from the time without a network say nothing about the receiver.
+                let was_cut_off =
+                    reconnected.is_some_and(|end| counters.last_attempt <= end + ATTEMPT_LIMIT);
+                if !was_cut_off || lost > 0 || counters.pending > 0 {
+                    let is_final = lost > 0 && counters.pending == 0;
+                    failing_handlers
+                        .insert(subject(), HandlerFailure { at, error, lost, is_final });
+                }
+            } else if counters.delivered > 0
+                && !failing_elsewhere.is_empty()
+                && failing_elsewhere.contains(&subject())
+            {
+                delivered.insert(subject(), at);
+            }
+        }
+        let mut unrouted = BTreeMap::new();
+        for (topic, id) in member.unrouted_alerts() {
+            let (_, count) = unrouted.entry(topic.clone()).or_insert_with(|| (id.clone(), 0));
+            *count += 1;
+        }
+        Self {
+            unrouted,
+            shared_ids: member.shared_ids(),
+            mutings: member
+                .silences()
+                .filter(|silence| {
+                    silence.is_active(now)
+                        && crate::status::alerts::selects_all(member, &silence.selector)
+                })
+                .cloned()
+                .collect(),
+            is_first: member.is_first_for(alerts::TOPIC),
+            members: member.cluster_view().members,
+            readiness: member.readiness(),
+            failing_handlers,
+            delivered,
+            missing_tasks: missing_tasks.collect(),
+            overflowed: member.counters().dedup.overflowed,
+        }
+    }
+}
+
+/// Finds the tasks that do not run on all ready members that should run them.
+fn missing_tasks(
+    member: &Member,
+    members: &[MemberView],
+    spread: &BTreeSet<String>,
+) -> Vec<(Str, Vec<(MemberId, Str)>)> {
+    let placement = member.placement();
+    let ready = members.iter().filter(|member| member.status == Status::Alive && member.ready);
+    let running = member.tasks_view(usize::MAX).shown.into_iter().map(|task| task.id);
+    let tasks: BTreeSet<Str> = running.chain(spread.iter().map(|id| id.as_str().into())).collect();
+    let missing = tasks.into_iter().filter_map(|task| {
+        let should_run = |id| !spread.contains(&*task) || placement.is_assigned(&task, id);
+        let lacking =
+            ready.clone().filter(|other| !member.runs_on(&task, other.id) && should_run(other.id));
+        let lacking: Vec<_> =
+            lacking.map(|other| (other.id, other.addresses.api.clone())).collect();
+        (!lacking.is_empty()).then_some((task, lacking))
+    });
+    missing.collect()
+}
+
+/// Keeps this member's problems up to date.
+pub(super) struct Observer {
+    app: Arc<App>,
+    problems: Arc<Problems>,
+    losses: Losses,
+    traffic: Traffic,
+    alerts: ProblemAlerts,
+    heartbeat: Heartbeat,
+    cpu: CpuWatch,
+    audit: Arc<Audit>,
+    /// The earliest time for the next audit, if a task has changed.
+    earliest_audit: Instant,
+    next_audit: Instant,
+    /// The state of the tasks at the last audit.
+    audited: (usize, Option<Time>),
+    started: Time,
+}
+
+impl Observer {
+    pub(super) fn new(app: Arc<App>, problems: Arc<Problems>) -> Self {
+        // The first audit must not delay the start.
+        let soon = Instant::now() + CHECK_INTERVAL;
+        Self {
+            app,
+            problems,
+            losses: Losses::default(),
+            traffic: Traffic::default(),
+            alerts: ProblemAlerts::default(),
+            heartbeat: Heartbeat::default(),
+            cpu: CpuWatch::default(),
+            audit: Arc::default(),
+            earliest_audit: soon,
+            next_audit: soon,
+            audited: (0, None),
+            started: clock::now(),
+        }
+    }
+
+    /// Runs until the member stops.
+    pub(super) async fn run(mut self) {
+        while self.audit_if_due().await.is_ok() {
+            let began = Instant::now();
+            let Ok(()) = self.check().await else { return };
+            let delay = began.elapsed() * DELAY_FACTOR;
+            tokio::time::sleep(delay.clamp(CHECK_INTERVAL, MAX_CHECK_INTERVAL)).await;
+        }
+    }
+
+    pub(super) async fn check(&mut self) -> Result<(), Gone> {
+        fault_injection::point("observe");
+        let failing = self.problems.lock().failing_elsewhere();
+        let audit = self.audit.clone();
+        let reconnected = self.app.ingest.write_log.read().contact.reconnected();
+        let reconnected = reconnected.map(|at| at.since(replica::Instant::START));
+        let facts = move |member: &Member| MemberFacts::of(member, &failing, &audit, reconnected);
+        let mut member = self.app.member.look(facts).await?;
+        let now = clock::now();
+        let TaskFacts {
+            quiet,
+            failing: failing_tasks,
+            lagging: lagging_tasks,
+            gaps,
+            lacking_history,
+            dropped,
+            mistimed,
+        } = self.tasks(now).await;
+        let losses = self.losses(member.overflowed, dropped, now);
+        let cpu = self.cpu.check(&self.app.tasks.runner.workers).await;
+        let up = member.members.iter().filter(|member| member.status.is_active());
+        let up = up.map(|member| (member.id, member.addresses.api.clone())).collect();
+        let all: Vec<_> = member.members.iter().map(|member| member.id).collect();
+        {
+            let mut list = self.problems.lock();
+            list.set_members(self.app.member_id, up, &all);
+            list.delivered = std::mem::take(&mut member.delivered);
+            member.failing_handlers.retain(|name, failure| list.still_fails(name, failure.at, now));
+        }
+        let app = &*self.app;
+        let audit = &*self.audit;
+        let (skews, zones) = {
+            let list = self.problems.lock();
+            (list.skews(), list.zones())
+        };
+        let seen = Observation {
+            app,
+            now,
+            member,
+            failing_tasks,
+            lagging_tasks,
+            gaps,
+            lacking_history,
+            losses,
+            mistimed,
+            skews,
+            zones,
+            cpu,
+            audit,
+        };
+        let is_first = seen.member.is_first;
+        let found: Vec<_> = KINDS.iter().map(|kind| (kind.find)(&seen)).collect();
+        let found = found.into_iter().enumerate();
+        let found =
+            found.flat_map(|(kind, all)| all.into_iter().map(move |symptom| (kind, symptom)));
+        self.problems.lock().update(now, found);
+        let stopped = app.tasks.stopped().into_iter().map(|(id, _)| id.into());
+        self.problems.lock().set_halted(stopped.chain(quiet));
+        app.tasks.set_problems(self.problems.of_tasks());
+        if !is_first {
+            self.alerts = ProblemAlerts::default();
+            return Ok(());
+        }
+        self.heartbeat.beat(app, &self.problems).await?;
+        self.alerts.update(app, &self.problems.all()).await
+    }
+
+    async fn tasks(&self, now: Time) -> TaskFacts {
+        let tasks = &self.app.tasks.runner;
+        let look = move |running: &RunningTask| {
+            let failure = running.task().failure();
+            let cause = running.replica.lag().lasting_cause(clock::instant()).cloned();
+            let dropped = running.queue.dropped();
+            let mistimed: Vec<_> = running.task().dropped().lasting(now).cloned().collect();
+            let gap = running.gap.as_deref().cloned();
+            let ready = running.task().cannot_alert_until(now);
+            let is_well = failure.is_none()
+                && cause.is_none()
+                && dropped == 0
+                && mistimed.is_empty()
+                && gap.is_none()
+                && ready.is_none();
+            let symptoms = (!is_well)
+                .then(|| Box::new(TaskSymptoms { failure, cause, dropped, mistimed, gap, ready }));
+            (running.replica.is_quiet(), symptoms)
+        };
+        let seen = tasks.look_at(&tasks.running(), look).await;
+        let is_tasks_fault = |failure: &engine::Failure| {
+            let is_certain = failure.messages >= CERTAIN_FAILURES
+                || now.since(failure.at).to_std() >= AUDIT_INTERVAL;
+            let is_query = failure.node.starts_with("query");
+            is_certain && !(is_query && tasks.context.influxdbs.outage(failure.at).is_some())
+        };
+        let mut facts = TaskFacts::default();
+        for (id, (is_quiet, symptoms)) in seen {
+            if is_quiet {
+                facts.quiet.push(id.clone());
+            }
+            let Some(symptoms) = symptoms else { continue };
+            let TaskSymptoms { failure, cause, dropped, mistimed, gap, ready } = *symptoms;
+            if let Some(until) = ready {
+                facts.lacking_history.push((id.clone(), until));
+            }
+            if let Some(gap) = gap.filter(|gap| now.since(gap.until).to_std() < GAP_SHOWN) {
+                facts.gaps.push((id.clone(), gap));
+            }
+            if let Some(cause) = cause {
+                facts.lagging.entry(cause).or_default().push(id.clone());
+            }
+            if !mistimed.is_empty() {
+                facts.mistimed.push((id.clone(), mistimed));
+            }
+            if let Some(failure) = failure.filter(is_tasks_fault) {
+                facts.failing.push((id.clone(), failure));
+            }
+            if dropped > 0 {
+                facts.dropped.push((id, dropped));
+            }
+        }
+        facts
+    }
+
+    fn losses(&mut self, overflowed: u64, dropped: Vec<(Str, u64)>, now: Time) -> Vec<Loss> {
+        let mut recent = Vec::new();
+        let mut count = |what: String, lost: u64, why: &str| {
+            if self.losses.is_recent(&what, lost, now) {
+                recent.push(Loss { what, lost, why: why.to_owned() });
+            }
+        };
+        for (database, status) in self.app.influxdb_writer.status() {
+            let why = format!("InfluxDB did not accept them: {}", status.loss.unwrap_or_default());
+            count(format!("points for {database}"), status.lost, &why);
+        }
+        for (id, points) in dropped {
+            count(format!("points of task {id}"), points, "the task cannot keep up");
+        }
+        for (address, counts) in self.app.udp_inputs.counts() {
+            let packets = counts.dropped.load(Ordering::Relaxed);
+            count(format!("UDP packets at {address}"), packets, "udp-buffer was full");
+        }
+        count("alerts".to_owned(), overflowed, "too many were waiting for receivers");
+        count(
+            "requests".to_owned(),
+            self.app.bodies.refused(),
+            "they were too large, or too much was being written at once",
+        );
+        let looped = self.app.ingest.loopback_quota.lost();
+        count("points of kapacitorLoopback".to_owned(), looped, "tasks write too many");
+        recent
+    }
+
+    async fn audit_if_due(&mut self) -> Result<(), Gone> {
+        let began = Instant::now();
+        let state = self.app.tasks.last_change();
+        let due = if state == self.audited { self.next_audit } else { self.earliest_audit };
+        if began >= due {
+            self.audited = state;
+            self.audit = Arc::new(self.audit().await?);
+            let after =
+                |delay: Duration| Instant::now() + delay.max(began.elapsed() * DELAY_FACTOR);
+            self.earliest_audit = after(CHECK_INTERVAL);
+            self.next_audit = after(AUDIT_INTERVAL);
+        }
+        Ok(())
+    }
+
+    async fn audit(&mut self) -> Result<Audit, Gone> {
+        let app = &*self.app;
+        let spread = app.tasks.spread();
+        let facts = move |member: &Member| {
+            let specs: Vec<Str> = member.specs().handlers().cloned().collect();
+            let members = member.cluster_view().members;
+            let missing_tasks = missing_tasks(member, &members, &spread);
+            (members, missing_tasks, specs)
+        };
+        let (members, missing_tasks, specs) = app.member.look(facts).await?;
+        let tasks = app.tasks.select(|_, state| state.executing);
+        let databases = tasks.iter().flat_map(|task| &task.dbrps).map(|dbrp| &*dbrp.db).collect();
+        let inventory = app.tasks.runner.context.influxdbs.inventory(&databases).await;
+        let findings = tasks.iter().flat_map(|task| {
+            let findings =
+                inspect::findings::examine(&app.tasks, task, inventory.as_ref()).into_iter();
+            findings.map(|finding| (format!("task {}", task.id), finding))
+        });
+        let sections = app.services.sections();
+        let handler = |text: Str| {
+            let spec: HandlerSpec = serde_json::from_str(&text).ok()?;
+            let action = Action::parse(&spec.kind, &spec.options).ok()?;
+            let finding = missing_section(&sections, &action)?;
+            Some((format!("handler {} of topic {}", spec.id, spec.topic), finding))
+        };
+        let mut totals = BTreeMap::<Str, u64>::new();
+        for ((database, policy, _), points) in app.ingest.received() {
+            if app.ingest.is_wanted(&database, &policy) {
+                *totals.entry(database).or_default() += points;
+            }
+        }
+        let silent = self.traffic.stopped(clock::now(), totals);
+        let new_tasks = tasks.iter().filter(|task| task.last_enabled >= Some(self.started));
+        let dbrps = new_tasks.flat_map(|task| &task.dbrps);
+        let newly_read = dbrps.map(|dbrp| (Str::from(&*dbrp.db), Str::from(&*dbrp.rp))).collect();
+        let two_sources =
+            if members.len() < 2 { Vec::new() } else { app.tasks.loaded_and_shared().await };
+        Ok(tokio::task::block_in_place(|| Audit {
+            two_sources,
+            tasks: findings.collect(),
+            handlers: specs.into_iter().filter_map(handler).collect(),
+            missing_tasks,
+            disagreements: if members.len() < 2 {
+                Vec::new()
+            } else {
+                inspect::disagreements::find(&app.tasks)
+            },
+            options: check_protocols(&app.overrides.in_effect()),
+            silent,
+            newly_read,
+        }))
+    }
+}

@@ -1,0 +1,151 @@
+//! Authentication and permissions for the HTTP API: users with passwords, and the tokens of
+//! InfluxDB subscriptions.
+//!
+//! All of it is local to the member. Headers and status codes belong to `api/login.rs`.
+
+pub mod admin;
+pub mod exec_permission;
+pub mod jwt;
+pub(crate) mod login_problems;
+pub mod origin;
+pub mod password_throttle;
+pub mod permissions;
+pub(crate) mod single_sign_on;
+pub mod subscription_tokens;
+pub mod users;
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Instant;
+
+use parking_lot::Mutex;
+
+use self::login_problems::{FailureSeries, LoginFailures};
+use self::password_throttle::{Busy, Passwords};
+use self::permissions::Needs;
+use self::single_sign_on::Proxies;
+use self::subscription_tokens::Subscribers;
+use self::users::Users;
+use super::listener::rejections::Tally;
+use crate::config::Config;
+use crate::config::user::{EVERYONE, Kind, Password, Permissions, User};
+use crate::store::{Store, StoreError};
+use crate::system::logging::Secret;
+use crate::system::watched_file::{POLL_INTERVAL, Watched};
+
+pub struct Auth {
+    /// `[http] auth-enabled`. Without it, an invalid login counts as no login, because clients of
+    /// InfluxDB send the login that they use there.
+    pub required: bool,
+    /// `[auth] anonymous`.
+    pub anonymous: Arc<Permissions>,
+    pub proxies: Proxies,
+    /// `None` without `[auth] enabled`.
+    pub users: Option<Users>,
+    pub subscribers: Arc<Subscribers>,
+    /// `[http] shared-secret`, which signs the bearer tokens of users.
+    pub shared_secret: Secret,
+    pub passwords: Passwords,
+    /// Refused logins by reason.
+    pub refusals: Tally<&'static str>,
+    failures: Mutex<LoginFailures>,
+    file: Mutex<Watched>,
+    file_error: Mutex<Option<String>>,
+}
+
+impl Auth {
+    pub fn open(config: &Config, store: &Arc<Store>) -> Result<Self, StoreError> {
+        let auth = &config.auth;
+        if [Needs::Api, Needs::ConfigApi].iter().any(|needs| needs.is_met_by(&auth.anonymous)) {
+            tracing::warn!(
+                service = "auth",
+                "anyone who can reach the HTTP API can read the keys of receivers and make changes without a login: see [auth] anonymous"
+            );
+        }
+        Ok(Self {
+            required: config.http.auth_enabled,
+            anonymous: Arc::new(auth.anonymous.clone()),
+            proxies: Proxies::new(auth),
+            users: auth.enabled.then(|| Users::open(store.clone(), &auth.users)).transpose()?,
+            subscribers: Arc::new(Subscribers::open(store.clone())?),
+            shared_secret: config.http.shared_secret.clone(),
+            passwords: Passwords::new(auth.bcrypt_cost, auth.cache_expiration),
+            refusals: Tally::default(),
+            failures: Mutex::default(),
+            file: Mutex::new(Watched::new(auth.users_file.as_ref())),
+            file_error: Mutex::default(),
+        })
+    }
+
+    pub fn user(&self, name: &str) -> Option<Arc<User>> {
+        self.users.as_ref()?.find(name)
+    }
+
+    /// The user that a trusted proxy has logged in, with the permissions of [`EVERYONE`] added.
+    pub fn signed_on(&self, name: &str) -> Arc<User> {
+        let own = self.user(name);
+        let kind = own.as_ref().map_or(Kind::Normal, |user| user.kind);
+        let entries = [own, self.user(EVERYONE)];
+        let granted = entries.iter().flatten().flat_map(|user| user.permissions.iter());
+        let permissions = granted.collect::<Vec<_>>().into();
+        Arc::new(User { name: name.to_owned(), kind, permissions, password: Password::None })
+    }
+
+    /// Returns the user if the password is correct. An unknown name takes as long as a wrong
+    /// password.
+    pub async fn log_in(
+        &self,
+        name: &str,
+        password: Secret,
+        from: IpAddr,
+    ) -> Result<Option<Arc<User>>, Busy> {
+        let Some(users) = &self.users else { return Ok(None) };
+        let user = users.find(name);
+        let checked = self.passwords.check(name, user.as_deref(), password, from).await;
+        if checked != Ok(true) {
+            self.failures.lock().add(Instant::now(), from);
+        }
+        checked.map(|is_correct| user.filter(|_| is_correct))
+    }
+
+    /// Returns the logins with a password that keep failing, if any.
+    pub fn failing_logins(&self) -> Option<FailureSeries> {
+        self.failures.lock().reported(Instant::now())
+    }
+
+    /// Applies the users of a reloaded configuration.
+    pub fn set(&self, config: &Config) {
+        if let Some(users) = self.users.as_ref().filter(|_| config.auth.enabled) {
+            users.set_file(&config.auth.users);
+            *self.file.lock() = Watched::new(config.auth.users_file.as_ref());
+            *self.file_error.lock() = None;
+        }
+    }
+
+    /// Reloads the users file whenever it changes.
+    pub async fn watch(self: Arc<Self>) {
+        let Some(users) = &self.users else { return };
+        loop {
+            tokio::task::block_in_place(|| self.reload_if_changed(users));
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    fn reload_if_changed(&self, users: &Users) {
+        let Some(path) = self.file.lock().changed() else { return };
+        let read = crate::config::users_file::read_users(&path);
+        match &read {
+            Ok(read) if users.set_file(read) => {
+                tracing::info!(service = "auth", users = read.len(), "the users-file has changed");
+            }
+            Ok(_) => {}
+            Err(error) => tracing::error!(service = "auth", %error, "keeping the previous users"),
+        }
+        *self.file_error.lock() = read.err();
+    }
+
+    /// Returns the error in the users file, if any. The last valid users remain in use.
+    pub fn trouble(&self) -> Option<String> {
+        self.file_error.lock().clone()
+    }
+}

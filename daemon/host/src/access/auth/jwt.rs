@@ -1,0 +1,156 @@
+//! Parses JSON Web Tokens, and verifies those that `[http] shared-secret` signs for users. The
+//! errors are those of the original where it has one.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use model::Time;
+use ring::hmac;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value as Json};
+
+use crate::system::logging::Secret;
+
+const MALFORMED: &str = "invalid token: token is malformed";
+
+/// A parsed token that has not been verified.
+pub struct Jwt<'a> {
+    /// The algorithm that its header claims: `EdDSA`, `HS256`, ….
+    pub algorithm: String,
+    /// The text that the signature covers.
+    pub(crate) signed: &'a str,
+    pub(crate) signature: Vec<u8>,
+    claims: &'a str,
+}
+
+impl<'a> Jwt<'a> {
+    pub fn parse(text: &'a str) -> Result<Self, String> {
+        let [head, claims, signature] = text.splitn(4, '.').collect::<Vec<_>>()[..] else {
+            return Err("invalid token: token contains an invalid number of segments".into());
+        };
+        let head: Json = decode(head).ok_or(MALFORMED)?;
+        Ok(Self {
+            algorithm: head["alg"].as_str().ok_or(MALFORMED)?.to_owned(),
+            signed: &text[..text.len() - signature.len() - 1],
+            signature: URL_SAFE_NO_PAD.decode(signature).map_err(|_| MALFORMED)?,
+            claims,
+        })
+    }
+
+    pub(crate) fn claims<T: DeserializeOwned>(&self) -> Option<T> {
+        decode(self.claims)
+    }
+
+    /// Verifies the token with the shared secret, and returns the name of its user.
+    pub fn user(&self, secret: &Secret, now: Time) -> Result<String, String> {
+        let invalid = |why: &str| Err(format!("invalid token: {why}"));
+        let algorithm = match &*self.algorithm {
+            "HS256" => hmac::HMAC_SHA256,
+            "HS384" => hmac::HMAC_SHA384,
+            "HS512" => hmac::HMAC_SHA512,
+            other => return invalid(&format!("unexpected signing method: {other}")),
+        };
+        if secret.is_empty() {
+            return invalid("this member has no [http] shared-secret to verify it with");
+        }
+        let key = hmac::Key::new(algorithm, secret.expose().as_bytes());
+        if hmac::verify(&key, self.signed.as_bytes(), &self.signature).is_err() {
+            return invalid("signature is invalid");
+        }
+        let claims: Map<String, Json> = self.claims().ok_or(MALFORMED)?;
+        let seconds = |name: &str| claims.get(name).and_then(Json::as_f64);
+        let now = now.0 as f64 / 1e9;
+        if seconds("exp").filter(|exp| *exp > 0.0).ok_or("token expiration required")? <= now {
+            return invalid("token is expired");
+        }
+        if seconds("nbf").is_some_and(|from| from > now) {
+            return invalid("token is not valid yet");
+        }
+        match claims.get("username").and_then(Json::as_str) {
+            None => Err("username in token must be a string".into()),
+            Some("") => Err("token must contain a username".into()),
+            Some(name) => Ok(name.to_owned()),
+        }
+    }
+}
+
+fn decode<T: DeserializeOwned>(part: &str) -> Option<T> {
+    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(part).ok()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn made(algorithm: &str, secret: &str, claims: &str) -> String {
+        let key = match algorithm {
+            "HS384" => hmac::HMAC_SHA384,
+            "HS512" => hmac::HMAC_SHA512,
+            _ => hmac::HMAC_SHA256,
+        };
+        let head = URL_SAFE_NO_PAD.encode(format!(r#"{{"alg":"{algorithm}","typ":"JWT"}}"#));
+        let signed = format!("{head}.{}", URL_SAFE_NO_PAD.encode(claims));
+        let tag = hmac::sign(&hmac::Key::new(key, secret.as_bytes()), signed.as_bytes());
+        format!("{signed}.{}", URL_SAFE_NO_PAD.encode(tag))
+    }
+
+    #[test]
+    fn a_token_names_its_user_while_it_is_good() {
+        let good = r#"{"username":"ann","exp":100}"#;
+        for (token, secret, expect) in [
+            (made("HS256", "s", good), "s", Ok("ann")),
+            (made("HS384", "s", good), "s", Ok("ann")),
+            (made("HS512", "s", good), "s", Ok("ann")),
+            (made("HS256", "t", good), "s", Err("invalid token: signature is invalid")),
+            (made("HS256", "", good), "", Err("has no [http] shared-secret")),
+            (made("none", "s", good), "s", Err("unexpected signing method: none")),
+            (made("HS256", "s", r#"{"username":"ann","exp":9}"#), "s", Err("token is expired")),
+            (made("HS256", "s", r#"{"username":"ann"}"#), "s", Err("token expiration required")),
+            (
+                made("HS256", "s", r#"{"exp":100,"nbf":50,"username":"a"}"#),
+                "s",
+                Err("not valid yet"),
+            ),
+            (made("HS256", "s", r#"{"exp":100}"#), "s", Err("username in token must be a string")),
+            (
+                made("HS256", "s", r#"{"exp":100,"username":""}"#),
+                "s",
+                Err("must contain a username"),
+            ),
+            ("abc".to_owned(), "s", Err("token contains an invalid number of segments")),
+            ("a.b.c.d".to_owned(), "s", Err("token contains an invalid number of segments")),
+            ("a.b.c".to_owned(), "s", Err("malformed")),
+        ] {
+            let now = Time(10_000_000_000);
+            let got = Jwt::parse(&token).and_then(|jwt| jwt.user(&Secret::new(secret), now));
+            match (got, expect) {
+                (Ok(name), Ok(expect)) => assert_eq!(name, expect),
+                (Err(text), Err(part)) => assert!(text.contains(part), "{text}"),
+                (got, expect) => panic!("{token}: {got:?}, not {expect:?}"),
+            }
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn forged_tokens_name_no_user(
+            text in any::<String>(), parts in prop::collection::vec(any::<Vec<u8>>(), 3), claims in any::<String>()
+        ) {
+            let encoded: Vec<_> = parts.iter().map(|part| URL_SAFE_NO_PAD.encode(part)).collect();
+            for token in [text, encoded.join("."), made("HS256", "guessed", &claims)] {
+                let user = Jwt::parse(&token).and_then(|jwt| jwt.user(&Secret::new("s"), Time(0)));
+                prop_assert!(user.is_err(), "{:?}", token);
+            }
+        }
+
+        #[test]
+        fn any_time_can_stand_in_a_token(exp in any::<f64>(), nbf in any::<f64>(), now in any::<i64>()) {
+            let claims = serde_json::json!({"username": "ann", "exp": exp, "nbf": nbf}).to_string();
+            let token = made("HS256", "s", &claims);
+            let user = Jwt::parse(&token).and_then(|jwt| jwt.user(&Secret::new("s"), Time(now)));
+            let now = now as f64 / 1e9;
+            prop_assert_eq!(user.is_ok(), exp > now.max(0.0) && nbf <= now, "{:?}", user);
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Single sign-on: a proxy logs people in, and names them in a header.
+
+use std::net::IpAddr;
+
+use axum::http::HeaderMap;
+use ipnet::IpNet;
+
+use crate::config::Auth;
+
+/// `[auth] trusted-proxies` and `user-header`.
+pub struct Proxies {
+    trusted: Vec<IpNet>,
+    user_header: Option<String>,
+}
+
+impl Proxies {
+    pub(crate) fn new(config: &Auth) -> Self {
+        Self { trusted: config.trusted_proxies.clone(), user_header: config.user_header.clone() }
+    }
+
+    fn trusts(&self, address: IpAddr) -> bool {
+        self.trusted.iter().any(|network| network.contains(&address))
+    }
+
+    /// The user that a trusted proxy has named. If there are two names, the client has sent one, so
+    /// neither counts.
+    pub fn user<'a>(&self, peer: IpAddr, headers: &'a HeaderMap) -> Option<&'a str> {
+        let mut names = headers.get_all(self.user_header.as_ref()?).iter();
+        let name = names.next()?.to_str().ok()?;
+        (self.trusts(peer) && !name.is_empty() && names.next().is_none()).then_some(name)
+    }
+
+    /// The address of the client: the last one on the way here that is not a trusted proxy.
+    pub fn client(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
+        let lists = headers
+            .get_all("x-forwarded-for")
+            .iter()
+            .map(|value| value.to_str().unwrap_or_default());
+        let mut earlier = lists.flat_map(|list| list.split(',')).rev();
+        let mut client = peer;
+        while self.trusts(client)
+            && let Some(Ok(address)) = earlier.next().map(|item| item.trim().parse::<IpAddr>())
+        {
+            client = address.to_canonical();
+        }
+        client
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_trusted_proxies_name_the_user_and_the_client() {
+        let trusted = vec!["10.0.0.0/24".parse().expect("a network")];
+        let proxies = Proxies { trusted, user_header: Some("X-User".into()) };
+        type Case = (
+            &'static str,
+            &'static [&'static str],
+            &'static str,
+            Option<&'static str>,
+            &'static str,
+        );
+        let cases: [Case; 7] = [
+            ("10.0.0.1", &["ann"], "192.0.2.1", Some("ann"), "192.0.2.1"),
+            ("10.0.1.1", &["ann"], "192.0.2.1", None, "10.0.1.1"),
+            ("10.0.0.1", &["boss", "ann"], "192.0.2.9, 192.0.2.1", None, "192.0.2.1"),
+            ("10.0.0.1", &[""], "192.0.2.1, 10.0.0.2", None, "192.0.2.1"),
+            ("10.0.0.1", &[], "192.0.2.1, unknown", None, "10.0.0.1"),
+            ("10.0.0.1", &[], "10.0.0.2", None, "10.0.0.2"),
+            ("10.0.0.1", &[], "", None, "10.0.0.1"),
+        ];
+        for (peer, names, forwarded, user, client) in cases {
+            let mut headers = HeaderMap::new();
+            headers.insert("x-forwarded-for", forwarded.parse().expect("a header"));
+            for name in names {
+                headers.append("x-user", name.parse().expect("a header"));
+            }
+            let peer = peer.parse().expect("an address");
+            let found = (proxies.user(peer, &headers), proxies.client(peer, &headers).to_string());
+            assert_eq!(found, (user, client.to_owned()), "{peer} {headers:?}");
+        }
+    }
+}

@@ -1,0 +1,20 @@
+//! The CPU time that this process has used, and the cores that it may use.
+
+use std::time::Duration;
+
+use rustix::time::{ClockId, clock_gettime};
+
+pub use super::os::available_cores as allowed_cores;
+
+pub fn of_process() -> Duration {
+    read(ClockId::ProcessCPUTime)
+}
+
+/// The CPU time of the calling thread. This is a system call, which takes about a microsecond.
+pub fn of_thread() -> Duration {
+    read(ClockId::ThreadCPUTime)
+}
+
+fn read(clock: ClockId) -> Duration {
+    clock_gettime(clock).try_into().unwrap_or_default()
+}

@@ -1,0 +1,44 @@
+//! Renders tasks and templates as the text that `kapacitor apply` compares: one line for each
+//! setting, then the script.
+
+use model::Duration;
+use runtime::definition::{TaskDefinition, TaskStatus, TaskTemplate, script};
+use serde_json::Value as Json;
+
+pub(super) fn template(template: &TaskTemplate) -> String {
+    setting("set", &template.set) + &template.script
+}
+
+/// The script of a task from a template is left out: the template's diff shows it once for all its
+/// tasks.
+pub(super) fn task(task: &TaskDefinition) -> String {
+    let status = if task.status == TaskStatus::Enabled { "enabled" } else { "disabled" };
+    let mut text = setting("set", &task.set)
+        + &setting("status", status)
+        + &setting("template-id", &task.template_id);
+    if script::declared_dbrps(&task.script).is_empty() {
+        text.extend(task.dbrps.iter().map(|dbrp| format!("dbrp: {:?}.{:?}\n", dbrp.db, dbrp.rp)));
+    }
+    text.extend(task.vars.iter().map(|(name, var)| {
+        let description = var["description"].as_str().unwrap_or_default();
+        let comment = if description.is_empty() { "" } else { " // " };
+        format!("var {name}: {}{comment}{description}\n", value(var))
+    }));
+    if task.template_id.is_empty() { text + &task.script } else { text }
+}
+
+fn setting(name: &str, value: &str) -> String {
+    if value.is_empty() { String::new() } else { format!("{name}: {value}\n") }
+}
+
+fn value(var: &Json) -> String {
+    match (var["type"].as_str().unwrap_or_default(), &var["value"]) {
+        ("star", _) => "*".to_owned(),
+        ("duration", ns) => Duration(ns.as_i64().unwrap_or_default()).to_string(),
+        ("lambda", Json::String(text)) => text.clone(),
+        (_, Json::Array(items)) => {
+            format!("[{}]", items.iter().map(value).collect::<Vec<_>>().join(", "))
+        }
+        (_, other) => other.to_string(),
+    }
+}

@@ -1,0 +1,121 @@
+//! The notes that `kapacitor define` and `kapacitor apply` print about a task that was accepted.
+
+pub(crate) mod alerts_on;
+pub(crate) mod lacking_history;
+
+use std::collections::BTreeSet;
+use std::slice;
+
+use engine::Plan;
+use runtime::definition::{Dbrp, TaskDefinition, TaskStatus};
+use runtime::influxdb::inventory::Inventory;
+
+use crate::inspect;
+use crate::inspect::findings::Finding;
+use crate::tasks::Tasks;
+
+/// Returns hints for the user who changed a task. With `asks_influxdb`, it checks the data in
+/// InfluxDB, too.
+pub async fn for_task(tasks: &Tasks, id: &str, asks_influxdb: bool) -> Vec<String> {
+    let Some((task, _)) = tasks.task(id) else { return Vec::new() };
+    if task.status == TaskStatus::Disabled && !asks_influxdb {
+        return alerts_on::note_for_disabled(tasks, id).await.into_iter().collect();
+    }
+    let findings = if asks_influxdb {
+        findings_with_influxdb(tasks, &task).await
+    } else {
+        inspect::findings::examine(tasks, &task, None)
+    };
+    let mut notes: Vec<String> = findings.iter().map(ToString::to_string).collect();
+    let checked = tasks.check_script(&task).ok().filter(|_| tasks.runner.cluster().align_windows);
+    let windows = checked.iter().flat_map(|checked| checked.plan.unaligned_windows());
+    let windows = windows.map(|(node, every)| format!("{node} to multiples of {every}"));
+    let windows = windows.collect::<Vec<_>>().join(", ");
+    if !windows.is_empty() {
+        notes.push(format!("in a cluster windows without align() are anchored: {windows}"));
+    }
+    notes.extend(note_shared_id(tasks, &task));
+    notes.extend(likely_mistakes(tasks, &task));
+    notes.extend(lacking_history::notes(tasks, &[id]).await.into_iter().map(|(_, note)| note));
+    notes
+}
+
+/// Returns hints about tasks, which need not be stored yet.
+pub(crate) async fn for_folder(tasks: &Tasks, definitions: &[TaskDefinition]) -> Vec<String> {
+    if definitions.is_empty() {
+        return Vec::new();
+    }
+    let inventory = inspect::findings::inventory_for(tasks, definitions).await;
+    let notes = definitions.iter().flat_map(|task| {
+        let findings = inspect::findings::examine(tasks, task, inventory.as_ref()).into_iter();
+        let notes = findings.map(|finding| finding.to_string()).chain(likely_mistakes(tasks, task));
+        notes.map(|note| format!("task {}: {note}", task.id))
+    });
+    tokio::task::block_in_place(|| notes.collect())
+}
+
+/// Tasks are often defined by the hundred, so a recent inventory may show that nothing is
+/// missing. A finding always comes from a new one.
+async fn findings_with_influxdb(tasks: &Tasks, task: &TaskDefinition) -> Vec<Finding> {
+    let influxdbs = &tasks.runner.context.influxdbs;
+    if let Some(recent) = influxdbs.recent_inventory()
+        && has_keys_for(tasks, task, &recent)
+        && inspect::findings::examine(tasks, task, Some(&recent)).is_empty()
+    {
+        return Vec::new();
+    }
+    let inventory = inspect::findings::inventory_for(tasks, slice::from_ref(task)).await;
+    let findings = inspect::findings::examine(tasks, task, inventory.as_ref());
+    if let Some(inventory) = inventory {
+        influxdbs.remember_inventory(inventory);
+    }
+    findings
+}
+
+/// True if the inventory has the fields and tags of all measurements that the task reads.
+fn has_keys_for(tasks: &Tasks, task: &TaskDefinition, all: &Inventory) -> bool {
+    let Ok(checked) = tasks.check_script(task) else { return false };
+    checked.plan.measurements().iter().all(|read| {
+        let has_keys = |dbrp: &Dbrp| {
+            all.get(&dbrp.db).is_some_and(|database| database.keys.contains_key(&*read.measurement))
+        };
+        task.dbrps.iter().all(has_keys)
+    })
+}
+
+/// See [`Plan::likely_mistakes`].
+fn likely_mistakes(tasks: &Tasks, task: &TaskDefinition) -> Vec<String> {
+    match (tasks.check_script(task), tick::parse(&task.script)) {
+        (Ok(checked), Ok(program)) => checked.plan.likely_mistakes(&program),
+        _ => Vec::new(),
+    }
+}
+
+/// Warns if a running task gives its alerts the same ids, and sends them to the same place.
+fn note_shared_id(tasks: &Tasks, task: &TaskDefinition) -> Option<String> {
+    let own =
+        tasks.check_script(task).ok().map(|checked| checked.plan).filter(Plan::has_default_id)?;
+    let places = |plan: &Plan| {
+        let pagers =
+            plan.handlers().map(|(kind, _)| kind).filter(|kind| receiver::keeps_incidents(kind));
+        plan.topics()
+            .map(|topic| format!("topic {topic}"))
+            .chain(pagers.map(str::to_owned))
+            .collect::<BTreeSet<_>>()
+    };
+    let reads = own.measurements();
+    let own_places = places(&own);
+    let shared_place = |other: &Plan| {
+        let is_alike = other.has_default_id() && other.measurements() == reads;
+        is_alike
+            .then(|| places(other).into_iter().find(|place| own_places.contains(place)))
+            .flatten()
+    };
+    let (other, place) = tasks
+        .runner
+        .find_in_plans(|id, plan| (id != task.id).then(|| shared_place(plan)).flatten())?;
+    Some(format!(
+        "task {other} reads the same measurement and also sends to {place} with the default alert ID, so the recovery \
+         of one may end the other's incident: add .id('{{{{ .TaskName }}}}/{{{{ .Group }}}}') to the alert"
+    ))
+}

@@ -1,0 +1,50 @@
+//! The note for a task that cannot alert for a long time, because it lacks its history.
+
+use std::time::Duration;
+
+use host::system::clock;
+use model::Time;
+use replica::TaskSpec;
+use runtime::runner::workers::RunningTask;
+use tokio::time::Instant;
+
+use crate::tasks::Tasks;
+
+/// The longest time for which a response waits for InfluxDB to count points.
+const MAX_WAIT: Duration = Duration::from_secs(3);
+
+/// Returns the id and a note for each of these tasks that runs here and cannot alert yet.
+pub(crate) async fn notes(tasks: &Tasks, ids: &[&str]) -> Vec<(model::Str, String)> {
+    let now = clock::now();
+    let deadline = Instant::now() + MAX_WAIT;
+    let look = move |running: &RunningTask| {
+        let spec = running.replica.spec();
+        let will_read = spec.catch_up.0 > 0 && running.task().lookback() > spec.usual_history();
+        (running.task().cannot_alert_until(now), will_read.then(|| spec.clone()))
+    };
+    let mut notes = Vec::new();
+    for (id, (known, reader)) in tasks.runner.look_at(ids, look).await {
+        let until = match reader {
+            Some(spec) => predict_wait(tasks, &spec, now, deadline).await,
+            None => known,
+        };
+        let note = |until| format!("the task cannot alert until {until}, because it lacks history");
+        notes.extend(until.map(|until| (id, note(until))));
+    }
+    notes
+}
+
+/// The time until which a task will be unable to alert after it has read its history.
+async fn predict_wait(
+    tasks: &Tasks,
+    spec: &TaskSpec,
+    now: Time,
+    deadline: Instant,
+) -> Option<Time> {
+    let mut task = spec.start().ok()?;
+    let history = now.minus(task.limited_lookback(spec.usual_history()))..now;
+    let since = tasks.runner.context.reader.beginning(spec, history, deadline).await;
+    task.lack_history_before(since, now);
+    // If InfluxDB did not count the points in time, the history may be there after all.
+    task.cannot_alert_until(now).filter(|_| Instant::now() < deadline)
+}

@@ -1,0 +1,88 @@
+//! Adds the definitions of a backup to the running cluster.
+//!
+//! Nothing that exists is changed, so a restore can be repeated. Definitions from files and from a
+//! controller are left out: they come back from there, and may have been deleted there since.
+
+use alert::HandlerSpec;
+use client::backup::Restored;
+use host::store::backup::Backup;
+use member::{Command, Member, StoreKey, Stored};
+use model::Str;
+use rpc::{SpecKey, SpecState};
+use runtime::definition::{TaskError, TaskResult};
+use tokio::task::block_in_place;
+
+use crate::tasks::commit::Edit;
+use crate::tasks::loaded::LOADED;
+use crate::tasks::{TASKS, TEMPLATES, Tasks};
+
+/// Tasks come last, so that their first alerts find the handlers and silences.
+pub async fn restore(tasks: &Tasks, backup: &Backup) -> TaskResult<Restored> {
+    let specs = block_in_place(|| specs(backup))?;
+    let edits = block_in_place(|| edits(backup))?;
+    let _changing = tasks.begin_change().await;
+    let member = &tasks.runner.member;
+    let split = move |member: &Member| -> (Vec<_>, Vec<_>) {
+        specs.iter().cloned().partition(|(key, _)| member.specs().value(key).is_some())
+    };
+    let stopping = |_| TaskError::Failed("the member is stopping".into());
+    let (kept_specs, specs) = member.look(split).await.map_err(stopping)?;
+    let (kept_edits, edits): (Vec<_>, Vec<_>) = edits.into_iter().partition(|edit| match edit {
+        Edit::PutTask(task) => tasks.task(&task.id).is_some(),
+        Edit::PutTemplate(template) => tasks.template(&template.id).is_some(),
+        Edit::DeleteTask(_) | Edit::DeleteTemplate(_) => false,
+    });
+    let restored = Restored { added: names(&specs, &edits), kept: names(&kept_specs, &kept_edits) };
+    let shared = member.command(Command::Share(specs)).await;
+    shared.map_err(|error| TaskError::Failed(error.to_string()))?;
+    tasks.commit_and_start(edits).await?;
+    Ok(restored)
+}
+
+/// The handlers, silences and settings of receivers.
+fn specs(backup: &Backup) -> TaskResult<Vec<(SpecKey, Option<Str>)>> {
+    let mut stored = Stored { rows: Vec::new(), journal: Vec::new() };
+    for table in member::TABLES {
+        let rows = backup.rows(table)?.into_iter();
+        stored.rows.extend(rows.map(|(key, value)| (StoreKey { table, key }, value)));
+    }
+    let all: Result<Vec<_>, _> = member::stored_specs(&stored).collect();
+    let all = all.map_err(|e| TaskError::Invalid(e.to_string()))?;
+    let wanted = all.into_iter().filter(|(key, state)| is_restored(key, state));
+    Ok(wanted.map(|(key, state)| (key, state.value)).collect())
+}
+
+fn is_restored(key: &SpecKey, state: &SpecState) -> bool {
+    let Some(json) = &state.value else { return false };
+    match key {
+        SpecKey::Handler { .. } => {
+            let is_from_file = state.history.first().is_some_and(|write| write.file.is_some());
+            let spec = HandlerSpec::from_json(json.as_bytes());
+            !is_from_file && spec.is_ok_and(|spec| spec.managed.is_none())
+        }
+        SpecKey::Silence { .. } | SpecKey::Override { .. } | SpecKey::Unknown { .. } => true,
+        // Tasks and templates are read from their tables, which also have those that are not
+        // shared. The other two belong to the states of alerts, which are not restored.
+        SpecKey::Task { .. }
+        | SpecKey::Template { .. }
+        | SpecKey::Deletion { .. }
+        | SpecKey::Acknowledgement { .. } => false,
+    }
+}
+
+/// The templates and tasks.
+fn edits(backup: &Backup) -> TaskResult<Vec<Edit>> {
+    let loaded = backup.list(LOADED)?.pop().unwrap_or_default();
+    let mut templates = backup.list(TEMPLATES)?;
+    templates
+        .retain(|template| template.managed.is_none() && !loaded.templates.contains(&template.id));
+    let mut tasks = backup.list(TASKS)?;
+    tasks.retain(|task| task.managed.is_none() && !loaded.tasks.contains(&task.id));
+    let templates = templates.into_iter().map(Edit::PutTemplate);
+    Ok(templates.chain(tasks.into_iter().map(Edit::PutTask)).collect())
+}
+
+fn names(specs: &[(SpecKey, Option<Str>)], edits: &[Edit]) -> Vec<String> {
+    let specs = specs.iter().map(|(key, _)| key.to_string());
+    specs.chain(edits.iter().map(|edit| edit.encode().0.to_string())).collect()
+}

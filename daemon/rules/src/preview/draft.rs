@@ -1,0 +1,111 @@
+//! A task with another script or other vars, which is checked like a definition but never stored.
+
+use std::collections::BTreeMap;
+
+use client::vars;
+use engine::{Definition, Plan};
+use host::access::auth::exec_permission::HostRight;
+use runtime::definition::{Dbrp, TaskDefinition, script};
+use runtime::runner::Runner;
+use serde_json::{Map, Value as Json};
+use tick::ast::Program;
+use tick::{Diagnostic, Var};
+
+pub struct Draft {
+    pub task: TaskDefinition,
+    pub(super) plan: Plan,
+}
+
+/// The reason why a preview has no result.
+pub struct Mistake {
+    pub place: Place,
+    pub text: String,
+}
+
+#[derive(PartialEq, Eq)]
+pub enum Place {
+    /// A line of the script, counted from 1.
+    Line(usize),
+    Var(String),
+    General,
+}
+
+impl Mistake {
+    pub fn general(error: impl ToString) -> Self {
+        Self { place: Place::General, text: error.to_string() }
+    }
+
+    /// Line 0 stands for none.
+    pub(super) fn at(line: u32, text: String) -> Self {
+        Self { place: if line == 0 { Place::General } else { Place::Line(line as usize) }, text }
+    }
+}
+
+impl From<Diagnostic> for Mistake {
+    fn from(Diagnostic { message, line, column }: Diagnostic) -> Self {
+        Self::at(line, message.trim_start_matches(&format!("line {line} char {column}: ")).into())
+    }
+}
+
+/// The vars of a script with their defaults, in the order of their lines.
+pub fn declared_vars(runner: &Runner, script: &str) -> Result<Vec<(String, Var)>, Mistake> {
+    let program = tick::parse(script)?;
+    let mut vars = evaluate_draft(runner, &program, None)?.vars().clone();
+    Ok(program.declared_vars().iter().filter_map(|var| vars.remove_entry(&*var.name)).collect())
+}
+
+/// `vars` are in the stored format. The draft keeps to the databases and the namespace of
+/// the `current` task.
+pub fn build(
+    runner: &Runner,
+    current: &TaskDefinition,
+    script: String,
+    vars: Map<String, Json>,
+    right: &HostRight,
+) -> Result<Draft, Mistake> {
+    let program = tick::parse(&script)?;
+    let values = vars::from_json(&vars).map_err(|error| Mistake::general(error.message))?;
+    evaluate_draft(runner, &program, Some(&values))?;
+    let declared = script::declared_dbrps(&script);
+    if let Some(other) = declared.iter().find(|dbrp| !current.dbrps.contains(dbrp)) {
+        return Err(foreign_database(&script, other));
+    }
+    let dbrps = if declared.is_empty() { current.dbrps.clone() } else { declared.into() };
+    let task = TaskDefinition { dbrps, script, vars, ..current.clone() };
+    let plan = runner.plan(&task).map_err(Mistake::general)?;
+    if !task.runs_like(current) {
+        // The draft's handlers do nothing, but its messages could show what is in the files.
+        let reads = plan.directories().map(|path| format!("reads the files of {path:?}"));
+        right.check(reads).map_err(Mistake::general)?;
+    }
+    Ok(Draft { task, plan })
+}
+
+/// Unlike [`script::evaluate`], it keeps the line of an error. Without `vars`, none is
+/// required.
+fn evaluate_draft(
+    runner: &Runner,
+    program: &Program,
+    vars: Option<&BTreeMap<String, Var>>,
+) -> Result<Plan, Mistake> {
+    let untyped = || Mistake::general("a script must use either stream or batch");
+    let none = BTreeMap::new();
+    let definition = Definition {
+        task_type: program.task_type().ok_or_else(untyped)?,
+        vars: vars.unwrap_or(&none),
+        template: vars.is_none(),
+        functions: &runner.context.functions.known(),
+        deadman: None,
+    };
+    Plan::of_program(program, definition).map_err(|error| error.0.into())
+}
+
+fn foreign_database(script: &str, Dbrp { db, rp }: &Dbrp) -> Mistake {
+    let name = format!("{db:?}.{rp:?}");
+    // The parser keeps no position for a `dbrp` statement.
+    let index = script.lines().position(|line| line.contains(&name));
+    Mistake {
+        place: index.map_or(Place::General, |index| Place::Line(index + 1)),
+        text: format!("a preview reads only the databases of its task: add {name} to it first"),
+    }
+}

@@ -1,0 +1,76 @@
+//! Carries out the effects of a replayed task. The thread blocks on each request of the task, and
+//! virtual time stands still meanwhile.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use alert::{Event, EventState};
+use engine::{Answer, Effect, World};
+use member::Input;
+use model::{Str, Time};
+use replay::Host;
+use runtime::cluster::member_handle::QueuedEvents;
+use runtime::input::loopback::LoopbackPoints;
+use runtime::runner::effects::TaskHost;
+use runtime::runner::udf::Agent;
+use runtime::runner::workers::log_entry;
+
+use super::play::Job;
+
+pub(super) struct ReplayHost<'a> {
+    pub(super) job: &'a Job<'a>,
+    pub(super) task_host: &'a Arc<TaskHost>,
+    /// The name under which the member knows the task.
+    pub(super) name: Str,
+    /// The version of the task in its events.
+    pub(super) version: u64,
+    pub(super) queued_events: Arc<QueuedEvents>,
+    pub(super) agents: Vec<Agent>,
+}
+
+impl World for ReplayHost<'_> {
+    fn topic_state(&self, topic: &str, id: &str) -> Option<EventState> {
+        self.task_host.topic_state(topic, id)
+    }
+
+    fn clock(&self) -> Duration {
+        self.task_host.clock()
+    }
+}
+
+impl Host for ReplayHost<'_> {
+    fn handle_effect(&mut self, _: Time, effect: Effect) -> Option<Answer> {
+        match effect {
+            Effect::Request { request, .. } => {
+                return Some(self.task_host.wait_for_answer(request));
+            }
+            Effect::Raise { topic, body } => {
+                let event = Event { version: self.version, ..Event::new(topic, body) };
+                self.task_host.wait_to_raise(event, &self.queued_events);
+            }
+            Effect::Restore { topic, id, state } => {
+                self.task_host.tell(Input::RestoreState { topic, id, state });
+            }
+            Effect::Loopback { database, retention_policy, points } => {
+                let written = LoopbackPoints { database, retention_policy, points };
+                self.task_host.write_back(&self.name, written);
+            }
+            Effect::Write(write) => {
+                let is_over = || self.job.control.check().is_err();
+                self.task_host.wait_to_write(&self.name, write, is_over);
+            }
+            Effect::CreateDatabase(to) => self.task_host.cluster_writer.create_database(&to),
+            Effect::Agent { node, message } => {
+                if let Some(agent) = self.agents.iter().find(|agent| agent.node == node) {
+                    agent.give(message);
+                }
+            }
+            Effect::Log { node, level, prefix, entry } => {
+                log_entry(self.job.id, &self.job.task.id, &node, level, &prefix, &entry);
+            }
+            // A replay keeps no state for the next one, and no history of inhibited alerts.
+            Effect::Correct(_) | Effect::Inhibited { .. } => {}
+        }
+        None
+    }
+}

@@ -1,0 +1,246 @@
+//! Feeds recorded data to a task, at its original pace or as fast as possible.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, Sender};
+use std::time::Duration as Elapsed;
+
+use engine::{Inhibitors, Settings, Task};
+use host::system::clock;
+use member::{Input, TaskStarted};
+use model::{Batch, BatchPoint, Duration, Point, Time};
+use replay::Player;
+use runtime::definition::{TaskDefinition, TaskKind};
+use runtime::runner::udf::{Agent, Wake};
+use serde_json::Value as Json;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::effects::ReplayHost;
+use super::{ReplayClock, ReplayInfo, Replays, name_of};
+use crate::inspect::stats;
+use crate::recordings::batch_file::BatchReader;
+use crate::recordings::runs::{POLL, RunControl, RunResult};
+use crate::recordings::stream_file::PointReader;
+
+/// Time that the agents of user-defined functions may be silent while the task waits for their end.
+const AGENT_TIMEOUT: Elapsed = Elapsed::from_secs(10);
+
+/// Points between two updates of the progress.
+const PROGRESS_INTERVAL: u64 = 512;
+
+/// A message to the thread of a replay.
+pub(super) enum Command {
+    /// An agent has sent something, or has room again.
+    Wake,
+    Inspect(Inspect),
+}
+
+type Inspect = Box<dyn FnOnce(&Task, Time) + Send>;
+
+/// The inputs of one replay.
+pub(super) struct Job<'a> {
+    pub(super) id: &'a str,
+    /// The definition at the start of the replay.
+    pub(super) task: TaskDefinition,
+    pub(super) info: &'a ReplayInfo,
+    pub(super) control: &'a Arc<RunControl>,
+    pub(super) sender: Sender<Command>,
+    pub(super) commands: Receiver<Command>,
+}
+
+enum Reader {
+    Points { file: Box<PointReader>, size: u64, count: u64 },
+    Batches(BatchReader),
+}
+
+enum Item {
+    Point(Arc<Point>),
+    /// A batch and the index of its query.
+    Batch(usize, Batch),
+}
+
+impl Reader {
+    fn open(path: &Path, kind: TaskKind) -> io::Result<Self> {
+        if kind == TaskKind::Batch {
+            return BatchReader::open(path).map(Self::Batches);
+        }
+        let file = Box::new(PointReader::open(path)?);
+        Ok(Self::Points { file, size: path.metadata()?.len(), count: 0 })
+    }
+
+    /// Returns the next item and its time.
+    fn read(&mut self, control: &RunControl) -> io::Result<Option<(Time, Item)>> {
+        match self {
+            Self::Points { file, size, count } => {
+                *count += 1;
+                if count.is_multiple_of(PROGRESS_INTERVAL) {
+                    control.set_progress(file.position(), *size);
+                }
+                Ok(file.read()?.map(|point| (point.time, Item::Point(point))))
+            }
+            Self::Batches(file) => {
+                Ok(file.read()?.map(|(n, batch)| (batch.tmax, Item::Batch(n, batch))))
+            }
+        }
+    }
+}
+
+fn read_failed(error: io::Error) -> String {
+    if error.kind() == ErrorKind::UnexpectedEof {
+        return "the recording is incomplete: it is still running, or was cut off".to_owned();
+    }
+    format!("failed to read the recording: {error}")
+}
+
+impl Replays {
+    /// Plays a file to its end, and returns the statistics of the task.
+    pub(super) fn play(&self, job: &Job, path: &Path) -> RunResult<Json> {
+        let runner = &self.tasks.runner;
+        let name = name_of(job.id, &job.task.id);
+        // Agents of user-defined functions are spawned on the runtime.
+        let _runtime = self.recordings.runtime.enter();
+        let mut reader = Reader::open(path, job.task.kind).map_err(read_failed)?;
+        let first = reader.read(job.control).map_err(read_failed)?;
+        let now = clock::now();
+        let recorded = first.as_ref().map_or(now, |(time, _)| *time);
+        let start = if job.info.recording_time { recorded } else { now };
+        // The replay and the live task must not inhibit each other.
+        let replay = Some(job.id.into());
+        let inhibitors = Inhibitors::default();
+        let plan = runner.plan(&job.task)?;
+        let settings = runner.settings(&job.task);
+        // A replay must not make the live tasks refuse groups.
+        let budget = engine::Budget::new(settings.budget.limit());
+        let player =
+            Player::start(&plan, &Settings { replay, inhibitors, budget, ..settings }, start)?;
+        // A separate version keeps de-duplication from dropping events that were sent before.
+        let inline = player.task().handlers().into_iter().collect();
+        let version = xxh3_64(job.id.as_bytes());
+        let started =
+            TaskStarted { id: name.clone(), inline, version, progress: rpc::TaskProgress::READY };
+        self.task_host.tell(Input::TaskStarted(started));
+        let sender = job.sender.clone();
+        let wake: Wake = Arc::new(move || drop(sender.send(Command::Wake)));
+        let agents = runner.context.functions.start(&name, plan.agents(), &wake);
+        let task_host = &self.task_host;
+        let queued_events = Arc::default();
+        let host =
+            ReplayHost { job, task_host, name: name.clone(), version, queued_events, agents };
+        let pace = (job.info.clock == ReplayClock::Real).then(|| (clock::elapsed(), start));
+        let mut playback = Playback { player, host, shift: start.since(recorded), pace };
+        let result = playback.run(&mut reader, first);
+        let stats = stats::stats(&playback.player.task().stats(playback.player.now()));
+        drop(playback);
+        // Events that the task has raised are delivered even after it has stopped.
+        task_host.wait_until_raised();
+        runner.context.functions.forget(&name);
+        task_host.tell(Input::TaskStopped { id: name, deleted: true });
+        result.map(|()| stats)
+    }
+}
+
+struct Playback<'a> {
+    player: Player,
+    host: ReplayHost<'a>,
+    /// Added to all recorded times.
+    shift: Duration,
+    /// With the real clock: the start of the replay by the host's clock, and in the task's time.
+    pace: Option<(Elapsed, Time)>,
+}
+
+impl Playback<'_> {
+    /// Feeds `next` and the rest of the recording to the task, and then lets it finish.
+    fn run(&mut self, reader: &mut Reader, mut next: Option<(Time, Item)>) -> RunResult {
+        let queries = self.player.task().queries();
+        if let Reader::Batches(file) = reader
+            && file.queries() != queries
+        {
+            let recorded = file.queries();
+            return Err(format!(
+                "the task has {queries} queries, but the recording has {recorded}"
+            )
+            .into());
+        }
+        while let Some((time, item)) = next {
+            self.feed(time.plus(self.shift), item)?;
+            while self.handle_command(Elapsed::ZERO)? {}
+            while !self.host.agents.iter().all(Agent::has_room) {
+                self.handle_command(POLL)?;
+            }
+            next = reader.read(self.host.job.control).map_err(read_failed)?;
+        }
+        let mut deadline = clock::elapsed() + AGENT_TIMEOUT;
+        while !self.player.finish(&mut self.host) {
+            if self.handle_command(POLL)? {
+                deadline = clock::elapsed() + AGENT_TIMEOUT;
+            } else if clock::elapsed() > deadline {
+                return Err("the agent of a user-defined function did not finish".into());
+            }
+        }
+        Ok(())
+    }
+
+    /// `time` is the shifted time of the item.
+    fn feed(&mut self, time: Time, item: Item) -> RunResult {
+        self.wait_until(time)?;
+        match item {
+            Item::Point(mut point) => {
+                Arc::make_mut(&mut point).time = time;
+                self.player.points(&[point], &mut self.host);
+            }
+            Item::Batch(query, batch) => {
+                let shifted = |point: &BatchPoint| BatchPoint {
+                    time: point.time.plus(self.shift),
+                    ..point.clone()
+                };
+                let batch = Batch {
+                    tmax: time,
+                    points: batch.points.iter().map(shifted).collect(),
+                    ..batch
+                };
+                self.player.at(time, &mut self.host, |task, now, world| {
+                    task.handle_batch(now, query, &batch, world);
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// With the real clock: waits until `time`, and fires the task's timeouts on the way.
+    fn wait_until(&mut self, time: Time) -> RunResult {
+        let Some((began, start)) = self.pace else { return Ok(()) };
+        loop {
+            let due = self.player.task().poll_timeout().map_or(time, |due| due.min(time));
+            let wait = (began + due.since(start).to_std()).saturating_sub(clock::elapsed());
+            if !wait.is_zero() {
+                self.handle_command(wait.min(POLL))?;
+            } else if due < time {
+                self.player.advance(due, &mut self.host);
+            } else {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Waits for one command, and returns true if there was one. Fails if the replay should stop.
+    fn handle_command(&mut self, timeout: Elapsed) -> RunResult<bool> {
+        self.host.job.control.check()?;
+        match self.host.job.commands.recv_timeout(timeout) {
+            Ok(Command::Wake) => self.read_agents(),
+            Ok(Command::Inspect(inspect)) => inspect(self.player.task(), self.player.now()),
+            Err(_) => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    fn read_agents(&mut self) {
+        let all: Vec<_> =
+            self.host.agents.iter_mut().map(|agent| (agent.node.clone(), agent.take())).collect();
+        for (node, messages) in all.into_iter().filter(|(_, messages)| !messages.is_empty()) {
+            self.player.at(self.player.now(), &mut self.host, |task, now, world| {
+                task.handle_agent(now, &node, messages, world);
+            });
+        }
+    }
+}

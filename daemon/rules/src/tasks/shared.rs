@@ -1,0 +1,233 @@
+//! Tasks and templates that all members of a cluster have (`[cluster] share-definitions`).
+//!
+//! Changes from the API are written to the map that members replicate, and changes in the map are
+//! applied here. Definitions from the load directory belong to the member that has the directory:
+//! they are not in the map, and the map never replaces them.
+
+use std::collections::BTreeSet;
+use std::mem;
+use std::sync::Arc;
+
+use member::{Command, Input, Member};
+use model::{Str, Time};
+use parking_lot::Mutex;
+use rpc::SpecKey;
+use runtime::definition::{TaskDefinition, TaskError, TaskResult, TaskTemplate, script};
+use serde::Serialize;
+use serde_json::json;
+use tokio::sync::Notify;
+
+use super::change_lock::Changing;
+use super::commit::Edit;
+use super::{Tasks, loaded};
+
+/// The keys of shared definitions that have changed in the map, and are not applied here yet.
+#[derive(Default)]
+pub struct SharedChanges {
+    keys: Mutex<BTreeSet<SpecKey>>,
+    added: Notify,
+    /// Signalled when tasks may have to move.
+    pub placement: Notify,
+}
+
+impl SharedChanges {
+    pub fn add(&self, key: SpecKey) {
+        self.keys.lock().insert(key);
+        self.added.notify_one();
+    }
+
+    fn take(&self) -> BTreeSet<SpecKey> {
+        mem::take(&mut self.keys.lock())
+    }
+}
+
+/// An entry of the replicated map. `None` is a deletion.
+pub(crate) type MapEntry = (SpecKey, Option<Str>);
+
+impl Edit {
+    pub(crate) fn encode(&self) -> MapEntry {
+        match self {
+            Self::PutTask(task) => (SpecKey::task(&task.id), Some(to_text(task))),
+            Self::DeleteTask(id) => (SpecKey::task(id), None),
+            Self::PutTemplate(template) => {
+                (SpecKey::template(&template.id), Some(to_text(template)))
+            }
+            Self::DeleteTemplate(id) => (SpecKey::template(id), None),
+        }
+    }
+
+    /// Logs and skips an entry that is invalid, or stored under the key of another definition.
+    fn decode((key, text): MapEntry) -> Option<Self> {
+        let edit = match (&key, text) {
+            (SpecKey::Task { id }, None) => Ok(Self::DeleteTask(id.to_string())),
+            (SpecKey::Task { .. }, Some(text)) => serde_json::from_str(&text).map(Self::PutTask),
+            (SpecKey::Template { id }, None) => Ok(Self::DeleteTemplate(id.to_string())),
+            (SpecKey::Template { .. }, Some(text)) => {
+                serde_json::from_str(&text).map(Self::PutTemplate)
+            }
+            _ => return None,
+        };
+        if let Err(error) = &edit {
+            tracing::error!(service = "task_store", %error, "failed to read the shared {key}");
+        }
+        edit.ok().filter(|edit| edit.encode().0 == key)
+    }
+}
+
+fn to_text(definition: &impl Serialize) -> Str {
+    serde_json::to_string(definition).expect("a definition has only string keys").into()
+}
+
+/// Converts a shared task to a body for `POST /tasks`.
+pub fn as_task(text: &str) -> Option<String> {
+    let task: TaskDefinition = serde_json::from_str(text).ok()?;
+    let mut request =
+        json!({"id": task.id, "script": task.script, "vars": task.vars, "status": task.status});
+    if script::declared_dbrps(&task.script).is_empty() {
+        request["dbrps"] = json!(task.dbrps);
+    }
+    Some(request.to_string())
+}
+
+/// Converts a shared template to a body for `POST /templates`.
+pub fn as_template(text: &str) -> Option<String> {
+    let template: TaskTemplate = serde_json::from_str(text).ok()?;
+    Some(json!({"id": template.id, "script": template.script}).to_string())
+}
+
+/// The time at which each definition in the map was written, sorted by key.
+pub struct WriteTimes(Vec<(SpecKey, Time)>);
+
+impl WriteTimes {
+    pub fn of(member: &Member) -> Self {
+        let mut times = Vec::with_capacity(member.specs().iter().len());
+        let specs = member.specs().iter().filter(|(key, _)| key.is_definition());
+        times.extend(specs.map(|(key, state)| (key.clone(), Time(state.written))));
+        Self(times)
+    }
+
+    fn get(&self, key: &SpecKey) -> Option<Time> {
+        let at = self.0.binary_search_by(|(known, _)| known.cmp(key)).ok()?;
+        let (_, written) = self.0[at];
+        Some(written)
+    }
+
+    fn into_keys(self) -> impl Iterator<Item = SpecKey> {
+        self.0.into_iter().map(|(key, _)| key)
+    }
+}
+
+impl Tasks {
+    /// Locks the definitions for a change, after applying the changes of other members.
+    pub(crate) async fn begin_change(&self) -> Changing<'_> {
+        let changing = self.changing.lock().await;
+        if let Some(changes) = &self.shared {
+            self.pull(changes.take()).await;
+        }
+        changing
+    }
+
+    /// Applies the changes of other members as they arrive.
+    pub async fn follow_shared(&self) {
+        while let Some(changes) = &self.shared {
+            changes.added.notified().await;
+            drop(self.begin_change().await);
+        }
+    }
+
+    /// Stops the tasks of a cluster that this member has left, and then tells the member machine.
+    pub async fn stop_shared(self: Arc<Self>) {
+        let _changing = self.begin_change().await;
+        self.runner.member.tell(Input::SharedTasksStopped);
+    }
+
+    /// Writes entries to the map, except those of the load directory. Returns those left out.
+    pub(super) async fn share(&self, entries: Vec<MapEntry>) -> TaskResult<Vec<MapEntry>> {
+        if self.shared.is_none() {
+            return Ok(entries);
+        }
+        let loaded = loaded::keys(&self.store)?;
+        let (unshared, shared) = entries.into_iter().partition(|(key, _)| loaded.contains(key));
+        let written = self.runner.member.command(Command::Share(shared)).await;
+        written.map_err(|error| TaskError::Failed(error.to_string()))?;
+        Ok(unshared)
+    }
+
+    /// Reconciles this member with the map after a start or a load: the later change wins. The map
+    /// lacks definitions from before `share-definitions` was set. `written` is the map's state at
+    /// the start of the member.
+    pub async fn compare_with_shared(&self, written: Option<WriteTimes>) {
+        let Some(changes) = &self.shared else { return };
+        let Ok(now) = self.runner.member.look(WriteTimes::of).await else { return };
+        let _changing = self.changing.lock().await;
+        let newer = self.modified_after(written.as_ref().unwrap_or(&now));
+        let newer = self.read_map(newer).await.into_iter();
+        let newer = newer.filter(|entry| !self.differs_only_in_time(entry));
+        if let Err(error) = self.share(newer.map(|(key, _)| self.local(&key)).collect()).await {
+            tracing::error!(service = "task_store", %error, "failed to share definitions");
+        }
+        let mut keys = changes.take();
+        keys.extend(written.into_iter().chain([now]).flat_map(WriteTimes::into_keys));
+        self.pull(keys).await;
+    }
+
+    /// The keys of the local definitions that are newer than those in the map.
+    fn modified_after(&self, written: &WriteTimes) -> BTreeSet<SpecKey> {
+        let known = self.definitions.lock();
+        let tasks = known.tasks.values().map(|(task, _)| (SpecKey::task(&task.id), task.modified));
+        let templates = known
+            .templates
+            .values()
+            .map(|template| (SpecKey::template(&template.id), template.modified));
+        let is_newer = |(key, modified): &(SpecKey, Time)| written.get(key) < Some(*modified);
+        tasks.chain(templates).filter(is_newer).map(|(key, _)| key).collect()
+    }
+
+    /// Returns the local definition in the form of the map.
+    pub(super) fn local(&self, key: &SpecKey) -> MapEntry {
+        let known = self.definitions.lock();
+        let text = match key {
+            SpecKey::Task { id } => known.tasks.get(&**id).map(|(task, _)| to_text(task)),
+            SpecKey::Template { id } => known.templates.get(&**id).map(to_text),
+            _ => None,
+        };
+        (key.clone(), text)
+    }
+
+    /// True if a local task equals the shared one except for `modified`. This happens when all
+    /// members load the same change of its template.
+    fn differs_only_in_time(&self, entry: &MapEntry) -> bool {
+        let Some(Edit::PutTask(theirs)) = Edit::decode(entry.clone()) else { return false };
+        let own = self.task(&theirs.id);
+        own.is_some_and(|(own, _)| TaskDefinition { modified: own.modified, ..theirs } == own)
+    }
+
+    async fn read_map(&self, keys: BTreeSet<SpecKey>) -> Vec<MapEntry> {
+        let look = move |member: &Member| {
+            keys.iter().map(|key| (key.clone(), member.specs().value(key).cloned())).collect()
+        };
+        self.runner.member.look(look).await.unwrap_or_default()
+    }
+
+    /// Applies the map's entries for these keys.
+    async fn pull(&self, keys: BTreeSet<SpecKey>) {
+        if !keys.is_empty()
+            && let Err(error) = self.try_pull(keys).await
+        {
+            tracing::error!(service = "task_store", %error, "failed to apply shared definitions");
+        }
+    }
+
+    async fn try_pull(&self, mut keys: BTreeSet<SpecKey>) -> TaskResult {
+        let loaded = loaded::keys(&self.store)?;
+        keys.retain(|key| !loaded.contains(key));
+        let entries = self.read_map(keys).await.into_iter();
+        let changed = entries.filter(|entry| self.local(&entry.0) != *entry);
+        self.apply_and_start(changed.filter_map(Edit::decode).collect(), &[]).await
+    }
+
+    /// True with `[cluster] share-definitions`.
+    pub(crate) fn shares_definitions(&self) -> bool {
+        self.shared.is_some()
+    }
+}

@@ -1,0 +1,132 @@
+//! Runs the queries of batch tasks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use connect::response::MemoryReservation;
+use engine::{Query, Series, SeriesList};
+use influx::Client;
+use model::Str;
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::InfluxDbs;
+
+/// Maximum concurrent queries per InfluxDB. More would slow it down for all its users.
+pub(super) const MAX_QUERIES: usize = 64;
+
+/// Time limit for each chunk of a chunked response.
+const PART_LIMIT: Duration = Duration::from_mins(5);
+
+/// The statements besides `SELECT` that [`relay`] takes.
+const LISTINGS: [&str; 3] = ["SHOW MEASUREMENTS ", "SHOW TAG KEYS ", "SHOW FIELD KEYS "];
+
+/// Runs a query. Keep the reservation for as long as the series are in use.
+pub async fn query(
+    influxdbs: &InfluxDbs,
+    query: Query,
+) -> Result<(Vec<Series>, MemoryReservation), String> {
+    let (name, client, _permit) = admit(influxdbs, &query).await?;
+    let answer = client.select(&query.statement).await;
+    influxdbs.note_answer(&name, &answer);
+    let (SeriesList(series), reservation) = answer.map_err(|e| e.to_string())?;
+    Ok((series, reservation))
+}
+
+/// Runs a query whose result may not fit in memory, passing the series to `take` chunk by chunk.
+pub async fn query_in_parts(
+    influxdbs: &InfluxDbs,
+    query: Query,
+    mut take: impl FnMut(Series) -> Result<(), String>,
+) -> Result<(), String> {
+    let (_, client, _permit) = admit(influxdbs, &query).await?;
+    let mut answer = client.select_in_parts(&query.statement).await.map_err(|e| e.to_string())?;
+    loop {
+        let late = |_| format!("the response from InfluxDB stalled for {PART_LIMIT:?}");
+        let part = tokio::time::timeout(PART_LIMIT, answer.next()).await.map_err(late)?;
+        let part = part.map_err(|e| e.to_string())?;
+        let Some((SeriesList(series), _reservation)) = part else { return Ok(()) };
+        series.into_iter().try_for_each(&mut take)?;
+    }
+}
+
+/// Starts a query for a client, and returns the response unread. The query counts towards the limit
+/// only until then, so that a slow client cannot hold up the queries of tasks.
+pub async fn relay(
+    influxdbs: &InfluxDbs,
+    query: Query,
+    chunked: bool,
+) -> Result<reqwest::Response, String> {
+    // The rest of a listing must pass the same check as the rest of a SELECT.
+    let rest = LISTINGS.iter().find_map(|start| query.statement.strip_prefix(start));
+    let statement = rest.map_or_else(|| query.statement.clone(), |rest| format!("SELECT {rest}"));
+    let checked = Query { influxdb: query.influxdb.clone(), statement };
+    let (_, client, _permit) = admit(influxdbs, &checked).await?;
+    client.start_select(&query.statement, chunked).await.map_err(|error| error.to_string())
+}
+
+/// Checks that the statement only reads, looks up its InfluxDB and waits until that may be queried.
+/// Every query of a task, recording or replay passes through here.
+async fn admit(
+    influxdbs: &InfluxDbs,
+    query: &Query,
+) -> Result<(Str, Arc<Client>, OwnedSemaphorePermit), String> {
+    query.check_read_only()?;
+    let name = &*query.influxdb;
+    let clients = influxdbs.now();
+    let (name, client) =
+        clients.get(name).ok_or_else(|| format!("there is no [[influxdb]] {name:?}"))?;
+    let permit = influxdbs.queries_of(name).acquire_owned().await.map_err(|e| e.to_string())?;
+    Ok((name.clone(), client.clone(), permit))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_statement_that_could_write_is_not_sent() {
+        let influxdbs = InfluxDbs::at("http://127.0.0.1:1");
+        let statement = "SELECT v FROM d.r.m; DROP DATABASE d".to_owned();
+        let request = Query { influxdb: "".into(), statement };
+        let whole = query(&influxdbs, request.clone()).await.map(drop);
+        for result in [whole, query_in_parts(&influxdbs, request, |_| Ok(())).await] {
+            assert!(result.is_err_and(|error| error.starts_with("invalid query")));
+        }
+    }
+
+    #[tokio::test]
+    async fn queries_beyond_the_limit_wait() {
+        let listen = async || TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        let listener = listen().await;
+        let other = listen().await;
+        let section = |name: &str, listener: &TcpListener| {
+            let address = listener.local_addr().expect("bound");
+            format!("[[influxdb]]\nname = \"{name}\"\nurls = [\"http://{address}\"]\n")
+        };
+        let sections =
+            format!("{}default = true\n{}", section("a", &listener), section("b", &other));
+        let influxdbs = Arc::new(InfluxDbs::of(&sections));
+        let ask = |name: &str| {
+            let influxdbs = Arc::clone(&influxdbs);
+            let request = Query { influxdb: name.into(), statement: "SELECT".to_owned() };
+            tokio::spawn(async move { query(&influxdbs, request).await });
+        };
+        for _ in 0..=MAX_QUERIES {
+            ask("");
+        }
+        let mut running = Vec::new();
+        while running.len() < MAX_QUERIES {
+            running.push(listener.accept().await.expect("a query"));
+        }
+        ask("b");
+        let asked = tokio::time::timeout(Duration::from_secs(10), other.accept()).await;
+        assert!(asked.is_ok(), "an InfluxDB that does not answer delays no other");
+        assert_eq!(influxdbs.queries_of(&"a".into()).available_permits(), 0);
+        running.pop();
+        listener.accept().await.expect("the one that waited");
+    }
+}

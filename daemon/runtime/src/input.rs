@@ -1,0 +1,20 @@
+//! The ways in which points reach tasks.
+//!
+//! Each format has a file: [`write_body`], [`gzip`], [`udp`], [`stored_points`] and [`loopback`].
+//! Live points then pass [`ingest`], which logs the write and puts its points into the
+//! [`task_queue`] of each task that wants them. [`subscriptions`] makes InfluxDB send points,
+//! [`compare_writes`] finds those that only other members got, and [`catch_up`] reads those that
+//! all of them missed, from the InfluxDB that [`sources`] names.
+
+pub mod catch_up;
+pub mod compare_writes;
+pub mod gzip;
+pub mod ingest;
+pub mod loopback;
+pub mod sources;
+pub mod stored_points;
+pub mod subscriptions;
+pub mod task_queue;
+pub mod udp;
+pub mod write_body;
+pub mod write_log;

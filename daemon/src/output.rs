@@ -1,7 +1,0 @@
-//! What alerts and tasks cause outside of this member: deliveries to receivers, the history of
-//! alerts, and scaling in Kubernetes. The crate `notify` decides what is delivered, and `receiver`
-//! what it looks like.
-
-pub(crate) mod deliver;
-pub(crate) mod history_recorder;
-pub(crate) mod kubernetes;

@@ -1,0 +1,145 @@
+//! `/acknowledgements`: who has taken which alert. All members share them.
+
+use std::collections::BTreeSet;
+
+use app::App;
+use app::status::alerts::{AlertSnapshot, Selection};
+use axum::body::Bytes;
+use axum::extract::Extension;
+use host::access::auth::permissions::{Caller, Needs};
+use host::system::clock;
+use member::{Command, Member};
+use model::Str;
+use notify::{Acknowledgement, Selector};
+use rpc::SpecKey;
+use serde::Deserialize;
+use serde_json::json;
+use tokio::sync::Mutex;
+
+use super::AppState;
+use super::request::{Params, read};
+use super::response::{ApiError, ApiResult, ok};
+
+/// Maximum size of the author and of the comment, in bytes.
+const MAX_TEXT: usize = 250;
+
+/// Maximum size of all acknowledgements, including those that were withdrawn or ended in the last
+/// day. They count towards the same limit as tasks and handlers, and by default anyone may create
+/// them.
+const MAX_TOTAL_BYTES: usize = 2 << 20;
+
+/// The higher limit for callers with the permission `api`, so that others cannot lock them out.
+const MAX_TOTAL_BYTES_WITH_API: usize = 3 << 20;
+
+/// The size of an entry without its id and its value.
+const ENTRY_BYTES: usize = 128;
+
+/// Serializes additions, because concurrent requests would each count on the same free space.
+static ADDING: Mutex<()> = Mutex::const_new(());
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NewAcknowledgement {
+    #[serde(flatten)]
+    selector: Selector,
+    #[serde(default)]
+    author: String,
+    #[serde(default)]
+    comment: String,
+}
+
+/// `GET /acknowledgements`
+pub(super) async fn list(app: AppState) -> ApiResult {
+    let look = |member: &Member| member.acknowledgements().iter().cloned().collect();
+    let all: Vec<Acknowledgement> = app.member.look_durable(look).await?;
+    Ok(ok(&json!({"acknowledgements": all})))
+}
+
+/// `POST /acknowledgements`
+pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
+    let NewAcknowledgement { selector, author, comment } = read(&body)?;
+    if author.len().max(comment.len()) > MAX_TEXT {
+        return Err(ApiError::bad(format!(
+            "the author and the comment may have at most {MAX_TEXT} bytes each"
+        )));
+    }
+    let added = add(&app, &caller, select(&app, &selector).await?, &author, &comment).await?;
+    Ok(ok(&json!({"acknowledgements": added})))
+}
+
+/// `DELETE /acknowledgements?SELECTOR`
+pub(super) async fn delete(app: AppState, params: Params) -> ApiResult {
+    let selector = params.selector(&[])?;
+    let withdrawn = remove(&app, select(&app, &selector).await?).await?;
+    Ok(ok(&json!({"withdrawn": withdrawn})))
+}
+
+/// The ids of the selected alerts that are on.
+async fn select(app: &App, selector: &Selector) -> ApiResult<BTreeSet<Str>> {
+    selector.validate().map_err(ApiError::bad)?;
+    let selection = Selection::resolve(app, selector).await?;
+    let snapshot = AlertSnapshot::take(app).await?;
+    let found = tokio::task::block_in_place(|| snapshot.matching(selection.matcher()));
+    Ok(found.iter().map(|listed| listed.alert.id.clone()).collect())
+}
+
+/// Acknowledges those of the alerts that are on, in all of their topics. If there is no room for
+/// all of them, it acknowledges none.
+pub(crate) async fn add(
+    app: &App,
+    caller: &Caller,
+    ids: BTreeSet<Str>,
+    claimed_author: &str,
+    comment: &str,
+) -> ApiResult<Vec<Acknowledgement>> {
+    let limit = if caller.has(Needs::Api) { MAX_TOTAL_BYTES_WITH_API } else { MAX_TOTAL_BYTES };
+    let too_many = || {
+        ApiError::bad("too many alerts would be acknowledged in one day: use a silence for a flood")
+    };
+    if ids.len() * ENTRY_BYTES > limit {
+        return Err(too_many());
+    }
+    let _turn = ADDING.lock().await;
+    let look = move |member: &Member| {
+        let topics = member.topics();
+        let now = clock::now();
+        let found = ids.iter().filter_map(|id| Acknowledgement::of(&topics, id, now));
+        (found.collect::<Vec<_>>(), total_bytes(member))
+    };
+    let (mut added, mut total) = app.member.look(look).await?;
+    let mut entries = Vec::new();
+    for acknowledgement in &mut added {
+        acknowledgement.author = caller.author_claiming(claimed_author).into();
+        acknowledgement.comment = comment.into();
+        let alert = acknowledgement.alert.clone();
+        let value = json!(acknowledgement).to_string();
+        total += ENTRY_BYTES + alert.len() + value.len();
+        if total > limit {
+            return Err(too_many());
+        }
+        entries.push((SpecKey::Acknowledgement { alert }, Some(value.into())));
+    }
+    app.member.command(Command::Share(entries)).await?;
+    Ok(added)
+}
+
+fn total_bytes(member: &Member) -> usize {
+    let sizes = member.specs().iter().map(|(key, state)| match key {
+        SpecKey::Acknowledgement { alert } => {
+            ENTRY_BYTES + alert.len() + state.value.as_deref().map_or(0, str::len)
+        }
+        _ => 0,
+    });
+    sizes.sum()
+}
+
+/// Withdraws the acknowledgements of these alerts. Returns the ids of those that had one.
+pub(crate) async fn remove(app: &App, ids: BTreeSet<Str>) -> ApiResult<Vec<Str>> {
+    let look = |member: &Member| {
+        ids.into_iter().filter(|id| member.acknowledgements().get(id).is_some()).collect()
+    };
+    let ids: Vec<Str> = app.member.look(look).await?;
+    let deletions = ids.iter().cloned().map(|alert| (SpecKey::Acknowledgement { alert }, None));
+    app.member.command(Command::Share(deletions.collect())).await?;
+    Ok(ids)
+}

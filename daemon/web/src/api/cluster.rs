@@ -1,0 +1,211 @@
+//! `/cluster`: lists, adds and removes members. `login.rs` lets only admins make these changes.
+
+use std::sync::Arc;
+
+use app::App;
+use axum::body::Bytes;
+use axum::extract::{Extension, Path};
+use axum::http::StatusCode;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use gossip::Key;
+use host::access::auth::permissions::{self, Needs};
+use host::config::keys::ClusterKey;
+use host::system::audit;
+use member::{Command, CommandError, Member};
+use model::Duration;
+use rpc::{Call, Request};
+use runtime::cluster::call::Caller;
+use runtime::cluster::credentials::Credentials;
+use runtime::cluster::keys::new_key;
+use serde::Deserialize;
+use serde_json::{Value as Json, json};
+
+use super::AppState;
+use super::response::{ApiError, ApiResult, no_content, ok};
+
+/// Maximum number of topics and of tasks in a response. Those with pending events come first.
+const MAX_SHOWN: usize = 1000;
+
+/// `GET /cluster`
+pub(super) async fn get(app: AppState, caller: Extension<permissions::Caller>) -> ApiResult {
+    let look = |member: &Member| {
+        (
+            member.cluster_view(),
+            member.topics_view(MAX_SHOWN),
+            member.tasks_view(MAX_SHOWN),
+            member.replication_view(),
+        )
+    };
+    let (view, topics, tasks, replication) = app.member.look(look).await?;
+    let ago =
+        |age: std::time::Duration| view.now.minus(Duration(age.as_nanos() as i64)).to_string();
+    let members = view.members.iter().map(|member| {
+        json!({
+            "id": member.id,
+            "gossip-address": member.addresses.gossip,
+            "rpc-address": member.addresses.rpc,
+            "api-address": member.addresses.api,
+            "roles": member.roles,
+            "zone": member.location.zone,
+            "node": member.location.node,
+            "status": member.status.as_str(),
+            "since": ago(member.since),
+            "version": member.release,
+            "ready": member.status.is_active().then_some(member.ready),
+            "boot": member.boot.map(|boot| boot.0),
+            "last-sync": member.sync.map(|sync| ago(sync.ago)),
+            "digest-equal": member.sync.map(|sync| sync.equal),
+        })
+    });
+    let topic = |view: &member::TopicView| {
+        let member::TopicView { topic, owners, pending, .. } = view;
+        json!({"topic": topic, "owners": owners, "pending": pending})
+    };
+    let task = |task: &member::TaskView| {
+        let runs = task.runs.iter().map(|run| json!({"member": run.member, "warm": run.ready}));
+        json!({"id": task.id, "runs": runs.collect::<Json>()})
+    };
+    let conflict = |conflict| conflict_json(conflict, caller.has(Needs::Api));
+    Ok(ok(&json!({
+        "state": view.state.to_string(),
+        "cluster-id": view.cluster,
+        "member-id": view.member,
+        "version": view.release,
+        "ready": view.ready,
+        "load-errors": app.loader.errors(),
+        "members": members.collect::<Json>(),
+        "conflicts": view.conflicts.iter().map(conflict).collect::<Json>(),
+        "replication": {
+            "specs": replication.specs,
+            "states": replication.states,
+            "done": replication.done,
+            "pending": replication.pending,
+            "syncs": replication.syncs,
+            "syncs-failed": replication.syncs_failed,
+            "conflicts": replication.conflicts,
+        },
+        "topics": topics.shown.iter().map(topic).collect::<Json>(),
+        "topics-total": topics.total,
+        "tasks": tasks.shown.iter().map(task).collect::<Json>(),
+        "tasks-total": tasks.total,
+    })))
+}
+
+/// The edit that was lost has a script or options, which not every caller may see.
+fn conflict_json(conflict: &member::specs::Conflict, shows_lost: bool) -> Json {
+    let (kind, topic, id) = match &conflict.key {
+        rpc::SpecKey::Handler { topic, id } => ("handler", &**topic, Some(&**id)),
+        rpc::SpecKey::Deletion { topic } => ("topic-deletion", &**topic, None),
+        rpc::SpecKey::Template { id } => ("template", "", Some(&**id)),
+        rpc::SpecKey::Task { id } => ("task", "", Some(&**id)),
+        rpc::SpecKey::Acknowledgement { alert } => ("acknowledgement", "", Some(&**alert)),
+        rpc::SpecKey::Silence { id } => ("silence", "", Some(&**id)),
+        rpc::SpecKey::Override { path } => ("settings", "", Some(&**path)),
+        rpc::SpecKey::Unknown { kind, name } => (&**kind, "", name.last().map(|id| &**id)),
+    };
+    // Settings, managed handlers and the kinds of a later release may contain secrets.
+    let is_secret =
+        matches!(conflict.key, rpc::SpecKey::Override { .. } | rpc::SpecKey::Unknown { .. });
+    let has_secrets = |json: &str| {
+        alert::HandlerSpec::from_json(json.as_bytes()).is_ok_and(|spec| spec.has_secrets())
+    };
+    let lost =
+        conflict.lost.as_deref().filter(|json| shows_lost && !is_secret && !has_secrets(json));
+    let winner = conflict.winner.member;
+    let loser = conflict.loser.member;
+    json!({"kind": kind, "topic": topic, "id": id, "winner": winner, "loser": loser, "lost": lost})
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+struct AddRequest {
+    rpc_address: String,
+    /// The code of the new member's invitation.
+    code: Option<String>,
+}
+
+/// `POST /cluster/members {"rpc-address": "host:port", "code": "…"}`
+pub(super) async fn add(app: AppState, body: Bytes) -> ApiResult {
+    let AddRequest { rpc_address, code } = serde_json::from_slice(&body).map_err(|e| {
+        ApiError::bad(format!(r#"invalid JSON: expected {{"rpc-address": "host:port"}}: {e}"#))
+    })?;
+    if let Some(code) = code {
+        let text = "the code is incomplete: copy the whole command that `kapacitorctl member invite` prints";
+        let code = ClusterKey::parse(&code).map_err(|_| ApiError::bad(text))?;
+        send_key(&app, &rpc_address, Key::new(*code.expose())).await?;
+    }
+    app.member.command(Command::AddMember { rpc_address: rpc_address.into() }).await?;
+    Ok(no_content())
+}
+
+/// Sends the cluster key to the member that created this code.
+async fn send_key(app: &App, address: &str, code: Key) -> ApiResult<()> {
+    // The code is the only key that both members have so far.
+    let credentials = Arc::new(Credentials::new(Vec::new(), code).map_err(ApiError::failed)?);
+    let caller = Caller { credentials, rejections: app.rpc_rejections.clone() };
+    audit::record("send", format_args!("cluster key to {address}"));
+    let request = Request::TakeKey(app.credentials.own());
+    let deadline = Call::TakeKey.deadline();
+    match caller.call(address, &app.dialer.header, &request, deadline).await {
+        // The member may already have the key. If not, adding it fails with a helpful error.
+        Ok(Ok(_) | Err(rpc::Refusal::Unauthenticated)) | Err(_) => Ok(()),
+        Ok(Err(refusal)) => {
+            let address = address.into();
+            let reason = refusal.to_string();
+            Err(CommandError::JoinFailed { address, reason }.into())
+        }
+    }
+}
+
+/// `POST /cluster/invitation`: creates a single-use code for adding this member to a cluster.
+pub(super) async fn invite(app: AppState) -> ApiResult {
+    if app.credentials.are_configured() {
+        let text = "this member has [cluster] keys in its configuration, and joins without a code: run \
+                    `kapacitorctl member add` on a member with the same keys";
+        return Err(ApiError::new(StatusCode::CONFLICT, text));
+    }
+    let (state, address) =
+        app.member.look(|member| (member.state(), member.rpc_address().clone())).await?;
+    if state == rpc::ClusterState::Initialized {
+        let text = "this member is in a cluster already: run `kapacitorctl member invite` on the new member, or \
+                    remove this one first";
+        return Err(ApiError::new(StatusCode::CONFLICT, text));
+    }
+    let code = new_key();
+    let text = STANDARD.encode(code.expose());
+    app.credentials.invite(code).map_err(ApiError::failed)?;
+    audit::record("create", "invitation");
+    Ok(ok(&json!({"rpc-address": address, "code": text})))
+}
+
+/// `DELETE /cluster/members/ID`
+pub(super) async fn remove(app: AppState, Path(id): Path<String>) -> ApiResult {
+    let text = format!("invalid member ID {id:?}: use an ID from `kapacitorctl member list`");
+    let id = id.parse().map_err(|_| ApiError::bad(text))?;
+    app.member.command(Command::RemoveMember { id }).await?;
+    Ok(no_content())
+}
+
+impl From<CommandError> for ApiError {
+    fn from(error: CommandError) -> Self {
+        let status = match &error {
+            CommandError::Unreachable { .. } => StatusCode::BAD_GATEWAY,
+            CommandError::NotRpc { .. }
+            | CommandError::Unauthenticated { .. }
+            | CommandError::CannotAdd { .. }
+            | CommandError::InvalidSpec(_) => StatusCode::BAD_REQUEST,
+            CommandError::CannotRemove(gossip::RemoveError::UnknownId(_)) => StatusCode::NOT_FOUND,
+            CommandError::CannotRemove(_)
+            | CommandError::NoSurvivor
+            | CommandError::ChangeUnderWay => StatusCode::CONFLICT,
+            CommandError::Leaving(_) | CommandError::Disk(_) | CommandError::Unsaved(_) => {
+                StatusCode::SERVICE_UNAVAILABLE
+            }
+            CommandError::JoinFailed { .. }
+            | CommandError::HandlerExists { .. }
+            | CommandError::Spec(_) => StatusCode::INTERNAL_SERVER_ERROR,
+        };
+        Self::new(status, error)
+    }
+}

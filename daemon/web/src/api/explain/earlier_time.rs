@@ -1,0 +1,206 @@
+//! Explains an earlier time. A replay of the data in InfluxDB shows what the rule makes of it, and
+//! the history shows what was really sent: today's handlers and silences cannot tell that.
+
+use alert::{AnonymousTopic, Level};
+use client::explain::{Cause, Explanation, SeriesExplanation, Step, Verdict};
+use engine::{AlertPath, tags_agree};
+use futures::future::try_join_all;
+use model::{Duration, Time};
+use notify::{AlertRecord, DeliveryRecord, DeliveryState, HistoryQuery, Selector};
+use rules::inspect::series_state::SeriesState;
+use runtime::definition::TaskKind;
+use tokio::sync::Semaphore;
+use tokio::task::block_in_place;
+use tokio::time::timeout;
+
+use super::handlers::{self, CLOCK_MARGIN};
+use super::rule::{self, Story};
+use super::sample::Samples;
+use super::task_copy::{TaskCopy, Trace};
+use super::words::{self, TOO_SLOW, sentence, time};
+use super::{Inquiry, only, points, queries, ranking};
+use crate::api::history;
+use crate::api::response::{ApiError, ApiResult};
+
+/// The least time that a replay may take.
+pub(super) const PATIENCE: std::time::Duration = std::time::Duration::from_secs(20);
+
+/// How far back the last change of an alert is looked for, and among how many.
+const HISTORY: Duration = Duration::from_secs(7 * 24 * 3_600);
+const MAX_CHANGES: usize = 1_000;
+
+/// Allows one replay at a time, because each holds its data and keeps a core busy.
+static REPLAYS: Semaphore = Semaphore::const_new(1);
+
+struct Replay {
+    samples: Samples,
+    /// One for each of the samples.
+    results: Vec<(Trace, SeriesState)>,
+    /// The time of the first data.
+    start: Time,
+}
+
+pub(super) async fn explain(
+    inquiry: &Inquiry<'_>,
+    paths: &[AlertPath],
+    at: Time,
+) -> ApiResult<Explanation> {
+    let replayed = timeout(inquiry.patience(), replay(inquiry, paths, at)).await;
+    let Replay { samples, results, start } = replayed
+        .unwrap_or_else(|_| Err(TOO_SLOW.to_owned()))
+        .map_err(|why| ApiError::bad(format!("cannot replay that time: {why}")))?;
+    let mut stories = Vec::new();
+    for (sample, (trace, state)) in samples.all.iter().zip(&results) {
+        let reached = paths.iter().filter(|path| sample.reaches(path));
+        stories.extend(reached.map(|path| rule::tell(sample, path, trace, state, at)));
+    }
+    let (stories, mut notes) = ranking::choose(stories);
+    let mut series =
+        try_join_all(stories.into_iter().map(|story| with_history(inquiry, story, at))).await?;
+    series.sort_by_key(|series| series.verdict.cause);
+
+    notes.extend(samples.notes);
+    notes.push(if series.is_empty() {
+        format!("This is the answer for {}.", time(at))
+    } else {
+        format!("This is the answer for {}, replayed from {}.", time(at), time(start))
+    });
+    if inquiry.task.modified > at {
+        let modified = time(inquiry.task.modified);
+        notes.push(format!("The replay uses the task as it was saved later, at {modified}."));
+    }
+    let verdict = series.last().map(|last| last.verdict.clone()).or(samples.absence);
+    let verdict = verdict.unwrap_or_else(words::no_alert_node);
+    Ok(Explanation { series, notes, ..only(&inquiry.task.id, verdict) })
+}
+
+async fn replay(inquiry: &Inquiry<'_>, paths: &[AlertPath], at: Time) -> Result<Replay, String> {
+    let _turn = REPLAYS.acquire().await;
+    let copy = block_in_place(|| TaskCopy::new(inquiry))?;
+    let keep = paths.iter().filter_map(|path| path.options.keep).max().unwrap_or_default();
+    let lookback = Duration(copy.lookback().0.saturating_add(keep.min(HISTORY).0));
+    let samples = match inquiry.task.kind {
+        TaskKind::Stream => points::earlier(inquiry).await?,
+        TaskKind::Batch => queries::earlier(inquiry, lookback, at).await?,
+    };
+    let mut start = samples.rows.first().map_or(at, |rows| rows.at);
+    let mut results = Vec::new();
+    for sample in &samples.all {
+        let points = match sample.point() {
+            Some(point) => points::before(inquiry, point, lookback, at).await?,
+            None => Vec::new(),
+        };
+        start = points.first().map_or(start, |first| start.min(first.time));
+        results.push(block_in_place(|| copy.replay(sample, &points, &samples.rows, at))?);
+    }
+    Ok(Replay { samples, results, start })
+}
+
+/// Adds what really happened. If that differs from the replay, the answer has both.
+async fn with_history(
+    inquiry: &Inquiry<'_>,
+    story: Story<'_>,
+    at: Time,
+) -> ApiResult<SeriesExplanation> {
+    let change = last_change(inquiry, &story, at).await?;
+    let Story { sample, active, mut steps, mut verdict, .. } = story;
+    if let Some(AlertRecord { id, level, raised, .. }) = &change {
+        steps.push(Step::new("history", &**id, format!("{level} since {}", time(*raised))));
+    }
+    let level = active.map_or(Level::Ok, |active| active.alert.level);
+    let is_firing = verdict.cause == Cause::Waiting;
+    match change.filter(|change| change.level > Level::Ok) {
+        Some(change) => {
+            let sent = deliveries(inquiry, &change, at, &mut steps).await?;
+            let real = format!("{} since {}. {}", change.level, time(change.raised), sent.answer);
+            verdict = if is_firing && change.level == level {
+                sent.cause.because(format!("Firing: {real}"))
+            } else {
+                let both = format!("{} The history has {} as {real}", verdict.answer, change.id);
+                let cause = if is_firing { sent.cause } else { verdict.cause };
+                cause.because(both)
+            };
+        }
+        None if is_firing => {
+            verdict = Cause::NotJudged.because(format!(
+                "The replay gives {level}, but the history has no such alert: the task was \
+                 different or not running, it missed this data, or the history is too short."
+            ));
+        }
+        None => {}
+    }
+    Ok(SeriesExplanation { tags: words::tags(&sample.tags), steps, verdict })
+}
+
+/// The last change of level that data from before `at` has caused.
+async fn last_change(
+    inquiry: &Inquiry<'_>,
+    story: &Story<'_>,
+    at: Time,
+) -> ApiResult<Option<AlertRecord>> {
+    let mut selector = Selector { task: inquiry.task.id.clone(), ..Selector::default() };
+    if let Some(active) = story.active {
+        selector.alert = active.alert.id.to_string();
+    } else {
+        let tags = story.group.iter().filter(|(_, value)| !value.is_empty());
+        selector.tags = tags.map(|(name, value)| (name.to_string(), value.to_string())).collect();
+    }
+    let since = at.minus(HISTORY);
+    let until = at.plus(CLOCK_MARGIN);
+    let query = HistoryQuery { since, until, selector, changes_only: true, limit: MAX_CHANGES };
+    let is_of_series = |record: &AlertRecord| {
+        story.active.is_some()
+            || tags_agree(&record.tags.clone().into_iter().collect(), &story.sample.tags)
+    };
+    let changes = history::read(inquiry.app, query).await?.history;
+    Ok(changes.into_iter().rfind(|record| record.time <= at && is_of_series(record)))
+}
+
+/// Adds a step for each handler, and returns a sentence about each one that matched.
+async fn deliveries(
+    inquiry: &Inquiry<'_>,
+    AlertRecord { id, level, raised, .. }: &AlertRecord,
+    at: Time,
+    steps: &mut Vec<Step>,
+) -> ApiResult<Verdict> {
+    let recorded = handlers::recorded(inquiry, id, *level, *raised..at.max(*raised)).await;
+    let recorded = recorded.ok_or_else(|| ApiError::unavailable("the history did not respond"))?;
+    let mut worst = Cause::NoHandler;
+    let mut sentences = Vec::new();
+    for (name, record) in recorded {
+        let (cause, result) = outcome(&record);
+        let (place, subject) = match &*name.handler {
+            "" => ("Topic", name.topic.to_string()),
+            handler if AnonymousTopic::is(&name.topic) => ("Handler", handler.to_owned()),
+            _ => ("Handler", name.to_string()),
+        };
+        if cause != Cause::NoHandler {
+            worst = worst.max(cause);
+            sentences.push(sentence(&format!("{place} {subject}: {result}")));
+        }
+        steps.push(Step::new(place.to_lowercase(), subject, result));
+    }
+    if sentences.is_empty() {
+        sentences.push("Not sent: no handler matched it.".to_owned());
+    }
+    Ok(worst.because(sentences.join(" ")))
+}
+
+fn outcome(record: &DeliveryRecord) -> (Cause, String) {
+    if let Some(attempt) = handlers::attempt(record) {
+        return attempt;
+    }
+    let (cause, result) = match record.state {
+        DeliveryState::Unhandled => (Cause::NoHandler, "had no handler"),
+        DeliveryState::Published => (Cause::NoHandler, "passed it on"),
+        DeliveryState::Filtered => (Cause::NoHandler, "did not take it"),
+        DeliveryState::Silenced => (Cause::Silenced, "silenced"),
+        DeliveryState::Inhibited => (Cause::Inhibited, "inhibited"),
+        DeliveryState::Unchanged => (Cause::Waiting, "had nothing new to send"),
+        _ => (Cause::Waiting, "held it back"),
+    };
+    match &*record.reason {
+        "" => (cause, result.to_owned()),
+        reason => (cause, format!("{result} ({reason})")),
+    }
+}

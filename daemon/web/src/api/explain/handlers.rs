@@ -1,0 +1,315 @@
+//! Follows an alert from its topics to the handlers: what each has done with it, or would do.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
+use std::sync::Arc;
+
+use alert::{AnonymousTopic, Body, Event, HandlerName, Level, Source};
+use app::status::alerts::{AlertSnapshot, Selection};
+use client::explain::{Cause, Step};
+use engine::{ActiveAlert, tags_agree};
+use host::system::clock;
+use member::Member;
+use model::{Duration, Str, Time};
+use notify::{
+    DeliveryRecord, DeliveryState, Handler, HistoryQuery, Selector, Silences, WaitReason,
+};
+use tokio::time::timeout;
+
+use super::Inquiry;
+use super::rule::Story;
+use super::task_copy::TaskCopy;
+use super::words::{self, time};
+use crate::api::history;
+use crate::api::response::ApiResult;
+
+/// The history has the time at which an alert was raised, which may be before that of its data.
+pub(super) const CLOCK_MARGIN: Duration = Duration::from_secs(600);
+
+/// The number of an alert's last events that are read.
+const LAST_EVENTS: usize = 10;
+
+/// What the history says about the current level of an alert at each handler.
+pub(super) type Deliveries = BTreeMap<HandlerName, DeliveryRecord>;
+
+/// A handler that an alert is offered to.
+struct Route {
+    handler: Arc<Handler>,
+    is_matched: bool,
+    waits: Option<WaitReason>,
+}
+
+/// Returns `None` if the members do not respond in time.
+pub(super) async fn deliveries(
+    inquiry: &Inquiry<'_>,
+    active: Option<&ActiveAlert>,
+) -> Option<Deliveries> {
+    let alert = active.map(|active| &active.alert).filter(|alert| alert.level > Level::Ok);
+    let Some(alert) = alert else { return Some(Deliveries::new()) };
+    let now = clock::now();
+    let since = alert.since.min(now).minus(CLOCK_MARGIN);
+    recorded(inquiry, &alert.id, alert.level, since..now).await
+}
+
+/// The deliveries of an alert that has this level at the end of a time range.
+pub(super) async fn recorded(
+    inquiry: &Inquiry<'_>,
+    id: &Str,
+    level: Level,
+    Range { start: since, end: until }: Range<Time>,
+) -> Option<Deliveries> {
+    let mut deliveries = Deliveries::new();
+    let selector =
+        Selector { task: inquiry.task.id.clone(), alert: id.to_string(), ..Selector::default() };
+    let query = HistoryQuery { since, until, selector, changes_only: false, limit: LAST_EVENTS };
+    let read = async {
+        let last = history::read(inquiry.app, query.clone()).await.ok()?;
+        if !last.more {
+            return Some(last.history);
+        }
+        // A handler that sends only changes has handled the first event of the level.
+        let changes = HistoryQuery { changes_only: true, ..query };
+        let mut all = history::read(inquiry.app, changes).await.ok()?.history;
+        all.extend(last.history);
+        all.sort_by_key(|record| record.raised);
+        Some(all)
+    };
+    let records = timeout(inquiry.patience(), read).await.ok()??;
+    let own = records.into_iter().rev().filter(|record| record.id == *id);
+    let is_telling = |delivery: &DeliveryRecord| {
+        !matches!(
+            delivery.state,
+            DeliveryState::Unchanged | DeliveryState::Filtered | DeliveryState::Waiting
+        )
+    };
+    for record in own.take_while(|record| record.level == level) {
+        for delivery in record.deliveries.into_iter().rev() {
+            let name =
+                HandlerName { topic: delivery.topic.clone(), handler: delivery.handler.clone() };
+            if !deliveries.get(&name).is_some_and(is_telling) {
+                deliveries.insert(name, delivery);
+            }
+        }
+    }
+    Some(deliveries)
+}
+
+/// Adds the steps after the alert node, and completes the verdict of an alert that is on.
+pub(super) async fn follow(
+    inquiry: &Inquiry<'_>,
+    story: &mut Story<'_>,
+    copy: &TaskCopy,
+    alerts: &AlertSnapshot,
+    deliveries: Deliveries,
+) -> ApiResult<()> {
+    let Some(active) = story.active else {
+        story.steps.extend(last_recovery(inquiry, story, alerts));
+        return Ok(());
+    };
+    if !active.is_published {
+        if active.is_inhibited {
+            let causes = alerts.matching(|other| other.inhibits(&active.alert));
+            let cause = causes.first().map_or("another alert", |cause| &cause.alert.id);
+            story.verdict.answer =
+                format!("{} Not sent: inhibited by {cause}.", story.verdict.answer);
+        }
+        return Ok(());
+    }
+    let body = event_body(active);
+    let inline = copy.inline_handlers(body.source.name()).into_iter();
+    let inline =
+        inline.filter_map(|spec| Handler::compile(spec.into()).ok().map(Arc::new)).collect();
+    let topic = story.path.options.topic.clone();
+    let routes =
+        inquiry.app.member.look(move |member| routes(member, inline, topic, &body)).await?;
+
+    let is_on = active.alert.level > Level::Ok;
+    let mut outcomes = Vec::new();
+    for route in &routes {
+        let name = route.handler.name();
+        let (cause, result) = outcome(route, deliveries.get(&name), is_on);
+        let subject = if AnonymousTopic::is(&name.topic) {
+            name.handler.to_string()
+        } else {
+            format!("{}/{}", name.topic, name.handler)
+        };
+        story.steps.push(Step::new(if is_on { "handler" } else { "then" }, subject, &result));
+        outcomes.extend(cause.map(|cause| (cause, format!("{}: {result}", name.handler))));
+    }
+    outcomes.sort_by_key(|(cause, _)| std::cmp::Reverse(*cause));
+    let mut cause = outcomes.first().map_or(Cause::NoHandler, |(cause, _)| *cause);
+    let mut sentences = vec![story.verdict.answer.clone()];
+    let is_own = |alert: &alert::CurrentAlert| alert.key() == active.alert.key();
+    if let Some(author) = alerts.matching(is_own).first().and_then(|listed| listed.acknowledged_by)
+    {
+        cause = cause.max(Cause::Acknowledged);
+        sentences.push(format!("Acknowledged by {author}."));
+    }
+    if outcomes.is_empty() {
+        let start = if is_on { "Not sent" } else { "It will not be sent" };
+        sentences.push(match &story.path.options.topic {
+            None => format!("{start}: the alert has no topic and no handler."),
+            Some(topic) if routes.is_empty() => format!("{start}: topic {topic} has no handler."),
+            Some(_) => format!(
+                "{start}: no handler matches it, with {}.",
+                words::tags(&active.alert.origin.alert_tags().to_tags())
+            ),
+        });
+    } else if is_on {
+        sentences.extend(
+            outcomes.iter().map(|(_, outcome)| words::sentence(&format!("Handler {outcome}"))),
+        );
+    }
+    if story.verdict.cause != Cause::Waiting {
+        cause = story.verdict.cause;
+    }
+    story.verdict = cause.because(sentences.join(" "));
+    Ok(())
+}
+
+/// Points to the history, if the alert has been on in the last day.
+fn last_recovery(inquiry: &Inquiry<'_>, story: &Story<'_>, alerts: &AlertSnapshot) -> Option<Step> {
+    let task = &inquiry.task.id;
+    let source = Source::of_node(None, task, &story.path.alert.name);
+    let listed = alerts.listed(&Selection::of_task(task));
+    let alert = listed.iter().map(|listed| listed.alert).find(|alert| {
+        alert.level == Level::Ok
+            && alert.origin.source == source
+            && tags_agree(&alert.origin.tags, story.group)
+    })?;
+    let result =
+        format!("recovered at {}: see `kapacitor history -task {task}`", time(alert.since));
+    Some(Step::new("earlier", &*alert.id, result))
+}
+
+/// An event with all that a `match` or a silence can test. A pending alert has its next level.
+fn event_body(ActiveAlert { alert, name, pending, .. }: &ActiveAlert) -> Arc<Body> {
+    let mut body = Body::of_rows(&alert.id, name, clock::now(), Vec::new());
+    body.level = alert.level;
+    match pending {
+        Some((_, level)) if alert.level == Level::Ok => body.level = *level,
+        _ => body.duration = body.time.since(alert.since),
+    }
+    body.source = alert.origin.source.clone();
+    body.data.task = alert.origin.task.clone();
+    body.data.tags = alert.origin.alert_tags().to_tags();
+    Arc::new(body)
+}
+
+/// The inline handlers, those of the topic, and those of the topics that it is published to.
+fn routes(
+    member: &Member,
+    inline: Vec<Arc<Handler>>,
+    topic: Option<Str>,
+    body: &Arc<Body>,
+) -> Vec<Route> {
+    let mut silences = Silences::default();
+    for silence in member.silences().filter(|silence| silence.is_active(body.time)) {
+        silences.put(&silence.id.as_str().into(), silence.clone());
+    }
+    let mut open = VecDeque::from(inline);
+    open.extend(topic.iter().flat_map(|topic| member.handlers_of(topic)).cloned());
+    let mut visited = BTreeSet::from_iter(topic);
+    let mut routes = Vec::new();
+    while let Some(handler) = open.pop_front() {
+        let name = handler.name();
+        let event = Event::new(name.topic.clone(), body.clone());
+        let is_matched = handler.takes(&event);
+        if is_matched && handler.spec().kind == "publish" {
+            for target in handler.action().targets() {
+                if visited.insert(target.into()) {
+                    open.extend(member.handlers_of(target).cloned());
+                }
+            }
+        }
+        let silenced = || silences.active_until(&event, body.time).map(WaitReason::Silenced);
+        let waits = member.wait_reason(&name, &body.id).or_else(silenced);
+        routes.push(Route { handler, is_matched, waits });
+    }
+    routes
+}
+
+/// What a handler has done with an alert, or will do. There is no cause if it tells no one of the
+/// alert.
+fn outcome(route: &Route, record: Option<&DeliveryRecord>, is_on: bool) -> (Option<Cause>, String) {
+    let Route { handler, is_matched, waits } = route;
+    if let Some((cause, mut result)) = record.and_then(attempt) {
+        if let Some(silenced @ WaitReason::Silenced(_)) = waits {
+            result = format!("{result}; now {silenced}");
+        }
+        return (Some(cause), result);
+    }
+    let targets = handler.action().targets().join(", ");
+    let is_fallback = handler.policy().is_some_and(|policy| policy.is_fallback);
+    let waiting = |result: String| (Some(Cause::Waiting), result);
+    match (waits, record.map(|record| record.state)) {
+        _ if !is_matched => (None, format!("does not match: {}", handler.spec().matching.trim())),
+        _ if handler.spec().kind == "publish" => (None, format!("passes it on to topic {targets}")),
+        (Some(reason), _) => {
+            let cause = match reason {
+                WaitReason::Inhibited(_) => Cause::Inhibited,
+                WaitReason::Silenced(_) => Cause::Silenced,
+                WaitReason::OffDuty(_) => Cause::OutsideHours,
+                WaitReason::Acknowledged(_) => Cause::Acknowledged,
+                WaitReason::Taken(..) | WaitReason::Escalation(_) => Cause::Waiting,
+                WaitReason::Wait(_) | WaitReason::Interval(_) | WaitReason::Delivery => {
+                    return waiting(format!("waits {reason}"));
+                }
+            };
+            (Some(cause), reason.to_string())
+        }
+        _ if handler.action().is_internal() => {
+            waiting(format!("adds it to a summary in topic {targets}"))
+        }
+        _ if !is_on => waiting(plan_of(handler)),
+        (_, Some(DeliveryState::Waiting | DeliveryState::Silenced)) => {
+            waiting("about to be sent".to_owned())
+        }
+        (_, Some(_)) if is_fallback => (None, "a fallback, and another handler has it".to_owned()),
+        (_, Some(DeliveryState::Filtered)) => {
+            (None, "did not match when the alert was raised".to_owned())
+        }
+        (_, Some(DeliveryState::Unchanged)) => {
+            (Some(Cause::Sent), "its receiver already has this level".to_owned())
+        }
+        _ => waiting("no delivery is recorded; a new handler gets only later events".to_owned()),
+    }
+}
+
+/// The result of sending, if that was tried.
+pub(super) fn attempt(
+    DeliveryRecord { state, at, member, reason, .. }: &DeliveryRecord,
+) -> Option<(Cause, String)> {
+    let at = time(*at);
+    Some(match state {
+        DeliveryState::Sent => (Cause::Sent, format!("sent at {at} by {member}")),
+        DeliveryState::Done => {
+            (Cause::Sent, format!("handled at {at} by another member, result unknown"))
+        }
+        DeliveryState::Refused => {
+            (Cause::NotDelivered, format!("refused by the receiver at {at}: {reason}"))
+        }
+        DeliveryState::GivenUp => (Cause::NotDelivered, format!("given up at {at}: {reason}")),
+        DeliveryState::Failing => {
+            (Cause::NotDelivered, format!("failing since {at}, still retrying: {reason}"))
+        }
+        _ => return None,
+    })
+}
+
+/// When a handler will send an alert that is still pending.
+fn plan_of(handler: &Handler) -> String {
+    let Some(policy) = handler.policy() else { return "sends it at once".to_owned() };
+    let mut parts = vec![match policy.after.unwrap_or_default().0.saturating_add(policy.wait.0) {
+        0 => "sends it at once".to_owned(),
+        delay => format!("sends it after {}", Duration(delay)),
+    }];
+    for (option, phrase) in [("during", "only during"), ("except", "except during")] {
+        let periods = handler.spec().notify.as_ref().and_then(|notify| notify.get(option));
+        parts.extend(
+            periods.map(|periods| format!("{phrase} {periods}").replace(['[', ']', '"'], "")),
+        );
+    }
+    parts.extend(policy.is_fallback.then(|| "if no other handler does".to_owned()));
+    parts.join(", ")
+}

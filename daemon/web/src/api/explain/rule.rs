@@ -1,0 +1,406 @@
+//! Follows one series through the nodes before an alert, with one step for each of them.
+
+mod verdict;
+
+use std::collections::BTreeSet;
+
+use alert::Level;
+use client::explain::{Cause, Step, Verdict};
+use engine::{
+    ActiveAlert, AlertPath, Condition, DroppedSeries, GroupState, NodeTrace, PathNode, Test,
+    tags_agree,
+};
+use model::{Fields, Str, Tags, Time};
+use rules::inspect::overview::TaskInspection;
+use rules::inspect::series_state::{SeriesState, has_tags};
+use tick::ast::ExprKind;
+
+use super::sample::{Data, Sample};
+use super::task_copy::Trace;
+use super::words::{self, age, count, time};
+
+/// What has become of one series at one alert node.
+pub(super) struct Story<'a> {
+    pub(super) sample: &'a Sample,
+    pub(super) path: &'a AlertPath,
+    /// The tags of its last known group, or else its own.
+    pub(super) group: &'a Tags,
+    pub(super) passes_filters: bool,
+    pub(super) active: Option<&'a ActiveAlert>,
+    pub(super) steps: Vec<Step>,
+    /// The answer so far. For an alert that is on, `handlers` completes it.
+    pub(super) verdict: Verdict,
+}
+
+/// What the steps have found.
+#[derive(Default)]
+struct Facts<'a> {
+    /// The first filter that drops the series, and the first error, each as a clause.
+    filter: Option<String>,
+    error: Option<String>,
+    dropped: Option<&'a DroppedSeries>,
+    /// The last node before the alert that has state for the series.
+    holder: Option<(&'a PathNode, &'a GroupState)>,
+    group: Option<&'a Tags>,
+    /// The running alert node has had data of the series' group.
+    is_judged: bool,
+    active: Option<&'a ActiveAlert>,
+    /// The last condition that was evaluated: its result, and a clause.
+    condition: Option<(Option<bool>, String)>,
+}
+
+struct Walk<'a, 'b> {
+    sample: &'a Sample,
+    path: &'a AlertPath,
+    state: &'a SeriesState,
+    trace: &'b Trace,
+    now: Time,
+    /// False after a node whose results the copy could not compute.
+    is_computed: bool,
+    /// The fields that the last step has shown.
+    fields: Fields,
+    steps: Vec<Step>,
+    facts: Facts<'a>,
+}
+
+pub(super) fn tell<'a>(
+    sample: &'a Sample,
+    path: &'a AlertPath,
+    trace: &Trace,
+    state: &'a SeriesState,
+    now: Time,
+) -> Story<'a> {
+    let mut walk = Walk {
+        sample,
+        path,
+        state,
+        trace,
+        now,
+        is_computed: true,
+        fields: Fields::empty(),
+        steps: Vec::new(),
+        facts: Facts::default(),
+    };
+    walk.point();
+    for node in &path.before {
+        if walk.facts.filter.is_none() {
+            walk.node(node);
+        }
+    }
+    walk.alert();
+    let verdict = walk.verdict();
+    let Facts { group, filter, active, .. } = walk.facts;
+    let group = group.unwrap_or(&sample.tags);
+    Story {
+        sample,
+        path,
+        group,
+        passes_filters: filter.is_none(),
+        active,
+        steps: walk.steps,
+        verdict,
+    }
+}
+
+/// Names a filter that has dropped all points so far, if no alert has got any.
+pub(crate) fn closed_filter(paths: &[AlertPath], inspection: &TaskInspection) -> Option<Verdict> {
+    let activity = |node: &PathNode| inspection.nodes.get(node.id)?.activity.as_ref();
+    if paths.iter().filter_map(|path| activity(&path.alert)).any(|counts| counts.received > 0) {
+        return None;
+    }
+    // A `from` also counts the points that are meant for the others.
+    let is_only_source = inspection.nodes.first()?.children.len() == 1;
+    paths.iter().flat_map(|path| &path.before).find_map(|node| {
+        let filter = node.filter.as_ref()?;
+        let counts = activity(node)?;
+        let has_input = inspection.unmatched.is_some()
+            || (counts.received > 0 && (node.source.is_none() || is_only_source));
+        (has_input && counts.emitted == 0 && counts.errors == 0).then(|| {
+            Cause::Filtered.because(format!(
+                "Not firing: no point has passed the filter in line {} since the task started: {}.",
+                line_of(filter, node),
+                text_of(filter)
+            ))
+        })
+    })
+}
+
+impl<'a, 'b> Walk<'a, 'b> {
+    fn point(&mut self) {
+        if let Some(point) = self.sample.point() {
+            self.fields = point.fields.clone();
+            let result = format!("{}: {}", age(point.time, self.now), words::fields(&point.fields));
+            self.steps.push(Step::new("point", &*point.name, result));
+        }
+        let dropped = self.state.dropped.iter().filter(|dropped| self.includes(&dropped.tags));
+        self.facts.dropped = dropped.max_by_key(|dropped| dropped.at);
+        if let Some(dropped) = self.facts.dropped {
+            let result = format!(
+                "dropped {}; its time was {}",
+                age(dropped.at, self.now),
+                time(dropped.time)
+            );
+            self.steps.push(Step::new("point", dropped.reason.name(), result));
+        }
+    }
+
+    fn node(&mut self, node: &'a PathNode) {
+        let trace = self.trace_of(node);
+        if let Some((group, state)) = self.groups(node).max_by_key(|(group, _)| group.len()) {
+            self.facts.holder = Some((node, state));
+            if !matches!(state, GroupState::Query { .. }) {
+                self.facts.group = Some(group);
+            }
+            self.state_step(node, state);
+        } else if let (Some(filter), Some(trace)) = (&node.filter, trace) {
+            self.filter(node, filter, trace);
+        } else if let Some(output) = trace.and_then(|trace| trace.output.as_ref()) {
+            let is_new = |(name, value): &&(Str, _)| self.fields.get(name) != Some(value);
+            let new: Fields = output.fields.iter().filter(is_new).cloned().collect();
+            if !new.is_empty() && !["from", "window"].contains(&node.kind) {
+                self.step(node.line, node.kind, words::fields(&new));
+                self.fields = output.fields.clone();
+            }
+        }
+        self.error(node);
+    }
+
+    fn state_step(&mut self, node: &PathNode, state: &GroupState) {
+        let upcoming = |what: &str, at: Option<Time>| {
+            at.map(|at| format!("; {what} at {}", time(at))).unwrap_or_default()
+        };
+        let result = match *state {
+            GroupState::TimeWindow { points, next, full_at, .. } => {
+                let next = upcoming("next result", Some(next).filter(|next| *next > self.now));
+                format!("holds {}{}{next}", count(points, "point"), upcoming("full", full_at))
+            }
+            GroupState::CountWindow { points, period, remaining, .. } => {
+                format!("holds {points} of {period} points; next result after {remaining} more")
+            }
+            GroupState::Counted { newest, next } => {
+                format!(
+                    "last counted a point from {}{}",
+                    age(newest, self.now),
+                    upcoming("next check", next)
+                )
+            }
+            GroupState::Query { last, next } => {
+                let last = last.map_or("has not run yet".to_owned(), |at| {
+                    format!("ran {}", age(at, self.now))
+                });
+                format!("{last}{}", upcoming("next run", next))
+            }
+            GroupState::Ok | GroupState::Active(_) => return,
+        };
+        let deadman = self.path.options.deadman.filter(|_| node.kind == "stats");
+        let subject =
+            deadman.map_or(node.kind.to_owned(), |interval| format!("deadman {interval}"));
+        self.step(node.line, subject, result);
+        if let Data::Rows(rows) = &self.sample.data
+            && let Some(last) = rows.batch.points.last().filter(|_| rows.node == node.id)
+        {
+            self.fields = last.fields.clone();
+            let result = format!(
+                "{}, the last with {}",
+                count(rows.batch.points.len(), "row"),
+                words::fields(&last.fields)
+            );
+            self.steps.push(Step::new("result", &*rows.batch.name, result));
+        }
+    }
+
+    fn filter(&mut self, node: &PathNode, filter: &Condition, trace: &NodeTrace) {
+        let test = trace.test_of(&filter.lambda).filter(|_| filter.text != "TRUE");
+        let Some(test) = test else { return };
+        let line = line_of(filter, node);
+        let subject = format!("where {}", text_of(filter));
+        // Another part of the same point may have passed.
+        let passed = trace.output.as_ref().map(|output| output.time);
+        if test.result == Some(true) || passed == Some(test.point.time) {
+            self.step(line, subject, "passes");
+            return;
+        }
+        let outcome = outcome(filter, test);
+        self.step(line, subject, &outcome);
+        let mut later = self.path.before.iter().filter(|later| later.id > node.id);
+        let earlier_points_count = passed.is_some() && later.any(|later| later.remembers);
+        let is_other_way = |other: &PathNode| {
+            let has_output = self.trace.of(other).is_some_and(|trace| trace.output.is_some());
+            other.id != node.id && other.kind == node.kind && has_output
+        };
+        let has_other_way = self.merging_node().is_some_and(|merging| merging.id > node.id)
+            && self.path.before.iter().any(is_other_way);
+        if test.result.is_some() && !earlier_points_count && !has_other_way {
+            self.facts.filter = Some(format!(
+                "the filter in line {line} drops the point, because {} is {outcome}",
+                text_of(filter)
+            ));
+        }
+    }
+
+    /// The node that joins the branches of the path, if it has several.
+    fn merging_node(&self) -> Option<&'a PathNode> {
+        self.path.before.iter().find(|node| ["join", "union"].contains(&node.kind))
+    }
+
+    fn error(&mut self, node: &PathNode) {
+        let trace = self.trace.of(node);
+        let own = trace.and_then(|trace| trace.error.as_deref());
+        // An error of the running task may come from other series. It counts if nothing else is
+        // known.
+        let is_unknown = !self.is_computed || matches!(self.sample.data, Data::Unknown(_));
+        let live = self.state.failure.as_ref().filter(|(name, _)| is_unknown && *name == node.name);
+        let live = live.map(|(_, error)| {
+            error
+                .strip_prefix("line ")
+                .and_then(|rest| rest.split_once(": "))
+                .map_or(&**error, |(_, rest)| rest)
+        });
+        if let Some(error) = own.or(live) {
+            // The verdict of an alert that is on or pending does not repeat the error.
+            self.step(node.line, node.kind, format!("fails: {error}"));
+            self.facts
+                .error
+                .get_or_insert(format!("{} in line {} fails: {error}", node.kind, node.line));
+        }
+    }
+
+    fn alert(&mut self) {
+        let AlertPath { alert: node, options, .. } = self.path;
+        let passes = self.facts.filter.is_none();
+        for (group, state) in self.groups(node).collect::<Vec<_>>() {
+            if let GroupState::Active(active) = state
+                && ((passes && active.is_of_whole_group)
+                    || tags_agree(&active.alert.origin.tags, &self.sample.tags))
+            {
+                self.facts.active = Some(active);
+            }
+            if passes || self.facts.active.is_some() {
+                self.facts.is_judged = true;
+                self.facts.group = Some(group);
+            }
+        }
+        if !passes {
+            return;
+        }
+        let trace = self.trace_of(node);
+        for (level, condition) in &options.conditions {
+            let subject = format!("{} {}", property(*level), text_of(condition));
+            let line = line_of(condition, node);
+            if let Some(test) = trace.and_then(|trace| trace.test_of(&condition.lambda)) {
+                let mut outcome = outcome(condition, test);
+                let is_only_some = test.is_mixed && options.needs_all;
+                if is_only_some {
+                    outcome.push_str(", but all() needs that for every point");
+                }
+                self.step(line, subject, &outcome);
+                let clause = format!("{} is {outcome}", text_of(condition));
+                self.facts.condition =
+                    Some((test.result.map(|holds| holds && !is_only_some), clause));
+            } else if self.facts.condition.is_none() {
+                self.step(line, subject, self.live_result(*level));
+            }
+        }
+        self.error(node);
+        if let Some(active) = self.facts.active {
+            let tags = &active.alert.origin.tags;
+            if !tags_agree(tags, &self.sample.tags) {
+                let result =
+                    format!("shared by the whole group; it is about {}", words::tags(tags));
+                self.steps.push(Step::new("alert", &*active.alert.id, result));
+            }
+            self.timers(active);
+        }
+    }
+
+    /// What the level in the running task says about the condition of this level.
+    fn live_result(&self, level: Level) -> &'static str {
+        let reaches = |active: &ActiveAlert| {
+            active.alert.level >= level || active.pending.is_some_and(|(_, next)| next >= level)
+        };
+        match self.facts.active {
+            Some(active) if self.outage(active).is_some() => "not judged while InfluxDB is down",
+            Some(active) if reaches(active) => "has been met",
+            _ if self.facts.is_judged => "has not been met",
+            _ => "not judged yet",
+        }
+    }
+
+    fn timers(&mut self, active: &ActiveAlert) {
+        let AlertPath { alert: node, options, .. } = self.path;
+        let level = active.alert.level;
+        if let Some(((since, next), delay)) = active.pending.zip(options.delay) {
+            let result =
+                format!("true since {}; {next} at {}", time(since), time(since.plus(delay)));
+            self.steps.push(Step::new("alert", format!("for {delay}"), result));
+        }
+        if let Some((until, keep)) = active.kept_until.zip(options.keep) {
+            self.steps.push(Step::new(
+                "alert",
+                format!("keepFor {keep}"),
+                format!("stays {level} until {}", time(until)),
+            ));
+        } else if let Some((_, reset)) = options.resets.iter().find(|(of, _)| *of == level) {
+            let subject = format!("{}Reset {}", property(level), text_of(reset));
+            self.step(line_of(reset, node), subject, format!("stays {level} until this is true"));
+        }
+    }
+
+    /// The trace of a node. Returns `None` if the copy could not compute the results of this node,
+    /// or of one before it.
+    fn trace_of(&mut self, node: &PathNode) -> Option<&'b NodeTrace> {
+        self.is_computed &= !self.trace.lacks_past_of(node);
+        self.trace.of(node).filter(|_| self.is_computed)
+    }
+
+    /// The groups of a running node that the series belongs to.
+    fn groups(&self, node: &PathNode) -> impl Iterator<Item = &'a (Tags, GroupState)> {
+        self.state.groups_of(node.id).iter().filter(|(group, _)| self.includes(group))
+    }
+
+    /// True if data with these tags may derive from the series.
+    fn includes(&self, tags: &Tags) -> bool {
+        let changes_tags = |node: &PathNode| node.sets_tags || node.kind == "join";
+        if matches!(self.sample.data, Data::Unknown(_)) || self.path.before.iter().any(changes_tags)
+        {
+            tags_agree(tags, &self.sample.tags)
+        } else {
+            has_tags(&self.sample.tags, tags)
+        }
+    }
+
+    fn step(&mut self, line: u32, subject: impl Into<String>, result: impl Into<String>) {
+        self.steps.push(Step::new(format!("line {line}"), subject, result));
+    }
+}
+
+/// The line of a condition. A lambda that is defined before its node is a var, which may come from
+/// outside the script, so it gets the node's line.
+fn line_of(condition: &Condition, node: &PathNode) -> u32 {
+    condition.lambda.expr.pos.line.max(node.line)
+}
+
+fn text_of(condition: &Condition) -> String {
+    condition.text.lines().map(str::trim).collect::<Vec<_>>().join(" ")
+}
+
+fn property(level: Level) -> &'static str {
+    ["ok", "info", "warn", "crit"][level as usize]
+}
+
+/// `false for team=db`
+fn outcome(condition: &Condition, Test { point, result, .. }: &Test) -> String {
+    let names = condition.lambda.expr.walk().filter_map(|expr| match &expr.kind {
+        ExprKind::Reference(name) => Some(name),
+        _ => None,
+    });
+    let value = |name: &Str| match (point.fields.get(name), point.tags.get(name)) {
+        (Some(value), _) => words::field(name, value),
+        (_, Some(value)) => format!("{name}={value}"),
+        _ if &**name == "time" => format!("time {}", time(point.time)),
+        _ => format!("a missing {name}"),
+    };
+    let values: Vec<_> = names.collect::<BTreeSet<_>>().into_iter().map(value).collect();
+    let result = result.map_or("undecided".to_owned(), |holds| holds.to_string());
+    if values.is_empty() { result } else { format!("{result} for {}", values.join(", ")) }
+}

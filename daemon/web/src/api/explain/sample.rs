@@ -1,0 +1,132 @@
+//! The selected series, each with its latest data.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use client::explain::Verdict;
+use engine::{AlertPath, Filter, GroupState, Plan, tags_agree};
+use model::{Batch, Point, Tags, Time};
+use rules::inspect::series_state::{SeriesState, has_tags, known_tags};
+
+use super::words;
+
+/// Maximum number of series that are examined.
+pub(super) const MAX_SERIES: usize = 300;
+
+pub(super) struct Sample {
+    pub(super) tags: Tags,
+    pub(super) data: Data,
+}
+
+pub(super) enum Data {
+    /// Only the running task knows the series, by a group of the node with this id.
+    Unknown(usize),
+    /// Never empty. The last one is the latest.
+    Points(Vec<Arc<Point>>),
+    Rows(Rows),
+}
+
+/// One series of the result of a query.
+#[derive(Clone)]
+pub(super) struct Rows {
+    /// The number of the query in its task, and the id of its node.
+    pub(super) query: usize,
+    pub(super) node: usize,
+    /// When the query ran.
+    pub(super) at: Time,
+    pub(super) batch: Batch,
+}
+
+#[derive(Default)]
+pub(super) struct Samples {
+    pub(super) all: Vec<Sample>,
+    /// The results of the queries, also for the series that are not selected.
+    pub(super) rows: Vec<Rows>,
+    /// The points come from InfluxDB, so it has earlier ones, too.
+    pub(super) is_stored: bool,
+    /// The reason why no series has data.
+    pub(super) absence: Option<Verdict>,
+    /// What the caller could wait for to get data, such as [`NEXT_POINT`].
+    pub(super) awaited: Option<&'static str>,
+    pub(super) notes: Vec<String>,
+}
+
+pub(super) const NEXT_POINT: &str = "the next point";
+
+/// The tags that a series shares with all those from which its values are computed.
+pub(super) fn shared_tags(plan: &Plan, series: &Tags) -> Tags {
+    series.iter().filter(|(name, _)| plan.separates_by(name)).cloned().collect()
+}
+
+impl Sample {
+    pub(super) fn point(&self) -> Option<&Point> {
+        let Data::Points(points) = &self.data else { return None };
+        points.last().map(AsRef::as_ref)
+    }
+
+    /// True if the path begins with the measurement or the query of this series.
+    pub(super) fn reaches(&self, path: &AlertPath) -> bool {
+        match &self.data {
+            Data::Unknown(id) | Data::Rows(Rows { node: id, .. }) => {
+                path.before.iter().chain([&path.alert]).any(|node| node.id == *id)
+            }
+            Data::Points(points) => {
+                let Point { database, retention_policy, name, .. } = &*points[0];
+                let selects = |source: &Filter| {
+                    source.matches_pair(database, retention_policy)
+                        && (source.measurement.is_empty() || source.measurement == *name)
+                };
+                let mut sources =
+                    path.before.iter().filter_map(|node| node.source.as_ref()).peekable();
+                sources.peek().is_none() || sources.any(selects)
+            }
+        }
+    }
+}
+
+impl Samples {
+    pub(super) fn add_points(&mut self, points: Vec<Arc<Point>>) {
+        let mut by_series = BTreeMap::<_, Vec<_>>::new();
+        for point in points {
+            by_series.entry((point.tags.clone(), point.series_hash())).or_default().push(point);
+        }
+        let sample = |((tags, _), points)| Sample { tags, data: Data::Points(points) };
+        self.add(by_series.into_iter().map(sample));
+    }
+
+    pub(super) fn add(&mut self, mut samples: impl Iterator<Item = Sample>) {
+        self.all.extend(samples.by_ref().take(MAX_SERIES));
+        if samples.next().is_some() {
+            self.notes.push(format!(
+                "Only {MAX_SERIES} of the series were examined, and those with alerts: give more tags."
+            ));
+        }
+    }
+
+    /// Adds the selected groups that have an alert but no data. Without any data, it adds all.
+    pub(super) fn add_groups(&mut self, state: &SeriesState, selected: &Tags) {
+        if self.all.is_empty() && state.is_fed_directly {
+            self.awaited = Some(NEXT_POINT);
+        }
+        let mut added = Vec::new();
+        for (node, group, state) in state.groups() {
+            let tags = known_tags(group, state);
+            let is_wanted = match state {
+                GroupState::Active(_) => {
+                    !self.all.iter().any(|sample| tags_agree(&sample.tags, tags))
+                }
+                GroupState::Query { .. } => false,
+                _ => self.all.is_empty() && self.awaited.is_some(),
+            };
+            if is_wanted && has_tags(tags, selected) {
+                let is_idle = !matches!(state, GroupState::Active(_));
+                added.push((is_idle, Sample { tags: tags.clone(), data: Data::Unknown(node) }));
+            }
+        }
+        added.sort_by_key(|(is_idle, _)| *is_idle);
+        if !added.is_empty() {
+            self.notes.extend(self.absence.iter().map(words::no_values));
+        }
+        self.add(added.into_iter().map(|(_, sample)| sample));
+    }
+}

@@ -1,0 +1,187 @@
+//! Runs the data of one series through a new copy of a task, and returns what its nodes did.
+//!
+//! The copy shares nothing with the running task. Its effects are discarded, so it sends, writes
+//! and requests nothing.
+
+use std::slice;
+use std::sync::Arc;
+use std::time::Instant;
+
+use alert::HandlerSpec;
+use engine::{Budget, Inhibitors, NodeTrace, PathNode, Plan, Settings, Task, World, tags_agree};
+use host::system::clock;
+use model::{Duration, Point, Time};
+use parking_lot::Mutex;
+use rules::inspect::series_state::{SeriesRequest, SeriesState, read_state};
+use runtime::runner::sideload::WithoutReload;
+
+use super::Inquiry;
+use super::sample::{Data, Rows, Sample, Samples, shared_tags};
+use super::words::TOO_SLOW;
+
+/// The memory for the state of a copy.
+const BUDGET_BYTES: usize = 32 << 20;
+
+/// The least time whose points are read for a node that remembers earlier ones.
+const MIN_LOOKBACK: Duration = Duration::from_secs(900);
+
+pub(super) struct TaskCopy {
+    plan: Plan,
+    settings: Settings,
+    /// An instance of the task that gets no data. It keeps the sources of `sideload` open.
+    unused: Mutex<Task>,
+    /// No copy computes the past after this time.
+    deadline: Instant,
+}
+
+#[derive(Default)]
+pub(super) struct Trace {
+    nodes: Vec<NodeTrace>,
+    /// The copy has had the earlier points, too.
+    has_past: bool,
+}
+
+/// A world without topics.
+struct EmptyWorld;
+
+impl World for EmptyWorld {}
+
+impl Trace {
+    pub(super) fn of(&self, node: &PathNode) -> Option<&NodeTrace> {
+        self.nodes.get(node.id)
+    }
+
+    /// True if the results of this node differ from those of the running task.
+    pub(super) fn lacks_past_of(&self, node: &PathNode) -> bool {
+        // These nodes only wait for their other inputs. The counts of `stats` depend on when points
+        // arrived, so a copy never has them.
+        let only_waits = ["join", "union", "barrier"].contains(&node.kind);
+        node.kind == "stats" || (node.remembers && !only_waits && !self.has_past)
+    }
+}
+
+impl TaskCopy {
+    pub(super) fn new(inquiry: &Inquiry<'_>) -> Result<Self, String> {
+        let settings = Settings {
+            // The copy gets its points in order.
+            lateness: Duration(0),
+            has_run: false,
+            // In a replay, `query` nodes make no requests.
+            replay: inquiry.at.map(|_| "explain".into()),
+            inhibitors: Inhibitors::default(),
+            sideloads: Arc::new(WithoutReload(inquiry.app.tasks.runner.context.sideloads.clone())),
+            budget: Budget::new(BUDGET_BYTES),
+            ..inquiry.settings.clone()
+        };
+        let unused = Task::start(&inquiry.plan, &settings)?.into();
+        let deadline = Instant::now() + inquiry.patience();
+        Ok(Self { plan: inquiry.plan.clone(), settings, unused, deadline })
+    }
+
+    pub(super) fn lookback(&self) -> Duration {
+        self.unused.lock().limited_lookback(MIN_LOOKBACK).max(MIN_LOOKBACK)
+    }
+
+    /// The handlers that the script defines for this anonymous topic.
+    pub(super) fn inline_handlers(&self, topic: &str) -> Vec<HandlerSpec> {
+        let all = self.unused.lock().handlers().into_iter();
+        all.filter(|(own, _)| **own == *topic).flat_map(|(_, specs)| specs).collect()
+    }
+
+    pub(super) fn trace_latest(&self, sample: &Sample, samples: &Samples) -> Trace {
+        let Some(mut task) = self.start(sample) else { return Trace::default() };
+        let now = clock::now();
+        match &sample.data {
+            Data::Unknown(_) => {}
+            Data::Points(points) => {
+                let _ = task.handle_points(now, points, &EmptyWorld);
+            }
+            Data::Rows(_) => {
+                let shared = shared_tags(&self.plan, &sample.tags);
+                for rows in &samples.rows {
+                    if tags_agree(rows.batch.group.tags(), &shared)
+                        && Instant::now() < self.deadline
+                    {
+                        task.handle_batch(now, rows.query, &rows.batch, &EmptyWorld);
+                    }
+                }
+            }
+        }
+        Trace { nodes: finish(task, now), has_past: false }
+    }
+
+    /// Plays each point at its own time. Returns `None` if that takes too long.
+    pub(super) fn trace_past(&self, sample: &Sample, points: &[Arc<Point>]) -> Option<Trace> {
+        let end = points.last()?.time;
+        let task = self.play(sample, points, &[], end)?;
+        Some(Trace { nodes: finish(task, end), has_past: true })
+    }
+
+    /// Like [`Self::trace_past`], but lets the time pass until `end`, and returns the state, too.
+    pub(super) fn replay(
+        &self,
+        sample: &Sample,
+        points: &[Arc<Point>],
+        rows: &[Rows],
+        end: Time,
+    ) -> Result<(Trace, SeriesState), &'static str> {
+        let task = self.play(sample, points, rows, end).ok_or(TOO_SLOW)?;
+        if task.is_waiting() || !self.plan.agents().is_empty() {
+            return Err("the task calls another program, and an explanation sends nothing");
+        }
+        let request = SeriesRequest { series: vec![sample.tags.clone()], ..<_>::default() };
+        let mut state = read_state(&task, &request, end);
+        for rows in rows {
+            state.note_query(rows.node, rows.at);
+        }
+        Ok((Trace { nodes: task.into_trace(), has_past: true }, state))
+    }
+
+    fn play(
+        &self,
+        sample: &Sample,
+        points: &[Arc<Point>],
+        rows: &[Rows],
+        end: Time,
+    ) -> Option<Task> {
+        let mut task = self.start(sample)?;
+        let mut now =
+            points.first().map(|point| point.time).or(rows.first().map(|rows| rows.at))?;
+        for point in points {
+            now = self.advance(&mut task, now, point.time)?;
+            task.handle_points(now, slice::from_ref(point), &EmptyWorld);
+        }
+        let shared = shared_tags(&self.plan, &sample.tags);
+        for rows in rows.iter().filter(|rows| tags_agree(rows.batch.group.tags(), &shared)) {
+            now = self.advance(&mut task, now, rows.at)?;
+            task.handle_batch(now, rows.query, &rows.batch, &EmptyWorld);
+        }
+        self.advance(&mut task, now, end)?;
+        Some(task)
+    }
+
+    /// Fires the timers up to `end`, and returns that time, or `None` after the deadline.
+    fn advance(&self, task: &mut Task, mut now: Time, end: Time) -> Option<Time> {
+        while Instant::now() < self.deadline {
+            while task.poll_effect().is_some() {}
+            let Some(due) = task.poll_timeout().filter(|due| *due <= end) else { return Some(end) };
+            now = now.max(due);
+            task.handle_timeout(now, &EmptyWorld);
+        }
+        None
+    }
+
+    fn start(&self, sample: &Sample) -> Option<Task> {
+        let mut task = Task::start(&self.plan, &self.settings).ok()?;
+        task.start_trace(sample.tags.clone());
+        Some(task)
+    }
+}
+
+/// Releases the points that a script with a lateness of its own still holds, and returns the trace.
+fn finish(mut task: Task, now: Time) -> Vec<NodeTrace> {
+    while let Some(due) = task.next_release() {
+        task.release_held(now.max(due), &EmptyWorld);
+    }
+    task.into_trace()
+}

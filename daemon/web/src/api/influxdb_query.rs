@@ -1,0 +1,36 @@
+//! `GET /influxdb/query`: reads from the member's InfluxDB, so that a backtest needs no login
+//! there. It reveals no more than a recording of a query, which needs the same permission.
+
+use axum::Extension;
+use axum::body::Body;
+use axum::response::IntoResponse as _;
+use engine::Query;
+use futures::StreamExt as _;
+use runtime::influxdb::query::relay;
+use tokio::sync::Semaphore;
+
+use super::AppState;
+use super::request::Params;
+use super::response::{ApiError, ApiResult, Streamed, text};
+
+/// Limits the concurrent queries, because a response that its client does not read holds about a
+/// megabyte of buffers.
+static RELAYS: Semaphore = Semaphore::const_new(8);
+
+pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
+    let query = Query { influxdb: params.get("cluster").into(), statement: params.get("q").into() };
+    let influxdbs = &app.tasks.runner.context.influxdbs;
+    if influxdbs.names().is_empty() {
+        return Err(ApiError::bad("this member has no [[influxdb]] to read past data from"));
+    }
+    let busy = |_| ApiError::unavailable("too many backtests are reading: try again later");
+    let permit = RELAYS.try_acquire().map_err(busy)?;
+    let chunked = params.get("chunked") == "true";
+    let response = relay(influxdbs, query, chunked).await.map_err(ApiError::bad)?;
+    // The body is passed on as it arrives, and is never held as a whole.
+    let chunks = Body::new(reqwest::Body::from(response)).into_data_stream();
+    let chunks = chunks.inspect(move |_| {
+        let _held_until_the_end = &permit;
+    });
+    Ok((Extension(Streamed), text("application/json", Body::from_stream(chunks))).into_response())
+}

@@ -1,0 +1,360 @@
+//! Authentication and authorization. Every request passes here.
+
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
+
+use app::App;
+use axum::extract::{ConnectInfo, Request};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
+use axum::response::Response;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use host::access::auth::Auth;
+use host::access::auth::jwt::Jwt;
+use host::access::auth::permissions::{Caller, Identity, Needs};
+use host::system::audit::Actor;
+use host::system::clock;
+use host::system::logging::Secret;
+use influx::subscription_plan::SUBSCRIBER;
+
+use super::request::Params;
+use super::response::{ApiError, ApiResult};
+use super::routes::is_page;
+
+#[derive(Debug, PartialEq, Eq)]
+enum Credentials {
+    Bearer(Secret),
+    Password(String, Secret),
+    /// The token of an InfluxDB subscription.
+    Subscriber(Secret),
+}
+
+/// The signature algorithm of admin keys.
+const ADMIN_ALGORITHM: &str = "EdDSA";
+
+/// Characters of a name or a path in the audit trail.
+const MAX_AUDITED: usize = 300;
+
+/// A refused request: the reason under which it is counted, and the response.
+struct Denied(&'static str, ApiError);
+
+fn unauthorized(reason: &'static str, text: impl ToString) -> Denied {
+    Denied(reason, ApiError::new(StatusCode::UNAUTHORIZED, text))
+}
+
+/// Refuses the request, or passes it on with its [`Caller`]. `next` runs on behalf of the caller,
+/// whom the audit trail therefore names.
+pub(super) async fn authorize<F: Future<Output = Response>>(
+    app: &App,
+    needs: Needs,
+    request: Request,
+    next: impl FnOnce(Caller, Request) -> F,
+) -> Response {
+    let (head, body) = request.into_parts();
+    let method = head.method.clone();
+    let uri = head.uri.clone();
+    // A backup contains the cluster key, which permits every change.
+    let is_change = !method.is_safe() || needs == Needs::Admin;
+    let (caller, failed) = log_in(app, &head, needs, is_change).await;
+    let claimed = failed.as_ref().and_then(|_| Some(Credentials::of(&head.headers, &uri)?.name()));
+    let denied = match failed {
+        Some(_) if !caller.has(needs) || (app.auth.required && needs != Needs::Nothing) => failed,
+        Some(Denied(reason, _)) => {
+            // It is still counted, because the response reveals whether a password is correct.
+            app.auth.refusals.add(reason);
+            None
+        }
+        None => refuse(app, &caller, needs, &method, uri.path()),
+    };
+    let actor = Arc::new(actor(&caller, claimed.as_deref()));
+    let record = |verb| actor.record(verb, &cut(&format!("{method} {}", uri.path())), None);
+    if claimed.is_some() {
+        record("log-in");
+    }
+    // Browsers first ask without a login, and writers repeat themselves.
+    let is_write = matches!(needs, Needs::WritePoints | Needs::Subscription);
+    let is_refusal_recorded = !caller.name().is_empty() || (is_change && !is_write);
+    let response = match denied {
+        Some(Denied(reason, error)) => {
+            app.auth.refusals.add(reason);
+            error.compact()
+        }
+        None => actor.clone().run(next(caller, Request::from_parts(head, body))).await,
+    };
+    let is_refused = matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
+    if is_refused && is_refusal_recorded {
+        record("denied");
+    }
+    ask_for_login(response, &uri)
+}
+
+/// `claimed` is the user of a login that has failed.
+fn actor(caller: &Caller, claimed: Option<&str>) -> Actor {
+    let login = match (claimed, &caller.identity) {
+        (Some(_), _) => "failed",
+        (None, Identity::Anonymous) => "none",
+        (None, Identity::User(_)) => "user",
+        (None, Identity::Admin | Identity::Subscriber(_)) => "token",
+    };
+    Actor {
+        user: cut(caller.name()),
+        login,
+        claimed: claimed.map(cut),
+        address: Some(caller.address),
+    }
+}
+
+fn cut(text: &str) -> String {
+    text.chars().take(MAX_AUDITED).collect()
+}
+
+/// Makes browsers show a login dialog. The original never does so for its API.
+fn ask_for_login(mut response: Response, uri: &Uri) -> Response {
+    if response.status() == StatusCode::UNAUTHORIZED && is_page(uri.path()) {
+        let basic = HeaderValue::from_static("Basic realm=\"Kapacitor\"");
+        response.headers_mut().insert(header::WWW_AUTHENTICATE, basic);
+    }
+    response
+}
+
+/// For the parts of a route that need more than the route itself.
+pub(super) fn require(app: &App, caller: &Caller, needs: Needs) -> ApiResult<()> {
+    let is_anonymous = matches!(caller.identity, Identity::Anonymous);
+    let status = if is_anonymous { StatusCode::UNAUTHORIZED } else { StatusCode::FORBIDDEN };
+    let error = || ApiError::new(status, format!("permission denied: {}", remedy(app, needs)));
+    caller.has(needs).then_some(()).ok_or_else(error)
+}
+
+/// Refuses a caller without the permission. Where the original has logins, the text begins as it
+/// does there.
+fn refuse(app: &App, caller: &Caller, needs: Needs, method: &Method, path: &str) -> Option<Denied> {
+    let error = require(app, caller, needs).err()?;
+    let (reason, start) = match (&caller.identity, method) {
+        (Identity::Anonymous, _) if !app.auth.required => return Some(Denied("none", error)),
+        (Identity::Anonymous, _) => {
+            ("none", "unable to parse authentication credentials".to_owned())
+        }
+        (_, method) => {
+            let privilege = match *method {
+                Method::GET | Method::HEAD => "read",
+                Method::DELETE => "delete",
+                _ => "write",
+            };
+            let user = caller.name();
+            (
+                "permission",
+                format!(
+                    "user {user} does not have {privilege:?} privilege for API endpoint {path:?}"
+                ),
+            )
+        }
+    };
+    Some(Denied(reason, ApiError::new(error.status, format!("{start}: {}", remedy(app, needs)))))
+}
+
+/// Says how to get a permission. It has no colon, because Chronograf shows only the text after the
+/// last one.
+fn remedy(app: &App, needs: Needs) -> String {
+    let token =
+        format!("use the token in {} as the password", app.admin_access.token_file.display());
+    match needs.permission() {
+        Some(permission) => format!(
+            "this needs the permission {permission:?}, so log in as a user who has it, {token}, or add it to \
+             anonymous in [auth] of kapacitor.conf"
+        ),
+        None if needs == Needs::Subscription => {
+            "this needs the token of a subscription, which only InfluxDB has, so send points to \
+             /cluster/write instead"
+                .to_owned()
+        }
+        None => format!("this needs an admin, so log in as one, or {token}"),
+    }
+}
+
+/// Returns the caller. If its login has failed, it is anonymous, and the failure comes with it.
+async fn log_in(
+    app: &App,
+    head: &Parts,
+    needs: Needs,
+    is_change: bool,
+) -> (Caller, Option<Denied>) {
+    let Auth { required, anonymous, proxies, .. } = &*app.auth;
+    let peer = head.extensions.get::<ConnectInfo<SocketAddr>>();
+    let peer = peer.map_or(Ipv6Addr::UNSPECIFIED.into(), |peer| peer.ip().to_canonical());
+    let address = proxies.client(peer, &head.headers);
+    let mut caller =
+        Caller { identity: Identity::Anonymous, address, anonymous: anonymous.clone() };
+    // Writers often send their login for InfluxDB, and checking it would take long.
+    if !required && needs == Needs::WritePoints && caller.has(needs) {
+        return (caller, None);
+    }
+    let identity =
+        match (proxies.user(peer, &head.headers), Credentials::of(&head.headers, &head.uri)) {
+            (Some(name), _) => Ok(Identity::User(app.auth.signed_on(name))),
+            (None, Some(credentials)) => identify(app, credentials, address, is_change).await,
+            (None, None) => Ok(Identity::Anonymous),
+        };
+    match identity {
+        Ok(identity) => caller.identity = identity,
+        Err(Denied(reason, mut error)) => {
+            if error.status == StatusCode::UNAUTHORIZED {
+                error.text = format!("{}: {}", error.text, remedy(app, needs));
+            }
+            return (caller, Some(Denied(reason, error)));
+        }
+    }
+    (caller, None)
+}
+
+const SHUTTING_DOWN: &str = "this member is shutting down";
+
+async fn identify(
+    app: &App,
+    credentials: Credentials,
+    from: IpAddr,
+    is_change: bool,
+) -> Result<Identity, Denied> {
+    let failed = |reason| unauthorized(reason, "authorization failed");
+    match credentials {
+        // Chronograf and the original's command line can only send passwords.
+        Credentials::Password(_, password) if app.admin_access.token.is(password.expose()) => {
+            Ok(Identity::Admin)
+        }
+        Credentials::Password(name, _) if name.is_empty() => {
+            Err(unauthorized("none", "username required"))
+        }
+        Credentials::Password(name, password) => {
+            let user = app.auth.log_in(&name, password, from).await;
+            let user = user.map_err(|busy| Denied("busy", ApiError::unavailable(busy)))?;
+            user.map(Identity::User).ok_or_else(|| failed("password"))
+        }
+        Credentials::Subscriber(token) => {
+            let grant = app.auth.subscribers.find(token.expose());
+            grant.map(Identity::Subscriber).ok_or_else(|| failed("token"))
+        }
+        Credentials::Bearer(token) => {
+            let admin = check_admin(app, token.expose(), is_change).await;
+            let Err(why) = admin else { return Ok(Identity::Admin) };
+            if why == SHUTTING_DOWN {
+                return Err(Denied("busy", ApiError::unavailable(why)));
+            }
+            if app.auth.users.is_none() {
+                return Err(unauthorized("token", why));
+            }
+            let name = Jwt::parse(token.expose()).and_then(|jwt| match &*jwt.algorithm {
+                ADMIN_ALGORITHM => Err(format!("invalid token: {why}")),
+                _ => jwt.user(&app.auth.shared_secret, clock::now()),
+            });
+            let name = name.map_err(|error| unauthorized("token", error))?;
+            app.auth.user(&name).map(Identity::User).ok_or_else(|| failed("token"))
+        }
+    }
+}
+
+/// Accepts `admin.token`, and tokens that an admin key has signed for this cluster.
+async fn check_admin(app: &App, token: &str, is_change: bool) -> Result<(), &'static str> {
+    if app.admin_access.token.is(token) {
+        return Ok(());
+    }
+    let audience = app.admin_access.verify(token, clock::now())?;
+    // A reader may not know the cluster id yet: it comes from `GET /cluster`.
+    if !is_change {
+        return Ok(());
+    }
+    match app.member.look(member::Member::cluster).await {
+        Ok(cluster) if audience.contains(&cluster.to_string()) => Ok(()),
+        Ok(_) => Err("the token is for another cluster"),
+        Err(_) => Err(SHUTTING_DOWN),
+    }
+}
+
+impl Credentials {
+    /// Reads the `Authorization` header, or else the query parameters `u` and `p`.
+    fn of(headers: &HeaderMap, uri: &Uri) -> Option<Self> {
+        let header = headers.get(header::AUTHORIZATION).and_then(|v| v.to_str().ok());
+        header.and_then(Self::of_header).or_else(|| {
+            let params = Params::of(uri);
+            let user = params.get("u");
+            let password = params.get("p");
+            let is_given = !user.is_empty() && !password.is_empty();
+            is_given.then(|| Self::Password(user.to_owned(), Secret::new(password)))
+        })
+    }
+
+    /// The user that they claim to be for; empty for a token.
+    fn name(self) -> String {
+        match self {
+            Self::Password(name, _) => name,
+            Self::Subscriber(_) => SUBSCRIBER.to_owned(),
+            Self::Bearer(_) => String::new(),
+        }
+    }
+
+    fn of_header(header: &str) -> Option<Self> {
+        let (scheme, rest) = header.split_once(' ')?;
+        match scheme {
+            _ if scheme.eq_ignore_ascii_case("basic") => {
+                Self::of_login(&String::from_utf8(STANDARD.decode(rest).ok()?).ok()?)
+            }
+            // Clients of InfluxDB 2 and 3 can only send a token, so that may be a login.
+            "Token" | "Bearer" => Self::of_login(rest)
+                .or_else(|| (!rest.contains(' ')).then(|| Self::Bearer(Secret::new(rest)))),
+            _ => None,
+        }
+    }
+
+    /// Parses `USER:PASSWORD`.
+    fn of_login(text: &str) -> Option<Self> {
+        Some(match text.split_once(':')? {
+            (SUBSCRIBER, token) => Self::Subscriber(Secret::new(token)),
+            (user, password) => Self::Password(user.to_owned(), Secret::new(password)),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn the_first_login_that_can_be_read_counts() {
+        let password = |user: &str, text: &str| {
+            Some(Credentials::Password(user.to_owned(), Secret::new(text)))
+        };
+        for (header, query, expect) in [
+            ("", "", None),
+            ("Basic !!!", "", None),
+            ("Basic YWRtOnB3", "?u=x&p=y", password("adm", "pw")),
+            ("basic YWRtOmE6Yg==", "", password("adm", "a:b")),
+            ("Basic !!!", "?u=a%40b&p=%26", password("a@b", "&")),
+            ("", "?u=a", None),
+            ("", "?u=a&p=", None),
+            ("Bearer abc", "?u=x&p=y", Some(Credentials::Bearer(Secret::new("abc")))),
+            ("Basic fnN1YnNjcmliZXI6dG9r", "", Some(Credentials::Subscriber(Secret::new("tok")))),
+            ("Token adm:p w", "", password("adm", "p w")),
+            ("Bearer adm:pw", "", password("adm", "pw")),
+            ("Token abc", "", Some(Credentials::Bearer(Secret::new("abc")))),
+            ("Digest adm:pw", "", None),
+        ] {
+            let mut headers = HeaderMap::new();
+            if !header.is_empty() {
+                headers.insert(header::AUTHORIZATION, header.parse().expect("a header"));
+            }
+            let uri = format!("/kapacitor/v1/tasks{query}").parse().expect("a URI");
+            assert_eq!(Credentials::of(&headers, &uri), expect, "{header} {query}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn any_bytes_can_stand_in_a_login(bytes in any::<Vec<u8>>(), noise in any::<String>()) {
+            let _ = Credentials::of_header(&noise);
+            let read = Credentials::of_header(&format!("Basic {}", STANDARD.encode(&bytes)));
+            let text = String::from_utf8(bytes).ok();
+            prop_assert_eq!(read.is_some(), text.is_some_and(|text| text.contains(':')));
+        }
+    }
+}

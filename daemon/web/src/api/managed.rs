@@ -1,0 +1,190 @@
+//! `/managed`: the definitions that a controller keeps up to date. [`client::managed`] describes
+//! the requests.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use alert::{AnonymousTopic, HandlerSpec, Level};
+use app::status::problems::{Problem, Problems, RECEIVER, SECTION, TASK_FAILS};
+use axum::Extension;
+use axum::body::Bytes;
+use axum::http::StatusCode;
+use client::managed::{DefinitionKey, DefinitionKind, Fault, ManagedChange, ManagedState};
+use host::access::auth::exec_permission::HostRight;
+use host::access::auth::permissions::Caller;
+use member::{Command, Member};
+use notify::{Handler, HandlerError};
+use receiver::{Action, KindError, Sections};
+use rpc::SpecKey;
+use rules::deploy;
+use rules::deploy::managed::{conflict, rejection};
+use rules::inspect::findings::missing_section;
+use runtime::definition::{TaskError, TaskResult};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::AppState;
+use super::response::{ApiError, ApiResult, ok, raw};
+
+#[derive(Serialize)]
+struct Inventory {
+    managed: Vec<ManagedState>,
+}
+
+#[derive(Deserialize)]
+struct Changes {
+    changes: Vec<ManagedChange>,
+}
+
+/// The numbers of alerts that are not OK.
+#[derive(Default)]
+struct FiringCounts {
+    by_task: BTreeMap<String, usize>,
+    by_topic: BTreeMap<String, usize>,
+}
+
+pub(super) async fn list(app: AppState, problems: Extension<Arc<Problems>>) -> ApiResult {
+    let look = |member: &Member| (handlers(member), inline_handlers(member), count_firing(member));
+    let (handlers, inline, firing) = app.member.look(look).await?;
+    let mut managed = deploy::managed::states(&app.tasks);
+    let sections = app.services.sections();
+    managed.extend(handlers.iter().filter_map(|json| handler_state(json, &sections)));
+    let mut by_subject = BTreeMap::<String, Vec<Problem>>::new();
+    // Problems with sections lag behind changes by up to a minute, so they are left out. The states
+    // above were checked against the current sections.
+    for problem in problems.own().into_iter().filter(|problem| problem.kind != SECTION) {
+        let task = inline.get(&problem.subject).cloned();
+        by_subject
+            .entry(task.unwrap_or_else(|| problem.subject.clone()))
+            .or_default()
+            .push(problem);
+    }
+    for state in &mut managed {
+        let DefinitionKey { kind, id, topic } = &state.key;
+        let (subject, firing) = match kind {
+            DefinitionKind::Template => continue,
+            DefinitionKind::Task => (format!("task {id}"), firing.by_task.get(id)),
+            DefinitionKind::Handler => {
+                (format!("handler {id} of topic {topic}"), firing.by_topic.get(topic))
+            }
+        };
+        state.firing = firing.copied().unwrap_or(0);
+        if let Some(problems) = by_subject.get(&subject).filter(|_| state.fault.is_none()) {
+            let problem =
+                problems.iter().find(|problem| fault_of(problem).is_some()).unwrap_or(&problems[0]);
+            state.fault = fault_of(problem);
+            state.error.clone_from(&problem.text);
+        }
+    }
+    let body = serde_json::to_vec(&Inventory { managed }).map_err(ApiError::failed)?;
+    Ok(raw(StatusCode::OK, body))
+}
+
+/// Returns `None` for a handler that is not managed.
+fn handler_state(json: &str, sections: &Sections) -> Option<ManagedState> {
+    let spec = HandlerSpec::from_json(json.as_bytes()).ok()?;
+    let key = DefinitionKey {
+        kind: DefinitionKind::Handler,
+        id: spec.id.clone(),
+        topic: spec.topic.clone(),
+    };
+    let mut state = ManagedState::new(key, spec.managed.as_ref()?.revision.clone());
+    let action = Action::parse(&spec.kind, &spec.options).ok();
+    if let Some(finding) = action.and_then(|action| missing_section(sections, &action)) {
+        state.fault = Some(Fault::NotConfigured);
+        state.error = spec.redact(&finding.to_string());
+    }
+    Some(state)
+}
+
+/// Returns `None` for problems in spite of which a definition works, such as a gap.
+fn fault_of(problem: &Problem) -> Option<Fault> {
+    match &*problem.kind {
+        RECEIVER => Some(Fault::CannotDeliver),
+        TASK_FAILS => Some(Fault::Failing),
+        _ => None,
+    }
+}
+
+fn handlers(member: &Member) -> Vec<model::Str> {
+    let specs = member.specs().iter().filter(|(key, _)| matches!(key, SpecKey::Handler { .. }));
+    specs.filter_map(|(_, state)| state.value.clone()).collect()
+}
+
+/// The handlers that the scripts have now, each with its task, as the subjects of problems.
+fn inline_handlers(member: &Member) -> BTreeMap<String, String> {
+    let subjects = member.deliveries().filter_map(|(name, _)| {
+        let task = AnonymousTopic::task_of(&name.topic)?;
+        member.handlers_of(&name.topic).find(|handler| handler.name().handler == name.handler)?;
+        Some((format!("handler {} of topic {}", name.handler, name.topic), format!("task {task}")))
+    });
+    subjects.collect()
+}
+
+fn count_firing(member: &Member) -> FiringCounts {
+    let mut counts = FiringCounts::default();
+    for alert in member.topics().alerts(Level::Info) {
+        *counts.by_topic.entry(alert.topic.to_string()).or_default() += 1;
+        *counts.by_task.entry(alert.origin.task.to_string()).or_default() += 1;
+    }
+    counts
+}
+
+pub(super) async fn change(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
+    // The definitions come from the users of the controller, so the controller's own permission
+    // `exec` does not count.
+    let right = app.host_right.of(&caller, true);
+    // The text of the error could quote a secret.
+    let invalid = |e: serde_json::Error| {
+        ApiError::bad(format!("invalid changes at line {}, column {}", e.line(), e.column()))
+    };
+    let Changes { changes } = serde_json::from_slice(&body).map_err(invalid)?;
+    let (handlers, others): (Vec<_>, Vec<_>) =
+        changes.into_iter().partition(|change| change.key().kind == DefinitionKind::Handler);
+    // Handlers come first, so that they get the first alerts of new tasks.
+    let mut rejections = Vec::new();
+    for change in handlers {
+        let key = change.key();
+        let spec_key = SpecKey::handler(&key.topic, &key.id);
+        let old = app.member.look(move |member| member.specs().value(&spec_key).cloned()).await?;
+        let old = old.and_then(|json| HandlerSpec::from_json(json.as_bytes()).ok());
+        if old.is_some_and(|old| old.managed.is_none()) {
+            rejections.push(conflict(key));
+            continue;
+        }
+        let command = match change {
+            ManagedChange::Handler(spec) => match check(spec, &right) {
+                Ok(spec) => Command::PutHandler { spec, create: false, file: None },
+                Err(error) => {
+                    rejections.push(rejection(key, &error));
+                    continue;
+                }
+            },
+            _ => Command::DeleteHandler { topic: key.topic.into(), id: key.id.into() },
+        };
+        app.member.command(command).await?;
+    }
+    rejections.extend(deploy::managed::apply_changes(&app.tasks, others, &right).await?);
+    Ok(ok(&json!({"rejections": rejections})))
+}
+
+fn check(mut spec: HandlerSpec, right: &HostRight) -> TaskResult<Arc<HandlerSpec>> {
+    if SpecKey::handler(&spec.topic, &spec.id).to_string().len() > member::specs::MAX_NAME_BYTES {
+        return Err(TaskError::Invalid("the topic and the name are too long".into()));
+    }
+    spec.privileged = right.is_full;
+    spec.modified_by.clone_from(&right.author);
+    spec.managed.get_or_insert_default();
+    let spec = Arc::new(spec);
+    spec.validate().map_err(|error| TaskError::Invalid(error.to_string()))?;
+    let handler = Handler::compile(spec.clone()).map_err(|error| match error {
+        HandlerError::Kind(KindError::Value(_)) if spec.has_secrets() => TaskError::Invalid(
+            "an option has an invalid value; the details are hidden, as they may quote a secret"
+                .into(),
+        ),
+        error => TaskError::Invalid(error.to_string()),
+    })?;
+    let permitted = right.check(right.needed_by(handler.action()));
+    permitted.map_err(|why| TaskError::Forbidden(spec.redact(&why)))?;
+    Ok(spec)
+}

@@ -1,0 +1,113 @@
+//! The way of a request to its handler: the stages that all pass, and the router.
+//!
+//! Writes pass the same stages, but not the router. A fleet sends them hundreds of times a second,
+//! and the router's layers would cost more than their points.
+
+use std::sync::Arc;
+
+use app::App;
+use app::status::problems::Problems;
+use axum::extract::{DefaultBodyLimit, MatchedPath, Request, State};
+use axum::http::{Extensions, HeaderMap};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::Response;
+use axum::{Extension, Router};
+use futures::future::BoxFuture;
+use host::access::auth::permissions::{Caller, Needs};
+use host::access::listener::{BODY_LIMIT, Responder, bodies, unread_responses};
+use tower_http::CompressionLevel;
+use tower_http::compression::CompressionLayer;
+use tower_http::compression::predicate::{Predicate as _, SizeAbove};
+
+use super::response::{ApiError, Streamed};
+use super::routes::{self, Route, RouteNeeds};
+use super::{ErrorPage, frame, login, write};
+
+/// With this header, a definition never gets the permission `exec`. `kapacitor import` sends it.
+const DECLINES_EXEC: &str = "x-kapacitor-without-exec";
+
+/// Serves the API, and the routes of the status page behind the same logins.
+pub struct Api {
+    stages: Arc<Stages>,
+    router: Arc<Router>,
+}
+
+impl Api {
+    pub fn new(
+        app: Arc<App>,
+        problems: Arc<Problems>,
+        page_routes: Vec<Route>,
+        error_page: ErrorPage,
+    ) -> Self {
+        let is_buffered =
+            |_, _, _: &HeaderMap, marks: &Extensions| marks.get::<Streamed>().is_none();
+        let has_body = SizeAbove::new(1);
+        let gzip = CompressionLayer::new().gzip(true).quality(CompressionLevel::Fastest);
+        let mut all = routes::all();
+        all.extend(page_routes);
+        let stages = Arc::new(Stages { app: app.clone(), needs: RouteNeeds::of(&all), error_page });
+        let router = all
+            .into_iter()
+            .fold(Router::new(), |router, route| router.route(&route.path, route.handler))
+            .fallback(async || ApiError::no_route())
+            .method_not_allowed_fallback(frame::other_method)
+            .layer(Extension(problems))
+            .layer(DefaultBodyLimit::max(BODY_LIMIT))
+            .layer(from_fn_with_state(stages.clone(), routed))
+            .layer(gzip.compress_when(has_body.and(is_buffered)))
+            .with_state(app);
+        Self { stages, router: Arc::new(router) }
+    }
+}
+
+impl Responder for Api {
+    fn respond(self: Arc<Self>, request: Request) -> BoxFuture<'static, Response> {
+        let Some(needs) = routes::needs_of_write(request.method(), request.uri().path()) else {
+            return self.router.clone().respond(frame::without_preview(request));
+        };
+        Box::pin(async move {
+            let app = State(self.stages.app.clone());
+            let handler = |caller, request| write::write(app, Extension(caller), request);
+            self.stages.run(needs, request, handler).await
+        })
+    }
+}
+
+struct Stages {
+    app: Arc<App>,
+    needs: RouteNeeds,
+    error_page: ErrorPage,
+}
+
+impl Stages {
+    /// Each stage may refuse the request, or change the response of the stages inside it.
+    fn run<F: Future<Output = Response>>(
+        &self,
+        needs: Needs,
+        request: Request,
+        handler: impl FnOnce(Caller, Request) -> F,
+    ) -> impl Future<Output = Response> {
+        let app = &*self.app;
+        frame::frame(app, self.error_page, request, move |request| {
+            login::authorize(app, needs, request, move |caller, request| {
+                unread_responses::limit(&app.unread, request, move |request| {
+                    bodies::charge(&app.bodies, request, move |request| handler(caller, request))
+                })
+            })
+        })
+    }
+}
+
+/// Runs the stages once the router has chosen a route. Its handler can extract the [`Caller`], and
+/// that caller's right to run programs.
+async fn routed(State(stages): State<Arc<Stages>>, request: Request, next: Next) -> Response {
+    let route = request.extensions().get::<MatchedPath>();
+    let needs = stages.needs.find(request.method(), route.map(MatchedPath::as_str));
+    let handler = |caller: Caller, mut request: Request| {
+        let declines = request.headers().contains_key(DECLINES_EXEC);
+        request.extensions_mut().insert(stages.app.host_right.of(&caller, declines));
+        request.extensions_mut().insert(caller);
+        next.run(request)
+    };
+    stages.run(needs, request, handler).await
+}

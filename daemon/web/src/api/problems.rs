@@ -1,0 +1,19 @@
+//! `GET /problems`: everything that keeps alerts from being raised or delivered, on any member.
+
+use std::sync::Arc;
+
+use app::status::problems::{ClusterProblem, Problems};
+use axum::Extension;
+use serde_json::{Value as Json, json};
+
+use super::response::{ApiResult, ok};
+
+pub(super) async fn list(problems: Extension<Arc<Problems>>) -> ApiResult {
+    let show = |ClusterProblem { problem, members }| {
+        let mut shown = json!(problem);
+        shown["since"] = problem.since.to_string().into();
+        shown["members"] = json!(members);
+        shown
+    };
+    Ok(ok(&json!({"problems": problems.all().into_iter().map(show).collect::<Json>()})))
+}

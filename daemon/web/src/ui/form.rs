@@ -1,0 +1,82 @@
+//! Forms that change something. Each carries a token, which a page from another site cannot obtain.
+//!
+//! The token is signed with a key derived from the cluster's key, so any member accepts it, also
+//! behind a load balancer. It is valid for one user and a limited time.
+
+use app::App;
+use axum::http::StatusCode;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use host::access::auth::permissions::Caller;
+use host::system::clock;
+use maud::{Markup, html};
+use model::{Duration, Time};
+use ring::hmac;
+
+use super::PageResult;
+use crate::api::request::Params;
+use crate::api::response::ApiError;
+
+const VALIDITY: Duration = Duration::from_secs(12 * 3600);
+
+/// The hidden field with the token.
+pub(super) async fn token_field(app: &App, caller: &Caller) -> PageResult<Markup> {
+    let token = sign(&signing_key(app).await?, caller.name(), clock::now().plus(VALIDITY));
+    Ok(html! { input type="hidden" name="token" value=(token); })
+}
+
+pub(super) fn hidden_fields(fields: &[(&str, String)]) -> Markup {
+    html! { @for (name, value) in fields { input type="hidden" name=(name) value=(value); } }
+}
+
+/// Returns the fields of a submitted form, if its token is valid.
+pub(super) async fn read(app: &App, caller: &Caller, body: &[u8]) -> PageResult<Params> {
+    let fields = Params(form_urlencoded::parse(body).into_owned().collect());
+    if verify(&signing_key(app).await?, caller.name(), fields.get("token"), clock::now()) {
+        return Ok(fields);
+    }
+    let text =
+        "this form has expired or did not come from this cluster: go back, reload and try again";
+    Err(ApiError::new(StatusCode::FORBIDDEN, text).into())
+}
+
+async fn signing_key(app: &App) -> PageResult<hmac::Key> {
+    let cluster_key = app.member.look(|member| member.key().clone()).await?;
+    let cluster_key = hmac::Key::new(hmac::HMAC_SHA256, cluster_key.expose());
+    Ok(hmac::Key::new(hmac::HMAC_SHA256, hmac::sign(&cluster_key, b"status page forms").as_ref()))
+}
+
+fn sign(key: &hmac::Key, user: &str, Time(expiry): Time) -> String {
+    let signature = hmac::sign(key, format!("{expiry}.{user}").as_bytes());
+    format!("{expiry}.{}", URL_SAFE_NO_PAD.encode(signature))
+}
+
+fn verify(key: &hmac::Key, user: &str, token: &str, now: Time) -> bool {
+    let (expiry, signature) = token.split_once('.').unwrap_or_default();
+    let signature = URL_SAFE_NO_PAD.decode(signature).unwrap_or_default();
+    expiry.parse().is_ok_and(|expiry| Time(expiry) > now)
+        && hmac::verify(key, format!("{expiry}.{user}").as_bytes(), &signature).is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_is_valid_for_one_cluster_one_user_and_a_limited_time() {
+        let [ours, other] = [b"a", b"b"].map(|key| hmac::Key::new(hmac::HMAC_SHA256, key));
+        let token = sign(&ours, "ann", Time(10));
+        let extended = format!("9{token}");
+        for (key, user, token, now, expect) in [
+            (&ours, "ann", &*token, 9, true),
+            (&ours, "ann", &*token, 10, false),
+            (&ours, "ann", &*extended, 9, false),
+            (&ours, "bob", &*token, 9, false),
+            (&other, "ann", &*token, 9, false),
+            (&ours, "ann", "10.", 9, false),
+            (&ours, "ann", "", 9, false),
+        ] {
+            assert_eq!(verify(key, user, token, Time(now)), expect, "{user} {token} {now}");
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! The frame around every view: head, navigation and footer. Also splits long lists into pages.
+
+use app::App;
+use axum::response::Response;
+use host::system::clock;
+use maud::{DOCTYPE, Markup, html};
+use member::Member;
+
+use super::text::{PARAGRAPH, address, cut, moment, number};
+use super::{PageResult, with_headers};
+use crate::api::request::Params;
+use crate::api::response::ApiError;
+
+/// Maximum rows on one page of a list.
+pub(super) const PAGE_ROWS: usize = 50;
+
+/// A list ends at the first row beyond this many bytes of HTML.
+const PAGE_BYTES: usize = 48 << 10;
+
+/// The sections of the navigation.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Tab {
+    Alerts,
+    Silences,
+    Tasks,
+    Handlers,
+    Members,
+}
+
+/// Renders a view as a complete page.
+pub(super) async fn page(app: &App, tab: Tab, title: &str, content: Markup) -> PageResult {
+    let now = clock::now();
+    let look = move |member: &Member| {
+        (member.cluster_view(), member.silences().filter(|silence| silence.is_active(now)).count())
+    };
+    let (cluster, silences) = app.member.look(look).await?;
+    let down = cluster.members.iter().filter(|member| !member.status.is_active()).count();
+    let failing = app.tasks.find(0, |_| false).failing;
+    let me = cluster.members.iter().find(|member| member.id == cluster.member);
+    let tabs = [
+        (Tab::Alerts, "alerts", "Alerts", 0, ""),
+        (Tab::Silences, "silences", "Silences", silences, "active"),
+        (Tab::Tasks, "tasks", "Tasks", failing, "failing"),
+        (Tab::Handlers, "handlers", "Handlers", 0, ""),
+        (Tab::Members, "members", "Members", down, "down"),
+    ];
+    let navigation = html! {
+        nav aria-label="Sections" {
+            @for (section, view, name, count, meaning) in tabs {
+                a href=(view) aria-current=[(section == tab).then_some("page")] {
+                    (name)
+                    @if count > 0 {
+                        " " span .count .critical[section != Tab::Silences] {
+                            (count) span .unseen { " " (meaning) }
+                        }
+                    }
+                }
+            }
+        }
+    };
+    let footer = html! {
+        footer {
+            "Updated " (moment(now))
+            @if let Some(me) = me { " · " (me.addresses.api) }
+            " · version " (host::VERSION)
+        }
+    };
+    let script = html! { script src="page.js" defer {} };
+    Ok(document(title, &script, &navigation, &content, &footer))
+}
+
+pub(super) fn error(error: &ApiError) -> Response {
+    let title = error.status.canonical_reason().unwrap_or("Error");
+    let content = html! {
+        h1 { (title) }
+        p .notice .critical .sentence { (cut(&error.text, PARAGRAPH)) }
+        p { a href="alerts" { "Back to the alerts" } }
+    };
+    result(title, &content)
+}
+
+/// The response to a form. It has no script, because a refresh could replace it with another view.
+pub(super) fn result(title: &str, content: &Markup) -> Response {
+    document(title, &html! {}, &html! {}, content, &html! {})
+}
+
+fn document(
+    title: &str,
+    script: &Markup,
+    navigation: &Markup,
+    content: &Markup,
+    footer: &Markup,
+) -> Response {
+    let page = html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                meta name="color-scheme" content="light dark";
+                title { (title) " – Kapacitor" }
+                link rel="icon" href="icon.svg";
+                link rel="stylesheet" href="page.css";
+                (script)
+            }
+            body {
+                header {
+                    a .skip href="#content" { "Skip to content" }
+                    a .brand href="alerts" {
+                        img src="icon.svg" alt="" width="26" height="26"; span { "Kapacitor" }
+                    }
+                    (navigation)
+                }
+                p #stale .notice .warning role="alert" hidden {
+                    "This member is not responding, so the page is out of date. "
+                    "Every other member serves it too."
+                }
+                main #content { (content) }
+                (footer)
+            }
+        }
+    };
+    with_headers("text/html; charset=utf-8", page.into_string())
+}
+
+/// The index of the first row to show, from the parameter `from`.
+pub(super) fn first_row(params: &Params, total: usize) -> usize {
+    params.get("from").parse().ok().filter(|from| *from < total).unwrap_or(0)
+}
+
+/// Renders one page of a list of `total` rows. `rows` begins at index `from`. `base` is the address
+/// of the first page.
+pub(super) fn paged(
+    rows: impl Iterator<Item = Markup>,
+    from: usize,
+    total: usize,
+    base: &str,
+) -> Markup {
+    let mut bytes = 0;
+    let has_room = |row: &Markup| {
+        let before = bytes;
+        bytes += row.0.len();
+        before < PAGE_BYTES
+    };
+    let rows: Vec<Markup> = rows.take(PAGE_ROWS).take_while(has_room).collect();
+    let end = from + rows.len();
+    let separator = if base.contains('?') { '&' } else { '?' };
+    html! {
+        ul .rows .card { @for row in &rows { (row) } }
+        @if rows.len() < total {
+            nav .pages aria-label="Pages" {
+                span { (number(from as u64 + 1)) "–" (number(end as u64)) " of " (number(total as u64)) }
+                @if from > 0 { a .button href=(base) { "First" } }
+                @if end < total { a .button href={ (base) (separator) "from=" (end) } { "Next" } }
+            }
+        }
+    }
+}
+
+/// A titled box.
+pub(super) fn card(title: &str, content: &Markup) -> Markup {
+    html! { section .card .padded { h2 { (title) } (content) } }
+}
+
+pub(super) fn task_address(task: &str) -> String {
+    address("task", [("id", task)])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_is_limited_in_rows_and_bytes() {
+        for (row_bytes, from, expect) in [
+            (10, 0, "1–50 of 120"),
+            (10, 100, "101–120 of 120"),
+            (10_000, 0, "1–5 of 120"),
+            (100_000, 7, "8–8 of 120"),
+        ] {
+            let rows = (from..120).map(|_| html! { ("x".repeat(row_bytes)) });
+            let page = paged(rows, from, 120, "alerts?q=a").0;
+            assert!(page.contains(expect), "{row_bytes} {from}");
+            assert_eq!(page.contains("alerts?q=a&amp;from="), from < 100);
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! The addresses of the status page, and the permission that each of them needs.
+
+use axum::extract::{DefaultBodyLimit, Request};
+use axum::http::{HeaderValue, Method, StatusCode};
+use axum::middleware::{Next, from_fn};
+use axum::response::{IntoResponse, Redirect, Response};
+use host::access::auth::permissions::Needs::{Api, Read, Silence};
+
+use super::filter::AlertFilter;
+use super::{
+    PageError, PageResult, alert_view, alerts_view, bulk_actions, handlers_view, members_view,
+    new_silence_view, preview_view, silences_view, task_view, tasks_view, with_headers,
+};
+use crate::api::request::Params;
+use crate::api::response::ApiError;
+use crate::api::routes::{Route, route};
+
+/// Maximum size of a submitted form, in bytes.
+const FORM_LIMIT: usize = 64 << 10;
+
+pub fn routes() -> Vec<Route> {
+    let file = |kind, content: &'static str| async move || with_headers(kind, content);
+    let routes = [
+        route("GET /", Read, start),
+        route("GET /ui/alerts", Read, alerts_view::show),
+        route("POST /ui/acknowledge-alerts", Silence, bulk_actions::acknowledge),
+        route("POST /ui/end-alerts", Api, bulk_actions::end),
+        route("GET /ui/alert", Read, alert_view::show),
+        route("POST /ui/end-alert", Api, alert_view::end),
+        route("POST /ui/acknowledge", Silence, alert_view::acknowledge),
+        route("GET /ui/handlers", Read, handlers_view::show),
+        route("POST /ui/test-handler", Api, handlers_view::test),
+        route("GET /ui/silences", Read, silences_view::show),
+        route("GET /ui/new-silence", Read, new_silence_view::preview),
+        route("POST /ui/new-silence", Silence, new_silence_view::create),
+        route("POST /ui/end-silence", Silence, silences_view::end),
+        route("GET /ui/tasks", Read, tasks_view::show),
+        route("GET /ui/task", Read, task_view::show),
+        // The same page as `/ui/task`. Its permission makes the browser ask for a login.
+        route("GET /ui/script", Api, task_view::show),
+        route("GET /ui/explain", Api, task_view::explain),
+        route("GET /ui/preview", Api, preview_view::show),
+        route("POST /ui/preview", Api, preview_view::run),
+        route("GET /ui/members", Read, members_view::show),
+        route("GET /ui/page.css", Read, file("text/css; charset=utf-8", include_str!("page.css"))),
+        route(
+            "GET /ui/page.js",
+            Read,
+            file("text/javascript; charset=utf-8", include_str!("page.js")),
+        ),
+        route(
+            "GET /ui/preview.js",
+            Read,
+            file("text/javascript; charset=utf-8", include_str!("preview.js")),
+        ),
+        route("GET /ui/icon.svg", Read, file("image/svg+xml", include_str!("icon.svg"))),
+    ];
+    let protect = |mut route: Route| {
+        let layers = (from_fn(refuse_other_sites), DefaultBodyLimit::max(FORM_LIMIT));
+        route.handler = route.handler.route_layer(layers);
+        route
+    };
+    routes.map(protect).into()
+}
+
+/// `GET /`
+async fn start(params: Params) -> PageResult<Redirect> {
+    Ok(Redirect::to(&format!("ui/{}", AlertFilter::parse(&params)?.address())))
+}
+
+/// Other sites may link to the page, but may not fetch it, embed it or submit its forms.
+async fn refuse_other_sites(request: Request, next: Next) -> Response {
+    let headers = request.headers();
+    let value = |name| headers.get(name).map(HeaderValue::as_bytes);
+    let is_foreign = matches!(value("sec-fetch-site"), Some(b"cross-site" | b"same-site"));
+    let is_link = request.method() == Method::GET && value("sec-fetch-dest") == Some(b"document");
+    if is_foreign && !is_link {
+        let text = "other sites may only link to this page";
+        return PageError(ApiError::new(StatusCode::FORBIDDEN, text)).into_response();
+    }
+    next.run(request).await
+}

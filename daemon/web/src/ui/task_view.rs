@@ -1,0 +1,260 @@
+//! `/ui/task?id=…`: the graph of a task, beside its pending alerts, its last error, its vars and
+//! its script.
+
+use std::sync::LazyLock;
+
+use app::status::alerts::ListedAlert;
+use axum::Extension;
+use client::alerts::AlertState;
+use client::task::EventTime;
+use engine::NodeOutline;
+use host::access::auth::permissions::{Caller, Needs};
+use host::system::{audit, clock};
+use maud::{Markup, html};
+use model::{Duration, Time};
+use regex::Regex;
+use rules::inspect;
+use rules::inspect::alerts::LiveAlerts;
+use rules::inspect::overview::InspectionRequest;
+use serde_json::Value as Json;
+
+use super::explanation::{answer, explanation_card};
+use super::filter::AlertFilter;
+use super::layout::{self, Tab, card};
+use super::rows::alert_row;
+use super::task_graph::graph;
+use super::tasks_view::{runs_on, source, state_badge, usage_text};
+use super::text::{LINE, NAME, PARAGRAPH, count, cut, moment};
+use super::{PageResult, inspect_task};
+use crate::api::AppState;
+use crate::api::explain::closed_filter;
+use crate::api::request::Params;
+use crate::api::response::ApiError;
+
+/// Characters of a script that are shown. `kapacitor show` prints all of it.
+const MAX_SCRIPT: usize = 10_000;
+
+/// Pending alerts shown.
+const MAX_PENDING: usize = 20;
+
+/// Vars shown.
+const MAX_VARS: usize = 50;
+
+/// The tokens of TICKscript that get a colour. The name of each group is its CSS class.
+static TOKENS: LazyLock<Regex> = LazyLock::new(|| {
+    let groups = [
+        r"(?<comment>//.*)",
+        r"(?<string>'''(?s:.*?)'''|'(?:\\.|[^'\\])*')",
+        r#"(?<field>"(?:\\.|[^"\\])*")"#,
+        r"(?<call>[|@][a-zA-Z0-9_]+)",
+    ];
+    Regex::new(&groups.join("|")).expect("a valid expression")
+});
+
+pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
+    render(app, &caller, &params, None).await
+}
+
+/// `/ui/explain?id=…&tags=…`: the same page, with an explanation at the top.
+pub(super) async fn explain(
+    app: AppState,
+    caller: Extension<Caller>,
+    params: Params,
+) -> PageResult {
+    let answer = answer(&app, &params).await;
+    render(app, &caller, &params, Some(answer)).await
+}
+
+async fn render(
+    app: AppState,
+    caller: &Caller,
+    params: &Params,
+    answer: Option<Markup>,
+) -> PageResult {
+    let id = params.get("id");
+    let (task, _) = app.tasks.task(id).ok_or_else(|| ApiError::missing("no such task"))?;
+    let inspection =
+        inspect_task(&app, InspectionRequest { task: id.to_owned(), alert: None, memory: true })
+            .await;
+    let (plan, script) = tokio::task::block_in_place(|| {
+        let script = tick::format(&task.script).unwrap_or_else(|_| task.script.clone());
+        (inspect::overview::plan_with_vars(&app.tasks, &task), script)
+    });
+    let (planned, vars) = match &plan {
+        Ok((plan, vars)) => (plan.outline(), vars),
+        Err(_) => (Vec::new(), &task.vars),
+    };
+    let nodes = if inspection.nodes.is_empty() { &planned } else { &inspection.nodes };
+    let error = inspection.error.clone().or_else(|| plan.as_ref().err().map(ToString::to_string));
+    let latest = latest_error(nodes);
+    // The card with the last error says the same more precisely.
+    let error = error.filter(|error| latest.is_none_or(|(_, text, _)| !error.contains(text)));
+    let alerts = AlertFilter::of_task(id);
+    let pending = inspect::alerts::read(&app.tasks, &[id.to_owned()], &alerts.selector).await;
+    let shows_script = caller.has(Needs::Api);
+    audit::record_read(shows_script.then(|| rpc::SpecKey::task(id)));
+    let unmatched = match (&inspection.unmatched, &plan) {
+        (Some(unmatched), _) => Some(unmatched.describe(shows_script)),
+        (None, Ok((plan, _))) if shows_script => {
+            let paths: Vec<_> = plan.alert_paths().collect();
+            closed_filter(&paths, &inspection).map(|verdict| verdict.answer)
+        }
+        _ => None,
+    };
+    let encoded_id: String = form_urlencoded::byte_serialize(id.as_bytes()).collect();
+    let content = html! {
+        div .heading {
+            div {
+                p {
+                    (state_badge(&task, &inspection)) " "
+                    span .meta {
+                        (source(&task))
+                        @if !task.template_id.is_empty() { ", template " (cut(&task.template_id, NAME)) }
+                        @if !task.modified_by.is_empty() { ", changed by " (cut(&task.modified_by, NAME)) }
+                        (runs_on(&inspection))
+                        @if let Some(usage) = inspection.usage { ", takes " (usage_text(usage)) }
+                    }
+                }
+                h1 { (cut(id, LINE)) }
+            }
+            div .buttons {
+                a .button .primary href={ "preview?id=" (encoded_id) } { "Preview a change" }
+                a .button href=(alerts.address()) { "Alerts of this task" }
+            }
+        }
+        @if let Some(error) = &error { p #error .notice .critical .sentence { (cut(error, PARAGRAPH)) } }
+        @if let Some(unmatched) = &unmatched {
+            p #unmatched .notice .warning { (cut(unmatched, PARAGRAPH)) }
+        }
+        @if let Some(answer) = &answer { (explanation_card(params, answer)) }
+        div #columns .columns .graph-first {
+            div { @if !nodes.is_empty() { (card("Nodes", &graph(nodes))) } }
+            div {
+                (pending_alerts(&pending, &alerts))
+                @if answer.is_none() { (explanation_card(params, &html! {})) }
+                @if let Some(event_time) = &inspection.event_time { (event_time_card(event_time)) }
+                @if let Some((time, text, node)) = latest {
+                    section #last-error .card .padded {
+                        h2 { "Last error" }
+                        p { code .error { (cut(text, PARAGRAPH)) } }
+                        // The script below is formatted, so its lines have other numbers.
+                        @if let Some(line) = source_line(&task.script, text).filter(|_| shows_script) {
+                            pre { code { (highlight(&cut(line, LINE))) } }
+                        }
+                        p .meta { "In " b { (node.name) } " at " (moment(time)) }
+                    }
+                }
+                @if !vars.is_empty() && shows_script {
+                    (card("Variables", &html! {
+                        dl #vars .pairs {
+                            @for (name, var) in vars.iter().take(MAX_VARS) {
+                                dt { code { (cut(name, NAME)) } } dd { code { (cut(&value(var), LINE)) } }
+                            }
+                        }
+                    }))
+                }
+                @if shows_script {
+                    (card("Script", &html! { pre { code { (highlight(&cut(&script, MAX_SCRIPT))) } } }))
+                } @else {
+                    p .meta { a href={ "script?id=" (encoded_id) } { "Log in to see the script" } }
+                }
+            }
+        }
+    };
+    layout::page(&app, Tab::Tasks, &format!("Task {}", cut(id, NAME)), content).await
+}
+
+/// The time, text and node of the latest error.
+fn latest_error(nodes: &[NodeOutline]) -> Option<(Time, &str, &NodeOutline)> {
+    let errors = nodes.iter().filter_map(|node| {
+        let (time, text) = node.activity.as_ref()?.last_error.as_ref()?;
+        Some((*time, &**text, node))
+    });
+    errors.max_by_key(|(time, ..)| *time)
+}
+
+/// The line of the script that an error names, as in `line 6: …`.
+fn source_line<'a>(script: &'a str, error: &str) -> Option<&'a str> {
+    let (number, _) = error.strip_prefix("line ")?.split_once(':')?;
+    let index = number.parse::<usize>().ok()?.checked_sub(1)?;
+    script.lines().nth(index).map(str::trim)
+}
+
+fn event_time_card(event_time: &EventTime) -> Markup {
+    let pairs = html! {
+        dl #event-time .pairs {
+            @for (label, text) in event_time.describe() { dt { (label) } dd { (cut(&text, PARAGRAPH)) } }
+        }
+    };
+    card("Late and repeated points", &pairs)
+}
+
+/// The alerts that wait because of `.for()`.
+fn pending_alerts(live: &LiveAlerts, of_task: &AlertFilter) -> Markup {
+    let alerts: Vec<_> = live.pending().collect();
+    let all = AlertFilter { state: Some(AlertState::Pending), ..of_task.clone() };
+    let rows = html! {
+        ul #pending .rows {
+            @for pending in alerts.iter().take(MAX_PENDING) {
+                (alert_row(&ListedAlert::held(pending), clock::now(), false))
+            }
+            @if alerts.len() > MAX_PENDING {
+                li .more { a href=(all.address()) { "Show all " (count(alerts.len(), "alert")) } }
+            }
+        }
+    };
+    html! { @if !alerts.is_empty() { (card("Pending alerts", &rows)) } }
+}
+
+/// The value of a var, as a script would write it.
+fn value(var: &Json) -> String {
+    match (var["type"].as_str(), &var["value"]) {
+        (Some("duration"), Json::Number(nanos)) => {
+            Duration(nanos.as_i64().unwrap_or(0)).to_string()
+        }
+        (Some("string"), Json::String(text)) => format!("'{text}'"),
+        (Some("star"), _) => "*".to_owned(),
+        (_, Json::String(text)) => text.clone(),
+        (_, Json::Array(items)) => items.iter().map(value).collect::<Vec<_>>().join(", "),
+        (_, other) => other.to_string(),
+    }
+}
+
+fn highlight(script: &str) -> Markup {
+    let mut end = 0;
+    html! {
+        @for token in TOKENS.captures_iter(script) {
+            @let class = TOKENS.capture_names().flatten().find(|name| token.name(name).is_some());
+            @let whole = token.get_match();
+            (script[std::mem::replace(&mut end, whole.end())..whole.start()])
+            span class=[class] { (whole.as_str()) }
+        }
+        (script[end..])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn highlighting_keeps_and_escapes_all_text() {
+        assert_eq!(
+            highlight("|log('//<b>') < 'open").0,
+            "<span class=\"call\">|log</span>(<span class=\"string\">'//&lt;b&gt;'</span>) &lt; 'open"
+        );
+    }
+
+    #[test]
+    fn an_error_is_shown_with_the_line_that_it_names() {
+        let script = "stream\n    |alert()\n        .crit(x)";
+        for (error, expected) in [
+            ("line 2: failed", Some("|alert()")),
+            ("line 3: failed: line 1: x", Some(".crit(x)")),
+            ("line 4: failed", None),
+            ("failed", None),
+        ] {
+            assert_eq!(source_line(script, error), expected, "{error}");
+        }
+    }
+}
