@@ -198,9 +198,9 @@ impl Stage {
         self.series_bytes += timeline.bytes_to_add(series, policy);
         timeline.note_arrival(arrival.stamp, policy);
         let lane = timeline.lane(series, policy);
-        let is_queued = holding.oldest(group, lane).is_some();
+        let last = holding.last_in_lane(group, lane);
         // Points that fill a hole wait for the end of their write, which may have more of them.
-        let due = timeline.deadline(now, &arrival, policy).or(is_queued.then_some(now));
+        let due = timeline.deadline(now, &arrival, last, policy).or(last.map(|_| now));
         if let Some(due) = due {
             self.has_waited |= timeline.waits_for_series(policy);
             self.hold(now, group, lane, arrival.to_held(), due);

@@ -5,6 +5,7 @@
 
 mod advice;
 mod alerts;
+mod cadence;
 mod chains;
 mod clock;
 mod columns;

@@ -92,7 +92,7 @@ struct Queue {
 
 codec!(Queue { in_order, others, deadlines });
 
-/// The newest time and the last deadline among the held messages of a group.
+/// The newest time and the last deadline among the held messages of a group or a lane.
 #[derive(Clone, Copy)]
 pub(super) struct Last {
     pub(super) time: Time,
@@ -145,6 +145,12 @@ impl Holding {
         let queue = self.queues.get(group)?.get(&lane)?;
         let in_order = queue.in_order.front()?.stamp.time;
         Some(queue.others.keys().next().map_or(in_order, |other| in_order.min(*other)))
+    }
+
+    pub(super) fn last_in_lane(&self, group: &Group, lane: Lane) -> Option<Last> {
+        let queue = self.queues.get(group)?.get(&lane)?;
+        let time = queue.in_order.back()?.stamp.time;
+        Some(Last { time, due: *queue.deadlines.keys().next_back()? })
     }
 
     pub(super) fn last(&self, group: &Group) -> Option<Last> {

@@ -120,7 +120,11 @@ impl Series {
         if policy.role.is_first && !self.remember(stamp) {
             return Verdict::Repeat;
         }
-        Verdict::Pass(if stamp.time < newest { Timing::LateInSeries } else { Timing::InOrder })
+        if stamp.time < newest {
+            return Verdict::Pass(Timing::LateInSeries);
+        }
+        self.cadence.note_tie();
+        Verdict::Pass(Timing::InOrder)
     }
 
     /// Returns false if the point is a repeat.

@@ -7,15 +7,18 @@ use model::{Duration, Time};
 use rustc_hash::FxHashMap;
 
 use super::cadence::{Cadence, NEVER};
-use super::holding::Lane;
+use super::holding::{Lane, Last};
 use super::repeated_or_stale::{Lag, Series};
 use super::{Arrival, Held, Policy, Stamp, Timing};
 use crate::last_seen::SeriesKey;
 use crate::message::MessageRef;
 use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder, codec};
 
-/// How long a point waits for the hole before it to be filled.
-const HOLE_WAIT: Duration = Duration::from_secs(10);
+/// A point waits for the hole before it to be filled for so many times the length of the hole.
+const HOLE_WAIT_FACTOR: i64 = 5;
+
+/// The longest wait for a hole. A series with a step of a second or more always gets it.
+const MAX_HOLE_WAIT: Duration = Duration::from_secs(10);
 
 /// How long the very first points wait for other series, if all series are combined.
 const FIRST_WAIT: Duration = Duration::from_secs(1);
@@ -149,6 +152,14 @@ impl Timeline {
         }
     }
 
+    /// `None` for the lane of an unknown series.
+    fn cadence_of(&self, lane: Lane) -> Option<&Cadence> {
+        match (self, lane) {
+            (Self::Several(several), Lane::Series(key)) => Some(&several.series.get(&key)?.cadence),
+            _ => Some(self.cadence()),
+        }
+    }
+
     fn is_concurrent(&self) -> bool {
         matches!(self, Self::Several(several) if several.is_concurrent)
     }
@@ -164,28 +175,36 @@ impl Timeline {
 
     /// True if no older point is expected before one with this time.
     pub(super) fn is_next(&self, lane: Lane, time: Time, policy: &Policy) -> bool {
-        match (self, lane) {
-            (Self::Several(several), _) if policy.role.combines => several.is_next(time),
+        match self {
+            Self::Several(several) if policy.role.combines => several.is_next(time),
             // The first stage has already waited for holes.
             _ if !policy.role.is_first => true,
-            (Self::Several(several), Lane::Series(key)) => {
-                several.series.get(&key).is_none_or(|series| !series.cadence.has_hole_before(time))
-            }
-            _ => !self.cadence().has_hole_before(time),
+            _ => self.cadence_of(lane).is_none_or(|cadence| !cadence.has_hole_before(time)),
         }
     }
 
     /// The wall-clock time until which a point waits at most, or `None` if it need not wait.
-    pub(super) fn deadline(&self, now: Time, data: &Arrival<'_>, policy: &Policy) -> Option<Time> {
+    /// `last` is about the points that its lane already holds.
+    pub(super) fn deadline(
+        &self,
+        now: Time,
+        data: &Arrival<'_>,
+        last: Option<Last>,
+        policy: &Policy,
+    ) -> Option<Time> {
         let Stamp { series, time, .. } = data.stamp;
-        if self.is_next(self.lane(series, policy), time, policy) {
+        let lane = self.lane(series, policy);
+        if self.is_next(lane, time, policy) {
             let is_first_of_many =
                 policy.role.combines && self.newest() == NEVER && is_one_of_all(data);
             is_first_of_many.then(|| now.plus(FIRST_WAIT.min(policy.lateness)))
         } else if policy.role.combines && matches!(self, Self::Several(_)) {
             Some(now.max(time).plus(policy.lateness))
+        } else if let Some(last) = last.filter(|last| last.time <= time) {
+            // Held points are no part of a hole. An earlier deadline would cut their wait short.
+            Some(last.due.max(now.plus(hole_wait(time.since(last.time), policy))))
         } else {
-            Some(now.plus(HOLE_WAIT.min(policy.lateness)))
+            Some(now.plus(hole_wait(time.since(self.cadence_of(lane)?.newest), policy)))
         }
     }
 
@@ -204,6 +223,11 @@ impl Timeline {
         };
         series.keep_stale(held);
     }
+}
+
+/// How long a point waits that comes so long after the one before it.
+fn hole_wait(hole: Duration, policy: &Policy) -> Duration {
+    Duration(hole.0.saturating_mul(HOLE_WAIT_FACTOR)).min(MAX_HOLE_WAIT).min(policy.lateness)
 }
 
 /// True for data that has tags, but is grouped by none.
@@ -301,6 +325,8 @@ impl Several {
         } else if stamp.series != self.leader {
             // An import says little about the live points, but it is safer to wait.
             self.is_concurrent |= policy.role.combines || !is_stale;
+        } else if stamp.time == self.cadence.newest {
+            self.cadence.note_tie();
         }
         let latest = if self.is_concurrent { now } else { now.plus(policy.lateness) };
         if stamp.time <= latest {
