@@ -296,6 +296,18 @@ impl Summary {
 mod tests {
     use super::*;
 
+    /// `make test-all` runs more seeds and larger clusters.
+    #[test]
+    fn the_first_seeds_violate_no_invariant() {
+        for cluster in ["--members 2 --twice", "--members 3", "--members 5 --task-members 2"] {
+            for faults in ["--campaign single --minutes 10", "--campaign several --minutes 4"] {
+                let command = format!("simulate chaos --seeds 0..2 {cluster} {faults}");
+                let (text, passed) = SimulateCommand::parse_from(command.split(' ')).run().unwrap();
+                assert!(passed, "{command}\n{text}");
+            }
+        }
+    }
+
     #[test]
     fn a_campaign_that_leaves_faults_and_checks_unused_fails() {
         let chaos = |seeds| {
