@@ -145,10 +145,10 @@ impl Port {
             Some(Request::AddMe(address)) => self.add(header.from, address).await.map(|()| reply),
             Some(Request::Ask(question)) => self.answer_question(header.from, question).await,
             Some(Request::State(request)) => {
-                Ok(Reply::State(self.app.tasks.runner.state(header.from, request).await))
+                Ok(Reply::State(self.app.runner.state(header.from, request).await))
             }
             Some(Request::Compare(request)) => {
-                let influxdb_up_for = self.app.tasks.runner.context.influxdbs.up_for();
+                let influxdb_up_for = self.app.influxdbs.up_for();
                 let page = self.app.ingest.write_log.write().serve(clock::instant(), request);
                 Ok(Reply::Log(rpc::LogPage { influxdb_up_for, ..page }))
             }

@@ -1,6 +1,11 @@
-//! The parts of a running member, shared by the HTTP API, the RPC port and problem detection.
+//! A running member as a whole. [`App`] holds its parts for the HTTP API and the RPC port, and the
+//! modules answer the questions that need several of those parts.
+//!
+//! Nothing here knows HTTP. A module imports only those above it.
 
 pub mod status;
+
+pub mod explain;
 
 use std::sync::Arc;
 
@@ -27,17 +32,26 @@ use runtime::cluster::keys::Keys;
 use runtime::cluster::member_handle::MemberHandle;
 use runtime::cluster::overrides::Overrides;
 use runtime::cluster::probe::Dialer;
+use runtime::influxdb::InfluxDbs;
 use runtime::influxdb::cluster_writer::ClusterWriter;
 use runtime::influxdb::write::Writer;
+use runtime::input::catch_up::Reader;
 use runtime::input::ingest::Ingest;
 use runtime::input::subscriptions::{SubscriptionSyncs, Subscriptions};
 use runtime::input::udp::UdpInputs;
 use runtime::output::deliver::services::Services;
+use runtime::runner::Runner;
+use runtime::runner::sideload::Sideloads;
 
 pub struct App {
     pub config: Arc<Config>,
     pub member: MemberHandle,
     pub tasks: Arc<Tasks>,
+    pub runner: Arc<Runner>,
+    pub influxdbs: Arc<InfluxDbs>,
+    /// Reads past points from InfluxDB.
+    pub reader: Arc<Reader>,
+    pub sideloads: Arc<Sideloads>,
     pub recordings: Arc<Recordings>,
     pub replays: Replays,
     pub previews: Previews,

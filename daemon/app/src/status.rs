@@ -1,6 +1,8 @@
-//! What a member reports about itself: its alerts, its health check, its problems, and statistics.
+//! What a member reports about itself: its alerts and their history, its health check, its problems,
+//! and statistics.
 
 pub mod alerts;
 pub mod doctor;
+pub mod history;
 pub mod problems;
 pub mod statistics;

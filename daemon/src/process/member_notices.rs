@@ -48,7 +48,7 @@ impl MemberNotices {
                     self.save(&specs);
                     background.spawn(self.app.tasks.clone().stop_shared());
                 }
-                Notice::CompareLevels(levels) => self.app.tasks.runner.compare_levels(&levels),
+                Notice::CompareLevels(levels) => self.app.runner.compare_levels(&levels),
                 Notice::NeedCluster => {
                     self.app.member.tell(member::Input::NextCluster(new_cluster()));
                 }

@@ -135,7 +135,7 @@ async fn start_parts(
         tokio::spawn(cluster::seeds::join(member.clone(), app.dialer.clone(), rpc_address, seeds)),
         tokio::spawn(app.overrides.clone().follow(member.clone())),
         tokio::spawn(comparison(&app).run()),
-        tokio::spawn(app.tasks.runner.context.reader.sources.clone().survey()),
+        tokio::spawn(app.reader.sources.clone().survey()),
         tokio::spawn(app.tasks.clone().restart_crashed(crashed_tasks)),
     ];
 
@@ -159,13 +159,13 @@ async fn start_parts(
 }
 
 fn comparison(app: &App) -> Comparison {
-    let workers = app.tasks.runner.workers.clone();
+    let workers = app.runner.workers.clone();
     Comparison {
         log: app.ingest.write_log.clone(),
         member: app.member.clone(),
         caller: app.dialer.caller.clone(),
         subscriptions: app.subscriptions.clone(),
-        influxdbs: app.tasks.runner.context.influxdbs.clone(),
+        influxdbs: app.influxdbs.clone(),
         recheck_tasks: Box::new(move || workers.iter().for_each(|worker| worker.give(Job::Check))),
     }
 }
@@ -175,7 +175,7 @@ fn start_catch_up(app: &App) -> Vec<JoinHandle<()>> {
     if app.config.catch_up.is_zero() {
         return Vec::new();
     }
-    let reader = app.tasks.runner.context.reader.clone();
+    let reader = app.reader.clone();
     let prober = Prober { reader: reader.clone(), ingest: app.ingest.clone() };
     vec![tokio::spawn(reader.run()), tokio::spawn(prober.run())]
 }
@@ -200,8 +200,7 @@ async fn connect_influxdbs(app: &App) -> anyhow::Result<FirstPasses> {
 /// Starts the enabled tasks and reads the load directory. Returns the watchers that keep them up to
 /// date.
 async fn start_tasks(app: &App) -> [JoinHandle<()>; 6] {
-    let context = &app.tasks.runner.context;
-    context.functions.wait(STARTUP_WAIT).await;
+    app.runner.context.functions.wait(STARTUP_WAIT).await;
     app.tasks.start_enabled().await;
     let functions = tokio::spawn(app.tasks.clone().start_when_functions_answer());
     let loaded = load_directory::fingerprint(&app.config.load);
@@ -210,7 +209,7 @@ async fn start_tasks(app: &App) -> [JoinHandle<()>; 6] {
     let placement = tokio::spawn(app.tasks.clone().follow_placement());
     let snapshots = tokio::spawn(app.tasks.clone().save_periodically(app.config.snapshot_interval));
     let memory = tokio::spawn(app.tasks.clone().enforce_memory_limit());
-    let sideloads = tokio::spawn(context.sideloads.clone().watch());
+    let sideloads = tokio::spawn(app.sideloads.clone().watch());
     [functions, files, placement, snapshots, memory, sideloads]
 }
 
@@ -293,7 +292,7 @@ impl Handle {
         }
         load_directory::reload(&self.app.loader).await;
         // Failures are logged.
-        let _ = tokio::task::block_in_place(|| self.app.tasks.runner.context.sideloads.reload());
+        let _ = tokio::task::block_in_place(|| self.app.sideloads.reload());
     }
 
     /// Stops accepting requests, saves the tasks, hands over pending events and finishes
@@ -339,7 +338,7 @@ impl Handle {
             tracing::error!(service = "run", "the last writes did not reach the disk");
         }
         self.app.services.history.flush().await;
-        self.app.tasks.runner.end_workers();
+        self.app.runner.end_workers();
         self.app.member.end();
         self.app.subscription_syncs.stop().await;
         for task in self.background {

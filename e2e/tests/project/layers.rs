@@ -2,13 +2,25 @@
 //! daemon.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::Value;
 
 use crate::tidy::{root, sources};
 
-/// Each crate, and the crates it may import.
+/// The crates of the daemon with their folders, lowest first. Each may import those before it, and
+/// any library of the table.
+const DAEMON: &[(&str, &str)] = &[
+    ("host", "daemon/host/src"),
+    ("runtime", "daemon/runtime/src"),
+    ("rules", "daemon/rules/src"),
+    ("app", "daemon/app/src"),
+    ("web", "daemon/web/src"),
+    ("kapacitord", "daemon/src"),
+];
+
+/// Each other crate, and the crates it may import.
 const TABLE: &[(&str, &[&str])] = &[
     ("model", &[]),
     ("tick", &["model"]),
@@ -40,14 +52,6 @@ const TABLE: &[(&str, &[&str])] = &[
         &[
             "model", "tick", "gossip", "dedup", "alert", "notify", "engine", "rpc", "member",
             "replica",
-        ],
-    ),
-    (
-        "kapacitord",
-        &[
-            "model", "tick", "template", "gossip", "dedup", "alert", "receiver", "notify",
-            "engine", "replay", "rpc", "member", "replica", "connect", "client", "influx",
-            "backtest",
         ],
     ),
     (
@@ -96,7 +100,11 @@ fn imports() -> BTreeMap<String, BTreeSet<String>> {
     let list = |value: &Value| value.as_array().expect("a list").clone();
     let name = |value: &Value| value["name"].as_str().expect("a name").to_owned();
     let imported = |package: &Value| {
-        list(&package["dependencies"]).iter().filter(|dependency| dependency["kind"] != "dev").map(name).collect()
+        list(&package["dependencies"])
+            .iter()
+            .filter(|dependency| dependency["kind"] != "dev")
+            .map(name)
+            .collect()
     };
     list(&metadata["packages"]).iter().map(|package| (name(package), imported(package))).collect()
 }
@@ -113,23 +121,33 @@ fn tests_share_the_build_of_the_programs() {
     assert!(changed.is_empty(), "tests add features to {changed:?}: name them in e2e/Cargo.toml");
 }
 
+/// The crates that each crate may import.
+fn allowed_imports() -> BTreeMap<&'static str, Vec<&'static str>> {
+    let mut allowed: BTreeMap<_, _> =
+        TABLE.iter().map(|(name, imports)| (*name, imports.to_vec())).collect();
+    let mut lower = [LAYERS, &["connect", "client", "influx", "backtest"]].concat();
+    for (name, _) in DAEMON {
+        allowed.insert(name, lower.clone());
+        lower.push(name);
+    }
+    allowed
+}
+
 #[test]
 fn crates_import_only_what_the_table_allows() {
-    let crates: BTreeSet<&str> = TABLE.iter().map(|(name, _)| *name).collect();
-    let imports = imports();
+    let (allowed, imports) = (allowed_imports(), imports());
+    let crates: Vec<_> = imports.keys().map(String::as_str).collect();
+    let listed: Vec<_> = allowed.keys().copied().collect();
+    assert_eq!(crates, listed, "list each crate in ARCHITECTURE.md, and here");
     for (name, imported) in &imports {
-        let allowed = TABLE.iter().find(|(n, _)| n == name).map(|(_, allowed)| *allowed);
-        let allowed = allowed
-            .unwrap_or_else(|| panic!("add {name} to the table in ARCHITECTURE.md, and here"));
-        for other in imported.iter().filter(|i| crates.contains(i.as_str())) {
+        for other in imported.iter().map(String::as_str).filter(|other| crates.contains(other)) {
             assert!(
-                allowed.contains(&other.as_str()),
+                allowed[name.as_str()].contains(&other),
                 "{name} imports {other}: the table in ARCHITECTURE.md does not allow it; move the code to \
                  a crate that may"
             );
         }
     }
-    assert_eq!(imports.len(), TABLE.len(), "the table names a crate that does not exist");
 }
 
 #[test]
@@ -153,44 +171,50 @@ fn only_the_operator_knows_kubernetes() {
     }
 }
 
-/// The modules of `daemon/src` in the order in which `lib.rs` declares them, lowest first.
-fn module_order() -> Vec<String> {
-    let text = std::fs::read_to_string(root().join("daemon/src/lib.rs")).expect("readable");
+/// The modules of a crate in the order in which its `lib.rs` declares them, lowest first, each with
+/// the code of all its files. Tests and comments are left out.
+fn modules(folder: &str) -> Vec<(String, String)> {
+    let folder = root().join(folder);
+    let read = |path: &Path| std::fs::read_to_string(path).expect("readable");
+    let (library, files) = (read(&folder.join("lib.rs")), sources());
     let declared =
-        text.lines().filter_map(|line| line.trim_start_matches("pub ").strip_prefix("mod "));
-    declared.map(|name| name.trim_end_matches(';').to_owned()).collect()
+        library.lines().filter_map(|line| line.trim_start_matches("pub ").strip_prefix("mod "));
+
+    let mut modules = Vec::new();
+    for name in declared.map(leading_name) {
+        let is_part = |path: &&PathBuf| {
+            path.with_extension("").starts_with(folder.join(name)) && !path.ends_with("tests.rs")
+        };
+        let mut code = String::new();
+        for text in files.iter().filter(is_part).map(|path| read(path)) {
+            let lines = text.split_inclusive('\n').take_while(|line| *line != "mod tests {\n");
+            code.extend(lines.filter(|line| !line.trim_start().starts_with("//")));
+        }
+        assert!(!code.is_empty(), "found no code of `{name}` in {}", folder.display());
+        modules.push((name.to_owned(), code));
+    }
+    modules
 }
 
 /// An order that all imports follow rules out import cycles.
 #[test]
 fn modules_of_the_daemon_import_only_those_declared_before_them() {
-    let order = module_order();
-    let rank = |module: &str| order.iter().position(|listed| listed == module);
-    let daemon = root().join("daemon/src");
-    for path in sources() {
-        let Ok(file) = path.strip_prefix(&daemon) else { continue };
-        let file = file.to_string_lossy();
-        let module = file.split(['/', '.']).next().unwrap_or_default();
-        if ["lib", "main"].contains(&module) || file.contains("tests") {
-            continue;
-        }
-        let own = rank(module);
-        assert!(own.is_some(), "declare `{module}` in daemon/src/lib.rs");
-        let text = std::fs::read_to_string(&path).expect("readable");
-        let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-        let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
-        for import in lines.flat_map(|line| line.split("crate::").skip(1)) {
-            let path = import.split(';').next().unwrap_or_default();
-            // `crate::{a, b}` names several modules.
-            let names = path.strip_prefix('{').map_or(vec![path], |all| all.split(',').collect());
-            for name in names {
-                let other = name.trim().split(|c: char| !c.is_alphanumeric() && c != '_').next();
-                let other = other.unwrap_or_default();
-                assert!(
-                    rank(other) <= own,
-                    "daemon/src/{file} imports `{other}`, which lib.rs declares after `{module}`: \
-                     move the shared code down, or pass it in"
-                );
+    for (_, folder) in DAEMON {
+        let modules = modules(folder);
+        let rank = |module: &str| modules.iter().position(|(name, _)| name == module);
+        for (module, code) in &modules {
+            for import in code.split("crate::").skip(1) {
+                let path = import.split(';').next().unwrap_or_default();
+                // `crate::{a, b}` names several modules.
+                let names =
+                    path.strip_prefix('{').map_or(vec![path], |all| all.split(',').collect());
+                for other in names.into_iter().map(str::trim).map(leading_name) {
+                    assert!(
+                        rank(other) <= rank(module),
+                        "{folder}/{module} imports `{other}`, which lib.rs declares after it: \
+                         move the shared code down, or pass it in"
+                    );
+                }
             }
         }
     }
@@ -200,25 +224,18 @@ fn modules_of_the_daemon_import_only_those_declared_before_them() {
 /// hide a cycle from the test above.
 #[test]
 fn modules_of_the_daemon_add_methods_only_to_their_own_types() {
-    let daemon = root().join("daemon/src");
-    let mut code_by_module = BTreeMap::<String, String>::new();
-    for path in sources() {
-        let Ok(file) = path.strip_prefix(&daemon) else { continue };
-        let file = file.to_string_lossy();
-        let module = file.split(['/', '.']).next().unwrap_or_default();
-        let text = std::fs::read_to_string(&path).expect("readable");
-        code_by_module.entry(module.to_owned()).or_default().push_str(&text);
-    }
-    for (module, code) in &code_by_module {
-        let declarations = code.split("struct ").skip(1).chain(code.split("enum ").skip(1));
-        let own_types: BTreeSet<&str> = declarations.map(leading_name).collect();
-        let impls = code.lines().filter_map(|line| line.strip_prefix("impl "));
-        for name in impls.filter(|head| !head.contains(" for ")).map(leading_name) {
-            assert!(
-                own_types.contains(name),
-                "daemon/src/{module} adds methods to `{name}`, which belongs to another module: \
-                 write functions that take it as an argument"
-            );
+    for (_, folder) in DAEMON {
+        for (module, code) in modules(folder) {
+            let declarations = code.split("struct ").skip(1).chain(code.split("enum ").skip(1));
+            let own_types: BTreeSet<&str> = declarations.map(leading_name).collect();
+            let impls = code.lines().filter_map(|line| line.strip_prefix("impl "));
+            for name in impls.filter(|head| !head.contains(" for ")).map(leading_name) {
+                assert!(
+                    own_types.contains(name),
+                    "{folder}/{module} adds methods to `{name}`, which belongs to another module: \
+                     write functions that take it as an argument"
+                );
+            }
         }
     }
 }

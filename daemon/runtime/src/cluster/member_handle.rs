@@ -108,7 +108,8 @@ pub struct MemberHandle {
 }
 
 /// The member thread has ended because the daemon is shutting down.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("this member is shutting down")]
 pub struct Gone;
 
 impl MemberHandle {

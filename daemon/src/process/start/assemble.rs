@@ -263,16 +263,20 @@ impl Base {
         let subscription_syncs = SubscriptionSyncs::new(
             member.clone(),
             subscriptions.clone(),
-            self.influxdbs,
+            self.influxdbs.clone(),
             port,
             auth.subscribers.clone(),
             udp_inputs.clone(),
         );
         let write_log = ingest.write_log.clone();
         let may_be_up = Arc::new(move |member| write_log.read().contact.may_be_up(member));
+        let runner = tasks.runner.clone();
         Ok(App {
             cluster_writer: task_host.cluster_writer.clone(),
-            previews: Previews::new(tasks.runner.clone()),
+            previews: Previews::new(runner.clone()),
+            reader: runner.context.reader.clone(),
+            sideloads: runner.context.sideloads.clone(),
+            influxdbs: self.influxdbs,
             replays: Replays::open(store, tasks.clone(), recordings.clone(), task_host)?,
             keys: Arc::new(Keys::new(
                 &config,
@@ -296,6 +300,7 @@ impl Base {
             config,
             member,
             tasks,
+            runner,
             recordings,
             ingest,
             udp_inputs,

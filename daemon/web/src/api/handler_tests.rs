@@ -37,7 +37,7 @@ pub(crate) async fn send(
     let key = name.clone();
     let handler =
         app.member.look(move |member| member.handler(&key).cloned()).await?.ok_or(unknown)?;
-    if app.tasks.runner.context.disabled_handlers.contains(&*handler.spec().kind) {
+    if app.config.disabled_handlers.contains(&*handler.spec().kind) {
         return Ok(Some(format!(
             "handler kind {:?} is disabled on this member",
             handler.spec().kind

@@ -19,7 +19,7 @@ static RELAYS: Semaphore = Semaphore::const_new(8);
 
 pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
     let query = Query { influxdb: params.get("cluster").into(), statement: params.get("q").into() };
-    let influxdbs = &app.tasks.runner.context.influxdbs;
+    let influxdbs = &app.influxdbs;
     if influxdbs.names().is_empty() {
         return Err(ApiError::bad("this member has no [[influxdb]] to read past data from"));
     }

@@ -110,7 +110,7 @@ async fn tasks(out: &mut Families, app: &App) {
             left_out: task.dropped().counts().collect(),
         }
     };
-    let tasks = app.tasks.runner.look_at(&app.tasks.runner.running(), look).await;
+    let tasks = app.runner.look_at(&app.runner.running(), look).await;
     let nodes = |value: fn(&NodeStats) -> u64| {
         tasks.iter().flat_map(move |(id, task)| {
             task.nodes.iter().map(move |node| ([&node.name, id], value(node)))
@@ -138,7 +138,7 @@ async fn tasks(out: &mut Families, app: &App) {
         out.gauge("kapacitor_task_memory_bytes", "Estimated memory of the task's state.")
             .by("task", app.tasks.sizes());
         out.gauge("kapacitor_task_memory_limit_bytes", "Memory that all tasks may take together.")
-            .value(app.tasks.runner.context.memory_limit);
+            .value(app.runner.context.memory_limit);
         out.gauge("kapacitor_task_warming_up", "1 until the task's windows have filled.")
             .by("task", tasks.iter().map(|(id, task)| (id, u8::from(task.is_warming_up))));
         out.gauge(
@@ -147,7 +147,7 @@ async fn tasks(out: &mut Families, app: &App) {
         )
         .value(tasks.values().filter(|task| task.is_behind).count());
         out.counter("kapacitor_task_copies_total", "States of tasks copied from other members.")
-            .value(app.tasks.runner.takeovers.copies.load(Relaxed));
+            .value(app.runner.takeovers.copies.load(Relaxed));
         out.counter("kapacitor_node_collected_total", "Messages that a node received.")
             .series(["node", "task"], nodes(|node| node.collected));
         out.counter("kapacitor_node_errors_total", "Errors of a node.")
@@ -159,7 +159,7 @@ async fn tasks(out: &mut Families, app: &App) {
 
 fn influxdb(out: &mut Families, app: &App) {
     let health = app.subscriptions.health();
-    let refusals = app.tasks.runner.context.influxdbs.refusals();
+    let refusals = app.influxdbs.refusals();
     let up = health.iter().map(|(name, health)| {
         let is_synced = health.trouble.is_none() && health.passes > 0;
         (name, u8::from(is_synced && !refusals.contains_key(name.as_str())))

@@ -58,8 +58,8 @@ impl IntoResponse for ApiError {
 }
 
 impl From<Gone> for ApiError {
-    fn from(_: Gone) -> Self {
-        Self::unavailable("this member is shutting down")
+    fn from(gone: Gone) -> Self {
+        Self::unavailable(gone)
     }
 }
 

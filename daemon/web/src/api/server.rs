@@ -50,7 +50,7 @@ pub(super) async fn subscriptions(app: AppState) -> ApiResult {
 
 /// `POST /sideload/reload`: reloads the sources of `sideload` nodes now.
 pub(super) async fn sideload(app: AppState) -> ApiResult {
-    let sideloads = &app.tasks.runner.context.sideloads;
+    let sideloads = &app.sideloads;
     audit::record("reload", "sideload files");
     tokio::task::block_in_place(|| sideloads.reload()).map_err(ApiError::failed)?;
     Ok(no_content())

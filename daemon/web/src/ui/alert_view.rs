@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use alert::{AnonymousTopic, CurrentAlert, Level};
 use app::App;
+use app::status::history;
 use axum::Extension;
 use axum::body::Bytes;
 use axum::response::Redirect;
@@ -30,7 +31,7 @@ use super::text::{
 use super::{PageResult, form, inspect_task};
 use crate::api::request::Params;
 use crate::api::response::ApiError;
-use crate::api::{AppState, acknowledgements, alerts, history};
+use crate::api::{AppState, acknowledgements, alerts};
 
 /// Changes of level that are read from the history.
 const MAX_CHANGES: usize = 200;

@@ -1,12 +1,13 @@
 //! The card on a task's page that answers "why did it not fire?" for a series.
 
 use app::App;
+use app::explain::explain;
 use client::explain::{Cause, Explanation, Verdict, split_times};
 use maud::{Markup, html};
 
 use super::layout::card;
 use super::text::{LINE, PARAGRAPH, address, cut, moment};
-use crate::api::explain::{explain, parse_tags, parse_wait};
+use crate::api::explain::{parse_tags, parse_wait};
 use crate::api::request::Params;
 use crate::api::response::ApiResult;
 
@@ -63,7 +64,7 @@ async fn ask(app: &App, params: &Params) -> ApiResult<Explanation> {
     let terms = params.get("tags").split(',').map(str::trim).filter(|term| !term.is_empty());
     let selected = parse_tags(terms)?;
     let wait = parse_wait(params.get("wait"))?;
-    explain(app, params.get("id"), selected, wait, None).await
+    Ok(explain(app, params.get("id"), selected, wait, None).await?)
 }
 
 fn notice(Verdict { cause, answer }: &Verdict) -> Markup {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use alert::{HandlerName, HandlerSpec};
+use app::status::history;
 use axum::Extension;
 use axum::body::Bytes;
 use host::access::auth::permissions::Caller;
@@ -18,7 +19,7 @@ use super::level_strip::DAY;
 use super::text::{LINE, NAME, PARAGRAPH, cut, element_id};
 use super::{PageResult, form};
 use crate::api::request::Params;
-use crate::api::{AppState, handler_tests, history};
+use crate::api::{AppState, handler_tests};
 
 /// The last results are taken from this many of the newest alerts.
 const MAX_ALERTS: usize = 1_000;

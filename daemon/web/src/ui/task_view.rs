@@ -3,6 +3,7 @@
 
 use std::sync::LazyLock;
 
+use app::explain::closed_filter;
 use app::status::alerts::ListedAlert;
 use axum::Extension;
 use client::alerts::AlertState;
@@ -27,7 +28,6 @@ use super::tasks_view::{runs_on, source, state_badge, usage_text};
 use super::text::{LINE, NAME, PARAGRAPH, count, cut, moment};
 use super::{PageResult, inspect_task};
 use crate::api::AppState;
-use crate::api::explain::closed_filter;
 use crate::api::request::Params;
 use crate::api::response::ApiError;
 

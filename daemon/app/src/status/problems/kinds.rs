@@ -222,16 +222,15 @@ fn influxdbs(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "check that it is running, and the urls, login and privileges in [[influxdb]]";
     let health = seen.app.subscriptions.health().into_iter();
     let refusing = health.filter_map(|(name, health)| Some((name, health.trouble?)));
-    let all = seen.app.tasks.runner.context.influxdbs.away().into_iter().chain(refusing);
+    let all = seen.app.influxdbs.away().into_iter().chain(refusing);
     let failing = all.map(|(name, why)| {
         symptom(format!("InfluxDB {name}"), format!("InfluxDB {name:?}: {why}"), remedy)
     });
-    let logins =
-        seen.app.tasks.runner.context.influxdbs.refusals().into_iter().map(|(name, why)| {
-            let text = format!("InfluxDB {name:?} refuses the login: {why}");
-            let remedy = "correct the token, or the username and password, in [[influxdb]]";
-            symptom(format!("InfluxDB {name}"), text, remedy)
-        });
+    let logins = seen.app.influxdbs.refusals().into_iter().map(|(name, why)| {
+        let text = format!("InfluxDB {name:?} refuses the login: {why}");
+        let remedy = "correct the token, or the username and password, in [[influxdb]]";
+        symptom(format!("InfluxDB {name}"), text, remedy)
+    });
     failing.chain(logins).collect()
 }
 
@@ -240,7 +239,7 @@ fn influxdbs(seen: &Observation<'_>) -> Vec<Symptom> {
 fn unconnected_databases(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy =
         "give Telegraf an output for /cluster, or replicate the database: see docs/influxdb.md";
-    let sources = &seen.app.tasks.runner.context.reader.sources;
+    let sources = &seen.app.reader.sources;
     let mut dbrps = seen.app.ingest.wanted_dbrps();
     dbrps.retain(|dbrp| {
         sources.is_unconnected(dbrp)

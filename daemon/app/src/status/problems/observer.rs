@@ -299,7 +299,7 @@ impl Observer {
             mistimed,
         } = self.tasks(now).await;
         let losses = self.losses(member.overflowed, dropped, now);
-        let cpu = self.cpu.check(&self.app.tasks.runner.workers).await;
+        let cpu = self.cpu.check(&self.app.runner.workers).await;
         let up = member.members.iter().filter(|member| member.status.is_active());
         let up = up.map(|member| (member.id, member.addresses.api.clone())).collect();
         let all: Vec<_> = member.members.iter().map(|member| member.id).collect();
@@ -348,7 +348,7 @@ impl Observer {
     }
 
     async fn tasks(&self, now: Time) -> TaskFacts {
-        let tasks = &self.app.tasks.runner;
+        let tasks = &self.app.runner;
         let look = move |running: &RunningTask| {
             let failure = running.task().failure();
             let cause = running.replica.lag().lasting_cause(clock::instant()).cloned();
@@ -458,7 +458,7 @@ impl Observer {
         let (members, missing_tasks, specs) = app.member.look(facts).await?;
         let tasks = app.tasks.select(|_, state| state.executing);
         let databases = tasks.iter().flat_map(|task| &task.dbrps).map(|dbrp| &*dbrp.db).collect();
-        let inventory = app.tasks.runner.context.influxdbs.inventory(&databases).await;
+        let inventory = app.influxdbs.inventory(&databases).await;
         let findings = tasks.iter().flat_map(|task| {
             let findings =
                 inspect::findings::examine(&app.tasks, task, inventory.as_ref()).into_iter();

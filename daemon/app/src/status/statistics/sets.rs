@@ -50,7 +50,7 @@ pub async fn collect(app: &App) -> Result<Statistics, Gone> {
         });
         add("udp", json!({"bind": address.to_string()}), values);
     }
-    let runner = &app.tasks.runner;
+    let runner = &app.runner;
     let running =
         runner.look_at(&runner.running(), |running| running.task().stats(clock::now())).await;
     tokio::task::block_in_place(|| {

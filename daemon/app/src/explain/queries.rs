@@ -15,10 +15,10 @@ use runtime::influxdb::query::query;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use super::ExplainResult;
 use super::Inquiry;
 use super::sample::{Data, Rows, Sample, Samples, shared_tags};
 use super::words::{self, TagValues};
-use crate::api::response::ApiResult;
 
 /// Limits for repeating the queries before an earlier time: per node, and in all.
 const MAX_RUNS: usize = 400;
@@ -33,7 +33,7 @@ static NAMES: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(pattern).expect("a valid expression")
 });
 
-pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ApiResult<Samples> {
+pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ExplainResult<Samples> {
     let Inquiry { app, plan, settings, selected, .. } = inquiry;
     let mut samples = Samples::default();
     let now = clock::now();
@@ -54,7 +54,7 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ApiResult<Samples> {
     for (number, (mut past, (node, at))) in queries.into_iter().zip(runs).enumerate() {
         let repeated = past.query_at(at);
         let statement = repeated.statement.clone();
-        match timeout_at(deadline, query(&app.tasks.runner.context.influxdbs, repeated)).await {
+        match timeout_at(deadline, query(&app.influxdbs, repeated)).await {
             Ok(Ok((series, _memory))) => {
                 let batches = past.batches(at, series).into_iter();
                 let batches = batches.filter(|batch| !batch.points.is_empty());
@@ -122,7 +122,7 @@ pub(super) async fn earlier(
         }
         let past = &mut recent[number];
         for at in runs {
-            let result = query(&app.tasks.runner.context.influxdbs, past.query_at(at)).await;
+            let result = query(&app.influxdbs, past.query_at(at)).await;
             let (series, _memory) = result.map_err(|error| format!("the query fails: {error}"))?;
             // The first result stays whole, so that a similar series can be suggested.
             let is_first = rows.is_empty();
@@ -183,7 +183,7 @@ async fn wrong_name(inquiry: &Inquiry<'_>, statement: &str) -> Option<String> {
     let (_, names) = NAMES.captures(statement)?.extract();
     let [field, measurement] = names.map(|name| name.trim_matches('"'));
     let name = UserQuery::parse(statement).ok()?.database;
-    let influxdbs = &inquiry.app.tasks.runner.context.influxdbs;
+    let influxdbs = &inquiry.app.influxdbs;
     let mut inventory = influxdbs.inventory(&[&*name].into()).await?;
     influxdbs.add_keys(&mut inventory, &[(&*name, measurement.into())].into()).await;
     let database = inventory.get(&*name)?;

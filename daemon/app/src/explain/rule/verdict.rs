@@ -6,7 +6,7 @@ use engine::{ActiveAlert, DropReason, GroupState, SeriesKey};
 use model::Duration;
 
 use super::Walk;
-use crate::api::explain::words::{self, age, count, length, sentence, time};
+use crate::explain::words::{self, age, count, length, sentence, time};
 
 /// The longest time that a point is under way. If it is repeated later, that is not a retry: the
 /// clock of its writer stands still. If InfluxDB has it and the task still lacks it, the task has

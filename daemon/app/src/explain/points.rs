@@ -20,6 +20,7 @@ use tokio::time::timeout;
 use super::Inquiry;
 use super::sample::{MAX_SERIES, NEXT_POINT, Samples, shared_tags};
 use super::words::{self, TagValues};
+use crate::App;
 
 /// How far back the latest points are looked for. Series that have ended count only if no other
 /// one is selected.
@@ -167,11 +168,11 @@ fn measurements(inquiry: &Inquiry<'_>) -> BTreeSet<Measurements> {
 /// Each of the task's measurements, with each InfluxDB that stores it, or else with the default
 /// one.
 fn sources(inquiry: &Inquiry<'_>) -> Vec<(Measurements, Arc<Client>)> {
-    let context = &inquiry.app.tasks.runner.context;
-    let clients = context.influxdbs.now();
+    let App { influxdbs, reader, .. } = inquiry.app;
+    let clients = influxdbs.now();
     let mut sources = Vec::new();
     for measurements in measurements(inquiry) {
-        let mut names = context.reader.sources.names(&measurements.dbrp);
+        let mut names = reader.sources.names(&measurements.dbrp);
         if names.is_empty() {
             names.push(String::new());
         }
@@ -276,7 +277,7 @@ struct Heard {
 
 impl Listener {
     fn connect(self: &Arc<Self>, inquiry: &Inquiry<'_>) -> Tap {
-        let key = inquiry.app.tasks.runner.new_key();
+        let key = inquiry.app.runner.new_key();
         let target = Target { inbox: self.clone(), queue: self.queue.clone() };
         inquiry.app.ingest.tap(key, &inquiry.settings.dbrps, &inquiry.plan.measurements(), target)
     }

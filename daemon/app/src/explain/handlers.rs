@@ -5,7 +5,6 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use alert::{AnonymousTopic, Body, Event, HandlerName, Level, Source};
-use app::status::alerts::{AlertSnapshot, Selection};
 use client::explain::{Cause, Step};
 use engine::{ActiveAlert, tags_agree};
 use host::system::clock;
@@ -16,12 +15,13 @@ use notify::{
 };
 use tokio::time::timeout;
 
+use super::ExplainResult;
 use super::Inquiry;
 use super::rule::Story;
 use super::task_copy::TaskCopy;
 use super::words::{self, time};
-use crate::api::history;
-use crate::api::response::ApiResult;
+use crate::status::alerts::{AlertSnapshot, Selection};
+use crate::status::history;
 
 /// The history has the time at which an alert was raised, which may be before that of its data.
 pub(super) const CLOCK_MARGIN: Duration = Duration::from_secs(600);
@@ -101,7 +101,7 @@ pub(super) async fn follow(
     copy: &TaskCopy,
     alerts: &AlertSnapshot,
     deliveries: Deliveries,
-) -> ApiResult<()> {
+) -> ExplainResult<()> {
     let Some(active) = story.active else {
         story.steps.extend(last_recovery(inquiry, story, alerts));
         return Ok(());

@@ -18,9 +18,9 @@ use super::rule::{self, Story};
 use super::sample::Samples;
 use super::task_copy::{TaskCopy, Trace};
 use super::words::{self, TOO_SLOW, sentence, time};
+use super::{ExplainError, ExplainResult};
 use super::{Inquiry, only, points, queries, ranking};
-use crate::api::history;
-use crate::api::response::{ApiError, ApiResult};
+use crate::status::history;
 
 /// The least time that a replay may take.
 pub(super) const PATIENCE: std::time::Duration = std::time::Duration::from_secs(20);
@@ -44,11 +44,10 @@ pub(super) async fn explain(
     inquiry: &Inquiry<'_>,
     paths: &[AlertPath],
     at: Time,
-) -> ApiResult<Explanation> {
+) -> ExplainResult<Explanation> {
     let replayed = timeout(inquiry.patience(), replay(inquiry, paths, at)).await;
-    let Replay { samples, results, start } = replayed
-        .unwrap_or_else(|_| Err(TOO_SLOW.to_owned()))
-        .map_err(|why| ApiError::bad(format!("cannot replay that time: {why}")))?;
+    let Replay { samples, results, start } =
+        replayed.unwrap_or_else(|_| Err(TOO_SLOW.to_owned())).map_err(ExplainError::Replay)?;
     let mut stories = Vec::new();
     for (sample, (trace, state)) in samples.all.iter().zip(&results) {
         let reached = paths.iter().filter(|path| sample.reaches(path));
@@ -101,7 +100,7 @@ async fn with_history(
     inquiry: &Inquiry<'_>,
     story: Story<'_>,
     at: Time,
-) -> ApiResult<SeriesExplanation> {
+) -> ExplainResult<SeriesExplanation> {
     let change = last_change(inquiry, &story, at).await?;
     let Story { sample, active, mut steps, mut verdict, .. } = story;
     if let Some(AlertRecord { id, level, raised, .. }) = &change {
@@ -137,7 +136,7 @@ async fn last_change(
     inquiry: &Inquiry<'_>,
     story: &Story<'_>,
     at: Time,
-) -> ApiResult<Option<AlertRecord>> {
+) -> ExplainResult<Option<AlertRecord>> {
     let mut selector = Selector { task: inquiry.task.id.clone(), ..Selector::default() };
     if let Some(active) = story.active {
         selector.alert = active.alert.id.to_string();
@@ -162,9 +161,9 @@ async fn deliveries(
     AlertRecord { id, level, raised, .. }: &AlertRecord,
     at: Time,
     steps: &mut Vec<Step>,
-) -> ApiResult<Verdict> {
+) -> ExplainResult<Verdict> {
     let recorded = handlers::recorded(inquiry, id, *level, *raised..at.max(*raised)).await;
-    let recorded = recorded.ok_or_else(|| ApiError::unavailable("the history did not respond"))?;
+    let recorded = recorded.ok_or(ExplainError::NoHistory)?;
     let mut worst = Cause::NoHandler;
     let mut sentences = Vec::new();
     for (name, record) in recorded {

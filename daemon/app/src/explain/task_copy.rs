@@ -69,7 +69,7 @@ impl TaskCopy {
             // In a replay, `query` nodes make no requests.
             replay: inquiry.at.map(|_| "explain".into()),
             inhibitors: Inhibitors::default(),
-            sideloads: Arc::new(WithoutReload(inquiry.app.tasks.runner.context.sideloads.clone())),
+            sideloads: Arc::new(WithoutReload(inquiry.app.sideloads.clone())),
             budget: Budget::new(BUDGET_BYTES),
             ..inquiry.settings.clone()
         };

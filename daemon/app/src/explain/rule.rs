@@ -103,7 +103,7 @@ pub(super) fn tell<'a>(
 }
 
 /// Names a filter that has dropped all points so far, if no alert has got any.
-pub(crate) fn closed_filter(paths: &[AlertPath], inspection: &TaskInspection) -> Option<Verdict> {
+pub fn closed_filter(paths: &[AlertPath], inspection: &TaskInspection) -> Option<Verdict> {
     let activity = |node: &PathNode| inspection.nodes.get(node.id)?.activity.as_ref();
     if paths.iter().filter_map(|path| activity(&path.alert)).any(|counts| counts.received > 0) {
         return None;

@@ -1,0 +1,329 @@
+//! Explains why a task has or has not sent an alert for a series.
+//!
+//! 1. [`points`] or [`queries`] finds the selected series, with their latest data.
+//! 2. A [`task_copy`] of the task computes the values from that data. Its effects are discarded.
+//! 3. [`rule`] puts them beside the state of the running task, which alone decides the level.
+//! 4. [`ranking`] picks the series to show, and [`handlers`] follows their alerts further.
+//!
+//! For an earlier time, [`earlier_time`] puts a replay in the place of the running task.
+
+mod earlier_time;
+mod handlers;
+mod points;
+mod queries;
+mod ranking;
+mod rule;
+mod sample;
+mod task_copy;
+mod words;
+
+use std::slice;
+use std::time::Duration;
+
+use client::explain::{Cause, Explanation, SeriesExplanation, Verdict};
+use engine::{ActiveAlert, AlertPath, GroupState, Plan, SeriesKey, Settings};
+use futures::future::join_all;
+use host::system::{audit, clock};
+use model::{Tags, Time, nearest};
+use rules::inspect;
+use rules::inspect::findings::{Finding, FindingKind};
+use rules::inspect::overview::InspectionRequest;
+use rules::inspect::series_state::{SeriesRequest, SeriesState};
+use runtime::cluster::member_handle::Gone;
+use runtime::definition::{TaskDefinition, TaskError, TaskKind, TaskStatus};
+use tokio::task::block_in_place;
+use tokio::time::timeout;
+
+use self::rule::Story;
+pub use self::rule::closed_filter;
+use self::sample::Samples;
+use self::task_copy::TaskCopy;
+use crate::App;
+use crate::status::alerts::AlertSnapshot;
+
+/// The least time that each of the two rounds of reading has: the latest data, and the past.
+const MIN_PATIENCE: Duration = Duration::from_millis(900);
+
+/// The reason why there is no explanation.
+#[derive(Debug, thiserror::Error)]
+pub enum ExplainError {
+    #[error("there is no task {id:?}: {advice}")]
+    UnknownTask { id: String, advice: String },
+    /// The task cannot be run on the data of the time that was asked for.
+    #[error("cannot replay that time: {0}")]
+    Replay(String),
+    #[error("the history did not respond")]
+    NoHistory,
+    /// The member that runs the task could not be asked.
+    #[error(transparent)]
+    Task(#[from] TaskError),
+    #[error(transparent)]
+    Gone(#[from] Gone),
+}
+
+pub type ExplainResult<T> = Result<T, ExplainError>;
+
+/// One request, with the task that it is about.
+struct Inquiry<'a> {
+    app: &'a App,
+    task: TaskDefinition,
+    plan: Plan,
+    settings: Settings,
+    selected: Tags,
+    /// How long to wait for the next point.
+    wait: Duration,
+    /// Set if the request is about an earlier time.
+    at: Option<Time>,
+}
+
+/// Explains the selected series of a task. The result has points, conditions and handlers, so the
+/// caller needs the permission `api`.
+pub async fn explain(
+    app: &App,
+    id: &str,
+    selected: Tags,
+    wait: Duration,
+    at: Option<Time>,
+) -> ExplainResult<Explanation> {
+    let (task, _) = app.tasks.task(id).ok_or_else(|| unknown_task(app, id))?;
+    // An explanation quotes the script.
+    audit::record_read([rpc::SpecKey::task(id)]);
+    if task.status == TaskStatus::Disabled && at.is_none() {
+        let answer = format!("The task is disabled: run `kapacitor enable {id}`.");
+        return Ok(only(id, Cause::Disabled.because(answer)));
+    }
+    let plan = match block_in_place(|| app.runner.plan(&task)) {
+        Ok(plan) => plan,
+        Err(error) => return Ok(not_running(id, &error.to_string())),
+    };
+    let settings = app.runner.settings(&task);
+    Box::pin(Inquiry { app, task, plan, settings, selected, wait, at }.run()).await
+}
+
+fn unknown_task(app: &App, id: &str) -> ExplainError {
+    let ids = app.tasks.ids();
+    let advice = match nearest(id, ids.iter().map(String::as_str)) {
+        Some(near) => format!("did you mean {near:?}?"),
+        None => "see `kapacitor list tasks`".to_owned(),
+    };
+    ExplainError::UnknownTask { id: id.to_owned(), advice }
+}
+
+/// An explanation that has a verdict, but no series.
+fn only(task: &str, verdict: Verdict) -> Explanation {
+    Explanation {
+        task: task.to_owned(),
+        verdict,
+        series: Vec::new(),
+        notes: Vec::new(),
+        waits_for: None,
+    }
+}
+
+fn not_running(task: &str, why: &str) -> Explanation {
+    only(
+        task,
+        Cause::NotRunning.because(words::sentence(&format!("The task is not running: {why}"))),
+    )
+}
+
+impl Inquiry<'_> {
+    async fn run(self) -> ExplainResult<Explanation> {
+        let id = &self.task.id;
+        let paths: Vec<_> = self.plan.alert_paths().collect();
+        if paths.is_empty() {
+            let answer = "The task cannot fire: its script has no alert() and no deadman().";
+            return Ok(only(id, Cause::NoAlertNode.because(answer)));
+        }
+        match self.at {
+            Some(at) => earlier_time::explain(&self, &paths, at).await,
+            None => self.present(&paths).await,
+        }
+    }
+
+    async fn present(&self, paths: &[AlertPath]) -> ExplainResult<Explanation> {
+        let id = &self.task.id;
+        let (samples, findings) = tokio::join!(self.samples(), self.findings());
+        let mut samples = samples?;
+        let state =
+            inspect::series_state::read(&self.app.tasks, self.state_request(&samples)).await?;
+        let with_copy = |state| Ok((state, block_in_place(|| TaskCopy::new(self))?));
+        let (mut state, copy) = match state.and_then(with_copy) {
+            Ok(both) => both,
+            Err(why) => return Ok(not_running(id, &why)),
+        };
+        let alerts = AlertSnapshot::take(self.app).await?;
+        self.add_alerts_of_topics(&mut state, &alerts, paths);
+        samples.add_groups(&state, &self.selected);
+        if samples.all.is_empty() && samples.awaited.is_some() {
+            samples.absence = self.closed_filter(paths).await.or(samples.absence);
+        }
+
+        let (stories, mut notes) = block_in_place(|| {
+            let mut stories = Vec::new();
+            for sample in &samples.all {
+                let trace = copy.trace_latest(sample, &samples);
+                let reached = paths.iter().filter(|path| sample.reaches(path));
+                stories.extend(
+                    reached.map(|path| rule::tell(sample, path, &trace, &state, clock::now())),
+                );
+            }
+            ranking::choose(stories)
+        });
+        let is_active = stories.iter().any(|story| story.active.is_some());
+        let mut waits_for = samples.awaited.filter(|_| !is_active);
+        let complete = |story| self.complete(story, &samples, &copy, &state, &alerts);
+        let mut series = Vec::new();
+        for completed in join_all(stories.into_iter().map(complete)).await {
+            let (explained, missing) = completed?;
+            series.push(explained);
+            waits_for = waits_for.or(missing);
+        }
+        series.sort_by_key(|series| series.verdict.cause);
+
+        let mistake = findings.iter().find(|finding| is_about_data(finding));
+        let mistake = mistake.map(|finding| words::no_data(&finding.to_string()));
+        let verdict = match (series.last_mut(), mistake) {
+            (Some(last), mistake) => {
+                // A wrong field shows only when a window emits.
+                let is_early =
+                    matches!(last.verdict.cause, Cause::WindowNotFull | Cause::NotJudged);
+                if let Some(mistake) = mistake.filter(|_| is_early) {
+                    last.verdict = mistake;
+                }
+                last.verdict.clone()
+            }
+            (None, Some(mistake)) => {
+                waits_for = None;
+                mistake
+            }
+            (None, None) => samples.absence.clone().unwrap_or_else(words::no_alert_node),
+        };
+        notes.extend(samples.notes.iter().cloned());
+        notes.extend(findings.iter().map(|finding| words::sentence(&finding.to_string())));
+        if state.is_catching_up {
+            notes
+                .push("The task is reading earlier points, and judges new ones after that.".into());
+        }
+        let is_news = findings.is_empty() && verdict.cause != Cause::Error;
+        notes.extend(state.problem.as_deref().filter(|_| is_news).map(words::sentence));
+        notes.retain(|note| !verdict.answer.contains(note));
+        let waits_for = waits_for.map(str::to_owned);
+        Ok(Explanation { series, notes, waits_for, ..only(id, verdict) })
+    }
+
+    /// The time limit for a round of reading.
+    fn patience(&self) -> Duration {
+        self.wait.max(if self.at.is_some() { earlier_time::PATIENCE } else { MIN_PATIENCE })
+    }
+
+    /// Without any data, the counts of the running task may show that a filter lets nothing pass.
+    async fn closed_filter(&self, paths: &[AlertPath]) -> Option<Verdict> {
+        let request = InspectionRequest { task: self.task.id.clone(), ..<_>::default() };
+        let inspection =
+            timeout(MIN_PATIENCE, inspect::overview::read(&self.app.tasks, request)).await.ok()?;
+        closed_filter(paths, &inspection)
+    }
+
+    async fn samples(&self) -> ExplainResult<Samples> {
+        match self.task.kind {
+            TaskKind::Stream => Ok(points::latest(self).await),
+            TaskKind::Batch => queries::latest(self).await,
+        }
+    }
+
+    async fn findings(&self) -> Vec<Finding> {
+        let inventory =
+            inspect::findings::inventory_for(&self.app.tasks, slice::from_ref(&self.task));
+        let inventory = timeout(self.patience(), inventory).await.ok().flatten();
+        block_in_place(|| {
+            inspect::findings::examine(&self.app.tasks, &self.task, inventory.as_ref())
+        })
+    }
+
+    fn state_request(&self, samples: &Samples) -> SeriesRequest {
+        SeriesRequest {
+            task: self.task.id.clone(),
+            selected: self.selected.clone(),
+            series: samples.all.iter().map(|sample| sample.tags.clone()).collect(),
+            keys: samples
+                .all
+                .iter()
+                .filter_map(|sample| sample.point())
+                .map(SeriesKey::of)
+                .collect(),
+            drains_queue: !self.wait.is_zero(),
+        }
+    }
+
+    /// Adds the alerts that the topics have, but the task does not know. A task that has lost its
+    /// state learns the level of an alert only with its next data.
+    fn add_alerts_of_topics(
+        &self,
+        state: &mut SeriesState,
+        alerts: &AlertSnapshot,
+        paths: &[AlertPath],
+    ) {
+        let of_task = alerts.matching(|alert| {
+            *alert.origin.task == *self.task.id
+                && engine::tags_agree(&alert.origin.tags, &self.selected)
+        });
+        for alert in of_task.iter().map(|listed| listed.alert).take(sample::MAX_SERIES) {
+            let mut nodes = paths.iter().map(|path| &path.alert);
+            let Some(node) = nodes.find(|node| *node.name == *alert.origin.source.node()) else {
+                continue;
+            };
+            let tags = &alert.origin.tags;
+            // The alert of a `deadman` about InfluxDB has no tags, and stands for all groups.
+            let mut known = state.groups_of(node.id).iter();
+            if !known.any(|(group, _)| engine::tags_agree(group, tags)) {
+                let active = ActiveAlert {
+                    alert: alert.clone(),
+                    name: alert.origin.name.clone(),
+                    pending: None,
+                    kept_until: None,
+                    is_published: true,
+                    is_inhibited: false,
+                    is_of_whole_group: false,
+                    no_data_since: None,
+                };
+                state.add(node.id, tags.clone(), GroupState::Active(Box::new(active)));
+            }
+        }
+    }
+
+    /// Adds the values that depend on earlier points, and the handlers. Also returns what has not
+    /// responded in time.
+    async fn complete<'a>(
+        &self,
+        mut story: Story<'a>,
+        samples: &Samples,
+        copy: &TaskCopy,
+        state: &'a SeriesState,
+        alerts: &AlertSnapshot,
+    ) -> ExplainResult<(SeriesExplanation, Option<&'static str>)> {
+        let Story { sample, path, .. } = story;
+        let remembers = path.before.iter().chain([&path.alert]).any(|node| node.remembers);
+        let needs_past = remembers && samples.is_stored && path.options.deadman.is_none();
+        let past = async {
+            let point = sample.point().filter(|_| needs_past)?;
+            points::before(self, point, copy.lookback(), point.time).await.ok()
+        };
+        let (past, deliveries) = tokio::join!(past, handlers::deliveries(self, story.active));
+        if let Some(trace) = past.and_then(|past| block_in_place(|| copy.trace_past(sample, &past)))
+        {
+            story = rule::tell(sample, path, &trace, state, clock::now());
+        }
+        let missing = deliveries.is_none().then_some("the history of alerts");
+        handlers::follow(self, &mut story, copy, alerts, deliveries.unwrap_or_default()).await?;
+        let Story { steps, verdict, .. } = story;
+        Ok((SeriesExplanation { tags: words::tags(&sample.tags), steps, verdict }, missing))
+    }
+}
+
+fn is_about_data(finding: &Finding) -> bool {
+    matches!(
+        finding.kind,
+        FindingKind::ExcludedData | FindingKind::MissingData | FindingKind::NoDataYet
+    )
+}

@@ -1,0 +1,80 @@
+//! The history of alerts, merged from all members.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use alert::HandlerName;
+use member::Member;
+use model::Str;
+use notify::{AlertRecord, DeliveryState, History, HistoryQuery};
+use rpc::Question;
+use runtime::cluster::ask::{HISTORY, ask_others};
+use runtime::cluster::member_handle::Gone;
+
+use crate::App;
+
+/// Time that other members have to respond.
+const DEADLINE: Duration = Duration::from_secs(4);
+
+/// Queries all members.
+pub async fn read(app: &App, query: HistoryQuery) -> Result<History, Gone> {
+    let json = serde_json::to_string(&query).expect("plain data").into();
+    let question = Question { about: HISTORY.into(), json };
+    let me = app.member_id.to_string();
+    let (own, others) = tokio::join!(
+        app.services.history.read(query.clone(), &me),
+        ask_others(&app.member, &app.dialer.caller, question, DEADLINE)
+    );
+    let mut responses = BTreeMap::from([(me, own)]);
+    for (member, json) in others {
+        match json.and_then(|json| serde_json::from_str(&json).map_err(|e| e.to_string())) {
+            Ok(history) => {
+                responses.insert(member.to_string(), history);
+            }
+            Err(error) => tracing::warn!(service = "http", %member, error, "failed to get history"),
+        }
+    }
+    let members = app.member.look(Member::cluster_view).await?.members.into_iter();
+    let addresses =
+        members.map(|member| (member.id.to_string().into(), member.addresses.api)).collect();
+    let history = merge(&query, responses, &addresses);
+    app.member.look(|member| with_current_reasons(member, history)).await
+}
+
+/// Updates the reasons of waiting messages. A record has the first reason, but someone may have
+/// acknowledged or silenced the alert since.
+fn with_current_reasons(member: &Member, mut history: History) -> History {
+    for AlertRecord { id, deliveries, .. } in &mut history.history {
+        for delivery in
+            deliveries.iter_mut().filter(|delivery| delivery.state == DeliveryState::Waiting)
+        {
+            let name =
+                HandlerName { topic: delivery.topic.clone(), handler: delivery.handler.clone() };
+            if let Some(reason) = member.wait_reason(&name, id) {
+                delivery.reason = reason.to_string();
+            }
+        }
+    }
+    history
+}
+
+/// Merges the responses of all members, and replaces member ids with addresses.
+fn merge(
+    query: &HistoryQuery,
+    responses: BTreeMap<String, History>,
+    addresses: &BTreeMap<Str, Str>,
+) -> History {
+    let unanswered = addresses.iter().filter(|(id, _)| !responses.contains_key(&***id));
+    let unanswered = unanswered.map(|(_, address)| address.to_string()).collect();
+    let more = responses.values().any(|response| response.more);
+    let records = responses.into_values().flat_map(|response| response.history);
+    // Changes are relative to one member's records, which are not interleaved here.
+    let mut merged =
+        History::collect(&HistoryQuery { changes_only: false, ..query.clone() }, records);
+    for delivery in merged.history.iter_mut().flat_map(|alert| &mut alert.deliveries) {
+        if let Some(address) = addresses.get(&delivery.member) {
+            delivery.member = address.clone();
+        }
+    }
+    History { more: more || merged.more, unanswered, ..merged }
+}
