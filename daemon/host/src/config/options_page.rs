@@ -10,7 +10,7 @@ use super::values::{defaults, show_duration};
 
 const MEMBER_HEAD: &str = "# Reference: options of a member
 
-<!-- Generated from daemon/src/config/schema/; `make generated` rewrites it. -->
+<!-- Generated from daemon/host/src/config/schema/; `make generated` rewrites it. -->
 
 These options go into `kapacitor.conf`, and `kapacitord config` prints the same texts. [How to configure a member](configure.md) explains how they work together.
 Slack, mail and the other receivers have [their own page](receiver-options.md).
