@@ -1,4 +1,5 @@
-# Targets for users and CI; `make` lists them. Each target installs its own prerequisites.
+# Targets for users and CI; `make` lists them. `test` and `demo` install nothing; the others
+# install their own prerequisites.
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
@@ -14,8 +15,8 @@ IMAGES   := kapacitord kapacitor-operator
 # The full name of an image. Without REGISTRY, it is the one that the operator's chart expects.
 image     = $(or $(REGISTRY),kapacitor)/$(1):$(shell release/version.sh)
 
-# These share the static build of `make test`.
-e2e kube-up: export CARGO_BUILD_TARGET = $(TARGET)
+# These put debug programs into images, so they share one static build.
+test-all e2e kube-up: export CARGO_BUILD_TARGET = $(TARGET)
 
 .PHONY: help
 help: ## list the targets
@@ -61,9 +62,8 @@ publish: ## push and sign the images and charts of that release at REGISTRY=HOST
 
 .PHONY: demo
 demo: ## run a demo with three members, until Ctrl-C; EXIT=1 ends by itself; INFLUX=1 gets the points from a real influxd
-	@e2e/install/packages.sh $(if $(INFLUX),influxdb)
-	@echo "Building the programs. The first time, this takes a few minutes."
-	@cargo build --config .cargo/demo.toml -p kapacitord -p cli
+	$(if $(INFLUX),@e2e/install/packages.sh influxdb)
+	cargo build --bin kapacitord --bin kapacitor --bin kapacitorctl
 	@e2e/demo/demo.py --programs $(DEBUG) $(if $(INFLUX),--influx) $(if $(EXIT),--exit)
 
 .PHONY: demo-arm64
@@ -75,13 +75,17 @@ demo-arm64: cross-compiler ## run the demo with the cross-built arm64 programs, 
 kube-demo: $(if $(KUBECONFIG),,programs) ## run a demo of the operator on a local one-node Kubernetes, or on the cluster in KUBECONFIG
 	@e2e/demo/kube.py --programs $(RELEASE)
 
-.PHONY: check
-check: ## run this while working: format, lints, unit tests, a few simulated clusters
-	@e2e/test.sh check
-
 .PHONY: test
-test: ## everything in check, plus programs with a real InfluxDB, the demo, charts, a real Kubernetes
-	@e2e/test.sh
+test: ## run the tests that need only Rust, a C compiler and Python
+	cargo test --no-fail-fast
+
+.PHONY: lint
+lint: ## check formats and lints
+	@e2e/test_all.sh lint
+
+.PHONY: test-all
+test-all: static-compiler $(if $(PART),,test) ## test, then lints, a real InfluxDB, faults, a browser, charts, Kubernetes, images; PART=list names the parts
+	@e2e/test_all.sh $(PART)
 
 .PHONY: deny
 deny: ## check the crates that we use for known holes, licences and sources (deny.toml); needs github.com
@@ -125,8 +129,8 @@ fuzz: compiler ## fuzz every decoder of untrusted input for 10 minutes each; FUZ
 
 .PHONY: generated
 generated: ## regenerate crds/, chart copies, renders and READMEs, sample configuration
-	e2e/install/go_tools.sh helm
-	UPDATE=1 cargo test --quiet -p kapacitord -p kapacitor-operator -p e2e generated
+	e2e/install/tools.sh helm
+	UPDATE=1 cargo test --quiet --lib --test project --test charts generated
 
 .PHONY: docs
 docs: ## build the docs into a site with search, in target/docs/site
@@ -134,12 +138,12 @@ docs: ## build the docs into a site with search, in target/docs/site
 
 .PHONY: pictures
 pictures: compiler ## run the browser tests, and update the pictures in docs/pictures
-	cargo build --quiet -p kapacitord -p cli
+	cargo build --quiet
 	UPDATE=1 e2e/browser/run.sh $(DEBUG)
 
 .PHONY: kube-up kube-down
 kube-up: static-compiler ## start a one-node Kubernetes for experiments, with the operator and an InfluxDB (state below e2e/kube)
-	cargo build --quiet -p kapacitord -p cli -p kapacitor-operator
+	cargo build --quiet
 	e2e/install/kubernetes.sh helm && e2e/kube/play.sh $(DEBUG)
 kube-down: ## stop that Kubernetes
 	e2e/kube/down.sh

@@ -1,11 +1,14 @@
 # shellcheck shell=bash
-# What soak.sh and bench/bench.sh share: named parts, whose steps go on after one has failed.
+# What test_all.sh, soak.sh and bench/bench.sh share: named parts, whose steps go on after one has
+# failed.
 # A script declares each part with `part`, defines it as the function part_NAME, and ends with
 # `run_parts "$@"`.
 part_names=()
 part_list=()
-results=()
-failures=0
+# The file `results` has a line for each step. The others hold the output of background steps.
+logs=$(mktemp -d)
+: >"$logs/results"
+trap 'rm -rf "$logs"' EXIT
 trap 'exit 130' INT
 
 # part NAME MINUTES DESCRIPTION
@@ -27,16 +30,29 @@ build() {
 
 packages() { e2e/install/packages.sh "$@" || exit; }
 
+# record RESULT SECONDS TEXT
+record() { printf '%-7s %5d s  %s\n' "$@" >>"$logs/results"; }
+
+count() { grep -c "^$1" "$logs/results"; }
+
 # step COMMAND…: runs the command, and records its result and time.
 step() {
     local began=$SECONDS result=ok
     printf '\n== %s\n' "$*"
-    if ! "$@"; then
-        result=FAILED
-        failures=$((failures + 1))
-    fi
+    "$@" || result=FAILED
     echo "-- $result, $((SECONDS - began)) s"
-    results+=("$(printf '%-6s %5d s  %s' $result $((SECONDS - began)) "$*")")
+    record $result $((SECONDS - began)) "$*"
+}
+
+# background_step COMMAND…: a step that runs beside the later ones. Its output comes after theirs.
+background_step() {
+    printf '\n== %s (in the background)\n' "$*"
+    step "$@" >"$(mktemp "$logs/output.XXXX")" 2>&1 &
+}
+
+# skip REASON: records that something cannot run on this machine. With CI=true, that is a failure.
+skip() {
+    if [ "${CI-}" = true ]; then record FAILED 0 "$1"; else record skipped 0 "$1"; fi
 }
 
 # run_parts [NAME…]: runs these parts, or all. Ends with the result and the command of each step.
@@ -51,6 +67,10 @@ run_parts() {
         fi
     done
     for name; do "part_$name"; done
-    printf '%s\n' '' "${results[@]}" "$((${#results[@]} - failures)) passed, $failures failed, in $SECONDS s"
-    [ "$failures" = 0 ]
+    wait
+    find "$logs" -name 'output.*' -exec cat {} +
+    echo
+    cat "$logs/results"
+    echo "$(count ok) passed, $(count FAILED) failed, $(count skipped) skipped, in $SECONDS s"
+    [ "$(count FAILED)" = 0 ]
 }

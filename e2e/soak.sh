@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The tests before a release: those that are too slow for `make test`, and new random seeds.
+# The tests before a release: those that are too slow for `make test-all`, and new random seeds.
 #   soak.sh [PART…]    default: all
 #     SEED=N           repeats an earlier run
 #     SEEDS=N          simulates this many runs of each kind (20)
@@ -26,7 +26,10 @@ part_seeds() {
 
 part slow 10 'slow unit tests and fixed seeds, in the debug build'
 part_slow() {
-    step e2e/test.sh slow
+    packages influxdb
+    step cargo test --quiet --lib -- --ignored three_thousand_hosts_fit long_texts_count
+    step env SEEDS=6 e2e/test_all.sh simulated
+    step make demo INFLUX=1 EXIT=1
 }
 
 part processes 20 "ordinary operation, changes under load, 200 kills, Kafka, the original's command line"

@@ -1,6 +1,6 @@
 //! The charts and releases, from outside: renders as recorded, lint, schemas and security, READMEs
 //! as the comments say, alerts and dashboards as promtool reads them, the files of a release. Needs
-//! helm (`e2e/install/kubernetes.sh helm`), promtool (Debian's prometheus) and
+//! helm (`e2e/install/tools.sh helm`), promtool (Debian's prometheus) and
 //! `e2e/install/python_tools.sh checkers`.
 
 mod alerts;

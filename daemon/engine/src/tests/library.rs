@@ -73,7 +73,7 @@ impl Library {
 }
 
 #[test]
-#[ignore = "takes minutes: e2e/test.sh slow"]
+#[ignore = "takes minutes: make soak PART=slow"]
 fn three_thousand_hosts_fit_with_full_windows() {
     let mut library = Library::start();
     let disk = "used_percent=40,inodes_used=1i,inodes_total=10i";

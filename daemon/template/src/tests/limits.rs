@@ -34,7 +34,7 @@ fn a_long_loop_is_an_error() {
 }
 
 #[test]
-#[ignore = "takes half a minute: e2e/test.sh slow"]
+#[ignore = "takes half a minute: make soak PART=slow"]
 fn long_texts_count_as_layouts_of_times_too() {
     check_long_text_counts("with $.Time.Format $x");
 }

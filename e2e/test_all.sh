@@ -1,0 +1,126 @@
+#!/usr/bin/env bash
+# What `make test-all` adds to `make test`: lints, and the tests that need other programs.
+#   test_all.sh [PART…]    default: all
+#     SEEDS=N              multiplies the number of simulated clusters (2)
+#     CI=true              makes it a failure if something cannot run on this machine
+# All parts use one debug build. `kubernetes` and `images` need it to be static, which the Makefile
+# selects with CARGO_BUILD_TARGET.
+set -uo pipefail
+cd "$(dirname "$0")/.." || exit
+# shellcheck source=e2e/parts.sh
+source e2e/parts.sh
+programs=${CARGO_TARGET_DIR:-$PWD/target}/${CARGO_BUILD_TARGET:+$CARGO_BUILD_TARGET/}debug
+
+# Only the first call runs cargo, since a later one would wait for Clippy.
+is_built=false
+debug_build() {
+    $is_built || cargo build --quiet || exit
+    is_built=true
+}
+
+can_cut_networks() { [ "$(id -u)" = 0 ] || e2e/rootless.sh true 2>/dev/null; }
+
+# with_tool TOOL ARGUMENT…: runs a program of e2e/install/tools.sh.
+with_tool() {
+    local folder
+    folder=$(e2e/install/tools.sh "$1") && "$folder/$1" "${@:2}"
+}
+
+# campaigns SEEDS OPTION…: simulates clusters with one fault at a time, and with several at once.
+campaigns() {
+    local chaos=("$programs/simulate" chaos --seeds "0..$(($1 * ${SEEDS:-2}))" "${@:2}")
+    step "${chaos[@]}" --campaign single --minutes 10
+    step "${chaos[@]}" --campaign several --minutes 4
+}
+
+part simulated 2 'simulated clusters of up to ten members'
+part_simulated() {
+    debug_build
+    # Small clusters are cheap, so they get more seeds. One size checks that a seed repeats its run.
+    campaigns 4 --members 2 --twice
+    campaigns 8 --members 3
+    campaigns 2 --members 5
+    campaigns 1 --members 10
+    campaigns 2 --members 5 --task-members 2
+    campaigns 2 --members 4 --task-members 2 --zones 2
+}
+
+part processes 12 'real processes with InfluxDB and receivers, recorded cases, faults'
+part_processes() {
+    packages --tests
+    debug_build
+    if can_cut_networks; then
+        step e2e/processes.sh
+    else
+        step e2e/processes.sh --skip as_root::
+        skip "cut networks and full disks need root or user namespaces"
+    fi
+}
+
+part charts 1 'Helm charts, their alerts, and the files of a release'
+part_charts() {
+    packages --tests
+    debug_build
+    step e2e/install/tools.sh helm
+    step e2e/install/python_tools.sh checkers
+    step cargo test --quiet --test charts
+}
+
+part lint 4 'formats, and lints of Rust, Python and workflows'
+part_lint() {
+    packages python3-venv
+    step cargo fmt --all --check
+    step e2e/ruff.sh format --check
+    step e2e/ruff.sh check
+    step with_tool actionlint
+    # Clippy locks the folder of the build. The parts below need no cargo, and mostly wait.
+    background_step nice cargo clippy --quiet --all-targets --test '*' -- -D warnings
+}
+
+part comparison 4 'clusters under faults, judged by the alerts that follow from their data'
+part_comparison() {
+    can_cut_networks || { skip "comparisons need root or user namespaces"; return; }
+    packages --tests
+    debug_build
+    local compare=(e2e/comparison/main.py --programs "$programs" --lateness 15)
+    background_step "${compare[@]}" --members 1 --rest 10 --faults backfill,writers-cut-off-20s,restart-all,all-writes-refused,kill-all
+    step "${compare[@]}" --rest 10 --faults pause-3s,refused-writes,no-network-4s,join
+    step "${compare[@]}" --members 2 --rest 3 --setup several-urls --faults abandoned-requests,retries
+}
+
+part demo 1 'the demo'
+part_demo() {
+    debug_build
+    step e2e/demo/demo.py --programs "$programs" --exit
+}
+
+part browser 2 'the status page in Chromium'
+part_browser() {
+    packages --browser
+    debug_build
+    step e2e/browser/run.sh "$programs"
+}
+
+part docs 1 'the docs as a site'
+part_docs() { step docs/build.py; }
+
+# with_containers COMMAND: runs a test that needs a container runtime, if this machine allows it.
+with_containers() {
+    local obstacle
+    obstacle=$(e2e/kube/supported.sh) || { skip "$1: $obstacle"; return; }
+    packages --kubernetes
+    debug_build
+    step "$1" "$programs"
+}
+
+part kubernetes 3 'chart, operator and members on a real Kubernetes; needs root'
+part_kubernetes() { with_containers e2e/kube/smoke.sh; }
+
+part images 1 'the images, and compose.yaml; needs root'
+part_images() { with_containers e2e/containers/run.sh; }
+
+# Install now, so that sudo does not ask for a password a quarter of an hour into the run.
+if [ $# = 0 ]; then
+    packages --tests --browser
+fi
+run_parts "$@"
