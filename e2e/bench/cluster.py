@@ -5,23 +5,17 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from harness.checks import until
-from harness.member import SHARED_KEY, Member, kapacitord, wait_until_all_are_ready
+from harness.member import Member, kapacitord, wait_until_all_are_ready
 
 # Each point is an alert of the topic t, and its field n is the message.
 NUMBERED_ALERTS = """dbrp "d"."r"
 stream|from().measurement('cpu').groupBy('host')
     |alert().crit(lambda: "n" >= 0).message('{{ index .Fields "n" }}').topic('t')"""
-SHARED_DEFINITIONS = {'cluster': {'share-definitions': True}}
 
 
-def start_member(programs, dir, *options, delay=10, level='WARN', within=(), **where):
+def start_member(programs, dir, *options, within=(), **where):
     """`within` is a command that enters a network namespace. `where` has the host and ports."""
-    defaults = {
-        'cluster': {'share-definitions': False},
-        'alert': {'delay-per-member': '%gs' % delay, 'allow-exec': True},
-        'logging': {'level': level},
-    }
-    member = Member([*within, *kapacitord(programs)], dir, SHARED_KEY, defaults, *options, **where)
+    member = Member([*within, *kapacitord(programs)], dir, *options, **where)
     member.start()
     return member
 
@@ -36,11 +30,11 @@ def join(members):
 def form(members, task, handler, topics=('t',)):
     """Forms a cluster that is ready, with the task on each member and a handler for each topic."""
     join(members)
-    for member in members:
-        member.api('POST', '/tasks', {'id': 'k', 'type': 'stream', 'script': task, 'status': 'enabled'})
+    members[0].api('POST', '/tasks', {'id': 'k', 'type': 'stream', 'script': task, 'status': 'enabled'})
     for topic in topics:
         members[0].define_handler(topic, handler)
     for member in members:
+        until('a member runs the task', lambda: member.get('/tasks/k')['executing'])
         for topic in topics:
             until('a member has the handlers', lambda: member.handlers(topic))
     settle(members)

@@ -173,9 +173,7 @@ def main():
         load = Load(influxd, options.series, period)
         load.start()
         subscriber = {'influxdb': [{'enabled': True, 'urls': [influxd.url]}]}
-        member = stack.enter_context(
-            start_member(options.programs, os.path.join(dir, 'member'), subscriber, level='ERROR')
-        )
+        member = stack.enter_context(start_member(options.programs, os.path.join(dir, 'member'), subscriber))
         until('the member gets points', lambda: member.metrics()['kapacitor_points_received_total'])
         one = measure(member, load, period, 'one', {'all': range(options.series)})
         member.api('DELETE', '/tasks/all')

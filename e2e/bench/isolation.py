@@ -128,7 +128,7 @@ def main():
         dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='isolation-', dir=options.data))
         for misbehave in False, True:
             receiver = stack.enter_context(TimingReceiver())
-            member = start_member(options.programs, os.path.join(dir, str(misbehave)), level='ERROR')
+            member = start_member(options.programs, os.path.join(dir, str(misbehave)))
             side = Side(stack.enter_context(member), receiver, misbehave)
             side.define()
             side.take_turn()  # to warm up

@@ -22,7 +22,7 @@ from timing_receiver import TimingReceiver, percentile
 MAX_MEDIAN = 2  # the median time with three members, relative to one member
 MAX_CPU = 2.2  # the CPU of three members, relative to one member
 MAX_HISTORY = 0.1  # the CPU of the thread that writes the alert history, relative to all others
-DELAY = 10  # seconds: delay-per-member
+DELAY = 10  # seconds: the default of delay-per-member
 BURST = 10  # points per request
 GROUPS = 1000
 
@@ -57,10 +57,7 @@ def measure(options, report, size):
     with contextlib.ExitStack() as stack:
         dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='latency-', dir=options.data))
         receiver = stack.enter_context(TimingReceiver())
-        members = [
-            stack.enter_context(start_member(options.programs, os.path.join(dir, str(n)), delay=DELAY, level='INFO'))
-            for n in range(size)
-        ]
+        members = [stack.enter_context(start_member(options.programs, os.path.join(dir, str(n)))) for n in range(size)]
         form(members, NUMBERED_ALERTS, receiver.handler)
         before = cpu_by_thread(members)
         begun = write(members, options.rate, points)

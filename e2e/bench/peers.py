@@ -86,7 +86,8 @@ class Clusters:
         for host in HOSTS:
             self.network.add(host)
             where = {'within': within(host), 'host': address(host), 'ports': DEFAULT_PORTS}
-            member = start_member(options.programs, os.path.join(dir, 'm%d' % host), delay=options.delay, **where)
+            delay = {'alert': {'delay-per-member': '%gs' % options.delay}}
+            member = start_member(options.programs, os.path.join(dir, 'm%d' % host), delay, **where)
             self.members.append(stack.enter_context(member))
             peer = Alertmanager(host, os.path.join(dir, 'a%d' % host), self.their_receiver.url, options.peer_timeout)
             self.alertmanagers.append(stack.enter_context(peer))

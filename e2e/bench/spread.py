@@ -17,7 +17,7 @@ import sys
 import tempfile
 import time
 
-from cluster import SHARED_DEFINITIONS, in_parallel, join, settle, start_member
+from cluster import in_parallel, join, settle, start_member
 from harness.checks import until_equal
 from harness.influxd import Influxd
 from report import Report, option_parser
@@ -113,7 +113,7 @@ def main():
         influxd.run()
         influxd.query('CREATE DATABASE d WITH NAME r')
         influxd.write('\n'.join('load,host=host%d value=1' % n for n in range(20)), 'd')
-        settings = [SHARED_DEFINITIONS, {'cluster': {'task-members': 2}}, querying(influxd)]
+        settings = [{'cluster': {'task-members': 2}}, querying(influxd)]
         members = [
             stack.enter_context(start_member(options.programs, os.path.join(dir, str(n)), *settings))
             for n in range(2 + MEMBERS)

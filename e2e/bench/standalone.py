@@ -4,7 +4,7 @@ import contextlib
 import os
 import tempfile
 
-from harness.member import NO_LOGIN, Member, kapacitord, options_for_the_original
+from harness.member import Member, kapacitord, options_for_the_original
 
 BODY = 5000  # points per request
 HOSTS = 200  # series
@@ -19,7 +19,7 @@ def standalone(options, *settings, under=()):
     command = [*under, *kapacitord(options.programs)]
     data = options.data and os.path.abspath(options.data)
     with tempfile.TemporaryDirectory(prefix='measure-', dir=data) as dir:
-        defaults = [options_for_the_original(dir), NO_LOGIN, {'logging': {'file': dir + '/log', 'level': 'ERROR'}}]
+        defaults = [options_for_the_original(dir), {'logging': {'file': dir + '/log'}}]
         with Member(command, dir, *defaults, *settings, timeout=600, environment=environment) as daemon:
             daemon.run()
             yield daemon

@@ -16,7 +16,7 @@ import sys
 import tempfile
 import time
 
-from cluster import SHARED_DEFINITIONS, start_member
+from cluster import start_member
 from harness.checks import until
 from report import Report, option_parser
 from timing_receiver import percentile
@@ -65,7 +65,7 @@ def running(options, snapshot_interval=0):
     settings = {'cluster': {'align-windows': False}, 'task': {'snapshot-interval': '%ds' % snapshot_interval}}
     with (
         tempfile.TemporaryDirectory(prefix='state-', dir=options.data) as dir,
-        start_member(options.programs, dir, SHARED_DEFINITIONS, settings) as member,
+        start_member(options.programs, dir, settings) as member,
     ):
         member.wait_until_it_serves()
         yield member

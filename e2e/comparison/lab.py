@@ -11,7 +11,7 @@ import urllib.parse
 
 from harness.checks import until
 from harness.influxd import NO_QUERY_LOG, Influxd
-from harness.member import DEFAULT_PORTS, SHARED_KEY, Member, kapacitord
+from harness.member import DEFAULT_PORTS, Member, kapacitord
 from harness.network import HERE, Network, address, within
 from harness.receiver import Receiver
 
@@ -34,28 +34,21 @@ def group_of(series, by):
 
 
 class LabMember(Member):
-    """A member on a host of its own, which uses the lab's InfluxDB."""
+    """A member on a host of its own, which uses the lab's InfluxDB and the options of the run."""
 
     def __init__(self, lab, number):
         self.number = number
-        influxdb = {
-            'enabled': True,
-            'urls': [lab.influxd.url],
-            'disable-subscriptions': not lab.subscribes,
-            'subscriptions-sync-interval': '15s',
-            'subscriptions': {'lab': ['autogen']},
-        }
-        options = {
-            'cluster': {'task-members': lab.task_members},
-            'alert': {'delay-per-member': '%ds' % DELAY},
-            'logging': {'level': 'INFO'},
-            'influxdb': [influxdb],
-        }
+        influxdb = {'enabled': True, 'urls': [lab.influxd.url]}
+        options = {'influxdb': [influxdb]}
+        if not lab.subscribes:
+            influxdb['disable-subscriptions'] = True
+        if lab.task_members:
+            options['cluster'] = {'task-members': lab.task_members}
         if lab.lateness != LATENESS:
             options['task'] = {'lateness': '%ds' % lab.lateness}
         dir = os.path.join(lab.dir, 'member-%d' % number)
         command = [*within(number), *kapacitord(lab.programs)]
-        super().__init__(command, dir, SHARED_KEY, options, host=address(number), ports=DEFAULT_PORTS)
+        super().__init__(command, dir, options, host=address(number), ports=DEFAULT_PORTS)
 
     def __str__(self):
         return 'member %d' % self.number

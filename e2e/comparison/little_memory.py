@@ -131,7 +131,7 @@ def main():
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as dir, MemoryLimit(MEMORY) as limit:
         influxd = Influxd(dir + '/influxd', NO_QUERY_LOG, NO_SERIES_LIMIT)
-        settings = {'influxdb': [{'enabled': True, 'urls': [influxd.url]}], 'logging': {'level': 'INFO'}}
+        settings = {'influxdb': [{'enabled': True, 'urls': [influxd.url]}]}
         member = Member([*limit.prefix, *kapacitord(options.programs)], dir + '/member', NO_LOGIN, settings)
         with influxd, member:
             verdicts = list(run(options, influxd, member))

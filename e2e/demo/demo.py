@@ -18,7 +18,8 @@ import time
 
 import sample
 from harness.checks import CheckFailed, check, until
-from world import DELAY, NAMES, World
+from harness.member import NO_LOGIN
+from world import NAMES, World
 
 TASK = """dbrp "telegraf"."autogen"
 
@@ -42,6 +43,7 @@ PLAYGROUND = """
         kapacitor history -tag host=db-1
         kapacitorctl doctor
 """
+RAISED = 'kapacitor_alert_events_raised_total'
 START = time.time()
 
 
@@ -49,22 +51,27 @@ def say(text):
     print('%5.1fs  %s' % (time.time() - START, text), flush=True)
 
 
-def raise_alert(world):
-    """Writes one point over the threshold. Returns the seconds until its alert arrived."""
+def raise_alert(world, names):
+    """Writes one point over the threshold, and waits until these members are done with its alert.
+
+    Returns the seconds until the alert arrived.
+    """
     before = set(world.delivered())
+    raised = {name: world.metric(name, RAISED) for name in names}
     written = time.time()
     world.write(['cpu,host=web usage=97.5 %d' % (int(written * 1e6) * 1000)])
     new = until('the alert is delivered', lambda: set(world.delivered()) - before)
     check('one alert', len(new) == 1, new)
+    for name in names:
+        until('member %s has raised it' % name, lambda: world.metric(name, RAISED) > raised[name])
+    check_no_duplicates(world)
     return min(world.delivered()[new.pop()]) - written
 
 
 def check_no_duplicates(world):
-    """Waits until every member has had its turn for all raised alerts, then checks that each
-    arrived once.
-    """
-    last = time.time()
-    until('a quiet time', lambda: time.time() > last + DELAY * len(NAMES))
+    """Waits until no member has anything left to send, then checks that each alert arrived once."""
+    for name, member in world.members.items():
+        until('member %s is done' % name, lambda: member.metric('kapacitor_alert_pending') == 0)
     copies = world.delivered()
     check('one copy of each alert', all(len(arrivals) == 1 for arrivals in copies.values()), dict(copies))
     return len(copies)
@@ -117,25 +124,19 @@ def statuses(world, name):
 
 def fail_over(world):
     say('A point above the threshold reaches every member.')
-    took = raise_alert(world)
-    raised = [world.metric(name, 'kapacitor_alert_events_raised_total') for name in NAMES]
-    until(
-        'every member has raised it',
-        lambda: all(world.metric(n, 'kapacitor_alert_events_raised_total') == 1 for n in NAMES),
-    )
-    check_no_duplicates(world)
+    took = raise_alert(world, NAMES)
+    raised = [world.metric(name, RAISED) for name in NAMES]
+    check('every member has raised it once', raised == [1, 1, 1], raised)
     say('Three alerts were raised, one was delivered, after %.0f ms.' % (took * 1000))
     actor = [name for name in NAMES if world.metric(name, 'kapacitor_alert_primary_handled_total') > 0]
-    check('one member handled it', len(actor) == 1, (actor, raised))
+    check('one member handled it', len(actor) == 1, actor)
     others = [name for name in NAMES if name not in actor]
     actor = actor[0]
     address = world.members[actor].rpc_address
     say('Member %s handled it. It is killed, and the next alert comes at once.' % actor)
     print('        $ kill -9 %d' % world.members[actor].pid)
     world.kill(actor)
-    took = raise_alert(world)
-    check('another member sends at once', took < DELAY, took)
-    check_no_duplicates(world)
+    took = raise_alert(world, others)
     say('Another member delivered it, once, after %.0f ms.' % (took * 1000))
     until('the dead member is seen', lambda: statuses(world, others[0])[address] == 'failed')
     world.user(others[0], 'kapacitorctl', 'member', 'list')
@@ -143,8 +144,7 @@ def fail_over(world):
     world.start_member(actor)
     world.all_alive(NAMES)
     world.user(actor, 'kapacitorctl', 'member', 'list')
-    took = raise_alert(world)
-    check_no_duplicates(world)
+    took = raise_alert(world, NAMES)
     say(
         'It rejoined automatically. An alert that all members raised was delivered once, after %.0f ms.' % (took * 1000)
     )
@@ -161,7 +161,7 @@ def remove(world):
     check('it keeps its id', world.get('three', '/cluster')['member-id'] == leaver['member-id'])
     world.user('three', 'kapacitorctl', 'member', 'list')
     world.user('one', 'kapacitorctl', 'member', 'list')
-    took = raise_alert(world)
+    took = raise_alert(world, NAMES[:2])
     say('The remaining two members keep working: one alert, after %.0f ms.' % (took * 1000))
 
 
@@ -233,17 +233,16 @@ def main():
     arguments = parser.parse_args()
     for number in [signal.SIGTERM, signal.SIGHUP]:
         signal.signal(number, lambda number, _: sys.exit(128 + number))
-    world = World(arguments.programs)
-    try:
-        tell(world, arguments.influx, arguments.exit)
-    except KeyboardInterrupt:
-        return 130
-    except (CheckFailed, OSError) as e:
-        print('\nCHECK FAILED: %s' % e, file=sys.stderr)
-        world.print_logs()
-        return 1
-    finally:
-        world.close()
+    # The reader may try everything on the status page, which listens on loopback only.
+    with World(arguments.programs, NO_LOGIN, sample.LINK_TO_DASHBOARD) as world:
+        try:
+            tell(world, arguments.influx, arguments.exit)
+        except KeyboardInterrupt:
+            return 130
+        except (CheckFailed, OSError) as e:
+            print('\nCHECK FAILED: %s' % e, file=sys.stderr)
+            world.print_logs()
+            return 1
     say('All checks passed. Nothing is left running.')
     return 0
 

@@ -16,6 +16,8 @@ HOSTS = [
     'host=db-2,dc=fra,switch=sw-03',
     'host=cache-1,dc=fra,switch=sw-04',
 ]
+DASHBOARD = 'https://grafana.example.com/d/hosts?var-host={{ index .Tags "host" }}&from={{ .From }}'
+LINK_TO_DASHBOARD = {'http': {'alert-link': DASHBOARD}}  # an option of the members
 MINUTE = 60
 HOUR = 3600
 

@@ -12,19 +12,12 @@ import urllib.parse
 
 from harness.checks import CheckFailed, check
 from harness.influxd import Influxd
-from harness.member import DEFAULT_PORTS, NO_LOGIN, Member, Ports, kapacitord, wait_until_all_are_ready
+from harness.member import DEFAULT_PORTS, Member, Ports, kapacitord, wait_until_all_are_ready
 from harness.ports import is_free
 from harness.receiver import Receiver
 
-DELAY = 2.0  # seconds: delay-per-member; short, to keep the demo quick: the default is 10
 NAMES = ['one', 'two', 'three']
 HOST = '127.0.0.1'  # macOS has no other loopback address
-DASHBOARD = 'https://grafana.example.com/d/hosts?var-host={{ index .Tags "host" }}&from={{ .From }}'
-OPTIONS = {
-    'http': {'alert-link': DASHBOARD, 'log-enabled': True},
-    'alert': {'delay-per-member': '%gs' % DELAY},
-    'logging': {'level': 'INFO'},
-}
 
 
 def choose_ports():
@@ -40,9 +33,13 @@ def choose_ports():
 
 
 class World:
-    """All running processes. `close` always stops them."""
+    """All running processes. The end of a `with` block kills them.
 
-    def __init__(self, programs):
+    `options` are those of all members.
+    """
+
+    def __init__(self, programs, *options):
+        self.options = options
         self.programs = os.path.abspath(programs)
         self.dir = tempfile.mkdtemp(prefix='kapacitor-demo-')
         self.ports = choose_ports()
@@ -58,7 +55,10 @@ class World:
         for process in self.processes():
             process.stop()
 
-    def close(self):
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
         for process in self.processes():
             process.kill()
         shutil.rmtree(self.dir, ignore_errors=True)
@@ -70,10 +70,9 @@ class World:
         self.influxd.query('CREATE DATABASE telegraf')
 
     def start_member(self, name, environment=None):
-        options = [OPTIONS, NO_LOGIN]  # the demo listens on loopback only
+        options = list(self.options)
         if self.influxd:
-            section = {'enabled': True, 'urls': [self.influxd.url], 'subscriptions-sync-interval': '1s'}
-            options.append({'influxdb': [section]})
+            options.append({'influxdb': [{'enabled': True, 'urls': [self.influxd.url]}]})
         self.members[name] = Member(
             kapacitord(self.programs),
             os.path.join(self.dir, name),

@@ -15,8 +15,6 @@ from .process import Process
 Ports = collections.namedtuple('Ports', 'gossip rpc http')
 DEFAULT_PORTS = Ports(9090, 9091, 9092)
 
-# Members with these options can add each other without an invitation.
-SHARED_KEY = {'cluster': {'keys': ['BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc=']}}
 # With these options, no request needs a login.
 NO_LOGIN = {'auth': {'anonymous': ['all']}}
 
@@ -35,15 +33,14 @@ def options_for_the_original(dir):
         'replay': {'dir': dir + '/data/replay'},
         'storage': {'boltdb': dir + '/data/kapacitor.db'},
         'task': {'dir': dir + '/data/tasks'},
-        'load': {'enabled': False, 'dir': dir + '/load'},
+        'load': {'dir': dir + '/load'},
         'reporting': {'enabled': False},
-        'stats': {'enabled': False},
     }
 
 
 class Member(Process, Server):
-    """A member that is configured, but not yet started. By default it has free ports and no
-    InfluxDB.
+    """A member that is configured, but not yet started. It has free ports and no InfluxDB, and
+    otherwise the defaults that users get.
 
     `options` are dictionaries in the shape of kapacitor.conf; later ones win. `process` is passed
     to `Process`.
@@ -60,7 +57,7 @@ class Member(Process, Server):
         defaults = {
             'hostname': host,
             'data_dir': self.data_dir,
-            'http': {'bind-address': self.address, 'log-enabled': False},
+            'http': {'bind-address': self.address},
             'rpc': {'bind-address': self.rpc_address},
             'cluster': {'bind-address': '%s:%d' % (host, self.ports.gossip)},
             'influxdb': [{'enabled': False}],
@@ -124,8 +121,8 @@ class Member(Process, Server):
         self.post_lines('/kapacitor/v1/write?' + urllib.parse.urlencode({'db': db, 'rp': rp, **parameters}), lines)
 
     def add(self, other):
-        """Adds a member that has the same key to this one's cluster."""
-        self.api('POST', '/cluster/members', {'rpc-address': other.rpc_address})
+        """Adds a standalone member to this one's cluster, with an invitation."""
+        self.api('POST', '/cluster/members', other.api('POST', '/cluster/invitation'))
 
     def metrics(self):
         """Series -> value, and name -> sum over labels. What does not exist is 0."""
