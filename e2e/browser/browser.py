@@ -1,6 +1,4 @@
-"""Drives Debian's chromium with Playwright, saves pictures, and serves a site that is not the
-cluster's.
-"""
+"""Drives Chromium with Playwright, saves pictures, and serves a site that is not the cluster's."""
 
 import contextlib
 import http.client
@@ -11,7 +9,8 @@ import threading
 import urllib.parse
 
 from PIL import Image
-from playwright.sync_api import sync_playwright
+
+from harness.checks import DEADLINE
 
 PHONE = {'width': 390, 'height': 760}
 DESKTOP = {'width': 1000, 'height': 700}
@@ -20,25 +19,16 @@ PICTURES = 'docs/pictures' if os.environ.get('UPDATE') else 'target/pictures'
 
 
 class Browser:
-    def __enter__(self):
-        self.playwright = sync_playwright().start()
-        # Only loopback addresses resolve.
-        self.chromium = self.playwright.chromium.launch(
-            executable_path='/usr/bin/chromium',
-            args=['--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*'],
-        )
+    def __init__(self, chromium):
+        self.chromium = chromium
         self.complaints = []  # errors of scripts, violations of the content security policy, dialogs
-        return self
-
-    def __exit__(self, *_):
-        self.chromium.close()
-        self.playwright.stop()
 
     def open(self, url, viewport=DESKTOP, **options):
         """Opens a page in a new profile. The options are those of Playwright's `new_context`."""
         is_phone = viewport['width'] < 500
         defaults = {'timezone_id': ZONE, 'is_mobile': is_phone, 'has_touch': is_phone, 'device_scale_factor': 1.5}
         page = self.chromium.new_context(viewport=viewport, **{**defaults, **options}).new_page()
+        page.set_default_timeout(1000 * DEADLINE)
         page.on('console', self.note_error)
         page.on('pageerror', lambda error: self.complaints.append(str(error)))
         page.on('dialog', self.refuse_dialog)
@@ -56,7 +46,6 @@ class Browser:
     def close_pages(self):
         for context in self.chromium.contexts:
             context.close()
-        self.complaints.clear()
 
     def picture(self, page, name):
         """Saves the visible part of a page, with a palette to keep the file small."""

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Tests the status page in Debian's chromium, against a cluster of three. Installs the browser and
-# its driver first.
-#   run.sh PROGRAMS [TEST…]    PROGRAMS: the directory of kapacitord, kapacitor and kapacitorctl
+# Tests the status page in the Chromium on PATH. Installs pytest and the browser's driver first.
+#   run.sh PROGRAMS [FILTER]
+#     PROGRAMS    the directory of kapacitord, kapacitor and kapacitorctl
+#     FILTER      a part of the names of tests, or an expression for pytest's -k
 # Pictures go to target/pictures or, with UPDATE=1, to docs/pictures.
 set -euo pipefail
-programs=$(realpath "$1")
+programs=$(realpath "${1:?usage: run.sh PROGRAMS [FILTER]}")
 cd "$(dirname "$0")/../.."
-e2e/install/packages.sh --browser
 e2e/install/python_tools.sh browser
-PYTHONPATH=e2e/demo exec target/browser/bin/python e2e/browser/page.py "$programs" "${@:2}"
+exec target/browser/bin/pytest e2e/browser --programs="$programs" -k "${2-}"

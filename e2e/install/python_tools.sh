@@ -3,22 +3,25 @@
 # installed.
 #   python_tools.sh SET
 #     agents      what the Python agents of docs/udf.md import
-#     browser     the driver and the checks for the tests of the status page
+#     browser     pytest, the driver and the checks for the tests of the status page
 #     checkers    the checkers for rendered charts
+#     containers  pytest, for the tests of the images
 #     ruff        the formatter and linter of Python
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 options=(--quiet --disable-pip-version-check)
+pytest=pytest==9.2.0
 case ${1-} in
 agents) wanted=(protobuf==7.37.1 grpcio-tools==1.86.0) ;;
-browser) wanted=(playwright==1.66.1 axe-playwright-python==0.1.8 pillow==13.0.0) ;;
+browser) wanted=("$pytest" playwright==1.66.1 axe-playwright-python==0.1.8 pillow==13.0.0) ;;
 checkers)
     wanted=(kubernetes-validate==1.37.0 checkov==3.3.30)
     options+=(--no-compile) # most of their modules are never imported
     ;;
+containers) wanted=("$pytest" pytest-xdist==3.9.0) ;;
 ruff) wanted=(ruff==0.17.8) ;;
 *)
-    echo "invalid set '${1-}': expected agents, browser, checkers or ruff" >&2
+    echo "invalid set '${1-}': expected agents, browser, checkers, containers or ruff" >&2
     exit 1
     ;;
 esac

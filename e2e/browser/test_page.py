@@ -1,32 +1,26 @@
-"""Tests the status page in chromium, against a cluster of three with the demo's sample data. Start
-it with run.sh.
-
-page.py PROGRAMS [WORD…]      runs the tests whose names contain one of the words, or all
+"""Tests the status page, against a cluster of three with the demo's sample data.
 
 The tests share one cluster and run in order. Those that change what the others see come last.
-Those of preview.py follow, with a member of their own.
 """
 
 import datetime
 import json
 import os
 import re
-import signal
-import sys
 import time
-import traceback
 import urllib.error
 import urllib.parse
 import urllib.request
 import zoneinfo
 
+import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import expect
 
-import preview
 import sample
-from browser import DESKTOP, PHONE, ZONE, Browser, other_site
-from harness.checks import check, until
+from browser import DESKTOP, PHONE, ZONE, other_site
+from harness.checks import until
+from harness.member import NO_LOGIN
 from harness.socket_receivers import MailReceiver
 from world import NAMES, World
 
@@ -46,11 +40,27 @@ VIEWS = [
     'ui/handlers',
     'ui/members',
 ]
-TESTS = []
 
 
-def test(function):
-    TESTS.append(function)
+@pytest.fixture(scope='module')
+def world(programs):
+    # Previews, tests of handlers and ending alerts would need a login. The last test is about that.
+    with World(programs, NO_LOGIN, sample.LINK_TO_DASHBOARD) as world:
+        prepare(world)
+        yield world
+
+
+def prepare(world):
+    for name in NAMES:
+        world.start_member(name)
+    for name in NAMES[1:]:
+        world.add_member(name)
+    world.all_alive(NAMES)
+    sample.define(world)
+    world.write(sample.last_day(time.time()))
+    world.write(sample.switch_failure(time.time()))
+    for name in NAMES:
+        until('member %s has the problem' % name, lambda: world.get(name, '/problems')['problems'])
 
 
 def is_on_first_screen(locator):
@@ -75,8 +85,7 @@ def post(url, fields, headers=None):
         return error.code
 
 
-@test
-def the_first_screen_of_a_phone_names_the_failed_switch(world, browser):
+def test_the_first_screen_of_a_phone_names_the_failed_switch(world, browser):
     page = browser.open(world.page('one'), PHONE)
     expect(page.get_by_role('heading', level=1)).to_have_text(sample.HEADLINE)
     is_on_first_screen(page.get_by_text('300 alerts share switch=sw-07'))
@@ -86,7 +95,7 @@ def the_first_screen_of_a_phone_names_the_failed_switch(world, browser):
     is_on_first_screen(group)
     is_on_first_screen(page.get_by_role('link', name='CPU of db-1'))
     height = page.evaluate('document.documentElement.scrollHeight')
-    check('the whole page is about one screen', height < 1.2 * PHONE['height'], height)
+    assert height < 1.2 * PHONE['height'], 'the whole page is about one screen'
     browser.picture(page, 'alerts-phone')
     for tab, text in [('Members', '3 of 3 up'), ('Tasks', 'FAILING')]:
         page.goto(world.page('one'))
@@ -96,8 +105,7 @@ def the_first_screen_of_a_phone_names_the_failed_switch(world, browser):
     browser.picture(browser.open(world.page('two'), {**DESKTOP, 'height': 620}), 'alerts')
 
 
-@test
-def groups_and_filters_are_in_the_address(world, browser):
+def test_groups_and_filters_are_in_the_address(world, browser):
     page = browser.open(world.page('two'))
     page.locator('.group summary').first.click()
     page.get_by_role('link', name='Select all 300 alerts').click()
@@ -115,8 +123,7 @@ def groups_and_filters_are_in_the_address(world, browser):
         expect(page.locator('.row')).to_have_count(len(rows))
 
 
-@test
-def an_alert_shows_its_day_its_values_its_notifications_and_its_dashboard(world, browser):
+def test_an_alert_shows_its_day_its_values_its_notifications_and_its_dashboard(world, browser):
     for name in NAMES:  # Only one of them has sent it.
         page = browser.open(world.page(name), {**DESKTOP, 'height': 830})
         page.get_by_role('link', name='CPU of db-1').click()
@@ -128,9 +135,9 @@ def an_alert_shows_its_day_its_values_its_notifications_and_its_dashboard(world,
     expect(page.locator('.strip .critical')).to_have_count(2)
     expect(page.locator('.strip .warning')).to_have_count(3)
     start = float(page.locator('.strip .critical').first.get_attribute('x').rstrip('%'))
-    check('the first critical spell began about 18 hours ago', 24 < start < 27, start)
+    assert 24 < start < 27, 'the first critical spell began about 18 hours ago'
     expect(page.get_by_role('img', name=re.compile(r'usage: 60 values between 8\d.* and 9\d'))).to_be_visible()
-    check('the line has 60 points', len(page.locator('polyline').get_attribute('points').split()) == 60)
+    assert len(page.locator('polyline').get_attribute('points').split()) == 60, 'the line has 60 points'
     expect(page.locator('.threshold')).to_have_count(2)
     expect(page.get_by_text('CRITICAL if "usage" > 90.0')).to_be_visible()
     expect(page.get_by_role('link', name='Dashboard')).to_have_attribute(
@@ -142,8 +149,7 @@ def an_alert_shows_its_day_its_values_its_notifications_and_its_dashboard(world,
     )
 
 
-@test
-def a_task_is_a_graph_in_which_the_failing_node_stands_out(world, browser):
+def test_a_task_is_a_graph_in_which_the_failing_node_stands_out(world, browser):
     page = browser.open(world.page('one') + 'ui/tasks', {**DESKTOP, 'height': 810})
     expect(page.locator('.row').filter(has_text='ping').get_by_role('link', name='300 CRITICAL')).to_be_visible()
     page.get_by_role('link', name='requests').click()
@@ -158,15 +164,14 @@ def a_task_is_a_graph_in_which_the_failing_node_stands_out(world, browser):
     ]:
         card = page.locator('section').filter(has=page.get_by_role('heading', name=heading))
         expect(card).to_contain_text(text)
-        check(heading + ' is beside the graph', card.bounding_box()['x'] > graph['x'] + graph['width'])
+        assert card.bounding_box()['x'] > graph['x'] + graph['width'], heading + ' is beside the graph'
     browser.picture(page, 'task')
     before = int(re.search(r'sends (\d+) to from1', page.locator('#node-stream0').get_attribute('aria-label')).group(1))
     world.write(['requests status=200i,seconds=1'])
     expect(page.locator('#node-stream0')).to_have_attribute('aria-label', re.compile('sends %d to' % (before + 1)))
 
 
-@test
-def every_view_is_accessible_and_small_in_both_themes(world, browser):
+def test_every_view_is_accessible_and_small_in_both_themes(world, browser):
     backgrounds = set()
     for viewport, theme in [({**PHONE, 'width': 340}, 'light'), (DESKTOP, 'dark')]:
         page = browser.open(world.page('one'), viewport, color_scheme=theme)
@@ -175,26 +180,20 @@ def every_view_is_accessible_and_small_in_both_themes(world, browser):
             loaded = page.evaluate(
                 'performance.getEntries().filter(e => e.initiatorType).map(e => [e.name, e.decodedBodySize])'
             )
-            check(
-                view + ' loads only from its member',
-                all(url.startswith(world.page('one')) for url, _ in loaded),
-                loaded,
-            )
-            check(view + ' is at most 100 KB', 10_000 < sum(dict(loaded).values()) <= 100_000, loaded)
+            foreign = [url for url, _ in loaded if not url.startswith(world.page('one'))]
+            assert not foreign, view + ' loads only from its member'
+            assert 10_000 < sum(dict(loaded).values()) <= 100_000, view + ' is at most 100 KB'
             page.evaluate('document.querySelectorAll("details").forEach(details => details.open = true)')
-            check(view + ' fits the width', page.evaluate('document.documentElement.scrollWidth') <= viewport['width'])
+            assert page.evaluate('document.documentElement.scrollWidth') <= viewport['width'], view + ' fits the width'
             # The rows of a long list are all alike.
             page.evaluate('document.querySelectorAll(".row:nth-child(n+6)").forEach(row => row.remove())')
             results = Axe().run(page)
-            check(
-                'axe finds nothing in %s, %s' % (view, theme), results.violations_count == 0, results.generate_report()
-            )
+            assert results.violations_count == 0, '%s, %s: %s' % (view, theme, results.generate_report())
         backgrounds.add(page.evaluate('getComputedStyle(document.body).backgroundColor'))
-    check('the themes differ', len(backgrounds) == 2, backgrounds)
+    assert len(backgrounds) == 2, 'the themes differ'
 
 
-@test
-def times_are_in_the_readers_zone_and_reading_needs_no_javascript(world, browser):
+def test_times_are_in_the_readers_zone_and_reading_needs_no_javascript(world, browser):
     for options, zone in [
         ({}, ZONE),
         ({'timezone_id': 'Asia/Kathmandu'}, 'Asia/Kathmandu'),
@@ -214,21 +213,19 @@ def times_are_in_the_readers_zone_and_reading_needs_no_javascript(world, browser
     expect(page.locator('.row .title')).to_have_text([re.compile('Disk of web-3')])
 
 
-@test
-def a_flood_becomes_one_message(world, browser):
+def test_a_flood_becomes_one_message(world, browser):
     until('the message arrives', lambda: sample.flood_messages(world))
     for name in NAMES:
         until('member %s has nothing left to send' % name, lambda: world.metric(name, 'kapacitor_alert_pending') == 0)
     messages = sample.flood_messages(world)
-    check('one message lists each host', [len(message['alerts']) for message in messages] == [300], len(messages))
+    assert [len(message['alerts']) for message in messages] == [300], 'one message lists each host'
     page = browser.open(world.page('two') + 'ui/alert?topic=hosts&id=ping/app-001')
     expect(page.locator('#events')).to_contain_text('in the message ' + sample.FLOOD_ID)
-    check('no single alert was sent', not deliveries(world, 'ping/app-001'))
+    assert not deliveries(world, 'ping/app-001'), 'no single alert was sent'
     expect(browser.open(world.page('one')).get_by_role('heading', level=1)).to_have_text(sample.HEADLINE)
 
 
-@test
-def a_mail_about_the_flood_leads_to_an_alert_or_to_all_and_one_tap_acknowledges_them(world, browser):
+def test_a_mail_about_the_flood_leads_to_an_alert_or_to_all_and_one_tap_acknowledges_them(world, browser):
     mails = MailReceiver()
     settings = {'enabled': True, 'host': '127.0.0.1', 'port': mails.port, 'from': 'kapacitor@example.com'}
     world.members['one'].api('POST', '/config/smtp/', {'set': settings})
@@ -237,7 +234,7 @@ def a_mail_about_the_flood_leads_to_an_alert_or_to_all_and_one_tap_acknowledges_
     world.members['one'].define_handler('hosts', handler)
     until('the mail arrives', lambda: mails.messages)
     mail = mails.messages[0]
-    check('its subject', mail['subject'] == 'CRITICAL: 300 alerts for switch=sw-07', mail['subject'])
+    assert mail['subject'] == 'CRITICAL: 300 alerts for switch=sw-07', 'its subject'
     page = browser.open('about:blank', {'width': 680, 'height': 580})
     page.set_content(mail['body'])
     browser.picture(page, 'mail')
@@ -267,8 +264,7 @@ def a_mail_about_the_flood_leads_to_an_alert_or_to_all_and_one_tap_acknowledges_
     expect(button).to_be_visible()
 
 
-@test
-def the_handlers_show_their_last_results_and_send_a_test(world, browser):
+def test_the_handlers_show_their_last_results_and_send_a_test(world, browser):
     page = browser.open(world.page('two') + 'ui/alerts', PHONE)
     page.get_by_role('link', name='Handlers').tap()
     pager = page.locator('.row').filter(has_text='hosts/pager')
@@ -276,16 +272,15 @@ def the_handlers_show_their_last_results_and_send_a_test(world, browser):
     browser.picture(page, 'handlers-phone')
     page.get_by_role('button', name='Send a test with hosts/pager').tap()
     expect(page.locator('#result')).to_contain_text('The receiver has taken')
-    check('the receiver has the test and its end', len(deliveries(world, 'kapacitor-test')) == 2)
+    assert len(deliveries(world, 'kapacitor-test')) == 2, 'the receiver has the test and its end'
 
 
-@test
-def two_clicks_silence_a_group_on_all_members(world, browser):
+def test_two_clicks_silence_a_group_on_all_members(world, browser):
     page = browser.open(world.page('two'), PHONE, color_scheme='dark')
     page.get_by_role('link', name='Silence switch=sw-07').tap()
     is_on_first_screen(page.get_by_role('heading', name='Will be silenced 300 CRITICAL'))
     is_on_first_screen(page.get_by_role('link', name='app-001 is unreachable'))
-    check('the first click changes nothing', not silences(world, 'two'))
+    assert not silences(world, 'two'), 'the first click changes nothing'
     browser.picture(page, 'silence-phone')
     page.get_by_role('button', name='Silence 300 alerts').tap()
     expect(page.locator('.row')).to_contain_text(
@@ -302,8 +297,7 @@ def two_clicks_silence_a_group_on_all_members(world, browser):
     expect(browser.open(world.page('one')).get_by_role('heading', level=1)).to_have_text(sample.HEADLINE)
 
 
-@test
-def a_silence_can_begin_later_and_recur(world, browser):
+def test_a_silence_can_begin_later_and_recur(world, browser):
     page = browser.open(world.page('one') + 'ui/new-silence?task=backup', PHONE)
     page.get_by_text('Begin later, or repeat').tap()
     page.get_by_label('Begins in, or at').fill('2h')
@@ -316,8 +310,7 @@ def a_silence_can_begin_later_and_recur(world, browser):
     expect(row).to_contain_text('ENDED')
 
 
-@test
-def the_keyboard_silences_one_alert_and_its_receivers_get_nothing(world, browser):
+def test_the_keyboard_silences_one_alert_and_its_receivers_get_nothing(world, browser):
     page = browser.open(world.page('one'))
 
     def tab_to(locator):
@@ -325,7 +318,7 @@ def the_keyboard_silences_one_alert_and_its_receivers_get_nothing(world, browser
             page.keyboard.press('Tab')
             if locator.evaluate('element => element === document.activeElement'):
                 return expect(locator).to_have_css('outline-style', 'solid')
-        check('the Tab key reaches it', False, locator)
+        pytest.fail('the Tab key does not reach %s' % locator)
 
     group = page.locator('.group summary').first
     tab_to(group)
@@ -349,11 +342,10 @@ def the_keyboard_silences_one_alert_and_its_receivers_get_nothing(world, browser
     page.goto(world.page('three') + DB_1)
     expect(page.locator('#silenced')).to_contain_text('Rebuilding an index')
     expect(page.locator('#events > li').first).to_contain_text('chat not sent: silenced')
-    check('the silenced alert is not sent', len(deliveries(world, 'cpu/db-1')) == sent)
+    assert len(deliveries(world, 'cpu/db-1')) == sent, 'the silenced alert is not sent'
 
 
-@test
-def hostile_texts_stay_text(world, browser):
+def test_hostile_texts_stay_text(world, browser):
     attack = '"><img/src=x/onerror=alert(1)></svg></title><script>alert(2)</script>'
     field, tag = '<i/id=injected>', '"><img>'
     script = """// %s
@@ -381,8 +373,8 @@ def hostile_texts_stay_text(world, browser):
     def is_harmless():
         expect(page.get_by_role('main')).to_contain_text('<script>' if 'task?' in page.url else 'onerror')
         expect(page.locator('main img, main script, #injected, a[href^=javascript]')).to_have_count(0)
-        check('long texts are cut', len(page.content()) < 60_000, len(page.content()))
-        check('the page fits the width', page.evaluate('document.documentElement.scrollWidth') <= DESKTOP['width'])
+        assert len(page.content()) < 60_000, 'long texts are cut'
+        assert page.evaluate('document.documentElement.scrollWidth') <= DESKTOP['width'], 'the page fits the width'
 
     expect(page.locator('.group summary')).to_contain_text('3 CRITICAL')
     is_harmless()
@@ -395,11 +387,8 @@ def hostile_texts_stay_text(world, browser):
         page.goto(world.page('one') + 'ui/alert?' + urllib.parse.urlencode({'topic': 'evil', 'id': host}))
         is_harmless()
         link = page.get_by_role('link', name='Dashboard').get_attribute('href')
-        check(
-            'the tag stays one parameter',
-            urllib.parse.parse_qs(urllib.parse.urlsplit(link).query)['var-host'] == [host],
-            link,
-        )
+        parameters = urllib.parse.parse_qs(urllib.parse.urlsplit(link).query)
+        assert parameters['var-host'] == [host], 'the tag stays one parameter'
     page.goto(world.page('one') + 'ui/task?id=evil')
     is_harmless()
     page.goto(world.page('one') + '?task=evil&state=silenced&group=none')
@@ -410,17 +399,12 @@ def hostile_texts_stay_text(world, browser):
     # Even if markup got through, the content security policy would not let it run.
     page.evaluate("""() => { const script = document.createElement("script");
                              script.textContent = "window.ran = true"; document.body.append(script); }""")
-    check('an inline script does not run', not page.evaluate('window.ran'))
+    assert not page.evaluate('window.ran'), 'an inline script does not run'
     until('the browser reports it', lambda: page.wait_for_timeout(10) or browser.complaints)
-    check(
-        'and nothing else',
-        'Content Security Policy' in browser.complaints.pop() and not browser.complaints,
-        browser.complaints,
-    )
+    assert 'Content Security Policy' in browser.complaints.pop() and not browser.complaints, 'and nothing else'
 
 
-@test
-def other_sites_can_link_but_not_submit_fetch_or_frame(world, browser):
+def test_other_sites_can_link_but_not_submit_fetch_or_frame(world, browser):
     member = world.page('one')
     before = silences(world, 'one')
     token = browser.open(member + 'ui/new-silence?task=cpu').locator('[name=token]').get_attribute('value')
@@ -435,11 +419,11 @@ def other_sites_can_link_but_not_submit_fetch_or_frame(world, browser):
                 'src => document.body.append(Object.assign(document.createElement("iframe"), {src}))',
                 member + 'ui/alerts',
             )
-        check('a frame is refused', framed.value.status == 403, framed.value.status)
+        assert framed.value.status == 403, 'a frame is refused'
         fetched = page.evaluate(
             'url => fetch(url, {mode: "no-cors"}).then(() => true, () => false)', member + 'ui/alerts'
         )
-        check('a fetch is refused', not fetched)
+        assert not fetched, 'a fetch is refused'
         page.get_by_role('button').click()  # even with a stolen token
         expect(page.get_by_role('heading')).to_have_text('Forbidden')
         page.goto(site)
@@ -452,12 +436,12 @@ def other_sites_can_link_but_not_submit_fetch_or_frame(world, browser):
             ({'task': ''}, 400),
             ({'comment': 'x' * 100_000}, 413),
         ]:
-            check('%.40s is refused' % change, post(member + 'ui/new-silence', {**fields, **change}) == status)
-        check('ending needs the token', post(member + 'ui/end-silence', {'id': 'any'}) == 403)
-        check('no silence was made', silences(world, 'one') == before)
+            assert post(member + 'ui/new-silence', {**fields, **change}) == status, '%.40s is refused' % change
+        assert post(member + 'ui/end-silence', {'id': 'any'}) == 403, 'ending needs the token'
+        assert silences(world, 'one') == before, 'no silence was made'
         browser.complaints.clear()
         # Behind a load balancer, another member may get the form.
-        check('another member accepts the token', post(world.page('two') + 'ui/new-silence', fields) == 200)
+        assert post(world.page('two') + 'ui/new-silence', fields) == 200, 'another member accepts the token'
         page.goto(site + 'kapacitor/')
         page.get_by_role('link', name='Silence switch=sw-07').click()
         page.get_by_role('button', name='Silence 300 alerts').click()
@@ -467,8 +451,7 @@ def other_sites_can_link_but_not_submit_fetch_or_frame(world, browser):
         page.close()
 
 
-@test
-def a_stopped_member_is_noticed_and_logins_are_those_of_the_api(world, browser):
+def test_a_stopped_member_is_noticed_and_logins_are_those_of_the_api(world, browser):
     own = browser.open(world.page('three'))
     other = browser.open(world.page('one') + 'ui/members')
     world.kill('three')
@@ -495,71 +478,15 @@ def a_stopped_member_is_noticed_and_logins_are_those_of_the_api(world, browser):
     )
     for user, password, status in [('ann', 'wrong', 401), ('telegraf', 'secret', 403), ('ann', 'secret', 200)]:
         page = browser.open('about:blank', http_credentials={'username': user, 'password': password})
-        check('%s gets %d' % (user, status), page.goto(world.page('three') + 'ui/alerts').status == status)
+        assert page.goto(world.page('three') + 'ui/alerts').status == status, '%s gets %d' % (user, status)
         if status != 200:
             response = page.request.post(world.page('three') + 'ui/new-silence', form={'task': 'x', 'for': '1h'})
-            check('%s cannot silence' % user, response.status == status, response.status)
+            assert response.status == status, '%s cannot silence' % user
     # No point has arrived since the restart, yet the member knows the tags of its alerts.
     page.get_by_role('link', name='Silence switch=sw-07').click()
     token = page.locator('[name=token]').get_attribute('value')
-    check(
-        "ann's token is hers alone",
-        post(world.page('one') + 'ui/new-silence', {'token': token, 'task': 'x', 'for': '1h'}) == 403,
-    )
+    status = post(world.page('one') + 'ui/new-silence', {'token': token, 'task': 'x', 'for': '1h'})
+    assert status == 403, "ann's token is hers alone"
     page.get_by_role('button', name='Silence 300 alerts').click()
     expect(page.locator('.row').first).to_contain_text(re.compile('switch=sw-07.*by ann'))
     browser.complaints.clear()
-
-
-def prepare(world):
-    for name in NAMES:
-        world.start_member(name)
-    for name in NAMES[1:]:
-        world.add_member(name)
-    world.all_alive(NAMES)
-    sample.define(world)
-    world.write(sample.last_day(time.time()))
-    world.write(sample.switch_failure(time.time()))
-    for name in NAMES:
-        until('member %s has the problem' % name, lambda: world.get(name, '/problems')['problems'])
-
-
-def run_suite(set_up, tests):
-    """Returns the number of tests that fail."""
-    world = World(sys.argv[1])
-    failed = 0
-    try:
-        with Browser() as browser:
-            set_up(world)
-            for run in tests:
-                start = time.time()
-                try:
-                    run(world, browser)
-                    check('the browser reports no errors', not browser.complaints, browser.complaints)
-                    outcome = 'ok'
-                except Exception:
-                    traceback.print_exc(limit=3)
-                    outcome = 'FAILED'
-                    failed += 1
-                browser.close_pages()
-                print('%s: %s, %.1f s' % (run.__name__, outcome, time.time() - start), flush=True)
-    finally:
-        world.close()
-    return failed
-
-
-def main():
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    expect.set_options(timeout=45_000)
-    total = failed = 0
-    for set_up, suite in [(prepare, TESTS), (preview.prepare, preview.TESTS)]:
-        tests = [run for run in suite if any(word in run.__name__ for word in sys.argv[2:] or [''])]
-        if tests:
-            total += len(tests)
-            failed += run_suite(set_up, tests)
-    print('%d passed, %d failed' % (total - failed, failed))
-    return 1 if failed or not total else 0
-
-
-if __name__ == '__main__':
-    sys.exit(main())

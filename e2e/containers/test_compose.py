@@ -14,7 +14,7 @@ import time
 import tomllib
 import urllib.parse
 
-from harness.checks import check, until, until_equal
+from harness.checks import until, until_equal
 from harness.kubernetes import ROOT, RUN, run
 from namespace import IMAGE, POLL
 
@@ -116,14 +116,14 @@ class Telegraf:
         influxdb.post_lines('/write?db=' + database, '%s expiry=%di' % (self.series, self.expires - time.time()))
 
 
-def the_file_binds_to_localhost_and_builds_with_our_rust(_):
+def test_the_file_binds_to_localhost_and_builds_with_our_rust():
     addresses = {port.get('host_ip') for service in read_services().values() for port in service.get('ports', [])}
-    check('all ports are bound to localhost', addresses == {'127.0.0.1'}, addresses)
+    assert addresses == {'127.0.0.1'}, 'all ports are bound to localhost'
     version = tomllib.loads((ROOT / 'rust-toolchain.toml').read_text())['toolchain']['channel']
-    check('the Dockerfile names Rust ' + version, '/rust:%s-' % version in (ROOT / 'Dockerfile').read_text())
+    assert '/rust:%s-' % version in (ROOT / 'Dockerfile').read_text(), 'the Dockerfile names Rust ' + version
 
 
-def the_site_forms_a_cluster_and_shows_an_alert(namespace):
+def test_the_site_forms_a_cluster_and_shows_an_alert(namespace):
     site = Site(namespace)
     deadline = time.monotonic() + ALERT_WITHIN
     site.up()
@@ -138,4 +138,4 @@ def the_site_forms_a_cluster_and_shows_an_alert(namespace):
     cluster = site.await_cluster()
     site.down()
     site.up()
-    check('it is the same cluster after a restart', site.await_cluster() == cluster)
+    assert site.await_cluster() == cluster, 'it is the same cluster after a restart'

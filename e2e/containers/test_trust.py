@@ -3,7 +3,7 @@
 import json
 import ssl
 
-from harness.checks import DEADLINE, check, until
+from harness.checks import DEADLINE, until
 from harness.influxd import Influxd
 from harness.kubernetes import NODE_IP, run
 from harness.receiver import Receiver, Reply
@@ -58,10 +58,10 @@ class Host:
 def check_public_root(pod, public, expected):
     pod.alert('public', ".crit(lambda: TRUE).post('%s')" % public.url)
     line = pod.log_line('failed to deliver', 'public', 'certificate')
-    check('%s reports %s' % (pod.name, expected), expected in line, line)
+    assert expected in line, '%s reports %s' % (pod.name, expected)
 
 
-def the_guide_reaches_slack_and_influxdb_behind_a_private_ca(namespace):
+def test_the_guide_reaches_slack_and_influxdb_behind_a_private_ca(namespace):
     kubectl = namespace.kubectl
     company = Host(namespace, 'company', '/CN=Company CA')
     public = Host(namespace, 'public', PUBLIC_ROOT)
@@ -92,10 +92,10 @@ def the_guide_reaches_slack_and_influxdb_behind_a_private_ca(namespace):
 
         until('the members subscribe', lambda: len(influxd.subscriptions('telegraf')) == 3, interval=POLL)
         kubectl('delete', 'kc/demo', '--timeout=%ds' % DEADLINE)
-        check('the operator trusts the CA, too', not influxd.subscriptions('telegraf'))
+        assert not influxd.subscriptions('telegraf'), 'the operator trusts the CA, too'
 
 
-def a_mounted_certificate_adds_to_the_public_roots_and_a_bundle_replaces_them(namespace):
+def test_a_mounted_certificate_adds_to_the_public_roots_and_a_bundle_replaces_them(namespace):
     company = Host(namespace, 'company', '/CN=Company CA')
     public = Host(namespace, 'public', PUBLIC_ROOT)
     check_public_root(namespace.run('plain'), public, KNOWN)
@@ -106,7 +106,7 @@ def a_mounted_certificate_adds_to_the_public_roots_and_a_bundle_replaces_them(na
         check_public_root(pod, public, expected)
 
 
-def a_certificate_that_cannot_be_read_is_named(namespace):
+def test_a_certificate_that_cannot_be_read_is_named(namespace):
     private = namespace.folder / 'ca.crt'
     private.touch(mode=0o600)
     pod = namespace.run('member', mounts=[(private, '/etc/ssl/certs/company-ca.crt', True)])

@@ -1,17 +1,17 @@
 """What a member expects of its host, in an image that has next to nothing."""
 
-from harness.checks import check, until
+from harness.checks import until
 from harness.kubernetes import NODE_IP
 from harness.receiver import Receiver
 from namespace import POLL
 
 
-def it_works_without_options(namespace):
+def test_it_works_without_options(namespace):
     pod = namespace.run('plain')
     pod.alert('temporary', ".crit(lambda: TRUE).log('/tmp/alerts.log')")
     log = pod.file('/tmp/alerts.log')
     until('the alert is in /tmp', lambda: 'CRITICAL' in log.read_text(), interval=POLL)
-    check('the data is in /var/lib/kapacitor', pod.file('/var/lib/kapacitor/admin.token').exists())
+    assert pod.file('/var/lib/kapacitor/admin.token').exists(), 'the data is in /var/lib/kapacitor'
     pod.exec('kapacitord', 'health')
     pod.exec('kapacitorctl', 'member', 'list')
     pod.exec('kapacitor', 'backup', '/tmp/backup')
@@ -23,7 +23,7 @@ def it_works_without_options(namespace):
     bare.exec('kapacitor', 'backup', '/tmp/backup')
 
 
-def it_reads_a_mounted_configuration_and_knows_time_zones(namespace):
+def test_it_reads_a_mounted_configuration_and_knows_time_zones(namespace):
     receiver = Receiver(NODE_IP)
     namespace.name_this_machine('pager')
     config = namespace.folder / 'kapacitor.conf'

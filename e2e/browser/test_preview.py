@@ -1,7 +1,4 @@
-"""Tests the preview of a task, against one member with a real InfluxDB.
-
-page.py runs these tests.
-"""
+"""Tests the preview of a task, against one member with a real InfluxDB."""
 
 import json
 import math
@@ -10,11 +7,13 @@ import random
 import re
 import time
 
+import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import expect
 
 from browser import PHONE
-from harness.checks import check, until
+from harness.checks import until
+from world import World
 
 WIDE = {'width': 1280, 'height': 1085}
 ANN = {'username': 'ann', 'password': 'secret'}
@@ -39,11 +38,6 @@ batch
         .stateChangesOnly()
         .topic('alerts')
 """
-TESTS = []
-
-
-def test(function):
-    TESTS.append(function)
 
 
 def history(now):
@@ -62,6 +56,13 @@ def apply(world, files):
         (rules / name).parent.mkdir(parents=True, exist_ok=True)
         (rules / name).write_text(text)
     world.user('one', 'kapacitor', 'apply', str(rules), show=False)
+
+
+@pytest.fixture(scope='module')
+def world(programs):
+    with World(programs) as world:
+        prepare(world)
+        yield world
 
 
 def prepare(world):
@@ -116,11 +117,10 @@ def files_for_git(page):
 
 def check_is_accessible(page):
     results = Axe().run(page)
-    check('axe finds nothing', results.violations_count == 0, results.generate_report())
+    assert results.violations_count == 0, results.generate_report()
 
 
-@test
-def a_preview_compares_two_thresholds_as_the_command_does(world, browser):
+def test_a_preview_compares_two_thresholds_as_the_command_does(world, browser):
     page = open_preview(world, browser, 'cpu-high')
     page.get_by_label('idle', exact=True).fill('8')
     run(page)
@@ -132,15 +132,15 @@ def a_preview_compares_two_thresholds_as_the_command_does(world, browser):
     changed = page.locator('.values .plot').last
     expect(changed.locator('path')).to_have_count(4)
     starts = [round(float(band.get_attribute('x').rstrip('%')), -1) for band in changed.locator('rect').all()]
-    check('the bands begin about 14 and 3 hours ago', starts == [40, 90], starts)
+    assert starts == [40, 90], 'the bands begin about 14 and 3 hours ago'
     expect(page.locator('#sent summary')).to_have_text(['alerts/chat12 → 4', 'alerts/db-pager6 → 2'])
     said = world.user('one', 'kapacitor', 'test', 'cpu-high', '-since', '1d', '-var', 'idle=8', show=False)
-    check('the command agrees', 'alerts/chat 12 → 4, alerts/db-pager 6 → 2' in said, said)
+    assert 'alerts/chat 12 → 4, alerts/db-pager 6 → 2' in said, 'the command agrees'
     browser.picture(page, 'preview')
     page.get_by_text('alerts/db-pager').click()
     expect(page.locator('#sent [open] li').first).to_contain_text(re.compile(r'WARNING.*The CPU of db-1 is 1\d %'))
     check_is_accessible(page)
-    check("no handler's option is shown", SECRET not in page.content())
+    assert SECRET not in page.content(), "no handler's option is shown"
 
     page.get_by_label('Last week').check()
     run(page, page.get_by_label('Script').input_value().replace('.warn(', '.crit('))
@@ -154,23 +154,21 @@ def a_preview_compares_two_thresholds_as_the_command_does(world, browser):
     expect(saved.locator('.values .conditions')).to_have_text(['CRITICAL 8'])
 
 
-@test
-def a_preview_of_a_batch_task_works_on_a_phone_and_without_javascript(world, browser):
+def test_a_preview_of_a_batch_task_works_on_a_phone_and_without_javascript(world, browser):
     script = BATCH.replace('20.0', '8.0')
     for options in [{'java_script_enabled': False}, {'color_scheme': 'dark'}]:
         page = open_preview(world, browser, 'hourly', PHONE, **options)
         run(page, script)
         expect_totals(page, '6 → 2', '18 → 6')
-        check('Git gets the script', files_for_git(page) == {'tasks/hourly.tick': script}, files_for_git(page))
+        assert files_for_git(page) == {'tasks/hourly.tick': script}, 'Git gets the script'
     expect(page.locator('#totals')).to_be_in_viewport(ratio=1)
-    check('the page fits the width', page.evaluate('document.documentElement.scrollWidth') <= PHONE['width'])
+    assert page.evaluate('document.documentElement.scrollWidth') <= PHONE['width'], 'the page fits the width'
     check_is_accessible(page)
     page.get_by_role('button', name='Copy').tap()
     expect(page.get_by_text('Copied')).to_be_visible()
 
 
-@test
-def a_preview_shows_a_mistake_at_its_line(world, browser):
+def test_a_preview_shows_a_mistake_at_its_line(world, browser):
     page = open_preview(world, browser, 'hourly')
     for old, new, line, text in [
         ('.crit(', '.crti(', 8, 'did you mean crit'),
@@ -189,11 +187,10 @@ def a_preview_shows_a_mistake_at_its_line(world, browser):
     expect(page.get_by_label('hold')).to_be_focused()
 
 
-@test
-def a_preview_needs_permission_and_sends_writes_and_executes_nothing(world, browser):
+def test_a_preview_needs_permission_and_sends_writes_and_executes_nothing(world, browser):
     for method in ['GET', 'POST']:
         status = world.members['one'].ask(method, '/ui/preview?id=hourly').status
-        check('a reader is asked to log in', status == 401, status)
+        assert status == 401, 'a reader is asked to log in'
     page = open_preview(world, browser, 'hourly')
     trace = pathlib.Path(world.dir, 'trace.log')
     url = world.receiver_url
@@ -204,19 +201,18 @@ def a_preview_needs_permission_and_sends_writes_and_executes_nothing(world, brow
     expect(page.locator('#mistake')).to_contain_text('needs the permission "exec"')
     run(page, BATCH + "|sideload().source('%s').order('a').field('a', '')" % url)
     expect(page.locator('#mistake')).to_contain_text('sends no requests')
-    check('nothing is sent', not world.receiver.requests, world.receiver.requests)
-    check('nothing is executed or logged', not trace.exists())
-    check('nothing is written', 'written' not in str(world.influxd.query('SHOW DATABASES')))
+    assert not world.receiver.requests, 'nothing is sent'
+    assert not trace.exists(), 'nothing is executed or logged'
+    assert 'written' not in str(world.influxd.query('SHOW DATABASES')), 'nothing is written'
 
 
-@test
-def a_preview_shows_progress_can_be_cancelled_and_keeps_to_its_memory(world, browser):
+def test_a_preview_shows_progress_can_be_cancelled_and_keeps_to_its_memory(world, browser):
     def is_running():
         return 'preview' in world.members['one'].cpu_by_thread()
 
     page = open_preview(world, browser, 'hourly')
     start_long_preview(page)
-    check('it has a thread', is_running())
+    assert is_running(), 'it has a thread'
     page.get_by_role('button', name='Cancel').click()
     expect(page.locator('#interrupted')).to_have_text('The preview was cancelled.')
     until('its thread ends', lambda: not is_running(), 5)
@@ -225,10 +221,9 @@ def a_preview_shows_progress_can_be_cancelled_and_keeps_to_its_memory(world, bro
     expect(page.locator('#mistake')).to_contain_text('needs more memory')
 
 
-@test
-def a_preview_ends_when_its_member_stops(world, browser):
+def test_a_preview_ends_when_its_member_stops(world, browser):
     page = open_preview(world, browser, 'hourly')
     start_long_preview(page)
     world.members['one'].stop(30)
     expect(page.locator('#mistake')).to_have_text('this member is shutting down')
-    check('the store is closed', 'still in use' not in world.members['one'].output())
+    assert 'still in use' not in world.members['one'].output(), 'the store is closed'
