@@ -58,6 +58,12 @@ pub fn add(to: &Member, joiner: &Member) {
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
 }
 
+/// Adds `joiner`, which has the key already, to the cluster of `to`.
+pub fn add_by_address(to: &Member, joiner: &Member) {
+    let said = to.ctl(&["member", "add", &joiner.rpc().to_string()]);
+    assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
+}
+
 /// Waits until each of `members` lists `n` members, all alive and ready, of one cluster.
 pub fn everyone_lists(members: &[&Member], n: usize) {
     for member in members {

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use e2e::cluster::{add, all_received, cluster, cluster_of, define, everyone_lists, has_status};
+use e2e::cluster::{
+    add, add_by_address, all_received, cluster, cluster_of, define, everyone_lists, has_status,
+    prepare,
+};
 use e2e::{Behaviour, Member, Receiver, host, until};
 use serde_json::json;
 
@@ -43,10 +46,8 @@ fn three_members_find_each_other_and_list_the_same_members() {
             "{first:#?}"
         );
     }
-    for asked in [&members[0], &members[2]] {
-        let said = asked.ctl(&["member", "add", &members[1].rpc().to_string()]);
-        assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
-    }
+    add_by_address(&members[0], &members[1]);
+    add_by_address(&members[2], &members[1]);
     assert_eq!(ids(&members[0]), first, "adding again succeeds and changes nothing");
 }
 
@@ -305,10 +306,16 @@ fn a_member_whose_disk_was_lost_replaces_its_old_self() {
 
 #[test]
 fn impossible_changes_fail_with_a_clear_error() {
-    let [members, other] = [2, 2].map(|n| cluster_of(n, |member| _ = member.set_shared_key()));
+    // Two clusters with the same key.
+    let mut members = prepare(4);
+    for member in &mut members {
+        member.set_shared_key().run();
+    }
+    add_by_address(&members[0], &members[1]);
+    add_by_address(&members[2], &members[3]);
     let nobody = format!("{}:9091", host::fresh());
     let api = members[1].http().to_string();
-    let foreign = other[1].rpc().to_string();
+    let foreign = members[3].rpc().to_string();
     let unknown = "13eeefdd-41b5-453f-928e-cb9c55fd2a5d";
     for (asked, words, parts) in [
         (&members[0], ["member", "add", &nobody], &[nobody.as_str(), "failed to reach"][..]),

@@ -4,7 +4,9 @@
 
 use std::time::{Duration, Instant};
 
-use e2e::cluster::{add, all_received, all_warm, everyone_lists, holds_nothing, join, prepare};
+use e2e::cluster::{
+    add, add_by_address, all_received, all_warm, everyone_lists, holds_nothing, join, prepare,
+};
 use e2e::http::Answer;
 use e2e::program::need;
 use e2e::{Events, Member, Receiver, copies, until};
@@ -219,7 +221,7 @@ fn an_adder_and_a_joiner_may_die_at_any_step_of_the_join() {
         members[who].kill();
         members[who].disarm();
         members[who].run();
-        add(&members[0], &members[1]);
+        add_by_address(&members[0], &members[1]);
         everyone_lists(&all(&members), 2);
     }
 }
