@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use futures::future::join_all;
 use serde_json::{Value as Json, json};
 
-use crate::daemon::{Daemon, alerts_in, same, task, until};
+use crate::daemon::{Daemon, alerts_in, task};
 use crate::influxdb::Influx;
 use crate::selector::lists;
+use crate::wait::{same, until};
 
 /// Each alerts for every host. Only the query names the tag `team`: InfluxDB returns no others.
 const SHAPES: [(&str, &str); 5] = [
@@ -45,26 +47,28 @@ const HOSTS: [(&str, &str); 4] = [("a", "db"), ("b", "web"), ("c", "quiet"), ("d
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_use_sees_the_team_and_the_name_of_each_shape_of_rule() {
-    for (shape, script) in SHAPES {
-        let member = member_with_routes(shape).await;
-        raise_alerts(&member, shape, script).await;
-        let group = |team| format!("alerts/grouped:alertname={shape},team={team}");
-        let of_db = format!("tag=team=db&tag=alertname={shape}");
-        for (usage, probe, expected) in [
-            ("match", Probe::Sent("matching"), "a".to_owned()),
-            ("silence", Probe::Recorded("", "silenced"), "c".to_owned()),
-            ("inhibition", Probe::Recorded("", "inhibited"), "d".to_owned()),
-            ("group-by", Probe::Sent("grouped"), format!("{} {}", group("db"), group("web"))),
-            ("history", Probe::Recorded(&of_db, "sent"), "a".to_owned()),
-            ("acknowledgement", Probe::Acknowledge(shape), "b".to_owned()),
-        ] {
-            until(&format!("{usage} of a {shape} selects {expected}"), async || {
-                same(&probe.ids(&member).await.into_iter().collect::<Vec<_>>().join(" "), &expected)
-            })
-            .await;
-        }
-        lists(&member, &of_db, "a firing").await;
+    join_all(SHAPES.map(|(shape, script)| check_shape(shape, script))).await;
+}
+
+async fn check_shape(shape: &str, script: &str) {
+    let member = member_with_routes(shape).await;
+    raise_alerts(&member, shape, script).await;
+    let group = |team| format!("alerts/grouped:alertname={shape},team={team}");
+    let of_db = format!("tag=team=db&tag=alertname={shape}");
+    for (usage, probe, expected) in [
+        ("match", Probe::Sent("matching"), "a".to_owned()),
+        ("silence", Probe::Recorded("", "silenced"), "c".to_owned()),
+        ("inhibition", Probe::Recorded("", "inhibited"), "d".to_owned()),
+        ("group-by", Probe::Sent("grouped"), format!("{} {}", group("db"), group("web"))),
+        ("history", Probe::Recorded(&of_db, "sent"), "a".to_owned()),
+        ("acknowledgement", Probe::Acknowledge(shape), "b".to_owned()),
+    ] {
+        until(&format!("{usage} of a {shape} selects {expected}"), async || {
+            same(&probe.ids(&member).await.into_iter().collect::<Vec<_>>().join(" "), &expected)
+        })
+        .await;
     }
+    lists(&member, &of_db, "a firing").await;
 }
 
 /// A way to find out which alerts were selected.

@@ -5,9 +5,10 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use ed25519_dalek::SigningKey;
 use serde_json::{Value as Json, json};
 
-use crate::daemon::{Daemon, quoted, same, until};
+use crate::daemon::{Daemon, quoted};
 use crate::http_client::{Answer, request};
 use crate::membership_permission::{LATER, jwt};
+use crate::wait::{same, until};
 
 const USERS: &str = "
 - {name: adm, password: pw, type: admin}
@@ -39,10 +40,6 @@ async fn running(users: &str) -> Daemon {
 
 fn basic(login: &str) -> String {
     format!("Basic {}", STANDARD.encode(login))
-}
-
-fn own_token(daemon: &Daemon) -> String {
-    format!("Bearer {}", daemon.token())
 }
 
 /// A request below `/kapacitor/v1` with this `Authorization`.
@@ -127,7 +124,7 @@ async fn a_browser_is_asked_for_the_login_that_the_status_page_needs() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_token_of_the_data_directory_makes_the_first_users() {
     let mut daemon = running("").await;
-    let admin = own_token(&daemon);
+    let admin = daemon.login();
     let ann = basic("ann:sesame");
     assert_eq!(ask(&daemon, &ann, "GET", "/tasks", &Json::Null).await.status, 401);
     for (method, path, body, status, expect) in [
@@ -193,7 +190,7 @@ async fn the_token_of_the_data_directory_makes_the_first_users() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_file_of_users_is_followed_and_keeps_the_last_good_one() {
     let daemon = running(USERS).await;
-    let admin = own_token(&daemon);
+    let admin = daemon.login();
     let answer = ask(&daemon, &admin, "DELETE", "/users/adm", &Json::Null).await;
     assert_eq!(answer.status, 409);
     assert!(answer.error().contains("users-file"), "{}", answer.error());
@@ -221,10 +218,11 @@ async fn the_file_of_users_is_followed_and_keeps_the_last_good_one() {
 async fn liveness_and_readiness_need_no_authentication() {
     let daemon = running(USERS).await;
     for method in ["GET", "HEAD"] {
-        assert_eq!(daemon.ask(method, "/live", "").await.status, 204);
+        assert_eq!(daemon.ask_anonymously(method, "/live", "").await.status, 204);
     }
     for path in ["/ready", "/ready?u=adm&p=guess"] {
-        assert_eq!(daemon.get(path).await, json!({"ready": true, "state": "ready"}), "{path}");
+        let answer = daemon.ask_anonymously("GET", path, "").await.success();
+        assert_eq!(answer.json(), json!({"ready": true, "state": "ready"}), "{path}");
     }
     let text = request(daemon.http(), "GET", "/metrics?u=adm&p=pw", &[], b"").await.text();
     let counted = "kapacitor_logins_refused_total{reason=\"password\"} 1\n";
@@ -250,7 +248,7 @@ async fn admin_keys_open_everything_and_change_the_cluster_they_name() {
     let named = json!({"exp": LATER, "aud": shown["cluster-id"]});
     let named = format!("Bearer {}", jwt(&key, &named));
     for (by, status) in
-        [(named, 404), (basic("adm:pw"), 404), (own_token(&daemon), 404), (basic("a:b"), 403)]
+        [(named, 404), (basic("adm:pw"), 404), (daemon.login(), 404), (basic("a:b"), 403)]
     {
         assert_eq!(ask(&daemon, &by, "DELETE", path, &Json::Null).await.status, status, "{by}");
     }
@@ -282,7 +280,7 @@ async fn the_shared_secret_signs_for_a_user() {
 async fn members_that_ask_for_logins_find_one_another() {
     let one = running(USERS).await;
     let other = running(USERS).await;
-    let body = json!({"rpc-address": other.rpc().to_string()});
+    let body = other.ask("POST", "/cluster/invitation", "").await.success().json();
     let added = ask(&one, &basic("adm:pw"), "POST", "/cluster/members", &body).await;
     assert_eq!(added.status, 204, "{}", added.text());
     until("both see both", async || {

@@ -2,21 +2,17 @@
 
 use serde_json::{Value as Json, json};
 
-use crate::cluster::cluster_with;
-use crate::daemon::{ALERT, Daemon, MIRROR, quoted, same, until};
+use crate::cluster::cluster;
+use crate::daemon::{ALERT, Daemon, MIRROR, quoted};
 use crate::http_client::Answer;
-
-async fn as_admin(member: &Daemon, method: &str, path: &str, body: &[u8]) -> Answer {
-    let login = format!("Bearer {}", member.token());
-    member.ask_with(method, path, &[("Authorization", &login)], body).await
-}
+use crate::wait::{same, until};
 
 async fn backup(member: &Daemon) -> Vec<u8> {
-    as_admin(member, "GET", "/storage/backup", b"").await.success().body
+    member.ask("GET", "/storage/backup", "").await.success().body
 }
 
 async fn restore(member: &Daemon, backup: &[u8]) -> Answer {
-    as_admin(member, "POST", "/storage/restore", backup).await
+    member.ask_with("POST", "/storage/restore", &[("Authorization", &member.login())], backup).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -33,23 +29,21 @@ async fn a_restore_adds_what_the_cluster_lacks() {
     old.send("POST", "/silences", &silence).await;
     let backup = backup(&old).await;
 
-    let members = cluster_with(2, &[("[cluster]", "share-definitions", "true")]).await;
+    let members = cluster(2).await;
     members[0].define("edited", MIRROR).await;
     let count =
         |restored: &Json| ["added", "kept"].map(|key| restored[key].as_array().map(Vec::len));
     let restored = restore(&members[0], &backup).await.success().json();
     assert_eq!(count(&restored), [Some(5), Some(1)], "{restored}");
     for member in &members {
-        until("the task runs", async || {
-            same(&member.ask("GET", "/tasks/cpu", "").await.json()["executing"], &json!(true))
-        })
-        .await;
-        assert_eq!(member.get("/tasks/edited").await["script"], MIRROR);
-        assert_eq!(member.get("/templates/mirror").await["script"], MIRROR);
-        assert_eq!(member.handlers("cpu").await, ["file"]);
-        assert_eq!(member.get("/silences").await, old.get("/silences").await);
-        until("the setting is in effect", async || {
-            same(&member.get("/config/smtp/").await["options"]["host"], &json!("mail"))
+        until("the member has all definitions", async || {
+            let read = async |path| member.ask("GET", path, "").await.json();
+            same(&read("/tasks/cpu").await["executing"], &json!(true))?;
+            same(&read("/tasks/edited").await["script"], &json!(MIRROR))?;
+            same(&read("/templates/mirror").await["script"], &json!(MIRROR))?;
+            same(&read("/config/smtp/").await["options"]["host"], &json!("mail"))?;
+            same(&read("/silences").await, &old.get("/silences").await)?;
+            same(&member.handlers("cpu").await, &vec!["file".to_owned()])
         })
         .await;
     }
@@ -73,7 +67,7 @@ async fn definitions_from_files_and_from_a_controller_are_not_restored() {
         {"template": {"id": "managed", "revision": "1", "script": MIRROR}},
         {"handler": {"id": "managed", "topic": "cpu", "kind": "tcp", "options": {"address": "a:1"}}},
     ]});
-    as_admin(&old, "POST", "/managed", changes.to_string().as_bytes()).await.success();
+    old.send("POST", "/managed", &changes).await;
     assert_eq!(old.tasks().await, ["file", "managed"]);
     assert_eq!(old.handlers("cpu").await, ["file", "managed"]);
 

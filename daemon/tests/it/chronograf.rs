@@ -40,7 +40,6 @@ async fn prepare_with(influx: &Influx) -> Daemon {
         ("[auth]", "bcrypt-cost", "4"),
         ("[auth]", "users-file", users.as_str()),
         ("[auth]", "anonymous", "[\"write_points\"]"),
-        ("[alert]", "allow-exec", "false"),
         ("[[influxdb]]", "enabled", "true"),
         ("[[influxdb]]", "disable-subscriptions", "true"),
         ("[[influxdb]]", "compression", "\"none\""),

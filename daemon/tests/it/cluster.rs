@@ -5,51 +5,67 @@ use serde_json::{Value as Json, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::daemon::{ALERT, Daemon, alerts_in, holds_nothing, same, until};
+use crate::daemon::{
+    ALERT, Daemon, LISTENERS, Setting, WITH_KEY, alerts_in, free_address, holds_nothing,
+};
 use crate::http_client::Answer;
+use crate::wait::{in_time, same, until};
 
 /// Forms a cluster by adding members to the first one.
-async fn cluster(n: usize) -> Vec<Daemon> {
+pub(crate) async fn cluster(n: usize) -> Vec<Daemon> {
     cluster_with(n, &[]).await
 }
 
-/// The same, with extra settings for every member.
-pub(crate) async fn cluster_with(n: usize, settings: &[(&str, &str, &str)]) -> Vec<Daemon> {
+/// The same, with settings for every member.
+pub(crate) async fn cluster_with(n: usize, settings: &[Setting<'_>]) -> Vec<Daemon> {
     let mut members = Vec::new();
     for _ in 0..n {
         members.push(Daemon::with(settings).await);
     }
     for joiner in &members[1..] {
-        let answer = add(&members[0], &joiner.rpc().to_string()).await;
-        assert_eq!(answer.status, 204, "{}", answer.text());
+        add_invited(&members[0], joiner).await;
     }
     all_see(&members.iter().collect::<Vec<_>>(), n).await;
     members
 }
 
-pub(crate) async fn change(by: &Daemon, method: &str, path: &str, body: &str) -> Answer {
-    let token = format!("Bearer {}", by.token());
-    by.ask_with(method, path, &[("Authorization", &token)], body.as_bytes()).await
-}
-
+/// Adds a member that has the same key.
 pub(crate) async fn add(to: &Daemon, rpc_address: &str) -> Answer {
     let body = json!({"rpc-address": rpc_address}).to_string();
-    change(to, "POST", "/cluster/members", &body).await
+    to.ask("POST", "/cluster/members", &body).await
 }
 
 /// Creates an invitation code on a member, and returns the request that adds it.
 pub(crate) async fn invite(joiner: &Daemon) -> String {
-    change(joiner, "POST", "/cluster/invitation", "").await.success().text()
+    joiner.ask("POST", "/cluster/invitation", "").await.success().text()
 }
 
 /// Adds a member that has another key.
 pub(crate) async fn add_invited(to: &Daemon, joiner: &Daemon) {
     let request = invite(joiner).await;
-    change(to, "POST", "/cluster/members", &request).await.success();
+    add_when_reached(to, &request).await;
+}
+
+/// Repeats a request to add a member while that member is too slow to respond.
+async fn add_when_reached(to: &Daemon, request: &str) {
+    until("the member is reached", async || {
+        let answer = to.ask("POST", "/cluster/members", request).await;
+        if answer.status == 502 { Err(answer.text()) } else { Ok(answer) }
+    })
+    .await
+    .success();
+}
+
+/// Adds members that have the same key to the first one.
+pub(crate) async fn add_all(members: &[Daemon]) {
+    for joiner in &members[1..] {
+        add_when_reached(&members[0], &json!({"rpc-address": joiner.rpc()}).to_string()).await;
+    }
+    all_see(&members.iter().collect::<Vec<_>>(), members.len()).await;
 }
 
 pub(crate) async fn remove(by: &Daemon, id: &str) -> Answer {
-    change(by, "DELETE", &format!("/cluster/members/{id}"), "").await
+    by.ask("DELETE", &format!("/cluster/members/{id}"), "").await
 }
 
 /// Waits until each sees `n` members, all alive and ready, of one cluster.
@@ -66,14 +82,22 @@ pub(crate) async fn all_see(members: &[&Daemon], n: usize) {
     }
 }
 
-/// Waits until each member knows that the only task is ready on all of them. Until then, they may
-/// disagree on who comes first.
-pub(crate) async fn all_run_the_task(members: &[Daemon]) {
+/// Defines a task on the first member, and waits until it is ready on all.
+pub(crate) async fn define_on_all(members: &[Daemon], id: &str, script: &str) {
+    members[0].define(id, script).await;
+    all_run(members, id).await;
+}
+
+/// Waits until each member knows that a task is ready on all of them. Until then, they may disagree
+/// on who comes first.
+pub(crate) async fn all_run(members: &[Daemon], id: &str) {
     for member in members {
         until("the task is ready on all members", async || {
-            let runs = member.get("/cluster").await["tasks"][0]["runs"].clone();
-            let ready = runs.as_array().into_iter().flatten().filter(|run| run["warm"] == true);
-            if ready.count() == members.len() { Ok(()) } else { Err(runs.to_string()) }
+            let tasks = member.get("/cluster").await["tasks"].take();
+            let task = tasks.as_array().into_iter().flatten().find(|task| task["id"] == id);
+            let runs = task.and_then(|task| task["runs"].as_array());
+            let ready = runs.into_iter().flatten().filter(|run| run["warm"] == true);
+            if ready.count() == members.len() { Ok(()) } else { Err(tasks.to_string()) }
         })
         .await;
     }
@@ -98,7 +122,7 @@ async fn added_members_show_the_same_cluster() {
     assert_eq!(me["rpc-address"], addrs.rpc.to_string());
     assert_eq!(me["gossip-address"], addrs.gossip.to_string());
     assert_eq!(me["api-address"], addrs.http.to_string());
-    assert_eq!((&me["roles"], &me["version"]), (&json!(["worker"]), &json!(kapacitord::VERSION)));
+    assert_eq!((&me["roles"], &me["version"]), (&json!(["worker"]), &json!(host::VERSION)));
     for member in &members {
         let seen = member.get("/cluster").await;
         assert_eq!(seen["member-id"], member.handle().member().to_string());
@@ -132,14 +156,17 @@ async fn points_that_come_while_a_lone_member_gets_its_first_peer_are_all_taken(
     members[0].define("cpu", &ALERT.replace("|alert()", &post)).await;
     members[0].write("cpu,host=before value=99 1").await;
     // Joining a cluster restarts the task, which waits for the response to this request.
-    let (first, _) = listener.accept().await.expect("the request of the first point");
-    assert_eq!(add(&members[0], &members[1].rpc().to_string()).await.status, 204);
+    let (first, _) =
+        in_time("the first point is posted", listener.accept()).await.expect("a connection");
+    add_invited(&members[0], &members[1]).await;
     for n in 0..AMID {
         members[0].write(&format!("cpu,host=amid{n} value=99 2")).await;
     }
     let server = tokio::spawn(answer_all(listener, first));
+    // The first point does not count: a restart waits for its request for a limited time.
     until("every point was taken", async || {
-        same(&members[0].events("cpu").await.len(), &(1 + AMID))
+        let events = members[0].events("cpu").await;
+        same(&events.keys().filter(|id| id.starts_with("amid")).count(), &AMID)
     })
     .await;
     server.abort();
@@ -147,14 +174,13 @@ async fn points_that_come_while_a_lone_member_gets_its_first_peer_are_all_taken(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn failures_to_add_or_remove_a_member_are_explained() {
-    let members = cluster(2).await;
-    let other = Daemon::start().await;
-    let another = Daemon::start().await;
-    assert_eq!(add(&other, &another.rpc().to_string()).await.status, 204);
-    let free =
-        std::net::TcpListener::bind("127.0.0.1:0").and_then(|l| l.local_addr()).expect("one");
+    let members = [Daemon::with(&[WITH_KEY]).await, Daemon::with(&[WITH_KEY]).await];
+    let others = [Daemon::with(&[WITH_KEY]).await, Daemon::with(&[WITH_KEY]).await];
+    add_all(&members).await;
+    add_all(&others).await;
+    let other = &others[0];
     for (address, status, part) in [
-        (free.to_string(), 502, "failed to reach a member at"),
+        (free_address().to_string(), 502, "failed to reach a member at"),
         (members[1].http().to_string(), 400, "is not the RPC address of a member"),
         (other.rpc().to_string(), 400, "is already in another cluster"),
         (members[0].rpc().to_string(), 400, "failed to add the member at"),
@@ -168,7 +194,7 @@ async fn failures_to_add_or_remove_a_member_are_explained() {
     let alone = Daemon::start().await;
     let answer = remove(&alone, &alone.handle().member().to_string()).await;
     assert_eq!(answer.status, 409, "the last member: {}", answer.text());
-    let answer = change(&members[0], "POST", "/cluster/members", "{}").await;
+    let answer = members[0].ask("POST", "/cluster/members", "{}").await;
     assert_eq!(answer.status, 400);
     all_see(&members.iter().collect::<Vec<_>>(), 2).await;
 }
@@ -195,8 +221,8 @@ async fn an_alert_raised_by_all_members_is_delivered_once_and_shown_by_all() {
     let members = cluster(3).await;
     let file = members[0].path("alerts");
     members[0].define_log_handler("cpu", "h", &file).await;
+    define_on_all(&members, "t", ALERT).await;
     for member in &members {
-        member.define("t", ALERT).await;
         until("the handler is here", async || same(&member.handlers("cpu").await.len(), &1)).await;
     }
     for second in 1..=20 {
@@ -228,7 +254,6 @@ async fn a_removed_member_is_alone_again_and_saves_the_handlers() {
     let spec = json!({"id": "h", "kind": "post", "options": {"url": "http://127.0.0.1:9/"}});
     members[0].send("POST", "/alerts/topics/cpu/handlers", &spec).await;
     until("the handler is there", async || same(&members[2].handlers("cpu").await.len(), &1)).await;
-    members[2].define("t", ALERT).await;
     let before = members[0].get("/cluster").await["cluster-id"].clone();
     let answer = remove(&members[0], &members[2].handle().member().to_string()).await;
     assert_eq!(answer.status, 204, "{}", answer.text());
@@ -241,14 +266,12 @@ async fn a_removed_member_is_alone_again_and_saves_the_handlers() {
     assert_ne!(alone["cluster-id"], before);
     assert_eq!(ids(&alone), [members[2].handle().member().to_string()]);
     assert!(members[2].handlers("cpu").await.is_empty(), "handlers belong to the cluster");
-    assert_eq!(members[2].tasks().await, ["t"], "tasks stay");
     let saved = members[2].path("data/removed-handlers/h@cpu.json");
     until("the handlers are saved", async || {
         std::fs::read_to_string(&saved).map(|_| ()).map_err(|e| e.to_string())
     })
     .await;
-    let back = add(&members[1], &members[2].rpc().to_string()).await;
-    assert_eq!(back.status, 204, "{}", back.text());
+    add_invited(&members[1], &members[2]).await;
     all_see(&members.iter().collect::<Vec<_>>(), 3).await;
 }
 
@@ -260,6 +283,9 @@ async fn a_restarted_member_finds_its_cluster_under_new_ports() {
     members[2].stop().await;
     let spec = json!({"id": "late", "kind": "post", "options": {"url": "http://127.0.0.1:9/"}});
     members[0].send("POST", "/alerts/topics/cpu/handlers", &spec).await;
+    for section in LISTENERS {
+        members[2].set(section, "bind-address", "'127.0.0.1:0'");
+    }
     members[2].run().await;
     all_see(&members.iter().collect::<Vec<_>>(), 3).await;
     until("what was defined meanwhile is here", async || {
@@ -295,9 +321,7 @@ async fn topics_show_their_owners_and_tasks_where_they_run() {
     members[0].define_log_handler("cpu", "h", &members[0].path("alerts")).await;
     let windowed = "stream|from().measurement('cpu')|window().period(1h).every(1h)|count('value')";
     members[0].define("windowed", windowed).await;
-    for member in &members {
-        member.define("t", ALERT).await;
-    }
+    define_on_all(&members, "t", ALERT).await;
     members[1].write("cpu,host=a value=99 1000000000").await;
     let ids: Vec<Json> = members.iter().map(|m| m.handle().member().to_string().into()).collect();
     for member in &members {
@@ -309,16 +333,17 @@ async fn topics_show_their_owners_and_tasks_where_they_run() {
             };
             let owners = topic["owners"].as_array().expect("a list");
             let owned = owners.len() == 2 && ids.iter().all(|id| owners.contains(id));
-            let run = |m: usize, warm: bool| json!({"member": ids[m], "warm": warm});
-            let mut everywhere = vec![run(0, true), run(1, true)];
-            everywhere.sort_by_key(|run| run["member"].to_string());
-            let tasks = json!([
-                {"id": "t", "runs": everywhere},
-                {"id": "windowed", "runs": [run(0, false)]},
-            ]);
+            let runs = |warm: bool| {
+                let mut runs: Vec<_> =
+                    ids.iter().map(|id| json!({"member": id, "warm": warm})).collect();
+                runs.sort_by_key(|run| run["member"].to_string());
+                runs
+            };
+            let tasks =
+                json!([{"id": "t", "runs": runs(true)}, {"id": "windowed", "runs": runs(false)}]);
             let done = cluster["replication"]["done"].as_u64() >= Some(1)
                 && cluster["replication"]["pending"] == 0
-                && cluster["replication"]["specs"] == 1;
+                && cluster["replication"]["specs"] == 3;
             let told = cluster["tasks"] == tasks && cluster["tasks-total"] == 2;
             if owned && told && done && topic["pending"] == 0 {
                 Ok(())
@@ -333,10 +358,14 @@ async fn topics_show_their_owners_and_tasks_where_they_run() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_connectivity_check_reports_unreachable_addresses() {
     let mut members = cluster(2).await;
-    let check = members[0].get("/cluster/check").await;
-    let ports = check["ports"].as_array().expect("a list");
-    assert_eq!(ports.len(), 3, "gossip, rpc, api of the other: {check}");
-    assert!(ports.iter().all(|port| port["problem"].is_null()), "{check}");
+    let check = until("all ports are reached", async || {
+        let check = members[0].get("/cluster/check").await;
+        let ports = check["ports"].as_array().expect("a list");
+        assert_eq!(ports.len(), 3, "gossip, rpc, api of the other: {check}");
+        let are_reached = ports.iter().all(|port| port["problem"].is_null());
+        if are_reached { Ok(check) } else { Err(check.to_string()) }
+    })
+    .await;
     assert_eq!(check["keys"], json!(1));
     let other = members[1].handle().member().to_string();
     let of_other = format!("/cluster/check?member={other}");
@@ -354,7 +383,9 @@ async fn a_connectivity_check_reports_unreachable_addresses() {
         if ports.iter().all(dead) { Ok(()) } else { Err(check.to_string()) }
     })
     .await;
-    // Requests do not trigger new probes.
-    let first = members[0].get("/cluster/check").await["ports"].clone();
-    assert_eq!(members[0].get("/cluster/check").await["ports"], first);
+    until("a second request gets the result of the first", async || {
+        let first = members[0].get("/cluster/check").await;
+        same(&members[0].get("/cluster/check").await["ports"], &first["ports"])
+    })
+    .await;
 }

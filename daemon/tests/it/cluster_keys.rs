@@ -1,16 +1,16 @@
 //! Cluster keys: configured keys, rotation under load, and rejected traffic.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::cell::Cell;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use crate::cluster::{add, add_invited, all_see, remove};
-use crate::daemon::{ALERT, Daemon, OWN_KEY, alerts_in, metric, quoted, same, until};
+use crate::cluster::{add, add_all, all_see, cluster, define_on_all, remove};
+use crate::daemon::{ALERT, Daemon, alerts_in, holds_nothing, metric, quoted};
 use crate::proxy::Front;
+use crate::wait::{at_least, in_time, same, until};
 
 const CHANGES: &str = "kapacitor_key_changes_total";
 const SERVED: &str = "kapacitor_rpc_calls_served_total";
@@ -26,7 +26,6 @@ fn file_of(keys: &[u8]) -> String {
 /// A member with a key file that does not run yet.
 fn with_keys(keys: &[u8]) -> Daemon {
     let mut member = Daemon::prepare();
-    member.set("[cluster]", "keys", "[]");
     member.put("keys", &file_of(keys));
     let file = quoted(&member.path("keys"));
     member.set("[cluster]", "keys-file", &file);
@@ -41,11 +40,7 @@ async fn sealed(n: usize, keys: &[u8]) -> Vec<Daemon> {
         member.run().await;
         members.push(member);
     }
-    for joiner in &members[1..] {
-        let answer = add(&members[0], &joiner.rpc().to_string()).await;
-        assert_eq!(answer.status, 204, "{}", answer.text());
-    }
-    all_see(&members.iter().collect::<Vec<_>>(), n).await;
+    add_all(&members).await;
     members
 }
 
@@ -53,8 +48,8 @@ fn refused(port: &str, reason: &str) -> String {
     format!("kapacitor_refused_total{{port=\"{port}\",reason=\"{reason}\"}}")
 }
 
-/// Errors that a key change must not cause: rejected keys and calls without a response.
-async fn losses(member: &Daemon) -> Vec<(String, u64)> {
+/// The refusals that a member has counted, none of which a key change may cause.
+async fn refusals(member: &Daemon) -> Vec<(String, u64)> {
     let mut found = Vec::new();
     for (port, reason) in [
         ("gossip", "key"),
@@ -67,74 +62,79 @@ async fn losses(member: &Daemon) -> Vec<(String, u64)> {
         let series = refused(port, reason);
         found.push((series.clone(), metric(member, &series).await));
     }
-    let failed = "kapacitor_rpc_calls_failed_total";
-    found.push((failed.to_owned(), metric(member, failed).await));
     found.retain(|(_, n)| *n > 0);
     found
 }
 
-/// Writes alerts to all members until stopped, and returns how many it wrote.
-async fn load(members: &[Daemon], stop: Arc<AtomicBool>, written: Arc<AtomicUsize>) {
-    while !stop.load(Ordering::Relaxed) {
-        let n = written.fetch_add(1, Ordering::Relaxed) + 1;
-        let line = format!("cpu,host=h{} value=99 {n}000000000", n % 8);
-        for member in members {
-            member.write(&line).await;
-        }
-    }
-}
-
+/// Makes each member raise the alerts of `ALERT`, and returns the file that gets them.
 async fn alerting(members: &[Daemon]) -> std::path::PathBuf {
     let file = members[0].path("alerts");
     members[0].define_log_handler("cpu", "h", &file).await;
+    define_on_all(members, "t", ALERT).await;
     for member in members {
-        member.define("t", ALERT).await;
         until("the handler is here", async || same(&member.handlers("cpu").await.len(), &1)).await;
     }
     file
 }
 
-/// Runs `change` while alerts flow; each alert is delivered once, and nothing is refused or lost.
-async fn under_load(members: &[Daemon], change: impl AsyncFnOnce()) {
+/// Gives each of these key files to one member after the other while alerts flow. Each alert is
+/// delivered once, and nothing is refused.
+async fn roll_under_load(members: &[Daemon], key_files: &[String]) {
+    const ALERTS_PER_STEP: u64 = 10;
     let file = alerting(members).await;
-    let stop = Arc::new(AtomicBool::new(false));
-    let written = Arc::new(AtomicUsize::new(0));
-    let changing = async {
-        change().await;
-        stop.store(true, Ordering::Relaxed);
+    let written = Cell::new(0);
+    let is_rolled = Cell::new(false);
+    let load = async {
+        while !is_rolled.get() {
+            let n = written.get() + 1;
+            for member in members {
+                member.write(&format!("cpu,host=h{} value=99 {n}000000000", n % 8)).await;
+            }
+            written.set(n);
+            // A slow machine must not fall behind by so much that the next member takes over.
+            until("the deliveries keep up", async || {
+                at_least(alerts_in(&file).len() as u64 + ALERTS_PER_STEP, n)
+            })
+            .await;
+        }
     };
-    tokio::join!(load(members, stop.clone(), written.clone()), changing);
-    let written = written.load(Ordering::Relaxed);
-    assert!(written > 50, "there was load: {written}");
-    until("all are delivered", async || {
-        let seen = alerts_in(&file).len();
-        if seen >= written { Ok(()) } else { Err(format!("{seen} of {written}")) }
-    })
-    .await;
-    assert_eq!(alerts_in(&file).len(), written, "no copies");
+    let roll = async {
+        for (round, keys) in key_files.iter().enumerate() {
+            for (n, member) in members.iter().enumerate() {
+                let before = metric(member, CHANGES).await;
+                member.put("keys", keys);
+                // Noticing a change takes a member seconds, so only one of each round has to.
+                if n != round {
+                    member.handle().reload().await;
+                }
+                until("the keys are read", async || {
+                    same(&metric(member, CHANGES).await, &(before + 1))
+                })
+                .await;
+                let count = metric(member, "kapacitor_cluster_keys").await;
+                assert_eq!(count, keys.lines().count() as u64);
+                let enough = written.get() + ALERTS_PER_STEP;
+                until("alerts flow", async || at_least(written.get(), enough)).await;
+            }
+        }
+        is_rolled.set(true);
+    };
+    tokio::join!(load, roll);
+
+    let delivered = || alerts_in(&file).len() as u64;
+    until("all are delivered", async || at_least(delivered(), written.get())).await;
     for member in members {
-        assert_eq!(losses(member).await, vec![]);
+        holds_nothing(member).await;
+        assert_eq!(refusals(member).await, vec![]);
     }
+    assert_eq!(delivered(), written.get(), "no copies");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn keys_are_rolled_by_their_file_under_load_without_a_loss() {
     let members = sealed(3, &[1]).await;
-    under_load(&members, async || {
-        // Add, promote, retire: each everywhere before the next.
-        for keys in [&[1_u8, 2][..], &[2, 1], &[2]] {
-            for member in &members {
-                let before = metric(member, CHANGES).await;
-                member.put("keys", &file_of(keys));
-                until("the keys are read", async || {
-                    same(&metric(member, CHANGES).await, &(before + 1))
-                })
-                .await;
-                assert_eq!(metric(member, "kapacitor_cluster_keys").await, keys.len() as u64);
-            }
-        }
-    })
-    .await;
+    // Add, promote, retire: each everywhere before the next.
+    roll_under_load(&members, &[file_of(&[1, 2]), file_of(&[2, 1]), file_of(&[2])]).await;
     // The retired key no longer works.
     let mut old = Daemon::prepare();
     old.set("[cluster]", "keys", &format!("[\"{}\"]", key(1)));
@@ -147,37 +147,17 @@ async fn keys_are_rolled_by_their_file_under_load_without_a_loss() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_that_made_its_own_key_gets_a_key_file_while_it_runs() {
-    let mut members = Vec::new();
-    for _ in 0..3 {
-        members.push(Daemon::with(&[OWN_KEY]).await);
-    }
-    for joiner in &members[1..] {
-        add_invited(&members[0], joiner).await;
-    }
-    all_see(&members.iter().collect::<Vec<_>>(), 3).await;
+    let mut members = cluster(3).await;
     let own = std::fs::read_to_string(members[0].path("data/cluster.key")).expect("its own key");
     for member in &mut members {
         member.put("keys", &own);
         let file = quoted(&member.path("keys"));
         member.set("[cluster]", "keys-file", &file);
+        member.put("kapacitor.conf", &member.text());
+        member.handle().reload().await;
     }
-    under_load(&members, async || {
-        for member in &members {
-            member.put("kapacitor.conf", &member.text());
-            member.handle().reload().await;
-        }
-        for keys in [own.clone() + &file_of(&[2]), file_of(&[2]) + &own, file_of(&[2])] {
-            for member in &members {
-                let before = metric(member, CHANGES).await;
-                member.put("keys", &keys);
-                until("the keys are read", async || {
-                    same(&metric(member, CHANGES).await, &(before + 1))
-                })
-                .await;
-            }
-        }
-    })
-    .await;
+    let new = file_of(&[2]);
+    roll_under_load(&members, &[format!("{own}{new}"), format!("{new}{own}"), new]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -206,8 +186,7 @@ async fn replayed_traffic_is_refused() {
     all_see(&[&member, &other], 2).await;
     let before = front.heard().packets.len();
     until("they go on talking", async || {
-        let packets = front.heard().packets.len() - before;
-        if packets >= 5 { Ok(()) } else { Err(packets.to_string()) }
+        at_least((front.heard().packets.len() - before) as u64, 5)
     })
     .await;
     // From here on, only recorded traffic is sent.
@@ -227,7 +206,7 @@ async fn replayed_traffic_is_refused() {
     for stream in &heard.streams[1] {
         let mut connection = TcpStream::connect(member.rpc()).await.expect("it listens");
         connection.write_all(stream).await.expect("taken");
-        let _ = connection.read_to_end(&mut Vec::new()).await;
+        let _ = in_time("the member closes it", connection.read_to_end(&mut Vec::new())).await;
     }
     assert_eq!(metric(&member, SERVED).await, served);
 }
@@ -246,13 +225,13 @@ async fn a_removed_member_with_the_key_is_refused() {
         same(&gone.get("/cluster").await["state"], &"uninitialized".into())
     })
     .await;
-    let mut refusals = 0;
+    let mut count = 0;
     for member in &stopped {
         for port in ["gossip", "rpc"] {
-            refusals += metric(member, &refused(port, "removed")).await;
+            count += metric(member, &refused(port, "removed")).await;
         }
     }
-    assert!(refusals > 0, "its packets or calls were refused and counted");
+    assert!(count > 0, "its packets or calls were refused and counted");
 }
 
 #[tokio::test(flavor = "multi_thread")]

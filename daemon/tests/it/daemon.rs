@@ -1,26 +1,22 @@
 //! An in-process member with a temporary directory, free ports, and shorthands for tests.
+//!
+//! It has the default options, apart from addresses and paths. A test that is about an option sets
+//! that option itself.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::sync::atomic::{AtomicU32, Ordering};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use kapacitord::config::{Environment, Flags, load};
-use kapacitord::logging::{self, Level, Log};
+use host::config::{Environment, Flags, load};
+use host::system::logging::{self, Level, Log};
 use kapacitord::start::{Handle, start};
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;
 
 use crate::http_client::{Answer, request};
-
-/// How long to wait for a condition, allowing for a busy machine.
-const LIMIT: Duration = Duration::from_secs(30);
-
-/// Polling interval.
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+use crate::wait::{same, until};
 
 /// A script whose points are served at `/tasks/ID/out`.
 pub(crate) const MIRROR: &str =
@@ -40,11 +36,21 @@ stream
         .topic('cpu')
 "#;
 
-/// The key of all members, so that they can be added without an invitation.
+/// A section header, a key, and a value as TOML.
+pub(crate) type Setting<'a> = (&'a str, &'a str, &'a str);
+
+/// The cluster key of [`WITH_KEY`].
 pub(crate) const KEY: [u8; 32] = [7; 32];
 
-/// For a member that has no configured key and generates one.
-pub(crate) const OWN_KEY: (&str, &str, &str) = ("[cluster]", "keys", "[]");
+/// Members with this setting are added without an invitation, and a test can call their RPC port.
+pub(crate) const WITH_KEY: Setting =
+    ("[cluster]", "keys", "['BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc=']");
+
+/// Gives callers without a login all permissions that they can have.
+pub(crate) const OPEN: Setting = ("[auth]", "anonymous", "['all']");
+
+/// The sections that have the addresses of a member.
+pub(crate) const LISTENERS: [&str; 3] = ["[cluster]", "[rpc]", "[http]"];
 
 /// A member that may run, stop, and run again with the same data.
 pub(crate) struct Daemon {
@@ -62,8 +68,8 @@ impl Daemon {
         Self::with(&[]).await
     }
 
-    /// A running member with further settings: section header, key, value as TOML.
-    pub(crate) async fn with(settings: &[(&str, &str, &str)]) -> Self {
+    /// A running member with further settings.
+    pub(crate) async fn with(settings: &[Setting<'_>]) -> Self {
         let mut daemon = Self::prepare();
         for (section, key, value) in settings {
             daemon.set(section, key, value);
@@ -77,35 +83,19 @@ impl Daemon {
         let directory = tempfile::Builder::new().prefix("daemon-").tempdir().expect("a directory");
         let mut daemon =
             Self { directory, sections: BTreeMap::new(), flags: Flags::default(), running: None };
-        let any = "\"127.0.0.1:0\"";
-        for (section, key, value) in [
-            ("", "hostname", "\"127.0.0.1\"".to_owned()),
-            ("", "data_dir", quoted(&daemon.path("data"))),
-            ("[http]", "bind-address", any.to_owned()),
-            ("[http]", "shutdown-timeout", "\"3s\"".to_owned()),
-            ("[rpc]", "bind-address", any.to_owned()),
-            ("[cluster]", "bind-address", any.to_owned()),
-            ("[cluster]", "keys", format!("[{:?}]", STANDARD.encode(KEY))),
-            // Longer stalls cause duplicates, and a busy machine can stall a member for a second.
-            ("[alert]", "delay-per-member", "\"5s\"".to_owned()),
-            // Most tests have no login, and handlers that write anywhere.
-            ("[auth]", "anonymous", "[\"all\"]".to_owned()),
-            ("[alert]", "allow-exec", "true".to_owned()),
-            ("[logging]", "file", quoted(&daemon.path("log"))),
-            ("[[influxdb]]", "enabled", "false".to_owned()),
-            // Most tests define their tasks on each member.
-            ("[cluster]", "share-definitions", "false".to_owned()),
-        ] {
-            daemon.set(section, key, &value);
+        daemon.set("", "hostname", "'127.0.0.1'");
+        daemon.set("", "data_dir", &quoted(&daemon.path("data")));
+        daemon.set("[logging]", "file", &quoted(&daemon.path("log")));
+        for section in LISTENERS {
+            daemon.set(section, "bind-address", &format!("'{}'", free_address()));
         }
+        // Otherwise it would subscribe to any InfluxDB that runs on this machine.
+        daemon.set("[[influxdb]]", "enabled", "false");
         daemon
     }
 
     /// Sets an option for the next start.
     pub(crate) fn set(&mut self, section: &str, key: &str, value: &str) {
-        if key == "auth-enabled" {
-            self.set("[auth]", "anonymous", "[\"default\"]");
-        }
         let section = self.sections.entry(section.to_owned()).or_default();
         section.insert(key.to_owned(), value.to_owned());
     }
@@ -185,18 +175,23 @@ impl Daemon {
         self.handle().addrs().rpc
     }
 
-    /// The token that permits changes of the cluster.
-    pub(crate) fn token(&self) -> String {
+    /// The `Authorization` of an admin, which the tools take from the data directory.
+    pub(crate) fn login(&self) -> String {
         let token = std::fs::read_to_string(self.path("data/admin.token"));
-        token.expect("made at the first start").trim().to_owned()
+        format!("Bearer {}", token.expect("made at the first start").trim())
     }
 
-    /// A request below `/kapacitor/v1`.
+    /// An admin's request below `/kapacitor/v1`.
     pub(crate) async fn ask(&self, method: &str, path: &str, body: &str) -> Answer {
+        self.ask_with(method, path, &[("Authorization", &self.login())], body.as_bytes()).await
+    }
+
+    /// A request below `/kapacitor/v1` without a login.
+    pub(crate) async fn ask_anonymously(&self, method: &str, path: &str, body: &str) -> Answer {
         self.ask_with(method, path, &[], body.as_bytes()).await
     }
 
-    /// A request below `/kapacitor/v1` with headers.
+    /// A request below `/kapacitor/v1` with only these headers.
     pub(crate) async fn ask_with(
         &self,
         method: &str,
@@ -205,6 +200,20 @@ impl Daemon {
         body: &[u8],
     ) -> Answer {
         request(self.http(), method, &format!("/kapacitor/v1{path}"), headers, body).await
+    }
+
+    /// The text at a path below `/`, as an admin sees it.
+    pub(crate) async fn page(&self, path: &str) -> String {
+        request(self.http(), "GET", path, &[("Authorization", &self.login())], b"").await.text()
+    }
+
+    /// Waits until the page at `path` contains `text`, and returns the page.
+    pub(crate) async fn shows(&self, path: &str, text: &str) -> String {
+        until(&format!("{path} shows {text}"), async || {
+            let page = self.page(path).await;
+            if page.contains(text) { Ok(page) } else { Err(page) }
+        })
+        .await
     }
 
     /// Gets JSON from a path below `/kapacitor/v1`, expecting status 200.
@@ -239,7 +248,7 @@ impl Daemon {
 
     /// Writes line protocol to `telegraf.autogen`.
     pub(crate) async fn write(&self, lines: &str) {
-        let answer = self.ask("POST", "/write?db=telegraf&rp=autogen", lines).await;
+        let answer = self.ask_anonymously("POST", "/write?db=telegraf&rp=autogen", lines).await;
         assert_eq!(answer.status, 204, "{}", answer.text());
     }
 
@@ -264,6 +273,28 @@ impl Daemon {
         let json = self.get("/tasks?fields=id").await;
         let tasks = json["tasks"].as_array().into_iter().flatten();
         tasks.map(|t| t["id"].as_str().unwrap_or("?").to_owned()).collect()
+    }
+}
+
+/// An address that is free for TCP and UDP, and that no other test of this process gets.
+///
+/// The port is below those that systems assign themselves, so it stays free while its member is
+/// stopped. Each process begins at another port.
+pub(crate) fn free_address() -> SocketAddr {
+    const FIRST_PORT: u32 = 10_000;
+    const PORTS: u32 = 22_000;
+    const PORTS_PER_PROCESS: u32 = 2_000;
+    static TRIED: AtomicU32 = AtomicU32::new(0);
+
+    let start = std::process::id() % (PORTS / PORTS_PER_PROCESS) * PORTS_PER_PROCESS;
+    loop {
+        let tried = TRIED.fetch_add(1, Ordering::Relaxed);
+        assert!(tried < PORTS, "no port is free");
+        let port = FIRST_PORT + (start + tried) % PORTS;
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port as u16));
+        if TcpListener::bind(address).is_ok() && UdpSocket::bind(address).is_ok() {
+            return address;
+        }
     }
 }
 
@@ -297,7 +328,7 @@ pub(crate) fn alerts_in(file: &Path) -> Vec<(String, String)> {
 
 /// The value of a series.
 pub(crate) async fn metric(member: &Daemon, series: &str) -> u64 {
-    let text = request(member.http(), "GET", "/metrics", &[], b"").await.text();
+    let text = member.page("/metrics").await;
     let line = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
     line.unwrap_or_else(|| panic!("no {series}")).parse().expect("a whole number")
 }
@@ -308,23 +339,4 @@ pub(crate) async fn holds_nothing(member: &Daemon) {
         same(&metric(member, "kapacitor_alert_pending").await, &0)
     })
     .await;
-}
-
-/// Polls until a condition holds.
-pub(crate) async fn until<T>(what: &str, mut look: impl AsyncFnMut() -> Result<T, String>) -> T {
-    let deadline = tokio::time::Instant::now() + LIMIT;
-    loop {
-        match look().await {
-            Ok(found) => return found,
-            Err(seen) if tokio::time::Instant::now() >= deadline => {
-                panic!("not within {LIMIT:?}: {what}; last seen: {seen}")
-            }
-            Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
-        }
-    }
-}
-
-/// Returns `Ok` if both are equal, otherwise the actual value.
-pub(crate) fn same<T: PartialEq + std::fmt::Debug>(seen: &T, wanted: &T) -> Result<(), String> {
-    if seen == wanted { Ok(()) } else { Err(format!("{seen:?}")) }
 }

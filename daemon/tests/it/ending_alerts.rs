@@ -1,15 +1,16 @@
 //! Alerts end when their task is deleted, and on request.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
 
+use futures::future::join_all;
 use serde_json::{Value as Json, json};
 
 use crate::cluster::{all_see, cluster_with, remove};
-use crate::daemon::{Daemon, holds_nothing, same, until};
+use crate::daemon::{Daemon, Setting, holds_nothing};
 use crate::http_client::request;
+use crate::wait::{at_least, same, until};
 
-const SHARED: (&str, &str, &str) = ("[cluster]", "share-definitions", "true");
+const UNSHARED: Setting = ("[cluster]", "share-definitions", "false");
 const HIGH: &str = "|alert().crit(lambda: \"v\" > 9)";
 const SILENT: &str = "|deadman(0.0, 300ms)";
 
@@ -21,7 +22,7 @@ struct Scene {
 
 impl Scene {
     async fn new(count: usize, is_shared: bool, alert: &str) -> Self {
-        let members = cluster_with(count, if is_shared { &[SHARED] } else { &[] }).await;
+        let members = cluster_with(count, if is_shared { &[] } else { &[UNSHARED] }).await;
         let files = ["inline.log", "topic.log"].map(|name| members[0].path(name));
         members[0].define_log_handler("hosts", "file", &files[1]).await;
         let script = format!(
@@ -37,6 +38,8 @@ impl Scene {
                 same(&member.ask("GET", "/tasks/t", "").await.json()["executing"], &json!(true))
             })
             .await;
+            until("the handler is here", async || same(&member.handlers("hosts").await.len(), &1))
+                .await;
         }
         Self { members, files }
     }
@@ -66,10 +69,6 @@ impl Scene {
         }
         assert_eq!(self.files.each_ref().map(|file| messages(file)), [wanted.clone(), wanted]);
     }
-
-    async fn page(&self, path: &str) -> String {
-        request(self.members[0].http(), "GET", path, &[], b"").await.text()
-    }
 }
 
 fn messages(file: &Path) -> Vec<String> {
@@ -80,7 +79,7 @@ fn messages(file: &Path) -> Vec<String> {
 }
 
 const DELETED: [&str; 2] = ["a is CRITICAL", "a has ended: the task t was deleted"];
-const ENDED: [&str; 2] = ["a is CRITICAL", "a has ended: anonymous (localhost) ended it"];
+const ENDED: [&str; 2] = ["a is CRITICAL", "a has ended: admin ended it"];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deleting_or_renaming_a_task_sends_each_recovery_once() {
@@ -90,7 +89,7 @@ async fn deleting_or_renaming_a_task_sends_each_recovery_once() {
     for (count, requests) in
         [(1, vec![&delete]), (1, vec![&rename]), (3, vec![&delete]), (3, vec![&disable, &delete])]
     {
-        let scene = Scene::firing(count, count > 1).await;
+        let scene = Scene::firing(count, true).await;
         for (method, body) in requests {
             scene.members[0].send(method, "/tasks/t", body).await;
         }
@@ -98,10 +97,12 @@ async fn deleting_or_renaming_a_task_sends_each_recovery_once() {
         for member in &scene.members {
             until("it is OK", async || same(&&*member.events("hosts").await["a"], &"OK")).await;
         }
-        let history = scene.members[0].get("/history?level=OK").await;
-        let is_end = |record: &&Json| record["level"] == "OK";
-        let records = history["history"].as_array().expect("a list");
-        assert_eq!(records.iter().filter(is_end).count(), 1, "{history}");
+        until("the history has the end once", async || {
+            let history = scene.members[0].get("/history?level=OK").await;
+            let records = history["history"].as_array().expect("a list");
+            same(&records.iter().filter(|record| record["level"] == "OK").count(), &1)
+        })
+        .await;
     }
 }
 
@@ -117,7 +118,7 @@ async fn the_last_member_that_has_a_task_ends_its_alerts() {
 
     let scene = Scene::firing(3, false).await;
     let deletions = scene.members.iter().map(|member| member.ask("DELETE", "/tasks/t", ""));
-    futures::future::join_all(deletions).await;
+    join_all(deletions).await;
     scene.has_sent(&DELETED).await;
 }
 
@@ -146,17 +147,38 @@ async fn an_alert_that_is_ended_fires_again_if_its_condition_holds() {
     scene.has_sent(&[ENDED[0], ENDED[1], ENDED[0]]).await;
 }
 
+/// Waits until the deadman of each member has ticked a few times, and its alerts are sent.
+async fn let_deadman_tick(members: &[Daemon]) {
+    // Each tick gives the alert node one point for each host.
+    const POINTS: u64 = 6;
+    let points = async |member: &Daemon| {
+        let stats = member.get("/tasks/t").await["stats"]["node-stats"].take();
+        let mut nodes = stats.as_object().into_iter().flatten();
+        let (_, alert) = nodes.find(|(name, _)| name.starts_with("alert")).expect("an alert node");
+        alert["collected"].as_u64().expect("a counter")
+    };
+    let ticks = members.iter().map(async |member| {
+        let enough = points(member).await + POINTS;
+        until("the deadman ticks", async || at_least(points(member).await, enough)).await;
+    });
+    join_all(ticks).await;
+    for member in members {
+        holds_nothing(member).await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deadman_forgets_the_host_of_an_alert_that_is_ended() {
     let scene = Scene::new(3, true, SILENT).await;
-    // Right after a tick, so that all members count the write in the same interval: see DEDUP.md.
-    let millis = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_millis() as u64;
-    tokio::time::sleep(Duration::from_millis(301 - millis % 300)).await;
     scene.write("m,host=a v=1\nm,host=b v=1").await;
-    until("the host is silent", async || {
-        same(&messages(&scene.files[1]).last().map(String::as_str), &Some(ENDED[0]))
-    })
-    .await;
+    for member in &scene.members {
+        member.shows("/kapacitor/v1/alerts/topics/hosts/events/a", "a is CRITICAL").await;
+    }
+    // A member that gets the write after a tick raises the alert again, one interval later: see
+    // DEDUP.md.
+    let_deadman_tick(&scene.members).await;
+    let mut sent = scene.files.each_ref().map(|file| messages(file));
+
     for (query, ended) in [
         ("tag=host=c", json!([])),
         ("alert=a&topic=other", json!([])),
@@ -165,8 +187,13 @@ async fn a_deadman_forgets_the_host_of_an_alert_that_is_ended() {
         let answer = scene.members[2].ask("DELETE", &format!("/alerts?{query}"), "").await;
         assert_eq!(answer.json()["ended"], ended, "{query}");
     }
-    tokio::time::sleep(Duration::from_secs(1)).await;
-    scene.has_sent(&ENDED).await;
+    let_deadman_tick(&scene.members).await;
+    for (file, sent) in scene.files.iter().zip(&mut sent) {
+        sent.push(ENDED[1].to_owned());
+        assert_eq!(messages(file), *sent);
+        sent.dedup();
+        assert_eq!(*sent, ENDED);
+    }
     for member in &scene.members {
         let events = member.events("hosts").await;
         assert_eq!((&*events["a"], &*events["b"]), ("OK", "CRITICAL"));
@@ -175,18 +202,25 @@ async fn a_deadman_forgets_the_host_of_an_alert_that_is_ended() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_alerts_of_a_disabled_task_are_counted_and_marked_and_the_page_ends_them() {
-    let scene = Scene::firing(1, false).await;
+    let scene = Scene::firing(1, true).await;
     let member = &scene.members[0];
     let answer = member.send("PATCH", "/tasks/t", &json!({"status": "disabled"})).await;
     assert!(format!("{answer:?}").contains("1 alert stays on"), "{answer:?}");
-    assert!(scene.page("/ui/alerts").await.contains("task is disabled"));
-    let page = scene.page("/ui/alert?topic=main:t:alert2&id=a").await;
+    assert!(member.page("/ui/alerts").await.contains("task is disabled"));
+    let page = member.page("/ui/alert?topic=main:t:alert2&id=a").await;
     assert!(page.contains("Its task is disabled"), "{page}");
     let token =
         page.split("name=\"token\" value=\"").nth(1).and_then(|rest| rest.split('"').next());
     for (token, status) in [("forged", 403), (token.expect("a form"), 303)] {
         let form = format!("token={token}&topic=main:t:alert2&id=a");
-        let answer = request(member.http(), "POST", "/ui/end-alert", &[], form.as_bytes()).await;
+        let answer = request(
+            member.http(),
+            "POST",
+            "/ui/end-alert",
+            &[("Authorization", &member.login())],
+            form.as_bytes(),
+        )
+        .await;
         assert_eq!(answer.status, status);
     }
     scene.has_sent(&ENDED).await;
@@ -235,7 +269,7 @@ async fn an_alert_that_a_new_filter_excludes_ends_and_apply_names_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_inhibited_alert_is_listed_and_ends_with_its_cause() {
-    let scene = Scene::new(1, false, &format!("{HIGH}.inhibit('host', 'host')")).await;
+    let scene = Scene::new(1, true, &format!("{HIGH}.inhibit('host', 'host')")).await;
     let member = &scene.members[0];
     let symptom = "stream|from('db').groupBy('host')|deadman(0.0, 300ms, lambda: isPresent(\"host\"))\
                    .id('db/{{ .Tags.host }}').category('host').topic('symptoms')";
@@ -246,7 +280,7 @@ async fn an_inhibited_alert_is_listed_and_ends_with_its_cause() {
     let inhibited =
         async || member.get("/alerts?state=inhibited").await["alerts"].as_array().map(Vec::len);
     until("both are listed", async || same(&inhibited().await, &Some(2))).await;
-    assert!(scene.page("/ui/alerts?state=inhibited").await.contains("INHIBITED"));
+    assert!(member.page("/ui/alerts?state=inhibited").await.contains("INHIBITED"));
 
     let response = member.ask("DELETE", "/alerts?alert=a", "").await;
     assert_eq!(response.json()["ended"], json!(["db/a", "a"]));

@@ -1,7 +1,6 @@
 //! A task tells which points it has dropped, and how long its results wait.
 
-use crate::daemon::{Daemon, until};
-use crate::http_client::request;
+use crate::daemon::Daemon;
 
 const SCRIPT: &str =
     "stream.lateness(2s)|from()|window().period(10s).every(10s)|sum('v')|httpOut('sum')";
@@ -14,19 +13,16 @@ async fn dropped_points_and_the_delay_show_in_the_api_on_the_page_and_in_the_met
         let line = |(host, second): &(&str, i64)| format!("m,host={host} v=1 {second}000000000\n");
         member.write(&points.iter().map(line).collect::<String>()).await;
     };
-    let shows = async |path: &str, text: &str| {
-        until(text, async || {
-            let body = request(member.http(), "GET", path, &[], b"").await.text();
-            if body.contains(text) { Ok(()) } else { Err(body) }
-        })
-        .await;
-    };
     write(&[("a", 100), ("b", 100), ("a", 110)]).await;
-    shows("/kapacitor/v1/tasks/t/sum", ",2]").await;
+    member.shows("/kapacitor/v1/tasks/t/sum", ",2]").await;
     write(&[("a", 110), ("a", 50), ("a", 120)]).await;
 
-    shows("/kapacitor/v1/tasks/t", "m,host=a: its time 1970-01-01T00:00:50Z is older than").await;
-    shows("/ui/task?id=t", "1 repeated, 1 stale").await;
-    shows("/ui/task?id=t", "results wait 2s").await;
-    shows("/metrics", r#"kapacitor_task_points_left_out_total{reason="stale",task="t"} 1"#).await;
+    member
+        .shows("/kapacitor/v1/tasks/t", "m,host=a: its time 1970-01-01T00:00:50Z is older than")
+        .await;
+    member.shows("/ui/task?id=t", "1 repeated, 1 stale").await;
+    member.shows("/ui/task?id=t", "results wait 2s").await;
+    member
+        .shows("/metrics", r#"kapacitor_task_points_left_out_total{reason="stale",task="t"} 1"#)
+        .await;
 }

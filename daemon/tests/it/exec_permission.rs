@@ -8,17 +8,18 @@ use serde_json::{Value as Json, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
-use crate::daemon::{ALERT, Daemon, metric, quoted, task, until};
+use crate::daemon::{ALERT, Daemon, OPEN, metric, quoted, task};
+use crate::wait::{at_least, in_time, until};
 
 const RUNS: &str = "stream|from()|alert().crit(lambda: TRUE).exec('/bin/sh', '-c', 'id')";
 
 const READS: &str =
     "stream|from()|sideload().source('file:///root').order('a.json').field('key', '')";
 
-/// A member that grants the `exec` permission only to authenticated users who have it.
-fn strict() -> Daemon {
+/// A member on which anyone may define tasks and handlers. Not started yet.
+fn open() -> Daemon {
     let mut daemon = Daemon::prepare();
-    daemon.set("[alert]", "allow-exec", "false");
+    daemon.set(OPEN.0, OPEN.1, OPEN.2);
     daemon
 }
 
@@ -32,24 +33,24 @@ fn definitions() -> [(&'static str, &'static str, Json); 7] {
     let var = |value: &str| json!({"path": {"type": "string", "value": value}});
     let mut of_template = task("of", "");
     of_template["template-id"] = json!("writes");
-    of_template["vars"] = var("/proc/none/alerts");
+    of_template["vars"] = var("/dev/null/alerts");
     let mut reads = task("reads", READS);
     reads["status"] = json!("disabled");
     [
         ("POST", "/tasks", reads),
         ("POST", "/tasks", task("new", RUNS)),
         ("PATCH", "/tasks/old", json!({"script": RUNS})),
-        ("PATCH", "/tasks/writes", json!({"vars": var("/proc/none/alerts")})),
+        ("PATCH", "/tasks/writes", json!({"vars": var("/dev/null/alerts")})),
         ("POST", "/tasks", of_template),
         ("POST", handlers, handler("exec", json!({"prog": "/bin/true"}))),
-        ("POST", handlers, handler("log", json!({"Path": "/proc/none/alerts"}))),
+        ("POST", handlers, handler("log", json!({"Path": "/dev/null/alerts"}))),
     ]
 }
 
 /// The status and text of each response, with these credentials.
 async fn outcomes(daemon: &Daemon, login: Option<&str>) -> Vec<(u16, String)> {
     let writes = "var path = '/tmp/x.log'\nstream|from()|alert().crit(lambda: TRUE).log(path)";
-    let admin = format!("Bearer {}", daemon.token());
+    let admin = daemon.login();
     let ask = async |by: Option<&str>, method: &str, path: &str, body: &Json| {
         let headers: Vec<_> = by.iter().map(|by| ("Authorization", *by)).collect();
         daemon.ask_with(method, path, &headers, body.to_string().as_bytes()).await
@@ -86,10 +87,10 @@ fn assert_all(outcomes: &[(u16, String)], status: u16, says: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn anonymous_users_cannot_run_programs() {
-    let mut daemon = strict();
+    let mut daemon = open();
     daemon.run().await;
     assert_all(&outcomes(&daemon, None).await, 403, "set allow-exec = true in [alert]");
-    let token = format!("Bearer {}", daemon.token());
+    let token = daemon.login();
     assert_all(&outcomes(&daemon, Some(&token)).await, 200, "");
     daemon.stop().await;
     // Definitions from files on the host need no permission, and enabling a task does not define
@@ -101,7 +102,8 @@ async fn anonymous_users_cannot_run_programs() {
     daemon.run().await;
     assert_eq!(daemon.get("/tasks/loaded").await["executing"], true);
     for status in ["disabled", "enabled"] {
-        daemon.send("PATCH", "/tasks/loaded", &json!({"status": status})).await;
+        let change = json!({"status": status}).to_string();
+        daemon.ask_anonymously("PATCH", "/tasks/loaded", &change).await.success();
     }
     daemon.stop().await;
     daemon.set("[alert]", "allow-exec", "true");
@@ -127,11 +129,7 @@ async fn disabling_exec_forbids_programs_also_to_admins() {
         daemon.write("cpu value=1").await;
 
         if disabled {
-            until("the refusal", async || {
-                let shown = daemon.get("/problems").await.to_string();
-                if shown.contains("is disabled on this member") { Ok(()) } else { Err(shown) }
-            })
-            .await;
+            daemon.shows("/kapacitor/v1/problems", "is disabled on this member").await;
             daemon.stop().await;
             assert!(!of_task.exists() && !of_topic.exists());
         } else {
@@ -144,7 +142,7 @@ async fn disabling_exec_forbids_programs_also_to_admins() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn running_programs_needs_a_separate_permission() {
-    let mut daemon = strict();
+    let mut daemon = Daemon::prepare();
     let users = "
 - {name: all, password: x, permissions: [all]}
 - {name: exec, password: x, permissions: [api, exec]}
@@ -168,7 +166,7 @@ async fn running_programs_needs_a_separate_permission() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_handler_follows_a_link_only_if_its_author_may_run_programs() {
-    let mut daemon = strict();
+    let mut daemon = open();
     daemon.run().await;
     let names = ["task", "topic"];
     let [in_task, in_topic] = names.map(|name| daemon.path(&format!("{name}.log")));
@@ -177,7 +175,7 @@ async fn a_log_handler_follows_a_link_only_if_its_author_may_run_programs() {
         std::os::unix::fs::symlink(target, link).expect("linked");
     }
     let handlers = "/alerts/topics/cpu/handlers";
-    let token = format!("Bearer {}", daemon.token());
+    let token = daemon.login();
     for (host, login) in [("a", ""), ("b", &*token)] {
         let script = format!("{ALERT}.log('{}')", in_task.display());
         let spec = handler("log", json!({"path": in_topic}));
@@ -193,11 +191,7 @@ async fn a_log_handler_follows_a_link_only_if_its_author_may_run_programs() {
         };
         for (handler, topic) in [("log0", "main:t:alert2"), ("log", "cpu")] {
             let series = format!("{name}{{handler=\"{handler}\",{labels}topic=\"{topic}\"}}");
-            until(&series, async || match metric(&daemon, &series).await {
-                0 => Err("it is 0".to_owned()),
-                _ => Ok(()),
-            })
-            .await;
+            until(&series, async || at_least(metric(&daemon, &series).await, 1)).await;
         }
         assert_eq!(targets.each_ref().map(|target| target.exists()), [!login.is_empty(); 2]);
         daemon.ask("DELETE", "/tasks/t", "").await.success();
@@ -243,7 +237,7 @@ async fn requests_for_an_endpoint_go_nowhere_else() {
     // There would be no retry if the other server had accepted the alert. The first request is the
     // test.
     for _ in 0..4 {
-        let head = heard.recv().await.expect("it is asked").to_lowercase();
+        let head = in_time("it is asked", heard.recv()).await.expect("it listens").to_lowercase();
         assert!(head.contains("x-api-key: secret") && head.contains("authorization: basic"));
     }
     assert!(stolen.try_recv().is_err(), "a redirect is not followed to another address");
@@ -273,27 +267,27 @@ async fn other_users_on_the_host_cannot_read_a_members_data() {
     })
     .await;
     let data = daemon.path("data");
-    let open = || {
+    let accessible = || {
         let mut found = Vec::new();
         open_below(&data, &mut found);
         found
     };
-    assert!(open().is_empty(), "{:?}", open());
+    assert!(accessible().is_empty(), "{:?}", accessible());
     daemon.stop().await;
     let backup = std::fs::Permissions::from_mode(0o644);
     std::fs::set_permissions(data.join("kapacitor.redb"), backup).expect("changed");
     daemon.run().await;
-    assert!(open().is_empty(), "{:?}", open());
+    assert!(accessible().is_empty(), "{:?}", accessible());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_is_for_those_who_may_read_the_data_directory() {
-    let daemon = Daemon::start().await;
-    let refused = daemon.ask("GET", "/storage/backup", "").await;
+    let daemon = Daemon::with(&[OPEN]).await;
+    let refused = daemon.ask_anonymously("GET", "/storage/backup", "").await;
     let file = daemon.path("data/admin.token").display().to_string();
     assert_eq!(refused.status, 401);
     assert!(refused.error().contains(&file), "it says where the token is: {}", refused.error());
-    let admin = format!("Bearer {}", daemon.token());
+    let admin = daemon.login();
     let headers = [("Authorization", admin.as_str()), ("Accept-Encoding", "gzip")];
     let backup = daemon.ask_with("GET", "/storage/backup", &headers, b"").await;
     assert_eq!((backup.status, &backup.body[..4]), (200, &b"redb"[..]));
@@ -301,9 +295,9 @@ async fn a_backup_is_for_those_who_may_read_the_data_directory() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn definitions_by_other_users_do_not_inherit_admin_permissions() {
-    let mut daemon = strict();
+    let mut daemon = open();
     daemon.run().await;
-    let admin = format!("Bearer {}", daemon.token());
+    let admin = daemon.login();
     let ask = async |login: &str, method: &str, path: &str, body: Json| {
         let headers = [("Authorization", login)];
         let body = body.to_string();

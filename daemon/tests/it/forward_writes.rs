@@ -2,9 +2,10 @@
 
 use serde_json::json;
 
-use crate::cluster::{all_see, cluster_with};
-use crate::daemon::{ALERT, Daemon, MIRROR, alerts_in, holds_nothing, metric, same, until};
+use crate::cluster::{all_see, cluster, define_on_all};
+use crate::daemon::{ALERT, Daemon, MIRROR, alerts_in, holds_nothing, metric};
 use crate::http_client::{Answer, request};
+use crate::wait::{same, until};
 use crate::write::packed;
 
 const V1: &str = "/cluster/write?db=telegraf&rp=autogen&consistency=any";
@@ -22,13 +23,11 @@ async fn received(member: &Daemon) -> u64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn points_written_to_one_member_reach_all_and_their_alert_is_sent_once() {
-    let members = cluster_with(3, &[]).await;
+    let members = cluster(3).await;
     let file = members[0].path("alerts");
     members[0].define_log_handler("cpu", "h", &file).await;
-    for member in &members {
-        member.define("alert", ALERT).await;
-        member.define("mirror", MIRROR).await;
-    }
+    define_on_all(&members, "alert", ALERT).await;
+    define_on_all(&members, "mirror", MIRROR).await;
     let query = async |form: &str| {
         request(members[0].http(), "POST", "/cluster/query", &[], form.as_bytes()).await
     };
@@ -75,7 +74,7 @@ async fn points_written_to_one_member_reach_all_and_their_alert_is_sent_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_is_away_misses_points_which_is_counted() {
-    let mut members = cluster_with(3, &[]).await;
+    let mut members = cluster(3).await;
     let away = members[2].handle().member();
     members[2].stop().await;
     assert_eq!(post(&members[0], V1, "cpu value=1 1\ncpu value=2 2").await.status, 204);
@@ -83,17 +82,13 @@ async fn a_member_that_is_away_misses_points_which_is_counted() {
         assert_eq!(received(member).await, 2);
     }
     // The request does not wait for the attempt to reach a member that seems down.
-    let missed = format!("kapacitor_points_missed_total{{member=\"{away}\"}} 2");
-    until("the missed points are counted", async || {
-        let metrics = request(members[0].http(), "GET", "/metrics", &[], b"").await.text();
-        same(&metrics.lines().any(|line| line == missed), &true)
-    })
-    .await;
+    let missed = format!("kapacitor_points_missed_total{{member=\"{away}\"}} 2\n");
+    members[0].shows("/metrics", &missed).await;
     members[2].run().await;
     all_see(&members.iter().collect::<Vec<_>>(), 3).await;
     until("it gets points again", async || {
         assert_eq!(post(&members[0], V1, "cpu value=3 3").await.status, 204);
-        let text = request(members[2].http(), "GET", "/metrics", &[], b"").await.text();
+        let text = members[2].page("/metrics").await;
         same(&text.contains("kapacitor_points_received_total"), &true)
     })
     .await;

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
-use crate::cluster::{all_run_the_task, cluster_with};
-use crate::daemon::{Daemon, same, until};
+use crate::cluster::{cluster, define_on_all};
+use crate::daemon::Daemon;
+use crate::wait::{same, until};
 
 const SCRIPT: &str = "stream|from().groupBy('host')|alert().id('{{ index .Tags \"host\" }}').crit(lambda: \"v\" > 9).topic('hosts')";
 
@@ -28,7 +29,7 @@ fn states(of: &[(&str, &str)]) -> BTreeMap<String, String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_member_reports_the_outcome_at_every_handler() {
-    let mut members = cluster_with(2, &[("[cluster]", "share-definitions", "true")]).await;
+    let mut members = cluster(2).await;
     let path = members[0].path("alerts");
     // There is nothing at this address: 404.
     let nowhere = format!("http://{}/kapacitor/v1/nothing", members[0].http());
@@ -39,10 +40,9 @@ async fn each_member_reports_the_outcome_at_every_handler() {
     ] {
         members[0].send("POST", "/alerts/topics/hosts/handlers", &handler).await;
     }
-    members[0].define("hosts", SCRIPT).await;
+    define_on_all(&members, "hosts", SCRIPT).await;
     let silence = json!({"tags": {"host": "a"}, "end": "2100-01-01T00:00:00Z"});
     members[0].send("POST", "/silences", &silence).await;
-    all_run_the_task(&members).await;
     until("both know the silence", async || {
         same(&members[1].get("/silences").await["silences"].as_array().map(Vec::len), &Some(1))
     })

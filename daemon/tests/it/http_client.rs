@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use rcgen::{CertificateParams, Issuer, KeyPair};
 use rustls::ClientConfig;
@@ -14,8 +13,7 @@ use serde_json::Value as Json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-/// Time limit for a response.
-const LIMIT: Duration = Duration::from_secs(30);
+use crate::wait::in_time;
 
 /// A raw response.
 #[derive(Debug)]
@@ -81,7 +79,7 @@ pub(crate) async fn raw(to: SocketAddr, bytes: &[u8]) -> Vec<u8> {
         let _ = stream.read_to_end(&mut answer).await;
         answer
     };
-    tokio::time::timeout(LIMIT, exchange).await.expect("an answer in time")
+    in_time("the member responds", exchange).await
 }
 
 /// Makes calls like a member with this key, or like an outsider if there is none. Trusts any

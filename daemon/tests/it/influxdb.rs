@@ -8,8 +8,9 @@ use axum::http::{StatusCode, Uri};
 use axum::routing::{get, post};
 use serde_json::{Value as Json, json};
 
-use crate::cluster::{all_run_the_task, cluster_with};
-use crate::daemon::{Daemon, alerts_in, same, task, until};
+use crate::cluster::{cluster_with, define_on_all};
+use crate::daemon::{Daemon, alerts_in, task};
+use crate::wait::{same, until};
 
 /// An InfluxDB that has one measurement, and accepts all points except those for the database
 /// `nodb`.
@@ -87,10 +88,7 @@ async fn one_member_writes_the_points_of_a_task_and_another_goes_on() {
     let mut members = members(&influx).await;
     let script =
         "stream\n    |from()\n    |influxDBOut()\n        .database('d')\n        .buffer(1)";
-    for member in &members {
-        member.define("out", script).await;
-    }
-    all_run_the_task(&members).await;
+    define_on_all(&members, "out", script).await;
     for member in &members {
         member.write("cpu,host=a value=1 1").await;
     }
@@ -130,9 +128,7 @@ async fn members_ask_for_the_same_ranges_and_one_alert_is_sent() {
          .stateChangesOnly()\n        .log('{}')",
         file.display()
     );
-    for member in &members {
-        member.send("POST", "/tasks", &task("batch", &script)).await;
-    }
+    members[0].send("POST", "/tasks", &task("batch", &script)).await;
     let asked = async |times: usize| {
         until("the members have asked", async || {
             let statements = influx.statements.lock().expect("no panic").clone();

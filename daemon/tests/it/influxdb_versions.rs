@@ -12,9 +12,10 @@ use axum::http::StatusCode;
 use axum::routing::{get, post};
 use serde_json::{Value as Json, json};
 
-use crate::cluster::{all_run_the_task, cluster_with};
-use crate::daemon::{Daemon, MIRROR, alerts_in, holds_nothing, metric, same, until};
+use crate::cluster::{cluster, define_on_all};
+use crate::daemon::{Daemon, MIRROR, alerts_in, holds_nothing, metric};
 use crate::http_client::request;
+use crate::wait::{same, until};
 use crate::write::packed;
 
 type Params = BTreeMap<String, String>;
@@ -90,11 +91,8 @@ async fn tasks_query_and_write_without_a_problem_also_if_the_first_url_is_down()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_writer_reaches_all_members_and_a_repeated_write_counts_once() {
-    let members = cluster_with(3, &[]).await;
-    for member in &members {
-        member.define("sum", "stream|from()|cumulativeSum('n')|httpOut('out')").await;
-    }
-    all_run_the_task(&members).await;
+    let members = cluster(3).await;
+    define_on_all(&members, "sum", "stream|from()|cumulativeSum('n')|httpOut('out')").await;
     let writers = [
         // The replication of InfluxDB 2.
         (

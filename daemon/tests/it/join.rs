@@ -10,10 +10,11 @@ use model::{BootGeneration, ClusterId, MemberId};
 use rpc::{Header, Refusal, Reply, Request};
 use serde_json::Value as Json;
 
-use crate::cluster::{add, add_invited, all_see, change, invite, remove};
-use crate::daemon::{ALERT, Daemon, KEY, OWN_KEY, alerts_in, metric, quoted, same, until};
+use crate::cluster::{add, add_invited, all_see, invite, remove};
+use crate::daemon::{ALERT, Daemon, KEY, WITH_KEY, alerts_in, free_address, metric, quoted};
 use crate::http_client::{call, rpc_client};
 use crate::influxdb::Influx;
+use crate::wait::{at_least, same, until};
 
 /// Events that wait on a member.
 const PENDING: &str = "kapacitor_alert_pending";
@@ -27,7 +28,7 @@ fn header() -> Header {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_call_of_a_later_release_gets_a_refusal_and_not_an_http_error() {
-    let member = Daemon::start().await;
+    let member = Daemon::with(&[WITH_KEY]).await;
     let url = format!("https://{}/rpc/v1/later", member.rpc());
     let response = rpc_client(Some(KEY)).post(url).send().await.expect("a response");
     assert_eq!(response.status(), 200);
@@ -39,21 +40,20 @@ async fn a_call_of_a_later_release_gets_a_refusal_and_not_an_http_error() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn adding_a_member_needs_its_key_or_its_code() {
-    let stranger = Daemon::with(&[OWN_KEY]).await;
+    let stranger = Daemon::start().await;
     let mut loaded = Daemon::prepare();
     loaded.put("load/tasks/t.tick", &format!("dbrp \"telegraf\".\"autogen\"\n{ALERT}"));
     let dir = quoted(&loaded.path("load"));
-    for (section, key, value) in [OWN_KEY, ("[load]", "enabled", "true"), ("[load]", "dir", &dir)] {
-        loaded.set(section, key, value);
-    }
+    loaded.set("[load]", "enabled", "true");
+    loaded.set("[load]", "dir", &dir);
     loaded.run().await;
-    let invited = Daemon::with(&[OWN_KEY]).await;
+    let invited = Daemon::start().await;
     invite(&invited).await;
     for (what, member) in [
-        ("it is new", Daemon::with(&[OWN_KEY]).await),
+        ("it is new", Daemon::start().await),
         ("all that it has is from files", loaded),
         ("it waits for another one", invited),
-        ("it has keys in its configuration", Daemon::start().await),
+        ("it has keys in its configuration", Daemon::with(&[WITH_KEY]).await),
     ] {
         // Both directions: an outsider adds a member, or an outsider responds at the address being
         // added.
@@ -73,21 +73,13 @@ async fn adding_a_member_needs_its_key_or_its_code() {
             assert_eq!(said, None, "{what}: it does not say who it is");
         }
         let refused = "kapacitor_refused_total{port=\"rpc\",reason=\"certificate\"}";
-        until("all are counted", async || {
-            let count = metric(&member, refused).await;
-            if count >= 4 { Ok(()) } else { Err(count.to_string()) }
-        })
-        .await;
+        until("all are counted", async || at_least(metric(&member, refused).await, 4)).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_code_permits_a_single_call() {
-    let members = [
-        Daemon::with(&[OWN_KEY]).await,
-        Daemon::with(&[OWN_KEY]).await,
-        Daemon::with(&[OWN_KEY]).await,
-    ];
+    let members = [Daemon::start().await, Daemon::start().await, Daemon::start().await];
     let [mine, theirs, joiner] = &members;
     let client = async || {
         let invitation: Json = serde_json::from_str(&invite(joiner).await).expect("JSON");
@@ -121,12 +113,12 @@ async fn a_code_permits_a_single_call() {
         ("the same command again", mine, &request, 204),
         ("the same code for another cluster", theirs, &request, 400),
     ] {
-        let answer = change(by, "POST", "/cluster/members", request).await;
+        let answer = by.ask("POST", "/cluster/members", request).await;
         assert_eq!(answer.status, status, "{what}: {}", answer.text());
     }
     // The first member had an invitation too, but now accepts only its own cluster.
     all_see(&[mine, joiner], 2).await;
-    let answer = change(joiner, "POST", "/cluster/invitation", "").await;
+    let answer = joiner.ask("POST", "/cluster/invitation", "").await;
     assert_eq!(answer.status, 409, "it is in a cluster: {}", answer.text());
 }
 
@@ -138,7 +130,7 @@ async fn each_cluster_has_a_unique_key_from_the_start() {
         assert_eq!(mode & 0o777, 0o600);
         std::fs::read_to_string(file).expect("a key")
     };
-    let mut members = [Daemon::with(&[OWN_KEY]).await, Daemon::with(&[OWN_KEY]).await];
+    let mut members = [Daemon::start().await, Daemon::start().await];
     let first = [key(&members[0]), key(&members[1])];
     assert_ne!(first[0], first[1]);
     members[0].restart().await;
@@ -161,16 +153,15 @@ async fn each_cluster_has_a_unique_key_from_the_start() {
 #[tokio::test(flavor = "multi_thread")]
 async fn members_that_come_back_with_each_others_addresses_find_each_other() {
     let mut members = [Daemon::prepare(), Daemon::prepare()];
-    // Below the ephemeral range, so that no other test takes them between the rounds.
-    let mut ports = [(9790, 9791), (9890, 9891)];
+    let mut ports = [(); 2].map(|()| (free_address(), free_address()));
     for round in ["first", "second"] {
         for (member, (gossip, rpc)) in members.iter_mut().zip(ports) {
-            member.set("[rpc]", "bind-address", &format!("\"127.0.0.1:{rpc}\""));
-            member.set("[cluster]", "bind-address", &format!("\"127.0.0.1:{gossip}\""));
+            member.set("[rpc]", "bind-address", &format!("'{rpc}'"));
+            member.set("[cluster]", "bind-address", &format!("'{gossip}'"));
             member.run().await;
         }
         if round == "first" {
-            assert_eq!(add(&members[0], &members[1].rpc().to_string()).await.status, 204);
+            add_invited(&members[0], &members[1]).await;
         }
         all_see(&[&members[0], &members[1]], 2).await;
         for member in &mut members {
@@ -182,14 +173,14 @@ async fn members_that_come_back_with_each_others_addresses_find_each_other() {
 
 /// Free addresses for the RPC ports of members.
 fn free(n: usize) -> Vec<String> {
-    let free = || std::net::TcpListener::bind("127.0.0.1:0").and_then(|l| l.local_addr());
-    (0..n).map(|_| free().expect("one").to_string()).collect()
+    (0..n).map(|_| free_address().to_string()).collect()
 }
 
 /// A member with this RPC address and these seeds that does not run yet.
 fn with_seeds(rpc: &str, seeds: &[String]) -> Daemon {
     let mut member = Daemon::prepare();
     member.set("[rpc]", "bind-address", &format!("{rpc:?}"));
+    member.set(WITH_KEY.0, WITH_KEY.1, WITH_KEY.2);
     member.set("[cluster]", "seeds", &format!("{seeds:?}"));
     member
 }

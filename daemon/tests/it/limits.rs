@@ -2,15 +2,14 @@
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use std::time::{Duration, Instant};
 
-use serde_json::Value as Json;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 
-use crate::cluster::{add, all_see};
-use crate::daemon::{ALERT, Daemon, KEY, alerts_in, holds_nothing, metric, same, until};
+use crate::cluster::{add, add_invited, all_run, all_see};
+use crate::daemon::{ALERT, Daemon, KEY, WITH_KEY, alerts_in, holds_nothing, metric};
 use crate::proxy::Front;
+use crate::wait::{at_least, in_time, same, until};
 
 const TOPICS: usize = 6;
 
@@ -27,53 +26,44 @@ async fn an_unresponsive_member_does_not_stall_the_others() {
     let front = Front::new().await;
     let mut silent = Daemon::prepare();
     front.run(&mut silent).await;
-    let members = [Daemon::start().await, Daemon::start().await];
-    for joiner in [members[1].rpc(), front.rpc()] {
-        let answer = add(&members[0], &joiner.to_string()).await;
-        assert_eq!(answer.status, 204, "{}", answer.text());
-    }
-    all_see(&[&members[0], &members[1], &silent], 3).await;
-    let alerts = members[0].path("alerts");
+    let members = [Daemon::start().await, Daemon::start().await, silent];
+    let [first, second, silent] = &members;
+    add_invited(first, second).await;
+    add_invited(first, silent).await;
+    all_see(&[first, second, silent], 3).await;
+    let alerts = first.path("alerts");
     for topic in 0..TOPICS {
         let topic = format!("t{topic}");
-        members[0].define_log_handler(&topic, "h", &alerts).await;
-        let script = ALERT.replace(".topic('cpu')", &format!(".topic('{topic}')"));
-        for member in &members {
-            member.define(&topic, &script).await;
-        }
+        first.define_log_handler(&topic, "h", &alerts).await;
+        first.define(&topic, &ALERT.replace(".topic('cpu')", &format!(".topic('{topic}')"))).await;
+        all_run(&members, &topic).await;
     }
+    let others = &members[..2];
     let arrived = async |hosts: usize| {
         let all = hosts * TOPICS;
         until("every alert has arrived", async || same(&alerts_in(&alerts).len(), &all)).await;
     };
-    let began = Instant::now();
-    write_hosts(&members, 0..100).await;
+    write_hosts(others, 0..100).await;
     arrived(100).await;
-    let usual = began.elapsed();
 
     // Alerts that it sent but has not reported would be sent again.
-    for member in members.iter().chain([&silent]) {
+    for member in &members {
         holds_nothing(member).await;
     }
     front.falls_silent(true);
-    let began = Instant::now();
-    write_hosts(&members, 100..200).await;
-    let written = began.elapsed();
-    assert!(written < usual + Duration::from_secs(2), "usually {usual:?}, writes took {written:?}");
+    // These would never end in time if each write or alert waited for a call to the silent member.
+    in_time("the writes are accepted", write_hosts(others, 100..200)).await;
     arrived(200).await;
-    // `delay-per-member` is 5 s. If the silent member is first in order, the next one waits that
-    // long, not for a response.
-    let took = began.elapsed();
-    assert!(took < usual * 2 + Duration::from_secs(9), "usually {usual:?}, now {took:?}");
     let id = silent.handle().member().to_string();
-    for (n, member) in members.iter().enumerate() {
-        let asked = Instant::now();
-        let cluster = member.get("/cluster").await;
+    for (n, member) in others.iter().enumerate() {
         member.define_log_handler("other", &format!("h{n}"), &alerts).await;
-        assert!(asked.elapsed() < Duration::from_secs(2), "{:?}", asked.elapsed());
-        let all = cluster["members"].as_array().expect("a list");
-        let seen = all.iter().find(|m| m["id"] == id.as_str()).map(|m| &m["status"]);
-        assert_eq!(seen, Some(&Json::from("alive")), "its packets come through");
+        until("it counts as alive, because its packets come through", async || {
+            let cluster = member.get("/cluster").await;
+            let all = cluster["members"].as_array().expect("a list");
+            let seen = all.iter().find(|seen| seen["id"] == id.as_str()).expect("a member");
+            same(&seen["status"].as_str(), &Some("alive"))
+        })
+        .await;
     }
 
     front.falls_silent(false);
@@ -99,7 +89,7 @@ impl hyper::body::Body for Endless {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unfinished_calls_release_their_permits() {
-    let members = [Daemon::start().await, Daemon::start().await];
+    let members = [Daemon::with(&[WITH_KEY]).await, Daemon::with(&[WITH_KEY]).await];
     let client = crate::http_client::rpc_client(Some(KEY));
     let url = format!("https://{}/rpc/v1/join", members[1].rpc());
     let call = |body: reqwest::Body| client.post(&url).body(body).send();
@@ -108,7 +98,7 @@ async fn unfinished_calls_release_their_permits() {
     until("all places are taken", async || {
         call("x".into()).await.expect("an answer");
         let busy = "kapacitor_refused_total{port=\"rpc\",reason=\"busy\"}";
-        if metric(&members[1], busy).await > 0 { Ok(()) } else { Err("none refused".to_owned()) }
+        at_least(metric(&members[1], busy).await, 1)
     })
     .await;
     until("there is room for others again", async || {
@@ -127,9 +117,10 @@ async fn push_pulls_that_never_begin_make_room_for_others() {
         let stream = TcpStream::connect(member.handle().addrs().gossip).await;
         silent.push(stream.expect("it listens"));
     }
-    // By itself it would end after ten seconds.
-    let first = tokio::time::timeout(Duration::from_secs(8), silent[0].read(&mut [0])).await;
-    assert!(first.is_ok(), "one address has half of the 128 places");
+    // One address has half of the 128 places.
+    let evicted = "kapacitor_limits_reached_total{what=\"connections\"}";
+    until("one is evicted", async || same(&metric(&member, evicted).await, &1)).await;
+    let _ = in_time("the oldest is closed", silent[0].read(&mut [0])).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::json;
 
 use crate::daemon::{ALERT, Daemon, MIRROR, quoted};
+use crate::wait::{same, until};
 
 const TEMPLATE: &str =
     "var what string\nstream\n    |from()\n        .measurement(what)\n    |httpOut('out')\n";
@@ -284,11 +285,8 @@ async fn a_watched_directory_is_loaded_again_when_a_file_changes() {
     daemon.run().await;
     daemon.put("load/tasks/two.tick", &with_dbrp(MIRROR));
     let tasks = async |wanted: &'static [&'static str]| {
-        crate::daemon::until("the tasks are those of the files", async || {
-            crate::daemon::same(
-                &daemon.tasks().await,
-                &wanted.iter().map(|t| (*t).to_owned()).collect(),
-            )
+        until("the tasks are those of the files", async || {
+            same(&daemon.tasks().await, &wanted.iter().map(|t| (*t).to_owned()).collect())
         })
         .await;
     };

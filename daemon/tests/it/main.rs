@@ -36,4 +36,5 @@ mod statistics;
 mod tasks;
 mod templates;
 mod topics;
+mod wait;
 mod write;

@@ -2,8 +2,9 @@
 
 use serde_json::{Value as Json, json};
 
-use crate::daemon::{ALERT, Daemon, same, until};
+use crate::daemon::{ALERT, Daemon};
 use crate::influxdb::Influx;
+use crate::wait::{same, until};
 
 const SCRIPT: &str = "var limit = 1.0\nvar by = ['a']\n\
                       stream|from().groupBy(by)|alert().crit(lambda: \"value\" > limit).topic('cpu')";
@@ -17,13 +18,7 @@ fn task(id: &str, script: &str, vars: Json) -> Json {
 
 /// Returns the kinds of the rejections.
 async fn change(member: &Daemon, changes: Json) -> Vec<Json> {
-    let login = format!("Bearer {}", member.token());
-    let body = json!({"changes": changes}).to_string();
-    let response = member
-        .ask_with("POST", "/managed", &[("Authorization", &login)], body.as_bytes())
-        .await
-        .success()
-        .json();
+    let response = member.send("POST", "/managed", &json!({"changes": changes})).await.json();
     let rejections = response["rejections"].as_array().unwrap_or_else(|| panic!("{response}"));
     rejections.iter().map(|rejection| rejection["kind"].clone()).collect()
 }

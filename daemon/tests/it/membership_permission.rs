@@ -5,7 +5,7 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signer as _, SigningKey};
 use serde_json::{Value as Json, json};
 
-use crate::daemon::{Daemon, quoted};
+use crate::daemon::{Daemon, OPEN, quoted};
 
 /// Seconds since 1970, far ahead.
 pub(crate) const LATER: i64 = 4_000_000_000;
@@ -27,7 +27,7 @@ async fn remove_stranger(daemon: &Daemon, authorization: Option<&str>) -> (u16, 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn changes_need_the_token_of_the_data_directory() {
-    let daemon = Daemon::start().await;
+    let daemon = Daemon::with(&[OPEN]).await;
     let (status, text) = remove_stranger(&daemon, None).await;
     assert_eq!(status, 401);
     let file = daemon.path("data/admin.token").display().to_string();
@@ -35,16 +35,16 @@ async fn changes_need_the_token_of_the_data_directory() {
     for wrong in ["Bearer x", "Bearer ", "Basic eDp4", "Bearer a.b.c"] {
         assert_eq!(remove_stranger(&daemon, Some(wrong)).await.0, 401, "{wrong}");
     }
-    let token = format!("Bearer {}", daemon.token());
+    let token = daemon.login();
     assert_eq!(remove_stranger(&daemon, Some(&token)).await.0, 404);
     let body = json!({"rpc-address": "127.0.0.1:1"}).to_string();
-    let answer = daemon.ask("POST", "/cluster/members", &body).await;
+    let answer = daemon.ask_anonymously("POST", "/cluster/members", &body).await;
     assert_eq!(answer.status, 401, "adding needs it, too");
     let mode = std::os::unix::fs::PermissionsExt::mode(
         &std::fs::metadata(file).expect("there").permissions(),
     );
     assert_eq!(mode & 0o777, 0o600);
-    assert_eq!(daemon.get("/cluster").await["state"], "uninitialized", "looking is free");
+    daemon.ask_anonymously("GET", "/cluster", "").await.success();
 }
 
 #[tokio::test(flavor = "multi_thread")]

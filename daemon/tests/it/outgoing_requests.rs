@@ -5,23 +5,13 @@ use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse as _, Redirect};
 use serde_json::{Value as Json, json};
 
-use crate::daemon::{Daemon, task, until};
-use crate::http_client::request;
+use crate::daemon::{Daemon, task};
 use crate::influxdb::Influx;
 
 /// The error of a service test; empty if it succeeds.
 async fn try_service(member: &Daemon, service: &str, options: &Json) -> String {
     let answer = member.send("POST", &format!("/service-tests/{service}"), options).await;
     answer.json()["message"].as_str().expect("a message").to_owned()
-}
-
-/// Waits until the page at `path` contains `text`, and returns the page.
-async fn shown(member: &Daemon, path: &str, text: &str) -> String {
-    until(text, async || {
-        let page = request(member.http(), "GET", path, &[], b"").await.text();
-        if page.contains(text) { Ok(page) } else { Err(page) }
-    })
-    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -57,8 +47,8 @@ async fn only_addresses_in_the_file_may_be_an_influxdb_or_link_local() {
         .define("tcp", &format!("stream|from()|alert().crit(lambda: TRUE).tcp('{address}')"))
         .await;
     member.write("cpu value=1").await;
-    shown(&member, "/ui/task?id=post", REFUSED).await;
-    shown(&member, "/kapacitor/v1/history", REFUSED).await;
+    member.shows("/ui/task?id=post", REFUSED).await;
+    member.shows("/kapacitor/v1/history", REFUSED).await;
     let script = format!("stream|from()|sideload().source('{query}').order('a').field('a', 1)");
     let answer = member.ask("POST", "/tasks", &task("sideload", &script).to_string()).await;
     assert!(answer.text().contains(REFUSED), "{}", answer.text());
@@ -128,6 +118,6 @@ async fn a_response_that_quotes_the_url_is_not_shown() {
     }
     member.define("post", "stream|from()|httpPost().endpoint('e').captureResponse()").await;
     member.write("cpu value=1").await;
-    let page = shown(&member, "/ui/task?id=post", "response body: [REDACTED]").await;
+    let page = member.shows("/ui/task?id=post", "response body: [REDACTED]").await;
     assert!(!page.contains("t0ps3cret"), "{page}");
 }

@@ -2,8 +2,12 @@
 
 use serde_json::{Value as Json, json};
 
-use crate::cluster::cluster_with;
-use crate::daemon::{ALERT, Daemon, metric, same, until};
+use crate::cluster::cluster;
+use crate::daemon::{ALERT, Daemon, metric};
+use crate::wait::{same, until};
+
+/// The kinds of problems that a busy machine has, whatever a test does.
+const OF_THE_MACHINE: [&str; 4] = ["clock", "cpu", "disk", "memory"];
 
 /// The problems that a member shows: kind and subject, with the number of members that have it.
 async fn problems(member: &Daemon) -> Vec<(String, String, usize)> {
@@ -18,11 +22,11 @@ async fn problems(member: &Daemon) -> Vec<(String, String, usize)> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_member_shows_what_stops_alerts_on_any() {
-    let settings = [("share-definitions", "true"), ("gossip-sync-interval", "\"1s\"")]
-        .map(|(key, value)| ("[cluster]", key, value));
-    let mut members = cluster_with(3, &settings).await;
+    let mut members = cluster(3).await;
     for member in &members {
-        assert_eq!(problems(member).await, [], "all is well");
+        let mut found = problems(member).await;
+        found.retain(|(kind, ..)| !OF_THE_MACHINE.contains(&kind.as_str()));
+        assert_eq!(found, [], "all is well");
     }
     members[0].define("blind", &ALERT.replace("\"value\"", "\"valeu\"")).await;
     members[0]
@@ -36,8 +40,9 @@ async fn every_member_shows_what_stops_alerts_on_any() {
     let spec = json!({"id": "pager", "kind": "post", "options": {"url": "http://127.0.0.1:9/"}});
     members[1].send("POST", "/alerts/topics/cpu/handlers", &spec).await;
     for member in &members {
-        until("the member has all tasks and the handler", async || {
-            same(&(member.tasks().await.len(), member.handlers("cpu").await.len()), &(4, 1))
+        until("the member runs all tasks and has the handler", async || {
+            let tasks = metric(member, "kapacitor_tasks{executing=\"true\"}").await;
+            same(&(tasks, member.handlers("cpu").await.len()), &(4, 1))
         })
         .await;
     }

@@ -8,13 +8,10 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::sync::watch;
 
-use crate::daemon::Daemon;
+use crate::daemon::{Daemon, LISTENERS};
 
 /// The member's real addresses: gossip, rpc, api.
 type Ports = Option<[SocketAddr; 3]>;
-
-/// Sections of the configuration that these ports are named in.
-const SECTIONS: [&str; 3] = ["[cluster]", "[rpc]", "[http]"];
 
 /// The recorded traffic.
 #[derive(Clone, Debug, Default)]
@@ -58,7 +55,7 @@ impl Front {
 
     /// Starts a member that advertises the proxy's addresses.
     pub(crate) async fn run(&self, member: &mut Daemon) {
-        for (section, at) in SECTIONS.into_iter().zip(self.at) {
+        for (section, at) in LISTENERS.into_iter().zip(self.at) {
             member.set(section, "advertise-address", &format!("\"{at}\""));
         }
         member.run().await;

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use axum::Router;
 use serde_json::json;
 
-use crate::daemon::{Daemon, same, until};
+use crate::daemon::Daemon;
 
 /// Starts a service that responds with 200: first with this body, then with an empty one. Returns
 /// its URL, and the bodies of its requests.
@@ -31,12 +31,7 @@ async fn alert(member: &Daemon, handler: serde_json::Value, outcome: &str) {
     let series = format!(
         "kapacitor_alert_deliveries_total{{handler=\"h\",outcome=\"{outcome}\",topic=\"t\"}} 1"
     );
-    until(&format!("{handler} has the outcome {outcome}"), async || {
-        let text =
-            crate::http_client::request(member.http(), "GET", "/metrics", &[], b"").await.text();
-        same(&text.contains(&series), &true)
-    })
-    .await;
+    member.shows("/metrics", &series).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,8 +1,10 @@
 //! A member that stops and starts again on the same data.
 
 use serde_json::json;
+use tokio::io::AsyncReadExt as _;
 
-use crate::daemon::{ALERT, Daemon, MIRROR, alerts_in, same, until};
+use crate::daemon::{ALERT, Daemon, MIRROR, alerts_in, free_address};
+use crate::wait::{in_time, same, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn everything_that_was_defined_is_back() {
@@ -64,11 +66,6 @@ async fn a_stop_releases_the_data_directory_and_the_ports() {
     assert!(format!("{second:#}").contains("data"), "{second:#}");
     let addrs = daemon.handle().addrs();
     daemon.stop().await;
-    for (section, address) in
-        [("[http]", addrs.http), ("[rpc]", addrs.rpc), ("[cluster]", addrs.gossip)]
-    {
-        daemon.set(section, "bind-address", &format!("\"{address}\""));
-    }
     daemon.run().await;
     assert_eq!(daemon.http(), addrs.http);
     assert_eq!(daemon.get("/tasks/t").await["executing"], true);
@@ -79,8 +76,7 @@ async fn an_event_that_could_not_be_delivered_is_delivered_after_the_restart() {
     let mut daemon = Daemon::start().await;
     daemon.define("t", ALERT).await;
     // Nothing listens there until the member has been restarted.
-    let free =
-        std::net::TcpListener::bind("127.0.0.1:0").and_then(|l| l.local_addr()).expect("one");
+    let free = free_address();
     let spec = json!({"id": "h", "kind": "tcp", "options": {"address": free.to_string()}});
     daemon.send("POST", "/alerts/topics/cpu/handlers", &spec).await;
     daemon.write("cpu,host=a value=99 1").await;
@@ -88,16 +84,9 @@ async fn an_event_that_could_not_be_delivered_is_delivered_after_the_restart() {
     daemon.stop().await;
     let listener = tokio::net::TcpListener::bind(free).await.expect("still free");
     daemon.run().await;
-    let (mut stream, _) =
-        tokio::time::timeout(std::time::Duration::from_secs(30), listener.accept())
-            .await
-            .expect("in time")
-            .expect("a connection");
+    let accepted = in_time("the member connects", listener.accept()).await;
+    let (mut stream, _) = accepted.expect("a connection");
     let mut text = String::new();
-    let read = tokio::io::AsyncReadExt::read_to_string(&mut stream, &mut text);
-    tokio::time::timeout(std::time::Duration::from_secs(10), read)
-        .await
-        .expect("in time")
-        .expect("text");
+    in_time("the alert is sent", stream.read_to_string(&mut text)).await.expect("text");
     assert!(text.contains("\"a is CRITICAL\""), "{text}");
 }

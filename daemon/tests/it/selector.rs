@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use crate::cluster::cluster_with;
-use crate::daemon::{Daemon, alerts_in, metric, same, task, until};
-use crate::http_client::request;
+use crate::daemon::{Daemon, alerts_in, metric, task};
+use crate::wait::{same, until};
 
 const PING: &str = r#"stream|from('ping').groupBy(*)|alert().id('{{ index .Tags "host" }}')
     .warn(lambda: "loss" > 5).crit(lambda: "loss" > 99).topic('alerts')"#;
@@ -23,10 +23,6 @@ pub(crate) async fn lists(member: &Daemon, query: &str, expected: &str) {
         same(&&*found.join(", ").replace('"', ""), &expected)
     })
     .await;
-}
-
-async fn page(member: &Daemon, path: &str) -> String {
-    request(member.http(), "GET", path, &[], b"").await.text()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -54,7 +50,7 @@ async fn the_list_shows_the_state_of_each_selected_alert() {
     let answer = member.send("DELETE", "/acknowledgements?level=critical", &json!({})).await;
     assert_eq!(answer.json()["withdrawn"], json!(["a"]));
     lists(&member, "alert=a", "a firing").await;
-    assert!(page(&member, "/ui/tasks").await.contains("2 CRITICAL"));
+    assert!(member.page("/ui/tasks").await.contains("2 CRITICAL"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -93,11 +89,12 @@ async fn the_id_of_a_message_stands_for_the_alerts_of_its_group_and_no_others() 
     let (id, _) = until("it pages", async || alerts_in(&file).pop().ok_or_else(String::new)).await;
     lists(&member, &format!("alert={id}"), "a firing, c firing").await;
     let own_page = "/ui/alert?topic=alerts&id=a";
-    assert_eq!(page(&member, own_page).await.matches("escalates at").count(), 1);
+    assert_eq!(member.page(own_page).await.matches("escalates at").count(), 1);
 
-    member.send("POST", "/acknowledgements", &json!({"alert": id})).await;
+    let selector = json!({"alert": id}).to_string();
+    member.ask_anonymously("POST", "/acknowledgements", &selector).await.success();
     lists(&member, "", "a acknowledged, b firing, c acknowledged, d firing").await;
-    for text in [page(&member, own_page).await, member.get("/history?alert=a").await.to_string()] {
+    for text in [member.page(own_page).await, member.get("/history?alert=a").await.to_string()] {
         assert!(text.contains("by anonymous (localhost), so it does not escalate"), "{text}");
         assert!(!text.contains("escalates at"), "{text}");
     }
@@ -105,8 +102,7 @@ async fn the_id_of_a_message_stands_for_the_alerts_of_its_group_and_no_others() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_lists_the_pending_alerts_of_a_task_that_runs_elsewhere() {
-    let settings = [("[cluster]", "share-definitions", "true"), ("[cluster]", "task-members", "2")];
-    let members = cluster_with(3, &settings).await;
+    let members = cluster_with(3, &[("[cluster]", "task-members", "2")]).await;
     members[0].send("POST", "/tasks", &task("ping", &format!("{PING}.for(1h)"))).await;
     until("two members run it", async || {
         let mut running = 0;
@@ -131,7 +127,7 @@ async fn the_page_of_a_deadman_says_that_no_points_arrive() {
         .define("dead", "stream|from()|deadman(0.0, 1s).id('a').message('gone').topic('t')")
         .await;
     lists(&member, "", "a firing").await;
-    let text = page(&member, "/ui/alert?topic=t&id=a").await;
+    let text = member.page("/ui/alert?topic=t&id=a").await;
     assert!(
         text.contains("No points arrived in the last 1 s.") && !text.contains("emitted"),
         "{text}"

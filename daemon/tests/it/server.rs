@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use kapacitord::logging::Level;
+use host::system::logging::Level;
 use serde_json::json;
 
-use crate::daemon::Daemon;
+use crate::daemon::{Daemon, OPEN};
 use crate::http_client::{parse, raw, request};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -26,7 +26,7 @@ async fn every_answer_has_the_headers_of_the_original() {
         let answer = request(daemon.http(), method, path, &[], b"").await;
         assert_eq!(answer.status, status, "{method} {path}");
         assert_eq!(answer.headers["content-type"], "application/json; charset=utf-8", "{path}");
-        assert_eq!(answer.headers["x-kapacitor-version"], kapacitord::API_VERSION);
+        assert_eq!(answer.headers["x-kapacitor-version"], web::API_VERSION);
         assert!(ids.insert(answer.headers["request-id"].clone()), "a unique id");
         assert!(!answer.headers.contains_key("access-control-allow-origin"), "{path}");
         if status == 404 {
@@ -38,7 +38,8 @@ async fn every_answer_has_the_headers_of_the_original() {
 #[tokio::test(flavor = "multi_thread")]
 async fn web_pages_of_strangers_change_nothing_and_see_no_answer() {
     let panel = "http://panel.example:3000";
-    let daemon = Daemon::with(&[("[http]", "allowed-origins", &format!("[\"{panel}\"]"))]).await;
+    let daemon =
+        Daemon::with(&[OPEN, ("[http]", "allowed-origins", &format!("[\"{panel}\"]"))]).await;
     let own = format!("http://{}", daemon.http());
     let task = crate::daemon::task("t", crate::daemon::MIRROR).to_string();
     for (origin, host, status, is_told) in [
@@ -81,7 +82,9 @@ async fn every_error_has_the_same_shape() {
         ("POST", "/kapacitor/v1/cluster/members"),
         ("POST", "/kapacitor/v1/recordings/stream"),
     ] {
-        let answer = request(daemon.http(), method, path, &[], b"\xff").await;
+        let answer =
+            request(daemon.http(), method, path, &[("Authorization", &daemon.login())], b"\xff")
+                .await;
         assert!((400..600).contains(&answer.status), "{method} {path}: {}", answer.status);
         assert!(!answer.error().is_empty(), "{method} {path}");
     }
@@ -101,7 +104,8 @@ async fn every_error_has_the_same_shape() {
 #[tokio::test(flavor = "multi_thread")]
 async fn responses_are_compressed_if_the_client_accepts_it() {
     let daemon = Daemon::start().await;
-    let answer = daemon.ask_with("GET", "/config", &[("Accept-Encoding", "gzip")], b"").await;
+    let headers = [("Accept-Encoding", "gzip"), ("Authorization", &daemon.login())];
+    let answer = daemon.ask_with("GET", "/config", &headers, b"").await;
     assert_eq!(answer.headers["content-encoding"], "gzip");
     let mut text = String::new();
     let mut unpacker = flate2::read::GzDecoder::new(answer.body.as_slice());

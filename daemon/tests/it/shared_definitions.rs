@@ -2,10 +2,11 @@
 
 use serde_json::{Value as Json, json};
 
-use crate::cluster::{add, all_see, change, cluster_with, remove};
-use crate::daemon::{ALERT, Daemon, same, task, until};
+use crate::cluster::{add_invited, all_see, cluster, cluster_with, remove};
+use crate::daemon::{ALERT, Daemon, Setting, task};
+use crate::wait::{same, until};
 
-const SHARED: (&str, &str, &str) = ("[cluster]", "share-definitions", "true");
+const UNSHARED: Setting = ("[cluster]", "share-definitions", "false");
 const FIELDS: &str = "/tasks?fields=id&fields=status&fields=executing&fields=script&fields=vars&fields=dbrps\
                       &fields=template-id&fields=last-enabled";
 
@@ -24,7 +25,7 @@ async fn all_have_the_same(members: &[&Daemon]) -> Json {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn definitions_reach_all_members() {
-    let members = cluster_with(3, &[SHARED]).await;
+    let members = cluster(3).await;
     let all: Vec<&Daemon> = members.iter().collect();
     let script = "var limit = 10.0\nstream\n    |from()\n    |where(lambda: \"value\" > limit)\n    |httpOut('out')";
     let follower = json!({
@@ -66,7 +67,7 @@ async fn definitions_reach_all_members() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_change_goes_on_from_the_last_one_whichever_member_made_it() {
-    let members = cluster_with(2, &[SHARED]).await;
+    let members = cluster(2).await;
     let script = |n: usize| format!("stream|from()|httpOut('out{n}')");
     for n in 0..30 {
         let one = &members[n % 2];
@@ -84,7 +85,7 @@ async fn each_change_goes_on_from_the_last_one_whichever_member_made_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn new_and_restarted_members_have_the_tasks_of_the_cluster() {
-    let mut members = cluster_with(2, &[SHARED]).await;
+    let mut members = cluster(2).await;
     members[0].define("kept", ALERT).await;
     members[0].define("deleted", ALERT).await;
     all_have_the_same(&[&members[0], &members[1]]).await;
@@ -93,8 +94,8 @@ async fn new_and_restarted_members_have_the_tasks_of_the_cluster() {
     members[0].ask("DELETE", "/tasks/deleted", "").await;
     members[0].define("added", ALERT).await;
     members[1].run().await;
-    members.push(Daemon::with(&[SHARED]).await);
-    assert_eq!(add(&members[0], &members[2].rpc().to_string()).await.status, 204);
+    members.push(Daemon::start().await);
+    add_invited(&members[0], &members[2]).await;
     let all: Vec<&Daemon> = members.iter().collect();
     all_see(&all, 3).await;
     let tasks = all_have_the_same(&all).await;
@@ -114,25 +115,33 @@ async fn new_and_restarted_members_have_the_tasks_of_the_cluster() {
     members[1].run().await;
     until("it has given them up, too", async || same(&members[1].tasks().await, &vec![])).await;
     let saved = std::fs::read_to_string(members[2].path("data/removed-tasks/added.json"));
-    let again = change(&members[2], "POST", "/tasks", &saved.expect("it is saved")).await;
+    let again = members[2].ask("POST", "/tasks", &saved.expect("it is saved")).await;
     assert_eq!(again.success().json()["executing"], true);
     members[2].write("cpu,host=a value=99").await;
     until("it raises alerts again", async || same(&members[2].events("cpu").await.len(), &1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_removed_member_keeps_the_tasks_that_are_not_shared() {
+    let members = cluster_with(2, &[UNSHARED]).await;
+    members[1].define("t", ALERT).await;
+    remove(&members[0], &members[1].handle().member().to_string()).await.success();
+    members[1].shows("/kapacitor/v1/cluster", "uninitialized").await;
+    assert_eq!(members[1].tasks().await, ["t"]);
+    assert!(members[0].tasks().await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn earlier_definitions_are_shared_and_files_are_not() {
-    let mut members = cluster_with(2, &[]).await;
+    let mut members = cluster_with(2, &[UNSHARED]).await;
     members[0].define("before", ALERT).await;
     members[0].put("load/tasks/file.tick", &format!("dbrp \"telegraf\".\"autogen\"\n{ALERT}"));
     let dir = crate::daemon::quoted(&members[0].path("load"));
     members[0].set("[load]", "enabled", "true");
     members[0].set("[load]", "dir", &dir);
-    for n in 0..2 {
-        members[n].set(SHARED.0, SHARED.1, SHARED.2);
-        members[n].restart().await;
-        // A restart changes the ports. If both changed at once, the members would lose each other.
-        all_see(&[&members[0], &members[1]], 2).await;
+    for member in &mut members {
+        member.set("[cluster]", "share-definitions", "true");
+        member.restart().await;
     }
     until("it is on the other one", async || {
         same(&members[1].tasks().await, &vec!["before".into()])
@@ -180,7 +189,7 @@ async fn settings_of_a_receiver_are_changed_on_all_members() {
     assert_eq!(members[1].send("POST", "/config/slack/ops", &set).await.status, 204);
     members[0].run().await;
     members.push(Daemon::with(&[slack]).await);
-    assert_eq!(add(&members[1], &members[2].rpc().to_string()).await.status, 204);
+    add_invited(&members[1], &members[2]).await;
     all_have(&members, "#two").await;
     assert_eq!(shown(&members[0], "influxdb/default", "username").await, "me");
     let delete = json!({"delete": ["enabled", "url", "channel"]});

@@ -2,12 +2,11 @@
 
 use std::path::Path;
 
-use model::{Duration, Time};
 use serde_json::json;
 
-use crate::cluster::{all_run_the_task, cluster_with};
-use crate::daemon::{Daemon, alerts_in, metric, same, until};
-use crate::http_client::request;
+use crate::cluster::{cluster, define_on_all};
+use crate::daemon::{Daemon, alerts_in, metric};
+use crate::wait::{at_least, same, until};
 
 const BY_HOST: &str = "stream|from().groupBy('host')|alert().id('{{ index .Tags \"host\" }}').warn(lambda: \"v\" > 5).crit(lambda: \"v\" > 9).stateChangesOnly().topic('hosts')";
 
@@ -30,11 +29,10 @@ async fn sent(file: &Path, expect: &[(&str, &str)]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_silenced_alert_is_shown_and_sent_once_when_the_silence_ends() {
-    let members = cluster_with(2, &[("[cluster]", "share-definitions", "true")]).await;
+    let members = cluster(2).await;
     let file = members[0].path("alerts");
     members[0].define_log_handler("hosts", "file", &file).await;
-    members[0].define("hosts", BY_HOST).await;
-    all_run_the_task(&members).await;
+    define_on_all(&members, "hosts", BY_HOST).await;
     let end = "2100-01-01T00:00:00Z";
     let silence = json!({"tags": {"host": "a*"}, "end": end, "comment": "new disks"});
     let mut made = members[0].send("POST", "/silences", &silence).await.json();
@@ -47,9 +45,11 @@ async fn a_silenced_alert_is_shown_and_sent_once_when_the_silence_ends() {
     write(&members, "m,host=a1 v=10 1\nm,host=a2 v=10 1\nm,host=b v=10 1").await;
     sent(&file, &[("b", "CRITICAL")]).await;
     for member in &members {
-        assert_eq!(member.events("hosts").await["a1"], "CRITICAL", "its topic shows it");
+        until("its topic shows all three", async || same(&member.events("hosts").await.len(), &3))
+            .await;
+        assert_eq!(member.events("hosts").await["a1"], "CRITICAL");
     }
-    let page = request(members[0].http(), "GET", "/ui/silences", &[], b"").await.text();
+    let page = members[0].page("/ui/silences").await;
     assert!(page.contains("2 firing alerts") && page.contains("new disks"), "{page}");
     // The receiver never got the original alert.
     write(&members, "m,host=a2 v=1 2").await;
@@ -71,14 +71,16 @@ async fn a_silence_outlasts_a_restart_and_so_does_what_it_holds_back() {
     let file = member.path("alerts");
     member.define_log_handler("hosts", "file", &file).await;
     member.define("hosts", BY_HOST).await;
-    let now = i64::try_from(jiff::Timestamp::now().as_nanosecond()).expect("in range");
-    let end = Time(now).plus(Duration::from_secs(3)).to_string();
-    member.send("POST", "/silences", &json!({"topic": "hosts", "end": end})).await;
+    let silence = json!({"topic": "hosts", "end": "2100-01-01T00:00:00Z"});
+    let made = member.send("POST", "/silences", &silence).await.json();
     // The receiver knows nothing of `a` yet.
     member.write("m,host=a v=10 1\nm,host=a v=7 2").await;
     member.restart().await;
     member.write("m,host=a v=10 3").await;
+    member.shows("/kapacitor/v1/alerts/topics/hosts/events/a", "CRITICAL").await;
     assert_eq!(alerts_in(&file), []);
+    let id = made["id"].as_str().expect("an id");
+    member.ask("DELETE", &format!("/silences/{id}"), "").await.success();
     sent(&file, &[("a", "CRITICAL")]).await;
 }
 
@@ -109,7 +111,7 @@ async fn withdrawn_acknowledgements_leave_room_for_definitions() {
     let lines: Vec<_> = (0..ALERTS).map(|n| format!("m,host={n:04}{:0976} v=10", 0)).collect();
     member.write(&lines.join("\n")).await;
     until("all alerts are on", async || {
-        same(&(metric(&member, "kapacitor_alert_states").await >= ALERTS as u64), &true)
+        at_least(metric(&member, "kapacitor_alert_states").await, ALERTS as u64)
     })
     .await;
     let mut were_refused = Vec::new();

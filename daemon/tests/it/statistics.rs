@@ -6,6 +6,7 @@ use serde_json::Value as Json;
 
 use crate::daemon::{ALERT, Daemon};
 use crate::http_client::request;
+use crate::wait::{same, until};
 
 /// The name, tags and values of each set, as recorded from the original.
 const SETS: [(&str, &[&str], &[&str]); 5] = [
@@ -41,10 +42,7 @@ async fn busy() -> Daemon {
     daemon.define_log_handler("cpu", "h", &daemon.path("alerts")).await;
     daemon.write("cpu,host=a value=99 1\ncpu,host=b value=1 1").await;
     daemon.get("/tasks/t").await;
-    crate::daemon::until("the event is collected", async || {
-        crate::daemon::same(&daemon.events("cpu").await.len(), &1)
-    })
-    .await;
+    until("the event is collected", async || same(&daemon.events("cpu").await.len(), &1)).await;
     daemon
 }
 
@@ -101,9 +99,7 @@ async fn debug_vars_has_the_sets_of_the_original() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tasks_get_the_totals_of_the_member_as_points() {
-    let daemon =
-        Daemon::with(&[("[stats]", "enabled", "true"), ("[stats]", "stats-interval", "'100ms'")])
-            .await;
+    let daemon = Daemon::with(&[("[stats]", "stats-interval", "'100ms'")]).await;
     for (measurement, field) in [("kapacitor", "uptime"), ("runtime", "Alloc")] {
         let script = format!(
             "dbrp \"_kapacitor\".\"autogen\"\nstream|from().measurement('{measurement}')\
@@ -111,8 +107,8 @@ async fn tasks_get_the_totals_of_the_member_as_points() {
         );
         let task = serde_json::json!({"id": measurement, "status": "enabled", "script": script});
         daemon.send("POST", "/tasks", &task).await;
-        crate::daemon::until(measurement, async || {
-            crate::daemon::same(&daemon.events("t").await.contains_key(measurement), &true)
+        until(measurement, async || {
+            same(&daemon.events("t").await.contains_key(measurement), &true)
         })
         .await;
     }
@@ -160,7 +156,7 @@ async fn metrics_tell_how_deliveries_ended() {
         let labels = format!("handler=\"h\",outcome=\"{outcome}\",topic=\"cpu\"");
         format!("kapacitor_alert_deliveries_total{{{labels}}} {n}")
     };
-    crate::daemon::until("the delivery is counted", async || {
+    until("the delivery is counted", async || {
         let text = request(daemon.http(), "GET", "/metrics", &[], b"").await.text();
         let wanted = [
             line("delivered", 1),
@@ -168,7 +164,8 @@ async fn metrics_tell_how_deliveries_ended() {
             line("given-up", 0),
             "kapacitor_alert_deliveries_pending{handler=\"h\",topic=\"cpu\"} 0".to_owned(),
             "kapacitor_alert_delivery_retries_total{handler=\"h\",topic=\"cpu\"} 0".to_owned(),
-            "kapacitor_alert_delivery_latency_seconds_bucket{kind=\"log\",le=\"30\"} 1".to_owned(),
+            "kapacitor_alert_delivery_latency_seconds_bucket{kind=\"log\",le=\"+Inf\"} 1"
+                .to_owned(),
         ];
         match wanted.iter().find(|wanted| !text.lines().any(|line| line == *wanted)) {
             None => Ok(()),

@@ -2,7 +2,8 @@
 
 use serde_json::{Value as Json, json};
 
-use crate::daemon::{ALERT, Daemon, alerts_in, same, until};
+use crate::daemon::{ALERT, Daemon, alerts_in};
+use crate::wait::{same, until};
 
 const HANDLERS: &str = "/alerts/topics/cpu/handlers";
 
@@ -19,7 +20,7 @@ async fn handlers_are_created_shown_replaced_patched_and_deleted() {
         json!({
             "link": {"rel": "self", "href": "/kapacitor/v1/alerts/topics/cpu/handlers/h"},
             "id": "h", "kind": "post", "options": {"url": "http://127.0.0.1:9/"}, "match": "",
-            "modified-by": "anonymous (localhost)",
+            "modified-by": "admin",
         })
     );
     let place = format!("{HANDLERS}/h");

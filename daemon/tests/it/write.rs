@@ -4,8 +4,9 @@ use std::io::Write as _;
 
 use serde_json::json;
 
-use crate::daemon::{Daemon, MIRROR, metric, same, until};
+use crate::daemon::{Daemon, MIRROR, metric};
 use crate::http_client::request;
+use crate::wait::until;
 
 /// The size limit of a body, also after decompression.
 const LIMIT: usize = 32 << 20;
@@ -56,7 +57,9 @@ async fn a_bad_line_is_named_and_the_others_are_kept() {
     until("the lines are a problem", async || {
         let expect = "invalid lines are dropped, 3 so far; the last came from 127.0.0.1 for database \"telegraf\": \
                       bad timestamp in \"cpu value=1 x\"";
-        same(&daemon.get("/problems").await["problems"][0]["text"], &json!(expect))
+        let problems = daemon.get("/problems").await["problems"].take();
+        let mut all = problems.as_array().into_iter().flatten();
+        if all.any(|problem| problem["text"] == expect) { Ok(()) } else { Err(problems.to_string()) }
     })
     .await;
     for body in ["", "\n\n", "# only a remark\n"] {
@@ -112,7 +115,8 @@ async fn a_body_over_the_limit_is_refused_before_it_is_read() {
         // Send only the head: the response must not wait for the body.
         let head = format!(
             "POST /kapacitor/v1{path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\
-             Content-Length: {}\r\n\r\n",
+             Authorization: {}\r\nContent-Length: {}\r\n\r\n",
+            daemon.login(),
             LIMIT + 1
         );
         let answer = crate::http_client::raw(daemon.http(), head.as_bytes()).await;

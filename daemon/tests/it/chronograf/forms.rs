@@ -12,8 +12,9 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::rules::create_with_handler;
 use super::{JSON, SCRIPTED, TEXT, from_page, page_reads, prepare};
-use crate::daemon::{Daemon, alerts_in, same, until};
+use crate::daemon::{Daemon, alerts_in};
 use crate::http_client::Answer;
+use crate::wait::{same, until};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -182,7 +183,7 @@ async fn the_handlers_without_a_form_get_the_alert_of_a_rule() {
         ("post", format!(".post('{url}').header('X-Team', 'ops')")),
         ("tcp", format!(".tcp('{address}')")),
         ("log", format!(".log('{}')", log.display())),
-        ("exec", format!(".exec('/usr/bin/tee', '{}')", copy.display())),
+        ("exec", format!(".exec('tee', '{}')", copy.display())),
     ] {
         create_with_handler(&member, name, &handler).await;
         member.write(&format!("{name},host=a load=95")).await;

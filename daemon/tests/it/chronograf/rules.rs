@@ -6,8 +6,9 @@ use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
 use super::{from_server, prepare, prepare_with};
-use crate::daemon::{Daemon, MIRROR, task, until};
+use crate::daemon::{Daemon, MIRROR, task};
 use crate::influxdb::Influx;
+use crate::wait::until;
 
 const TASKS: &str = "/kapacitor/v1/tasks";
 /// The client library sends these parameters whenever it reads tasks.
