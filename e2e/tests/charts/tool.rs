@@ -12,11 +12,7 @@ pub(crate) const CHARTS: [&str; 2] = ["kapacitor", "kapacitor-operator"];
 pub(crate) fn helm() -> Command {
     let bin = std::env::var_os("KUBE_BIN").map_or_else(|| root().join("e2e/kube/bin"), Into::into);
     let helm = bin.join("helm");
-    assert!(
-        helm.is_file(),
-        "{} is missing: e2e/install/tools.sh helm installs it",
-        helm.display()
-    );
+    assert!(helm.is_file(), "{} is missing: e2e/install/tools.sh helm installs it", helm.display());
     Command::new(helm)
 }
 

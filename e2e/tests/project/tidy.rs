@@ -12,10 +12,10 @@ const CORE: &[&str] =
 
 /// Files that may read responses directly, because they stream them or limit each call.
 const READERS: [&str; 4] = [
-    "daemon/src/api/influxdb_query.rs",
+    "daemon/web/src/api/influxdb_query.rs",
     "daemon/connect/src/response.rs",
     "daemon/client/src/download.rs",
-    "daemon/src/cluster/call.rs",
+    "daemon/runtime/src/cluster/call.rs",
 ];
 
 /// All files of Rust.
