@@ -103,7 +103,7 @@ soak: ## before a release: slow tests, load, faults and new seeds; PART=NAME run
 .PHONY: e2e
 e2e: programs ## run the cluster scenarios on a real Kubernetes with several nodes, then the images and the demo
 	@e2e/kube/run.sh $(RELEASE)
-	@e2e/containers/main.py $(RELEASE)
+	@e2e/containers/run.sh $(RELEASE)
 	@env -u KUBECONFIG e2e/demo/kube.py --programs $(RELEASE)
 
 .PHONY: bench
@@ -137,7 +137,8 @@ docs: ## build the docs into a site with search, in target/docs/site
 	@docs/build.py
 
 .PHONY: pictures
-pictures: compiler ## run the browser tests, and update the pictures in docs/pictures
+pictures: ## run the browser tests, and update the pictures in docs/pictures
+	@e2e/install/packages.sh --browser
 	cargo build --quiet
 	UPDATE=1 e2e/browser/run.sh $(DEBUG)
 
