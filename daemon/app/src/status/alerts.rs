@@ -183,7 +183,7 @@ impl AlertSnapshot {
 
 impl<'a> ListedAlert<'a> {
     /// An alert that is neither held, silenced nor acknowledged.
-    pub(crate) fn plain(alert: &'a CurrentAlert) -> Self {
+    pub fn plain(alert: &'a CurrentAlert) -> Self {
         Self { alert, hold: None, silenced_until: None, is_disabled: false, acknowledged_by: None }
     }
 
