@@ -1,17 +1,25 @@
 //! The webhook of the real program: what it refuses, and how much memory a caller can make it use.
 
+// The operator runs only on Linux: it starts itself through `/proc`, and limits its memory.
+#![cfg(target_os = "linux")]
+
 use std::process::Stdio;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::body::Bytes;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use connect::Trust;
 use futures::future::join_all;
 use serde_json::{Value, json};
-use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpListener;
 use tokio::process::{Child, Command};
+
+/// Ends a test that would hang. It is far longer than anything takes, even on a busy machine.
+const DEADLINE: Duration = Duration::from_mins(2);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 struct Operator {
     process: Child,
@@ -40,24 +48,23 @@ impl Operator {
 
     /// Returns the `response` of the review, or null if there is none.
     async fn send(&self, body: &str) -> Value {
-        let mut curl = Command::new("curl");
-        curl.args(["-sk", "--noproxy", "*", "--data-binary", "@-", &self.url]);
-        let mut curl = curl.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("curl");
-        curl.stdin.take().expect("piped").write_all(body.as_bytes()).await.expect("written");
-        let output = curl.wait_with_output().await.expect("it ends").stdout;
-        serde_json::from_slice::<Value>(&output).unwrap_or_default()["response"].take()
+        let client = connect::http_client(&Trust::All.into(), "test", Some(DEADLINE));
+        let request = client.expect("a client").post(&self.url).body(body.to_owned());
+        let Ok(response) = request.send().await else { return Value::Null };
+        response.json::<Value>().await.unwrap_or_default()["response"].take()
     }
 
     /// Asks again while the operator is starting, or too slow on a busy machine.
     async fn response_to(&self, body: &str) -> Value {
-        for _ in 0..50 {
+        let deadline = Instant::now() + DEADLINE;
+        loop {
             let response = self.send(body).await;
             if !response.is_null() {
                 return response;
             }
-            tokio::time::sleep(Duration::from_millis(200)).await;
+            assert!(Instant::now() < deadline, "no response within {DEADLINE:?}");
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
-        panic!("no response");
     }
 
     fn peak_kib(&self) -> u64 {
