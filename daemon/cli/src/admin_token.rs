@@ -240,8 +240,9 @@ mod tests {
         }
     }
 
+    /// Only Linux lists the owners of sockets.
     #[test]
-    #[cfg_attr(not(target_os = "linux"), ignore = "only Linux lists the owners of sockets")]
+    #[cfg(target_os = "linux")]
     fn the_owner_of_a_real_port_is_found() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
         let port = listener.local_addr().expect("bound").port();

@@ -34,12 +34,13 @@ fn script(rule: &str) -> String {
     read(&format!("templates/{rule}.tick"))
 }
 
-/// The sorted names of the files in a folder, up to their first dot.
+/// The sorted names of the files in a folder, up to their first dot. Hidden files have none.
 fn names(folder: &str) -> Vec<String> {
     let files = std::fs::read_dir(path(folder)).expect("readable");
     let files = files.map(|entry| entry.expect("readable").file_name());
     let mut names: Vec<String> =
         files.filter_map(|file| Some(file.to_str()?.split_once('.')?.0.to_owned())).collect();
+    names.retain(|name| !name.is_empty());
     names.sort();
     names
 }

@@ -131,9 +131,7 @@ async fn a_member_that_has_moved_is_named_with_its_new_address() {
 
 #[tokio::test]
 async fn an_unreachable_member_is_reported_with_the_reason() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-    let url = format!("http://{}", listener.local_addr().expect("bound"));
-    drop(listener);
-    let error = client(&url, Trust::System).ping().await.expect_err("the port is closed");
+    let url = "http://127.0.0.1:1";
+    let error = client(url, Trust::System).ping().await.expect_err("the port is closed");
     assert_eq!(error.to_string(), format!("cannot reach {url}: connection refused"));
 }

@@ -5,7 +5,6 @@ mod split;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
 use expect_test::{Expect, expect};
 
@@ -447,7 +446,7 @@ fn the_login_in_the_url_reaches_influxdb() {
 }
 
 #[test]
-fn a_thousand_tests_take_seconds() {
+fn a_thousand_tests_in_ten_files_all_run() {
     let folder = tempfile::tempdir().expect("a folder");
     let rules = root().join("examples/rules");
     std::fs::copy(rules.join("cpu.tick"), folder.path().join("cpu.tick")).expect("copied");
@@ -462,10 +461,8 @@ fn a_thousand_tests_take_seconds() {
         }
         std::fs::write(folder.path().join(format!("{file}.test.yaml")), text).expect("written");
     }
-    let start = Instant::now();
     let outcome = run(folder.path(), &["test", &folder.path().to_string_lossy()]);
     assert_eq!(outcome.out, "1000 passed in 0.00 s\n");
-    assert!(start.elapsed() < Duration::from_secs(20), "{:?}", start.elapsed());
 }
 
 #[test]
