@@ -15,6 +15,7 @@ mod pace;
 mod placement;
 mod releases;
 mod reports;
+mod silences;
 mod states;
 mod stopped;
 pub(crate) mod world;

@@ -7,7 +7,7 @@ use gossip::Status;
 use super::world::{World, member_id};
 use crate::Input;
 
-const SOON: Duration = Duration::from_millis(100);
+const MOMENT: Duration = Duration::from_millis(100);
 
 fn status(world: &World, at: usize, of: usize) -> Status {
     let view = world.member(at).cluster_view();
@@ -22,10 +22,10 @@ fn hang_up(world: &mut World, at: usize, member: usize) {
 fn a_process_that_ended_is_known_to_all_as_soon_as_one_connection_breaks() {
     let mut world = World::cluster(3);
     world.kill(2);
-    world.run(SOON);
+    world.run(MOMENT);
     assert_eq!(status(&world, 0, 2), Status::Alive, "silence proves nothing yet");
     hang_up(&mut world, 0, 2);
-    world.run(SOON);
+    world.run(MOMENT);
     assert_eq!(status(&world, 0, 2), Status::Failed);
     assert_eq!(status(&world, 1, 2), Status::Failed, "pushed at once");
     world.start(2);
@@ -37,7 +37,7 @@ fn a_process_that_ended_is_known_to_all_as_soon_as_one_connection_breaks() {
 fn a_broken_connection_alone_proves_nothing() {
     let mut world = World::cluster(3);
     hang_up(&mut world, 0, 2);
-    world.run(SOON);
+    world.run(MOMENT);
     assert_eq!(status(&world, 0, 2), Status::Alive, "it answers");
     world.cut.extend([(0, 2), (2, 0)]);
     hang_up(&mut world, 0, 2);
@@ -50,7 +50,7 @@ fn a_member_that_lives_behind_a_port_that_is_refused_is_given_up_once() {
     let mut world = World::cluster(3);
     world.undialable.insert("m2:9090".into());
     hang_up(&mut world, 0, 2);
-    world.run(SOON);
+    world.run(MOMENT);
     let renewals = |world: &World| world.member(2).counters().gossip.renewals;
     world.run(Duration::from_secs(8));
     assert_eq!(renewals(&world), 1, "it heard of its death and refuted it");
