@@ -12,3 +12,7 @@ pub mod access;
 
 /// The release, as reported to clients and peers.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// Ends a test that would hang. It is far longer than anything takes, even on a busy machine.
+#[cfg(test)]
+const DEADLINE: std::time::Duration = std::time::Duration::from_mins(2);

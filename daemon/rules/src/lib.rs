@@ -18,3 +18,7 @@ pub mod replays;
 // Changing tasks and their alerts.
 pub mod deploy;
 pub mod end_alerts;
+
+/// Ends a test that would hang. It is far longer than anything takes, even on a busy machine.
+#[cfg(test)]
+const DEADLINE: std::time::Duration = std::time::Duration::from_mins(2);

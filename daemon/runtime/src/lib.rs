@@ -15,3 +15,7 @@ pub mod output;
 // Tasks connect the two: what a task is, and how one runs.
 pub mod definition;
 pub mod runner;
+
+/// Ends a test that would hang. It is far longer than anything takes, even on a busy machine.
+#[cfg(test)]
+const DEADLINE: std::time::Duration = std::time::Duration::from_mins(2);

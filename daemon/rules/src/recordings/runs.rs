@@ -223,9 +223,9 @@ mod tests {
     use std::path::Path;
 
     use super::*;
+    use crate::DEADLINE;
 
     const TABLE: Table<BackgroundRun<u64>> = Table::new("runs");
-    const SOON: Duration = Duration::from_secs(20);
 
     fn open(dir: &Path) -> Arc<Runs<u64>> {
         let store = Store::open(dir, &dir.join("k.redb"), &mut |_, _, _| {}).expect("opened");
@@ -253,10 +253,10 @@ mod tests {
         }
         let refused = begin(&runs, "more").expect_err("there is none");
         assert!(refused.starts_with("50 are already running"), "{refused}");
-        runs.stop_all(SOON);
+        runs.stop_all(DEADLINE);
         assert!(runs.list().iter().all(|run| (run.status, run.info) == (RunStatus::Finished, 7)));
         begin(&runs, "more").expect("there is room again");
-        runs.stop_all(SOON);
+        runs.stop_all(DEADLINE);
     }
 
     #[test]
@@ -266,7 +266,7 @@ mod tests {
         begin(&runs, "r").expect("begun");
         assert_eq!(begin(&runs, "r"), Err("\"r\" is still running: choose another id".into()));
         assert!(runs.delete("r").expect("deleted").is_some());
-        runs.stop_all(SOON);
+        runs.stop_all(DEADLINE);
         assert_eq!(runs.list(), [], "its end does not bring it back");
 
         runs.put(BackgroundRun::new("r", Time(0), RunStatus::Running, 0))
@@ -275,7 +275,7 @@ mod tests {
         let run = runs.get("r").expect("there");
         assert_eq!((run.status, run.error.as_str()), (RunStatus::Failed, CRASHED));
         begin(&runs, "r").expect("in its place");
-        runs.stop_all(SOON);
+        runs.stop_all(DEADLINE);
         assert_eq!(runs.get("r").map(|run| run.status), Some(RunStatus::Finished));
     }
 
@@ -284,7 +284,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let runs = open(dir.path());
         runs.begin("r", 0, |_, _| panic!("on purpose")).expect("begun");
-        runs.stop_all(SOON);
+        runs.stop_all(DEADLINE);
         assert_eq!(runs.get("r").map(|run| run.status), Some(RunStatus::Failed));
     }
 }

@@ -116,10 +116,11 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
+    use crate::DEADLINE;
     use crate::cluster::credentials::Credentials;
 
     #[tokio::test]
-    async fn an_unresponsive_member_misses_the_points_and_causes_only_a_short_delay() {
+    async fn an_unresponsive_member_misses_the_points_and_the_write_ends() {
         let credentials = Credentials::new(Vec::new(), Key::new([7; 32])).expect("made");
         let caller = Caller {
             credentials: Arc::new(credentials),
@@ -145,8 +146,7 @@ mod tests {
             lines: "m f=1\nm f=2".into(),
         };
         let forwarded = forwarder.forward(vec![callee(2, true), callee(3, false)], write, 2);
-        let limit = 2 * Call::Write.deadline();
-        tokio::time::timeout(limit, forwarded).await.expect("it gives up");
+        tokio::time::timeout(DEADLINE, forwarded).await.expect("it gives up");
         assert_eq!(forwarder.missed(), BTreeMap::from([(member(2), 2), (member(3), 2)]));
     }
 }

@@ -96,7 +96,7 @@ pub struct Load {
     /// Outgoing packets dropped because too many were waiting for DNS or the socket.
     pub packets_unsent: AtomicU64,
     /// Bytes of pending writes.
-    pub(crate) writes: AtomicUsize,
+    pub writes: AtomicUsize,
 }
 
 /// A handle on the member; cheap to clone.
@@ -448,6 +448,7 @@ mod tests {
     use alert::{Level, SharedTopics, Topics, sample};
 
     use super::*;
+    use crate::DEADLINE;
 
     #[test]
     fn a_task_waits_for_the_member_only_to_read_a_state_that_it_has_just_changed() {
@@ -461,7 +462,7 @@ mod tests {
         assert_eq!([level("old"), level("unknown")], [Some(Level::Warning), None]);
         thread::scope(|scope| {
             scope.spawn(|| level("new"));
-            let next = || inbox.recv_timeout(Duration::from_secs(20)).ok();
+            let next = || inbox.recv_timeout(DEADLINE).ok();
             assert!(matches!([next(), next()], [Some(Message::Raise(..)), Some(Message::Look(_))]));
         });
     }

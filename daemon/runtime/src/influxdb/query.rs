@@ -86,6 +86,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
+    use crate::DEADLINE;
 
     #[tokio::test]
     async fn a_statement_that_could_write_is_not_sent() {
@@ -123,7 +124,7 @@ mod tests {
             running.push(listener.accept().await.expect("a query"));
         }
         ask("b");
-        let asked = tokio::time::timeout(Duration::from_secs(10), other.accept()).await;
+        let asked = tokio::time::timeout(DEADLINE, other.accept()).await;
         assert!(asked.is_ok(), "an InfluxDB that does not answer delays no other");
         assert_eq!(influxdbs.queries_of(&"a".into()).available_permits(), 0);
         running.pop();

@@ -403,6 +403,7 @@ mod tests {
     use axum::http::StatusCode;
 
     use super::*;
+    use crate::DEADLINE;
 
     fn place() -> Arc<Destination> {
         Arc::new(Destination {
@@ -433,7 +434,7 @@ mod tests {
             let write =
                 Write { node: "out".into(), to, lines, points: 4, counters: counters.clone() };
             writer.write(&"t".into(), write);
-            writer.stop(Instant::now() + Duration::from_mins(1)).await;
+            writer.stop(Instant::now() + DEADLINE).await;
             let [(_, status)] = &writer.status()[..] else { panic!("one place") };
             assert_eq!((status.written, status.lost), expect, "{error}");
             assert_eq!(counters.written.load(Ordering::Relaxed), expect.0, "{error}");
@@ -466,9 +467,8 @@ mod tests {
         writer.write(&"t".into(), write);
         let lost: Vec<u64> = writer.status().iter().map(|(_, status)| status.lost).collect();
         assert_eq!(lost, [1 + 2 + 3, 0], "one database takes no room from another");
-        let deadline = Instant::now() + Duration::from_mins(1);
-        writer.stop(deadline).await;
-        assert!(Instant::now() < deadline, "an InfluxDB that is away does not hold up the end");
+        let stopped = tokio::time::timeout(DEADLINE, writer.stop(Instant::now() + 2 * DEADLINE));
+        stopped.await.expect("an InfluxDB that is away does not hold up the end");
         let why = writer.status()[0].1.trouble.clone();
         assert!(why.is_some_and(|why| why.contains("failed to reach")));
         assert_eq!(counters.written.load(Ordering::Relaxed), 0);

@@ -167,6 +167,7 @@ mod tests {
     use host::config::address::Listen;
 
     use super::*;
+    use crate::DEADLINE;
 
     fn config(buffer: usize) -> Udp {
         Udp {
@@ -179,13 +180,12 @@ mod tests {
     }
 
     async fn until(what: &str, so: impl Fn() -> bool) {
-        let limit = std::time::Duration::from_secs(20);
         let wait = async {
             while !so() {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(limit, wait).await.unwrap_or_else(|_| panic!("never: {what}"));
+        tokio::time::timeout(DEADLINE, wait).await.unwrap_or_else(|_| panic!("never: {what}"));
     }
 
     #[tokio::test]

@@ -203,6 +203,7 @@ mod tests {
     use tokio::net::{TcpListener, TcpStream};
 
     use super::*;
+    use crate::DEADLINE;
 
     /// Sends the head of a request with a body of ten bytes, and the first of them.
     async fn begin(to: SocketAddr, first: &str) -> TcpStream {
@@ -222,13 +223,12 @@ mod tests {
         let _ = stream.write_all(rest.as_bytes()).await;
         let mut answer = String::new();
         let read = stream.read_to_string(&mut answer);
-        let _ = tokio::time::timeout(Duration::from_secs(20), read).await.expect("an answer");
+        let _ = tokio::time::timeout(DEADLINE, read).await.expect("an answer");
         answer
     }
 
-    #[tokio::test]
-    async fn bodies_share_a_limit_and_one_that_stands_still_gives_its_part_back() {
-        let timeout = Duration::from_millis(400);
+    /// Starts a server whose bodies share 25 bytes.
+    async fn listen(timeout: Duration) -> (SocketAddr, Arc<Bodies>) {
         let bodies = Arc::new(Bodies { max_bytes: 25, timeout, ..Bodies::default() });
         let count = |body: Bytes| async move { body.len().to_string() };
         let router = Router::new()
@@ -238,9 +238,21 @@ mod tests {
             .layer(from_fn_with_state(bodies.clone(), measure));
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let at = listener.local_addr().expect("bound");
-        let served = tokio::spawn(async move { axum::serve(listener, router).await });
-        // Two hold nine bytes each and never go on: a third is one too many, until they are given
-        // up.
+        tokio::spawn(async move { axum::serve(listener, router).await });
+        (at, bodies)
+    }
+
+    #[tokio::test]
+    async fn a_body_that_stands_still_gives_its_part_back() {
+        let (at, bodies) = listen(Duration::from_millis(50)).await;
+        assert!(answer(begin(at, "123456789").await, "").await.starts_with("HTTP/1.1 4"));
+        assert_eq!(bodies.held.load(Ordering::Relaxed), 0);
+    }
+
+    #[tokio::test]
+    async fn bodies_share_a_limit() {
+        let (at, bodies) = listen(DEADLINE).await;
+        // Two hold nine bytes each: a third is one too many, until they are complete.
         let slow = [begin(at, "123456789").await, begin(at, "123456789").await];
         while bodies.held.load(Ordering::Relaxed) < 18 {
             tokio::task::yield_now().await;
@@ -249,7 +261,7 @@ mod tests {
         assert!(refused.starts_with("HTTP/1.1 503"), "{refused}");
         assert_eq!(bodies.refused(), 1);
         for slow in slow {
-            assert!(answer(slow, "").await.starts_with("HTTP/1.1 4"));
+            assert!(answer(slow, "0").await.starts_with("HTTP/1.1 200"));
         }
         let taken = answer(begin(at, "12345").await, "67890").await;
         assert!(taken.starts_with("HTTP/1.1 200") && taken.ends_with("10"), "{taken}");
@@ -266,7 +278,6 @@ mod tests {
         }
         assert!(bodies.reserve(26).is_none());
         assert_eq!(bodies.held.load(Ordering::Relaxed), 0);
-        served.abort();
     }
 
     #[test]

@@ -113,3 +113,19 @@ impl Future for FromFirstByte {
         self.sleep.get_or_insert_with(|| Box::pin(sleep(time))).as_mut().poll(cx)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncWriteExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_streamed_response_keeps_a_silent_client_connected() {
+        let limits = ListenerLimits::default();
+        let mut stream = TimedStream::new(tokio::io::sink(), &limits);
+        let written_at = tokio::time::Instant::now();
+        stream.write_all(b"x").await.expect("written");
+        assert!(stream.idle.deadline() >= written_at + limits.idle_time);
+    }
+}

@@ -1,6 +1,13 @@
 //! Lines as a reader of the log sees them.
 
 use super::*;
+use crate::DEADLINE;
+
+/// Like [`Log::flush`], but it also waits for a slow disk.
+fn flush(log: &Log) {
+    let flush = log.shared.sink.lock().flush();
+    flush(DEADLINE);
+}
 
 fn log_to_file(format: Format, level: Level, what: impl FnOnce(&Log)) -> String {
     let dir = tempfile::tempdir().expect("temp dir");
@@ -8,7 +15,7 @@ fn log_to_file(format: Format, level: Level, what: impl FnOnce(&Log)) -> String 
     let config = Logging { target: Target::File(path.clone()), level, format };
     let (subscriber, log) = open(&config).expect("opened");
     tracing::subscriber::with_default(subscriber, || what(&log));
-    log.flush();
+    flush(&log);
     std::fs::read_to_string(path).expect("a log")
 }
 
@@ -137,7 +144,7 @@ fn a_rotated_file_is_opened_again_under_its_name() {
         log.reopen().expect("opened again");
         tracing::info!("after");
     });
-    log.flush();
+    flush(&log);
     assert!(std::fs::read_to_string(path).expect("a log").contains("msg=after"));
     assert_eq!(log.lost(), 0);
 }

@@ -104,8 +104,7 @@ mod tests {
     use std::os::unix::net::UnixStream;
 
     use super::*;
-
-    const TIMEOUT: Duration = Duration::from_secs(20);
+    use crate::DEADLINE;
 
     #[test]
     fn logging_never_blocks_and_every_line_is_written_or_counted() {
@@ -116,9 +115,9 @@ mod tests {
         let lost = (0..20_000).filter(|_| pipe.write(&line).is_err()).count();
         assert!(lost > 5_000, "{lost}");
         let reader = thread::spawn(move || BufReader::new(theirs).lines().count());
-        pipe.flush()(TIMEOUT);
+        pipe.flush()(DEADLINE);
         pipe.write(&line).expect("there is room again");
-        pipe.flush()(TIMEOUT);
+        pipe.flush()(DEADLINE);
         assert_eq!(pipe.lost(), 0);
         drop(pipe);
         assert_eq!(reader.join().expect("it ends"), 20_000 - lost + 1);
@@ -130,7 +129,7 @@ mod tests {
         drop(theirs);
         let pipe = Pipe::start(ours).expect("a thread");
         pipe.write(b"one\ntwo\n").expect("taken");
-        pipe.flush()(TIMEOUT);
+        pipe.flush()(DEADLINE);
         assert_eq!(pipe.lost(), 2);
     }
 }

@@ -237,8 +237,7 @@ mod tests {
     use std::task::{Context, Poll, Waker};
 
     use super::*;
-
-    const SOON: Duration = Duration::from_secs(20);
+    use crate::DEADLINE;
 
     /// Starts deliveries that do not end before the crash, and returns the state of each.
     async fn begin<const N: usize>(guard: &CrashGuard, deliveries: [u128; N]) -> [&'static str; N] {
@@ -254,16 +253,17 @@ mod tests {
             }
         };
         let states = deliveries.map(begin);
-        guard.flush(SOON).await;
+        guard.flush(DEADLINE).await;
         states
     }
 
     #[tokio::test]
     async fn a_delivery_in_progress_during_two_crashes_is_set_aside() {
         let directory = tempfile::tempdir().expect("a directory");
-        let now = Instant::now();
         let start = |began| CrashGuard::open(directory.path(), began).expect("opened");
-        let long_ago = now.checked_sub(GRACE_PERIOD).expect("the host runs for longer");
+        // Its grace period does not end during the test.
+        let now = Instant::now() + DEADLINE;
+        let long_ago = Instant::now().checked_sub(GRACE_PERIOD).expect("the host runs for longer");
         let guard = start(now);
         assert_eq!(guard.watch(1, ready(Outcome::Delivered)).await, Some(Outcome::Delivered));
         assert_eq!(begin(&guard, [2, 3]).await, ["begun or waiting"; 2]);
@@ -273,7 +273,7 @@ mod tests {
         assert_eq!(begin(&start(long_ago), [1, 2, 3]).await, ["begun or waiting"; 3]);
         let guard = start(long_ago);
         assert_eq!(begin(&guard, [2, 3]).await, ["never", "begun or waiting"]);
-        guard.stop(SOON).await;
+        guard.stop(DEADLINE).await;
         assert_eq!(begin(&start(long_ago), [2, 3]).await, ["never", "begun or waiting"]);
         assert_eq!(guard.set_aside(), 1);
     }

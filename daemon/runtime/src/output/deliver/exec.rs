@@ -76,13 +76,16 @@ async fn capture(stream: Option<impl AsyncRead + Unpin>, output: &Mutex<Vec<u8>>
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::DEADLINE;
 
     #[tokio::test]
     async fn background_processes_are_not_waited_for() {
-        let began = std::time::Instant::now();
-        let args = ["-c".to_owned(), "sleep 20 & exit 0".to_owned()];
-        assert_eq!(attempt("sh", &args, b"alert").await, Outcome::Delivered);
-        assert!(began.elapsed() < Duration::from_secs(15));
+        // The background process runs until this directory is removed.
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().display();
+        let args = ["-c".to_owned(), format!("while [ -d '{path}' ]; do sleep 1; done & exit 0")];
+        let outcome = tokio::time::timeout(DEADLINE, attempt("sh", &args, b"alert")).await;
+        assert_eq!(outcome, Ok(Outcome::Delivered));
     }
 
     #[tokio::test]

@@ -12,6 +12,7 @@ use tokio::net::{UnixListener, UnixStream};
 
 use super::message::{Info, Keepalive, Outcome, Request, Response, Snapshot};
 use super::*;
+use crate::DEADLINE;
 
 /// Counts points and snapshots the count. `ends` makes it exit, and `errs` makes it report an
 /// error. Batches are echoed.
@@ -65,7 +66,7 @@ fn functions(dir: &Path) -> Arc<Functions> {
         }
     });
     let agent = host::config::Agent::Socket(socket);
-    let function = Function { timeout: Duration::from_secs(10), agent };
+    let function = Function { timeout: DEADLINE, agent };
     let store = Store::open(dir, &dir.join("k.redb"), &mut |_, _, _| {}).expect("a store");
     let configured = BTreeMap::from([("count".to_owned(), function)]);
     Functions::open(&configured, true, Duration::ZERO, Arc::new(store))
@@ -100,7 +101,7 @@ async fn next(agent: &mut Agent) -> FromAgent {
             }
         }
     };
-    timeout(Duration::from_secs(30), said).await.expect("it says something")
+    timeout(DEADLINE, said).await.expect("it says something")
 }
 
 async fn number(agent: &mut Agent) -> i64 {
@@ -118,7 +119,7 @@ async fn number(agent: &mut Agent) -> i64 {
 async fn the_state_of_an_agent_outlives_its_task_and_its_own_end() {
     let dir = tempfile::tempdir().expect("a directory");
     let functions = functions(dir.path());
-    functions.wait(Duration::from_secs(30)).await;
+    functions.wait(DEADLINE).await;
     assert!(functions.known()["count"].is_ok());
 
     let mut first = agent(&functions, Vec::new());

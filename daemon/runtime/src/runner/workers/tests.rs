@@ -13,11 +13,12 @@ use rpc::WriteKind;
 use super::account::MAX_SLICE;
 use super::job_queue::WORTH_WAKING_BYTES;
 use super::*;
+use crate::DEADLINE;
 use crate::cluster::member_handle::MemberHandle;
 use crate::runner::script;
 
 /// A time that a passing test never waits for, and one that it does.
-const LONG: Duration = Duration::from_secs(30);
+const LONG: Duration = DEADLINE.saturating_mul(2);
 const SHORT: Duration = Duration::from_millis(20);
 
 /// A member that accepts no events, and servers that never respond.
@@ -247,7 +248,7 @@ fn only_a_few_points_wait_for_the_end_of_a_rest() {
         let waiting = JobQueue::new(rest);
         waiting.push(previous);
         waiting.pop();
-        let deadline = clock::elapsed() + if wakes { LONG / 2 } else { SHORT };
+        let deadline = clock::elapsed() + if wakes { DEADLINE } else { SHORT };
         thread::scope(|scope| {
             scope.spawn(|| {
                 for job in jobs {
@@ -268,7 +269,7 @@ async fn no_one_waits_for_a_worker_that_has_ended() {
     while Arc::strong_count(&worker.jobs) > 1 {
         tokio::task::yield_now().await;
     }
-    let answer = tokio::time::timeout(Duration::from_secs(10), worker.look(TaskKey(1), |_| ()));
+    let answer = tokio::time::timeout(DEADLINE, worker.look(TaskKey(1), |_| ()));
     assert_eq!(answer.await, Ok(None));
 }
 
@@ -284,7 +285,7 @@ fn a_point_that_may_inhibit_other_alerts_ends_a_rest() {
         worker.jobs.take(key, points(1, 1, &queue));
         worker.jobs.pop();
         worker.inbox(&task.replica.spec().plan).take(key, points(1, 1, &queue));
-        let deadline = clock::elapsed() + if wakes { LONG / 2 } else { SHORT };
+        let deadline = clock::elapsed() + if wakes { DEADLINE } else { SHORT };
         worker.jobs.wait_until(deadline);
         assert_eq!(clock::elapsed() < deadline, wakes, "{nodes}");
     }

@@ -3,6 +3,7 @@
 use futures::FutureExt as _;
 
 use super::*;
+use crate::DEADLINE;
 
 #[test]
 fn many_pending_writes_and_an_oversized_record_block_nothing() {
@@ -23,7 +24,7 @@ fn many_pending_writes_and_an_oversized_record_block_nothing() {
         drop(writer);
         done.send(()).expect("the test waits");
     });
-    ended.recv_timeout(Duration::from_mins(1)).expect("it comes to an end");
+    ended.recv_timeout(DEADLINE).expect("it comes to an end");
     assert_eq!(store.journal().refused(), 1);
     Arc::into_inner(store).expect("the only reference").close().expect("closed");
     let mut found = Vec::new();
