@@ -99,7 +99,7 @@ pub(crate) fn states_are_equal(members: &[&Member], topics: u64) {
             let path = format!("/alerts/topics/t{topic}/events");
             let shown: Vec<Json> =
                 members.iter().map(|m| m.json(&path)).collect::<Result<_, _>>()?;
-            let shown: Vec<Json> = shown.into_iter().map(without_details).collect();
+            let shown: Vec<Json> = shown.into_iter().map(without_own_parts).collect();
             if let Some(other) = shown.iter().find(|s| **s != shown[0]) {
                 return Err(difference(&shown[0], other));
             }
@@ -108,10 +108,12 @@ pub(crate) fn states_are_equal(members: &[&Member], topics: u64) {
     });
 }
 
-/// The default details name the member that raised the event.
-fn without_details(mut shown: Json) -> Json {
+/// The default details name the member that raised the event. Its duration comes from that member's
+/// task, which may have missed the alert's first event; only the next full sync evens that out.
+fn without_own_parts(mut shown: Json) -> Json {
     for event in shown["events"].as_array_mut().into_iter().flatten() {
         event["state"]["details"] = Json::Null;
+        event["state"]["duration"] = Json::Null;
     }
     shown
 }
