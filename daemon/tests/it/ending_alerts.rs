@@ -293,7 +293,7 @@ async fn an_inhibited_alert_is_listed_and_ends_with_its_cause() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_alert_expires_although_its_task_has_lost_its_state() {
-    let scene = Scene::new(1, false, &format!("{HIGH}.expire(1s)")).await;
+    let scene = Scene::new(1, true, &format!("{HIGH}.expire(1s)")).await;
     scene.write("m,host=a v=10").await;
     scene.has_sent(&["a is CRITICAL"]).await;
     assert_eq!(scene.members[0].ask("POST", "/tasks/t/reload", "{}").await.json()["id"], "t");
