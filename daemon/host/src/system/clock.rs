@@ -54,7 +54,8 @@ pub struct Steps {
 }
 
 impl Steps {
-    pub fn new() -> Self {
+    /// Begins to watch the clock.
+    pub fn start() -> Self {
         Self { origin: now().minus(running_time()) }
     }
 

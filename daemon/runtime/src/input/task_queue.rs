@@ -15,10 +15,10 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// A queue with more bytes than this is full, however much memory there is.
-pub(crate) const QUEUE_BYTES: usize = 8 << 20;
+pub const QUEUE_BYTES: usize = 8 << 20;
 
 /// A queue that has been full for this long drops points, so that its task returns to the present.
-pub(crate) const MAX_FULL: Duration = Duration::from_secs(40);
+pub const MAX_FULL: Duration = Duration::from_secs(40);
 
 /// It does not while it shrinks at a rate that will empty it within this time.
 const MAX_DRAINING: Duration = Duration::from_mins(1);
@@ -27,7 +27,7 @@ const MAX_DRAINING: Duration = Duration::from_mins(1);
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Admission {
+pub enum Admission {
     Queued,
     /// The points are queued, but their writer should wait for [`TaskQueue::room`].
     Full,
@@ -106,7 +106,7 @@ impl TaskQueue {
     }
 
     /// Reserves `bytes` for this many points, unless they must be dropped. `now` is monotonic.
-    pub(crate) fn admit(&self, bytes: usize, points: usize, now: Duration) -> Admission {
+    pub fn admit(&self, bytes: usize, points: usize, now: Duration) -> Admission {
         let mut state = self.state.lock();
         let full_for = now.saturating_sub(state.full_since.unwrap_or(now));
         let patience = if state.bytes > self.budget.left() {

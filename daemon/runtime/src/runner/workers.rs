@@ -258,7 +258,7 @@ impl Loop {
             stopwatch: Stopwatch::default(),
             idle: Duration::ZERO,
             timeouts: BTreeSet::new(),
-            steps: clock::Steps::new(),
+            steps: clock::Steps::start(),
             held: BTreeMap::new(),
             runs: 0,
             host,

@@ -53,7 +53,7 @@ impl Problems {
 pub(super) async fn share(app: Arc<App>, problems: Arc<Problems>) {
     // The last report that reached all other members, and those members.
     let mut sent = None;
-    let mut steps = clock::Steps::new();
+    let mut steps = clock::Steps::start();
     let mut recheck_at = None;
     while let Ok(up) = app.member.look(others).await {
         let report = problems.lock().report();
