@@ -13,6 +13,9 @@ updates:
       # A major update may need changes to the code, so it gets a pull request of its own.
       crates:
         update-types: [minor, patch]
+    ignore:
+      # Its minor version selects a back end: see Cargo.toml.
+      - dependency-name: idna_adapter
   - package-ecosystem: github-actions
     directory: /
     schedule:
