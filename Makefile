@@ -77,7 +77,7 @@ kube-demo: $(if $(KUBECONFIG),,programs) ## run a demo of the operator on a loca
 
 .PHONY: test
 test: ## run the tests that need only Rust, a C compiler and Python
-	cargo test --no-fail-fast
+	cargo test --no-fail-fast -- --skip ::slow::
 
 .PHONY: lint
 lint: ## check formats and lints

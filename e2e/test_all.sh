@@ -33,7 +33,10 @@ campaigns() {
     step "${chaos[@]}" --campaign several --minutes 4
 }
 
-part simulated 2 'simulated clusters of up to ten members'
+part slow 3 'the unit tests that take half a minute or more'
+part_slow() { step cargo test --quiet --no-fail-fast --lib ::slow::; }
+
+part simulated 3 'simulated clusters of up to ten members'
 part_simulated() {
     debug_build
     # Small clusters are cheap, so they get more seeds. One size checks that a seed repeats its run.

@@ -39,7 +39,7 @@ jobs:
         include:
           - { parts: lint docs, cache: lint, saves: true }
           - { parts: processes, cache: build, saves: true }
-          - { parts: simulated comparison demo browser, cache: build, saves: false }
+          - { parts: slow simulated comparison demo browser, cache: build, saves: false }
           - { parts: charts kubernetes images, cache: build, saves: false }
     runs-on: ubuntu-24.04
     timeout-minutes: 90

@@ -95,27 +95,31 @@ pub(crate) fn percentile(times: impl IntoIterator<Item = Duration>, share: f64) 
 mod tests {
     use super::*;
 
-    /// `simulate measure` uses more seeds and larger clusters.
-    #[test]
-    fn broadcasts_are_fast_and_no_running_member_is_declared_down() {
-        let rows = measure(&[3, 10], 2);
-        let held = ["broadcast", "false alarms", "owners", "topics moved"];
-        let (held, others): (Vec<&Measurement>, Vec<&Measurement>) =
-            rows.iter().partition(|row| held.iter().any(|name| row.measure.starts_with(name)));
-        assert!(held.iter().all(|row| row.holds()), "{}", table(&rows));
-        assert!(held.iter().filter(|row| row.target.is_some()).count() > 4, "{}", table(&rows));
-        assert!(others.len() > 10, "{}", table(&rows));
-    }
-
-    #[test]
-    fn equal_seeds_give_equal_figures() {
-        let figures = || measure(&[3], 1).iter().map(|row| row.value).collect::<Vec<_>>();
-        assert_eq!(figures(), figures());
-    }
-
     #[test]
     fn a_value_above_its_target_is_marked_as_missed() {
         let row = Measurement::new("idle", 3, 300.0, "B/s").at_most(250.0);
         assert!(!row.holds() && table(&[row]).contains("MISSED"));
+    }
+
+    mod slow {
+        use super::*;
+
+        /// `simulate measure` uses more seeds and larger clusters.
+        #[test]
+        fn broadcasts_are_fast_and_no_running_member_is_declared_down() {
+            let rows = measure(&[3, 10], 2);
+            let held = ["broadcast", "false alarms", "owners", "topics moved"];
+            let (held, others): (Vec<&Measurement>, Vec<&Measurement>) =
+                rows.iter().partition(|row| held.iter().any(|name| row.measure.starts_with(name)));
+            assert!(held.iter().all(|row| row.holds()), "{}", table(&rows));
+            assert!(held.iter().filter(|row| row.target.is_some()).count() > 4, "{}", table(&rows));
+            assert!(others.len() > 10, "{}", table(&rows));
+        }
+
+        #[test]
+        fn equal_seeds_give_equal_figures() {
+            let figures = || measure(&[3], 1).iter().map(|row| row.value).collect::<Vec<_>>();
+            assert_eq!(figures(), figures());
+        }
     }
 }

@@ -308,15 +308,19 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_campaign_that_leaves_faults_and_checks_unused_fails() {
-        let chaos = |seeds| {
-            let words = ["simulate", "chaos", "--minutes", "0", "--seeds", seeds];
-            SimulateCommand::parse_from(words).run().unwrap()
-        };
-        assert!(chaos("0..20").1, "too few seeds to expect every fault");
-        let (text, passed) = chaos("0..100");
-        assert!(!passed);
-        assert!(text.contains("never checked: kill, power"), "{text}");
+    mod slow {
+        use super::*;
+
+        #[test]
+        fn a_campaign_that_leaves_faults_and_checks_unused_fails() {
+            let chaos = |seeds| {
+                let words = ["simulate", "chaos", "--minutes", "0", "--seeds", seeds];
+                SimulateCommand::parse_from(words).run().unwrap()
+            };
+            assert!(chaos("0..20").1, "too few seeds to expect every fault");
+            let (text, passed) = chaos("0..100");
+            assert!(!passed);
+            assert!(text.contains("never checked: kill, power"), "{text}");
+        }
     }
 }

@@ -103,28 +103,32 @@ fn three_thousand_hosts_fit_with_full_windows() {
     library.check(LIMIT * 4 / 5);
 }
 
-#[test]
-fn new_pods_are_watched_after_a_hundred_thousand_have_come_and_gone() {
-    const STEPS: i64 = 4_000;
-    let mut library = Library::start();
-    // For two weeks, 25 pods begin every 5 minutes. One in a thousand is stuck, and one crashes.
-    let line = |pod: i64| {
-        let state = match pod % 1_000 {
-            998 => "Pending state_code=3i",
-            999 => "Running state_reason=\"CrashLoopBackOff\"",
-            _ => "Running state_code=0i",
+mod slow {
+    use super::*;
+
+    #[test]
+    fn new_pods_are_watched_after_a_hundred_thousand_have_come_and_gone() {
+        const STEPS: i64 = 4_000;
+        let mut library = Library::start();
+        // For two weeks, 25 pods begin every 5 minutes. One in a thousand is stuck, and one crashes.
+        let line = |pod: i64| {
+            let state = match pod % 1_000 {
+                998 => "Pending state_code=3i",
+                999 => "Running state_reason=\"CrashLoopBackOff\"",
+                _ => "Running state_code=0i",
+            };
+            format!(
+                "kubernetes_pod_container,namespace=n,container_name=c,pod_name={pod},phase={state}"
+            )
         };
-        format!(
-            "kubernetes_pod_container,namespace=n,container_name=c,pod_name={pod},phase={state}"
-        )
-    };
-    for step in 0..STEPS + 10 {
-        let pods = 25 * (step - 3).max(0)..25 * (step + 1);
-        let points = library.parse(&pods.map(line).collect::<Vec<_>>().join("\n"));
-        library.write(300 * step, &points);
-    }
-    library.check(1 << 20);
-    for rule in ["kubernetes-crash-loop", "kubernetes-pod-pending"] {
-        assert_eq!(library.rules[rule].topics.raised.len(), 2 * 100, "{rule}: alerts and ends");
+        for step in 0..STEPS + 10 {
+            let pods = 25 * (step - 3).max(0)..25 * (step + 1);
+            let points = library.parse(&pods.map(line).collect::<Vec<_>>().join("\n"));
+            library.write(300 * step, &points);
+        }
+        library.check(1 << 20);
+        for rule in ["kubernetes-crash-loop", "kubernetes-pod-pending"] {
+            assert_eq!(library.rules[rule].topics.raised.len(), 2 * 100, "{rule}: alerts and ends");
+        }
     }
 }

@@ -131,12 +131,6 @@ fn check(rows: impl Iterator<Item = Row>) -> String {
 }
 
 #[test]
-fn quick_changes_of_membership_end_well_in_every_order() {
-    let wrong = check(rows().into_iter().filter(|row| row.quick));
-    assert!(wrong.is_empty(), "{wrong}");
-}
-
-#[test]
 fn members_that_cannot_agree_are_reported() {
     let wrong = check([planted()].into_iter());
     assert!(wrong.contains("differ on each other"), "{wrong}");
@@ -147,4 +141,14 @@ fn members_that_cannot_agree_are_reported() {
 fn all_configurations_end_well() {
     let wrong = check(rows().into_iter());
     assert!(wrong.is_empty(), "{wrong}");
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn quick_changes_of_membership_end_well_in_every_order() {
+        let wrong = check(rows().into_iter().filter(|row| row.quick));
+        assert!(wrong.is_empty(), "{wrong}");
+    }
 }

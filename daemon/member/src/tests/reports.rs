@@ -52,29 +52,6 @@ fn history(world: &World) -> Vec<(Level, Vec<DeliveryState>)> {
 }
 
 #[test]
-fn a_flood_is_one_message_for_each_group_and_then_costs_nothing() {
-    let mut world = cluster(r#"{"group-by": ["rack"]}"#);
-    for n in 0..10_000 {
-        raise(
-            &mut world,
-            &ALL,
-            &format!("{}{n}", char::from(b'a' + (n % 20) as u8)),
-            Level::Critical,
-        );
-        if n % 10 == 0 {
-            world.run(SECOND / 1000);
-        }
-    }
-    world.run(31 * SECOND);
-    assert_eq!(messages(&mut world), [(Level::Critical, 500); 20]);
-    world.run(MINUTE);
-    let journal = world.journal_len(0);
-    world.run(30 * MINUTE);
-    assert_eq!((messages(&mut world), world.journal_len(0)), (vec![], journal));
-    world.assert_agreement();
-}
-
-#[test]
 fn an_alert_that_one_member_raises_is_sent_once_and_ended_once() {
     for member in ALL {
         let mut world = cluster("{}");
@@ -347,5 +324,32 @@ fn an_alert_that_gets_worse_before_its_report_arrives_does_not_end() {
         raise(&mut world, &ALL, "a1", Level::Critical);
         world.run(30 * MINUTE);
         assert_eq!(messages(&mut world).last(), Some(&(Level::Critical, 1)), "{sender}");
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_flood_is_one_message_for_each_group_and_then_costs_nothing() {
+        let mut world = cluster(r#"{"group-by": ["rack"]}"#);
+        for n in 0..10_000 {
+            raise(
+                &mut world,
+                &ALL,
+                &format!("{}{n}", char::from(b'a' + (n % 20) as u8)),
+                Level::Critical,
+            );
+            if n % 10 == 0 {
+                world.run(SECOND / 1000);
+            }
+        }
+        world.run(31 * SECOND);
+        assert_eq!(messages(&mut world), [(Level::Critical, 500); 20]);
+        world.run(MINUTE);
+        let journal = world.journal_len(0);
+        world.run(30 * MINUTE);
+        assert_eq!((messages(&mut world), world.journal_len(0)), (vec![], journal));
+        world.assert_agreement();
     }
 }
