@@ -51,11 +51,19 @@ def say(text):
     print('%5.1fs  %s' % (time.time() - START, text), flush=True)
 
 
+def warm_copies(world, name):
+    """On how many members the task has its state, as far as this member knows."""
+    return sum(run['warm'] for task in world.get(name, '/cluster')['tasks'] for run in task['runs'])
+
+
 def raise_alert(world, names):
     """Writes one point over the threshold, and waits until these members are done with its alert.
 
     Returns the seconds until the alert arrived.
     """
+    # A task that is still starting would copy the state of another member, and skip the point.
+    for name in names:
+        until('the task is warm everywhere, says member %s' % name, lambda: warm_copies(world, name) >= len(names))
     before = set(world.delivered())
     raised = {name: world.metric(name, RAISED) for name in names}
     written = time.time()
