@@ -112,6 +112,7 @@ def expect_totals(page, fired, messages):
 
 
 def files_for_git(page):
+    page.wait_for_load_state()  # without JavaScript, the totals show while the rest is still loading
     return dict(tuple(file.locator('code').all_text_contents()) for file in page.locator('.file').all())
 
 
