@@ -51,7 +51,7 @@ class Namespace:
     def diagnosis(self):
         pods = self.kubectl('get', 'pods', '-o', 'name').split()
         logs = [self.kubectl('logs', '--prefix', '--tail=20', pod, may_fail=True) for pod in pods]
-        return '\n'.join([self.kubectl('get', 'kapacitor,pods,events'), *logs])
+        return '\n'.join([self.kubectl('get', 'kapacitorclusters,pods,events'), *logs])
 
     def delete(self):
         self.kubectl('delete', 'namespace', self.name, '--wait=false')
