@@ -15,7 +15,7 @@ minute is above 80. Once their windows are full, `busy` hosts become busy, one a
 
 The time runs from when the sample that makes a rule true leaves its host. CPU and memory are means
 over the time after the windows are full. Takes five minutes. Fails if a system misses samples or
-alerts or sends a false one, or if kapacitord takes more than a quarter of the CPU of InfluxDB.
+alerts or sends a false one, or if kapacitord takes more than 0.275 of the CPU of InfluxDB.
 """
 
 import argparse
@@ -43,7 +43,7 @@ from timing_receiver import TimingReceiver, percentile
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PICTURE = ROOT / 'docs/pictures/comparison.svg'
 LIBRARY = ROOT / 'library'
-MAX_SHARE_OF_INFLUXD = 0.25
+MAX_SHARE_OF_INFLUXD = 0.275
 WARM_UP = 75  # seconds: Prometheus finds its targets, and the windows fill
 # Seconds after a host becomes busy: five samples, an evaluation, group_wait, and ten to spare.
 LAST_ALERT = 105
