@@ -89,7 +89,7 @@ impl Previews {
         draft: Draft,
         length: model::Duration,
     ) -> Result<Preview, Mistake> {
-        if self.runner.context.influxdbs.names().is_empty() {
+        if self.runner.influxdbs().names().is_empty() {
             return Err(Mistake::general("this member has no [[influxdb]] to read past data from"));
         }
         let busy = "this member is running another preview: try again later, or on another member";
@@ -154,7 +154,7 @@ impl Job {
         Settings {
             has_run: false,
             inhibitors: Inhibitors::default(),
-            sideloads: Arc::new(WithoutRequests(runner.context.sideloads.clone())),
+            sideloads: Arc::new(WithoutRequests(runner.sideloads().clone())),
             budget: self.allowance.budget(),
             // Both versions get the same numbers from `rand()`.
             seed: 1,
@@ -210,12 +210,12 @@ impl backtest::InfluxDb for Job {
         if chunked {
             self.allowance.add_reader()?;
         }
-        let response = relay(&self.runner.context.influxdbs, query, chunked).await?;
+        let response = relay(self.runner.influxdbs(), query, chunked).await?;
         Ok(Parts::from(response).within(self.allowance.half()))
     }
 
     fn name_for(&self, dbrp: &(Str, Str)) -> Str {
-        let sources = self.runner.context.reader.sources.names(dbrp);
+        let sources = self.runner.reader().sources.names(dbrp);
         self.current.influxdb().or(sources.first().map(|name| &**name)).unwrap_or_default().into()
     }
 }

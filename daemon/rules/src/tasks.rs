@@ -165,7 +165,7 @@ impl Tasks {
     }
 
     pub fn functions(&self) -> Arc<engine::Functions> {
-        self.runner.context.functions.known()
+        self.runner.functions().known()
     }
 
     fn update_run_state(&self, id: &str, update: impl FnOnce(&mut RunState)) {

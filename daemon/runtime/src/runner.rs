@@ -134,7 +134,7 @@ pub struct Runner {
     pub member: MemberHandle,
     pub caller: Caller,
     cluster: Mutex<ClusterInfo>,
-    pub context: TaskContext,
+    pub(crate) context: TaskContext,
     inhibitors: Inhibitors,
     pub budget: Arc<Budget>,
     dbrps: DbrpLists,
@@ -151,7 +151,7 @@ pub struct Runner {
     /// Held from taking a snapshot until it is written, so that no file is written for a task that
     /// has been removed meanwhile.
     saving: tokio::sync::Mutex<()>,
-    pub takeovers: Takeovers,
+    takeovers: Takeovers,
 }
 
 impl Runner {
@@ -192,6 +192,40 @@ impl Runner {
 
     pub fn cluster(&self) -> ClusterInfo {
         self.cluster.lock().clone()
+    }
+
+    pub fn services(&self) -> &Arc<Services> {
+        &self.context.services
+    }
+
+    pub fn influxdbs(&self) -> &Arc<InfluxDbs> {
+        &self.context.influxdbs
+    }
+
+    pub fn reader(&self) -> &Arc<Reader> {
+        &self.context.reader
+    }
+
+    pub fn functions(&self) -> &Arc<udf::Functions> {
+        &self.context.functions
+    }
+
+    pub fn sideloads(&self) -> &Arc<Sideloads> {
+        &self.context.sideloads
+    }
+
+    pub fn zone(&self) -> &TimeZone {
+        &self.context.zone
+    }
+
+    /// `[task] memory-limit` in bytes.
+    pub fn memory_limit(&self) -> usize {
+        self.context.memory_limit
+    }
+
+    /// The number of times that a task has copied its state from another member.
+    pub fn state_copies(&self) -> u64 {
+        self.takeovers.copies.load(Ordering::Relaxed)
     }
 
     pub fn new_key(&self) -> TaskKey {

@@ -200,7 +200,7 @@ async fn connect_influxdbs(app: &App) -> anyhow::Result<FirstPasses> {
 /// Starts the enabled tasks and reads the load directory. Returns the watchers that keep them up to
 /// date.
 async fn start_tasks(app: &App) -> [JoinHandle<()>; 6] {
-    app.runner.context.functions.wait(STARTUP_WAIT).await;
+    app.runner.functions().wait(STARTUP_WAIT).await;
     app.tasks.start_enabled().await;
     let functions = tokio::spawn(app.tasks.clone().start_when_functions_answer());
     let loaded = load_directory::fingerprint(&app.config.load);

@@ -113,7 +113,7 @@ struct ProblemList {
 /// Checks for problems once. The returned future keeps checking, and sharing the results, until the
 /// member stops.
 pub async fn watch(app: Arc<App>, problems: Arc<Problems>) -> impl Future<Output = ()> {
-    problems.lock().zone = Zone::of(&app.runner.context.zone, clock::now());
+    problems.lock().zone = Zone::of(app.runner.zone(), clock::now());
     let mut observer = Observer::new(app.clone(), problems.clone());
     // Fails only if the member is already stopping.
     let _ = observer.check().await;

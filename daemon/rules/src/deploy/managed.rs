@@ -25,7 +25,7 @@ pub fn states(tasks: &Tasks) -> Vec<ManagedState> {
         let influxdb = management.influxdb.clone();
         ManagedState { influxdb, ..ManagedState::new(key, management.revision.clone()) }
     };
-    let sections = tasks.runner.context.services.sections();
+    let sections = tasks.runner.services().sections();
     let lacks_section =
         |plan: &Plan| script::actions(plan).find_map(|action| missing_section(&sections, &action));
     let templates = tasks.templates().into_iter().filter_map(|template| {

@@ -57,7 +57,7 @@ pub(crate) async fn for_folder(tasks: &Tasks, definitions: &[TaskDefinition]) ->
 /// Tasks are often defined by the hundred, so a recent inventory may show that nothing is
 /// missing. A finding always comes from a new one.
 async fn findings_with_influxdb(tasks: &Tasks, task: &TaskDefinition) -> Vec<Finding> {
-    let influxdbs = &tasks.runner.context.influxdbs;
+    let influxdbs = tasks.runner.influxdbs();
     if let Some(recent) = influxdbs.recent_inventory()
         && has_keys_for(tasks, task, &recent)
         && inspect::findings::examine(tasks, task, Some(&recent)).is_empty()

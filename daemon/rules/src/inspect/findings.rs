@@ -72,7 +72,7 @@ struct DataName<'a> {
 
 /// Asks InfluxDB about the data that these tasks read, down to its fields and tags.
 pub async fn inventory_for(tasks: &Tasks, definitions: &[TaskDefinition]) -> Option<Inventory> {
-    let influxdbs = &tasks.runner.context.influxdbs;
+    let influxdbs = tasks.runner.influxdbs();
     let databases = definitions.iter().flat_map(|task| &task.dbrps).map(|dbrp| &*dbrp.db).collect();
     let mut inventory = influxdbs.inventory(&databases).await?;
     let mut measurements = BTreeSet::new();
@@ -107,7 +107,7 @@ pub fn examine(
     let missing = missing.into_iter().filter(|(data, _)| !has_own_source(tasks, *data));
     found.extend(missing.map(|(_, finding)| finding));
     found.extend(inventory.iter().flat_map(|all| missing_keys(&checked.plan, &task.dbrps, all)));
-    let sections = tasks.runner.context.services.sections();
+    let sections = tasks.runner.services().sections();
     let actions = script::actions(&checked.plan);
     found.extend(actions.filter_map(|action| missing_section(&sections, &action)));
     found.dedup();
@@ -129,7 +129,7 @@ fn has_own_source(tasks: &Tasks, data: DataName<'_>) -> bool {
         task.script.contains("kapacitorLoopback") && (task.script.contains(database) || names())
     };
     has_arrived
-        || tasks.runner.context.services.overrides.in_effect().stats.database == database
+        || tasks.runner.services().overrides.in_effect().stats.database == database
         || !tasks.select(|task, _| writes_back(task)).is_empty()
 }
 

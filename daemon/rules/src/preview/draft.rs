@@ -94,7 +94,7 @@ fn evaluate_draft(
         task_type: program.task_type().ok_or_else(untyped)?,
         vars: vars.unwrap_or(&none),
         template: vars.is_none(),
-        functions: &runner.context.functions.known(),
+        functions: &runner.functions().known(),
         deadman: None,
     };
     Plan::of_program(program, definition).map_err(|error| error.0.into())

@@ -35,7 +35,7 @@ impl Recordings {
         (from, to): (Time, Time),
         control: &RunControl,
     ) -> RunResult {
-        let influxdbs = &self.tasks.runner.context.influxdbs;
+        let influxdbs = self.tasks.runner.influxdbs();
         let mut file = BatchWriter::create(path)?;
         let seconds = |time: Time| u64::try_from(time.since(from).0 / 1_000_000_000).unwrap_or(0);
         let all = past.len() as u64 * seconds(to);
@@ -59,7 +59,7 @@ impl Recordings {
         given: Query,
         control: &RunControl,
     ) -> RunResult {
-        let influxdbs = &self.tasks.runner.context.influxdbs;
+        let influxdbs = self.tasks.runner.influxdbs();
         let UserQuery { statement, database, retention_policy } =
             UserQuery::parse(&given.statement)?;
         let checked = Query { statement, ..given };

@@ -122,7 +122,7 @@ impl Replays {
         self.task_host.tell(Input::TaskStarted(started));
         let sender = job.sender.clone();
         let wake: Wake = Arc::new(move || drop(sender.send(Command::Wake)));
-        let agents = runner.context.functions.start(&name, plan.agents(), &wake);
+        let agents = runner.functions().start(&name, plan.agents(), &wake);
         let task_host = &self.task_host;
         let queued_events = Arc::default();
         let host =
@@ -134,7 +134,7 @@ impl Replays {
         drop(playback);
         // Events that the task has raised are delivered even after it has stopped.
         task_host.wait_until_raised();
-        runner.context.functions.forget(&name);
+        runner.functions().forget(&name);
         task_host.tell(Input::TaskStopped { id: name, deleted: true });
         result.map(|()| stats)
     }

@@ -74,7 +74,7 @@ impl Tasks {
         });
         if is_current {
             self.runner.stop(&id, StopReason::Crashed).await;
-            self.runner.context.functions.forget(&id);
+            self.runner.functions().forget(&id);
             self.runner.member.tell(Input::TaskFailed(id));
         }
         worker.give(Job::Forget { key });

@@ -83,7 +83,7 @@ impl Tasks {
     /// Retries enabled tasks that call user-defined functions, whenever a function becomes
     /// available.
     pub async fn start_when_functions_answer(self: Arc<Self>) {
-        let mut functions = self.runner.context.functions.follow();
+        let mut functions = self.runner.functions().follow();
         while functions.changed().await.is_ok() {
             let _changing = self.changing.lock().await;
             for (task, state) in self.tasks() {

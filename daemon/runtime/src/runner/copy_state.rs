@@ -35,14 +35,14 @@ const PARALLEL_COPIES: usize = 8;
 /// A caller is told to ask again if its state cannot begin to be encoded within this time.
 const ENCODER_TIMEOUT: Duration = Duration::from_secs(2);
 
-pub struct Takeovers {
+pub(super) struct Takeovers {
     /// Limits the requests for states that this member makes at once.
     permits: Semaphore,
     /// Limits the states that are encoded for other members to one for each core. More states at
     /// once could all miss their deadlines, and be asked for again.
     encoders: Arc<Semaphore>,
     /// The number of states that were copied from other members.
-    pub copies: AtomicU64,
+    pub(super) copies: AtomicU64,
 }
 
 impl Default for Takeovers {

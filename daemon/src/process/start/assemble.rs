@@ -274,8 +274,8 @@ impl Base {
         Ok(App {
             cluster_writer: task_host.cluster_writer.clone(),
             previews: Previews::new(runner.clone()),
-            reader: runner.context.reader.clone(),
-            sideloads: runner.context.sideloads.clone(),
+            reader: runner.reader().clone(),
+            sideloads: runner.sideloads().clone(),
             influxdbs: self.influxdbs,
             replays: Replays::open(store, tasks.clone(), recordings.clone(), task_host)?,
             keys: Arc::new(Keys::new(

@@ -138,7 +138,7 @@ async fn tasks(out: &mut Families, app: &App) {
         out.gauge("kapacitor_task_memory_bytes", "Estimated memory of the task's state.")
             .by("task", app.tasks.sizes());
         out.gauge("kapacitor_task_memory_limit_bytes", "Memory that all tasks may take together.")
-            .value(app.runner.context.memory_limit);
+            .value(app.runner.memory_limit());
         out.gauge("kapacitor_task_warming_up", "1 until the task's windows have filled.")
             .by("task", tasks.iter().map(|(id, task)| (id, u8::from(task.is_warming_up))));
         out.gauge(
@@ -147,7 +147,7 @@ async fn tasks(out: &mut Families, app: &App) {
         )
         .value(tasks.values().filter(|task| task.is_behind).count());
         out.counter("kapacitor_task_copies_total", "States of tasks copied from other members.")
-            .value(app.runner.takeovers.copies.load(Relaxed));
+            .value(app.runner.state_copies());
         out.counter("kapacitor_node_collected_total", "Messages that a node received.")
             .series(["node", "task"], nodes(|node| node.collected));
         out.counter("kapacitor_node_errors_total", "Errors of a node.")

@@ -371,7 +371,7 @@ impl Observer {
             let is_certain = failure.messages >= CERTAIN_FAILURES
                 || now.since(failure.at).to_std() >= AUDIT_INTERVAL;
             let is_query = failure.node.starts_with("query");
-            is_certain && !(is_query && tasks.context.influxdbs.outage(failure.at).is_some())
+            is_certain && !(is_query && tasks.influxdbs().outage(failure.at).is_some())
         };
         let mut facts = TaskFacts::default();
         for (id, (is_quiet, symptoms)) in seen {

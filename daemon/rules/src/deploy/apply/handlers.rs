@@ -59,7 +59,7 @@ impl HandlerPlan {
     ) -> TaskResult<Self> {
         let mut existing = existing(runner).await?;
         let mut plan = Self::default();
-        let sections = runner.context.services.sections();
+        let sections = runner.services().sections();
         for (id, (file, (spec, _))) in files {
             let old = existing.get(id);
             let Some(Some(handler)) = report.check(file, build(spec, old, scope)) else { continue };

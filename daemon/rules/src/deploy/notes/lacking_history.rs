@@ -43,7 +43,7 @@ async fn predict_wait(
 ) -> Option<Time> {
     let mut task = spec.start().ok()?;
     let history = now.minus(task.limited_lookback(spec.usual_history()))..now;
-    let since = tasks.runner.context.reader.beginning(spec, history, deadline).await;
+    let since = tasks.runner.reader().beginning(spec, history, deadline).await;
     task.lack_history_before(since, now);
     // If InfluxDB did not count the points in time, the history may be there after all.
     task.cannot_alert_until(now).filter(|_| Instant::now() < deadline)
