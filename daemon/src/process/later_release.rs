@@ -1,5 +1,5 @@
 //! Makes a member behave like one of a later release, for tests of mixed clusters. Like the faults
-//! of `system/fault_injection.rs`, it exists only in builds with debug assertions.
+//! of `host::system::fault_injection`, it exists only in builds with debug assertions.
 //!
 //! With `KAPACITOR_FAULT_LATER_RELEASE=DIR`, every struct and enum variant that the member sends or
 //! stores has one more field. A test can also write and read specs of any kind, with any fields:

@@ -1,7 +1,7 @@
 //! Authentication and permissions for the HTTP API: users with passwords, and the tokens of
 //! InfluxDB subscriptions.
 //!
-//! All of it is local to the member. Headers and status codes belong to `api/login.rs`.
+//! All of it is local to the member. Headers and status codes belong to `web::api::login`.
 
 pub mod admin;
 pub mod exec_permission;

@@ -40,7 +40,7 @@ impl Runner {
     pub(super) async fn report_stopped(&self, id: &str) {
         self.wait_for_events().await;
         // Topics keep the alerts of a deleted task until these have ended: see
-        // `tasks/alerts_of_deleted.rs`.
+        // `rules::tasks::alerts_of_deleted`.
         self.member.tell(Input::TaskStopped { id: id.into(), deleted: false });
     }
 

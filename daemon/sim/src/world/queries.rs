@@ -1,6 +1,6 @@
 //! The queries of a process to InfluxDB: reads for tasks that catch up, and probes for gaps.
 //!
-//! This does what `input/catch_up.rs` and `input/catch_up/gap_probe.rs` do in the daemon.
+//! This does what `runtime::input::catch_up` does in the daemon.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The callers of the API, and what each of them may do. `api/routes.rs` says what each route
+//! The callers of the API, and what each of them may do. `web::api::routes` says what each route
 //! needs.
 
 use std::net::IpAddr;
