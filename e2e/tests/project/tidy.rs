@@ -29,6 +29,29 @@ fn shown(path: &Path) -> String {
     path.strip_prefix(root()).unwrap_or(path).display().to_string()
 }
 
+/// Cargo does not notice such a file, so the tests in it would never run.
+#[test]
+fn every_source_file_is_part_of_a_crate() {
+    for path in sources() {
+        let stem = path.file_stem().expect("a file").to_string_lossy();
+        let folder = path.parent().expect("in a folder");
+        let is_root = ["lib", "main"].contains(&&*stem)
+            || ["bin", "benches", "examples", "targets", "tests"]
+                .iter()
+                .any(|name| folder.ends_with(name) && !folder.with_extension("rs").exists());
+        if is_root {
+            continue;
+        }
+
+        let parents = [folder.with_extension("rs"), folder.join("lib.rs"), folder.join("main.rs")];
+        let is_declared = parents.iter().any(|parent| {
+            let text = std::fs::read_to_string(parent).unwrap_or_default();
+            text.contains(&format!("mod {stem};")) || text.contains(&format!("{stem}.rs\""))
+        });
+        assert!(is_declared, "{} is never compiled: declare it or delete it", shown(&path));
+    }
+}
+
 #[test]
 fn responses_are_read_within_limits() {
     for path in sources() {
