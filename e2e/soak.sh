@@ -41,7 +41,7 @@ part_processes() {
     previous=$(e2e/install/previous_release.sh) || exit
     [ -z "$previous" ] || settings+=(UPGRADE_FROM="$previous")
     # One test compares the programs with a debug build.
-    step cargo build --quiet --all-targets
+    step cargo build --quiet
     # In twelve minutes of ordinary operation, each of three members restarts twice.
     step env "${settings[@]}" MINUTES=12 RUST_TEST_THREADS=1 e2e/processes.sh --ignored
     step env "${settings[@]}" KILLS=200 e2e/processes.sh kill_9

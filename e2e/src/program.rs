@@ -29,7 +29,7 @@ pub fn need_debug(name: &str) -> PathBuf {
 
 fn ours(folder: &Path, name: &str) -> PathBuf {
     let file = folder.join(name);
-    assert!(file.is_file(), "{} is missing: run `cargo build --all-targets`", file.display());
+    assert!(file.is_file(), "{} is missing: run `cargo build`", file.display());
     file
 }
 

@@ -14,7 +14,7 @@ use serde_json::json;
 use crate::single_member::EVERY;
 
 /// A member that is not started yet and subscribes to this InfluxDB in mode `server`.
-pub(crate) fn follower(influxd: &Influxd) -> Member {
+fn follower(influxd: &Influxd) -> Member {
     let mut member = Member::prepare();
     member.set("[[influxdb]]", "enabled", "true");
     member.set("[[influxdb]]", "urls", &format!("[{:?}]", influxd.url()));

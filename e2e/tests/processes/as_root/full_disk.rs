@@ -16,7 +16,6 @@ use crate::faults::{
 };
 use crate::problems::{CPU, HOST, put, reported};
 use crate::single_member::{EVERY, SHUTDOWN};
-use crate::subscriptions::follower;
 
 #[test]
 fn a_full_disk_is_an_error_to_the_client_and_a_metric() {
@@ -232,7 +231,9 @@ fn recordings_leave_a_tenth_of_a_small_disk_free() {
 #[test]
 fn a_token_that_cannot_be_stored_works_all_the_same() {
     let influxd = Influxd::start();
-    let mut member = follower(&influxd);
+    let mut member = Member::prepare();
+    member.set("[[influxdb]]", "enabled", "true");
+    member.set("[[influxdb]]", "urls", &format!("[{:?}]", influxd.url()));
     let disk = SmallDisk::mount(member.directory());
     member.set("[cluster]", "share-definitions", "false");
     member.set_data_dir(&disk.0.join("data")).run();
