@@ -84,7 +84,7 @@ lint: ## check formats and lints
 	@e2e/test_all.sh lint
 
 .PHONY: test-all
-test-all: static-compiler $(if $(PART),,test) ## test, then lints, a real InfluxDB, faults, a browser, charts, Kubernetes, images; PART=list names the parts
+test-all: static-compiler ## test, then lints, a real InfluxDB, faults, a browser, charts, Kubernetes, images; PART=list names the parts
 	@e2e/test_all.sh $(PART)
 
 .PHONY: deny

@@ -44,10 +44,11 @@ step() {
     record $result $((SECONDS - began)) "$*"
 }
 
-# background_step COMMAND…: a step that runs beside the later ones. Its output comes after theirs.
-background_step() {
-    printf '\n== %s (in the background)\n' "$*"
-    step "$@" >"$(mktemp "$logs/output.XXXX")" 2>&1 &
+# background COMMAND…: runs a step, or a function with steps, beside the later ones. Its output
+# comes after theirs.
+background() {
+    printf '\n== in the background: %s\n' "$*"
+    "$@" >"$(mktemp "$logs/output.XXXX")" 2>&1 &
 }
 
 # skip REASON: records that something cannot run on this machine. With CI=true, that is a failure.

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# What `make test-all` adds to `make test`: lints, and the tests that need other programs.
+# `make test-all`: `make test`, lints, and the tests that need other programs.
 #   test_all.sh [PART…]    default: all
 #     SEEDS=N              multiplies the number of simulated clusters (2)
 #     CI=true              makes it a failure if something cannot run on this machine
 # All parts use one debug build. `kubernetes` and `images` need it to be static, which the Makefile
-# selects with CARGO_BUILD_TARGET.
+# selects with CARGO_BUILD_TARGET. Tests with servers mostly wait, so the parts that only compute run
+# beside them, with a low priority.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 # shellcheck source=e2e/parts.sh
@@ -28,17 +29,12 @@ with_tool() {
 
 # campaigns SEEDS OPTION…: simulates clusters with one fault at a time, and with several at once.
 campaigns() {
-    local chaos=("$programs/simulate" chaos --seeds "0..$(($1 * ${SEEDS:-2}))" "${@:2}")
+    local chaos=(nice -n 19 "$programs/simulate" chaos --seeds "0..$(($1 * ${SEEDS:-2}))" "${@:2}")
     step "${chaos[@]}" --campaign single --minutes 10
     step "${chaos[@]}" --campaign several --minutes 4
 }
 
-part slow 3 'the unit tests that take half a minute or more'
-part_slow() { step cargo test --quiet --no-fail-fast --lib ::slow::; }
-
-part simulated 3 'simulated clusters of up to ten members'
-part_simulated() {
-    debug_build
+simulations() {
     # Small clusters are cheap, so they get more seeds. One size checks that a seed repeats its run.
     campaigns 4 --members 2 --twice
     campaigns 8 --members 3
@@ -46,6 +42,36 @@ part_simulated() {
     campaigns 1 --members 10
     campaigns 2 --members 5 --task-members 2
     campaigns 2 --members 4 --task-members 2 --zones 2
+}
+
+clippy() {
+    step nice -n 19 cargo clippy --quiet --all-targets -- -D warnings
+    # `--all-targets` leaves out those with `test = false`.
+    step nice -n 19 cargo clippy --quiet --test '*' -- -D warnings
+}
+
+# The parts would download these themselves, while nothing else runs.
+downloads() {
+    local name
+    for name in agents checkers ruff browser containers; do
+        step e2e/install/python_tools.sh $name
+    done
+}
+
+part test 5 'make test'
+part_test() {
+    step make --no-print-directory test
+    # The downloads must end before a part needs them.
+    wait
+}
+
+part slow 3 'the unit tests that take half a minute or more'
+part_slow() { background step nice -n 19 cargo test --quiet --no-fail-fast --lib ::slow::; }
+
+part simulated 3 'simulated clusters of up to ten members'
+part_simulated() {
+    debug_build
+    background simulations
 }
 
 part processes 12 'real processes with InfluxDB and receivers, recorded cases, faults'
@@ -71,13 +97,13 @@ part_charts() {
 
 part lint 4 'formats, and lints of Rust, Python and workflows'
 part_lint() {
-    packages python3-venv
+    packages python3-venv shellcheck
     step cargo fmt --all --check
     step e2e/ruff.sh format --check
     step e2e/ruff.sh check
     step with_tool actionlint
     # Clippy locks the folder of the build. The parts below need no cargo, and mostly wait.
-    background_step nice cargo clippy --quiet --all-targets --test '*' -- -D warnings
+    background clippy
 }
 
 part comparison 4 'clusters under faults, judged by the alerts that follow from their data'
@@ -86,7 +112,7 @@ part_comparison() {
     packages --tests
     debug_build
     local compare=(e2e/comparison/main.py --programs "$programs" --lateness 15)
-    background_step "${compare[@]}" --members 1 --rest 10 --faults backfill,writers-cut-off-20s,restart-all,all-writes-refused,kill-all
+    background step "${compare[@]}" --members 1 --rest 10 --faults backfill,writers-cut-off-20s,restart-all,all-writes-refused,kill-all
     step "${compare[@]}" --rest 10 --faults pause-3s,refused-writes,no-network-4s,join
     step "${compare[@]}" --members 2 --rest 3 --setup several-urls --faults abandoned-requests,retries
 }
@@ -122,8 +148,10 @@ part_kubernetes() { with_containers e2e/kube/smoke.sh; }
 part images 1 'the images, and compose.yaml; needs root'
 part_images() { with_containers e2e/containers/run.sh; }
 
-# Install now, so that sudo does not ask for a password a quarter of an hour into the run.
+# Install now, so that neither sudo's question nor a missing tool turns up half an hour into the run.
 if [ $# = 0 ]; then
     packages --tests --browser
+    e2e/install/tools.sh helm actionlint mdbook >/dev/null || exit
+    background downloads
 fi
 run_parts "$@"

@@ -29,7 +29,7 @@ jobs:
       - run: cargo fetch --locked
       - run: make test
       - run: make demo EXIT=1
-  # What `make test-all` adds: each of its parts must be named here. A job compiles the workspace
+  # What `make test-all` adds: each of its other parts must be named here. A job compiles the workspace
   # anew, so short parts share one.
   parts:
     name: ${{ matrix.parts }}

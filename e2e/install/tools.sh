@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Links the programs of these tools into one folder, and prints that folder. Needs no root.
-#   tools.sh [kubernetes] [helm] [docker-compose] [cosign] [mdbook] [actionlint] [shellcheck]
+#   tools.sh [kubernetes] [helm] [docker-compose] [cosign] [mdbook] [actionlint]
 # A program comes from PATH if it has the major version below, and at least the minor version.
 # Otherwise micromamba downloads that version from conda-forge.
 set -euo pipefail
@@ -65,9 +65,8 @@ for tool; do
     cosign) provide cosign 3.0.4 cosign ;;
     mdbook) provide mdbook 0.5.2 mdbook ;;
     actionlint) provide actionlint 1.7.12 actionlint ;;
-    shellcheck) provide shellcheck 0.9.0 shellcheck ;;
     *)
-        echo "invalid tool $tool: expected kubernetes, helm, docker-compose, cosign, mdbook, actionlint or shellcheck"
+        echo "invalid tool $tool: expected kubernetes, helm, docker-compose, cosign, mdbook or actionlint"
         exit 1
         ;;
     esac
