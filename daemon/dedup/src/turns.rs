@@ -419,6 +419,10 @@ impl Dedup {
         self.done.len()
     }
 
+    pub fn is_done(&self, event: &Event, handler: &str) -> bool {
+        event.body.position <= self.done(QueueId::of(event, handler))
+    }
+
     pub fn is_waiting(&self, event: &Event, handler: &str) -> bool {
         let queue = self.queues.get(&QueueId::of(event, handler));
         queue.is_some_and(|queue| queue.events.contains_key(&event.body.position))

@@ -66,9 +66,14 @@ async fn an_unresponsive_member_does_not_stall_the_others() {
         .await;
     }
 
+    // The member that has offered an alert may not know yet that the other one has sent it.
+    for member in others {
+        holds_nothing(member).await;
+    }
     front.falls_silent(false);
     until("it has heard what it missed", async || same(&silent.events("t0").await.len(), &200))
         .await;
+    holds_nothing(silent).await;
     assert_eq!(alerts_in(&alerts).len(), 200 * TOPICS, "each once");
 }
 

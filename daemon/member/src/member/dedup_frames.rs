@@ -87,7 +87,13 @@ impl Member {
 
     pub(super) fn send_frame(&mut self, to: MemberId) {
         let Some(peer) = self.peers.get_mut(&to) else { return };
-        let messages = peer.outbox.next_frame(self.now.elapsed);
+        let mut messages = peer.outbox.next_frame(self.now.elapsed);
+        // While the peer did not answer, others may have sent the events that it was offered. It
+        // would send them again before it gets to the reports.
+        messages.retain(|message| match message {
+            Message::Offer(offer) => !self.events.dedup().is_done(&offer.event, &offer.handler),
+            Message::Progress(_) | Message::Unknown => true,
+        });
         let frame = Frame { messages, is_handover: self.membership.is_handing_over() };
         self.call(to, Request::Frame(frame), Purpose::Frame);
     }

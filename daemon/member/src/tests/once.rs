@@ -122,6 +122,27 @@ fn a_member_that_is_taken_for_down_for_a_moment_misses_no_report() {
 }
 
 #[test]
+fn a_member_that_could_not_be_called_repeats_nothing_that_was_sent_meanwhile() {
+    // Enough that their offers fill several frames.
+    const ALERTS: usize = 600;
+    for silent in 0..3 {
+        let mut world = three();
+        world.latency = Duration::from_millis(10);
+        world.loses_calls.insert(silent);
+        for host in 0..ALERTS {
+            world.raise(&[(silent + 1) % 3], "cpu", &format!("h{host}"), 1);
+        }
+        world.run(40 * SECOND);
+        assert_eq!(world.sent.len(), ALERTS, "{silent}");
+
+        world.loses_calls.clear();
+        world.run(60 * SECOND);
+        assert_eq!(world.sent.len(), ALERTS, "{silent}");
+        world.assert_agreement();
+    }
+}
+
+#[test]
 fn an_event_that_all_hold_survives_the_kill_of_all() {
     let mut world = three();
     world.outcome = Outcome::Failed { retryable: true, text: "503".into() };

@@ -35,6 +35,8 @@ pub(super) struct World {
     pub(super) cut: BTreeSet<(usize, usize)>,
     /// Gossip addresses that refuse connections.
     pub(super) undialable: BTreeSet<String>,
+    /// Members to which all calls time out. They still gossip, and make calls themselves.
+    pub(super) loses_calls: BTreeSet<usize>,
     /// Members of a newer release, whose responses the others cannot decode.
     pub(super) newer: BTreeSet<usize>,
     /// The receiver's response.
@@ -125,6 +127,7 @@ impl World {
             results: BTreeMap::new(),
             cut: BTreeSet::new(),
             undialable: BTreeSet::new(),
+            loses_calls: BTreeSet::new(),
             newer: BTreeSet::new(),
             latency: Duration::from_micros(500),
             outcome: Outcome::Delivered,
@@ -426,6 +429,9 @@ impl World {
                 let number = self.number_for(n);
                 self.inbound.insert(number, (n, life, Back::Call(id, call)));
                 self.schedule(deadline, Happening::Lost(number));
+                if self.loses_calls.contains(&target) {
+                    return;
+                }
                 let life = self.nodes[target].life;
                 let input = Input::Request { id: InboundId(number), header, request };
                 self.schedule(self.latency, Happening::Input(target, life, input));
