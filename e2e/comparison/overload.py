@@ -27,7 +27,9 @@ from verdict import Comparison, Finding, Phase, task_of
 WITHOUT_DEADMAN = 'threshold', 'mean', 'duration', 'derivative', 'average'
 WARM_UP = 20  # seconds until all series exist
 MEASURED_FOR = 20  # seconds, at least, in which the members show how much CPU they need
-RECOVERY = 60  # seconds after the trouble, when no task may be behind any more
+REST = 60  # seconds of points after the trouble, at least
+MAX_DRAINING = 360  # more seconds for the queues. They drop points when a task is five minutes late
+FULL_QUEUE = 8 << 20  # bytes
 END = 15  # seconds of unchanging points after that
 GAP_MATTERS_FOR = 30  # seconds after a gap: the longest incident of a host, and one more window
 SCRAPE_INTERVAL = 5  # seconds
@@ -169,6 +171,19 @@ def total(lab, metric):
     return sum(member.metrics()[metric] for member in lab.members)
 
 
+def wait_until_drained(lab):
+    """Returns whether all tasks are back in the present. Late is better than lost, so this can take minutes."""
+
+    def is_drained(member):
+        metrics = member.metrics()
+        return not metrics['kapacitor_tasks_behind'] and metrics['kapacitor_task_queue_bytes'] < FULL_QUEUE
+
+    try:
+        return until('the queues drain', lambda: all(map(is_drained, lab.members)), MAX_DRAINING, SCRAPE_INTERVAL)
+    except CheckFailed:
+        return False
+
+
 def finish(stage):
     """Ends the load, and lets the members send what is left. What takes too long counts as lost."""
     stage.load.fleet.freeze()
@@ -229,9 +244,10 @@ def run(lab, options):
         lab.say(name)
         case.trouble(stage)
         recovered = int(time.time())
-        time.sleep(RECOVERY)
-        behind = total(lab, 'kapacitor_tasks_behind')
-        stage.checks.append(('a minute after the trouble, no task is behind', not behind, '%d behind' % behind))
+        time.sleep(REST)
+        is_drained = wait_until_drained(lab)
+        seen = '%.0f s after it' % (time.time() - recovered)
+        stage.checks.append(('after the trouble, all tasks return to the present', is_drained, seen))
         finish(stage)
     fleet = stage.load.fleet
     phase = Phase(name, fleet.began, recovered, fleet.end - 1)

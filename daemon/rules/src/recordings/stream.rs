@@ -80,7 +80,7 @@ mod tests {
 
     use model::line_protocol::{self, Interner, Precision};
     use replica::Logged;
-    use runtime::input::task_queue::{MAX_FULL, QUEUE_BYTES};
+    use runtime::input::task_queue::{MAX_DELAY, QUEUE_BYTES};
 
     use super::super::stream_file::PointReader;
     use super::*;
@@ -133,7 +133,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let queue = TaskQueue::default();
         for n in 0..3 {
-            queue.admit(QUEUE_BYTES, 7, n * MAX_FULL);
+            queue.admit(QUEUE_BYTES, 7, n * MAX_DELAY);
         }
         let (_sender, inbox) = channel();
         let path = dir.path().join("r.srpl");

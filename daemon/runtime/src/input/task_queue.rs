@@ -3,9 +3,11 @@
 //! Points are queued at once, so that all tasks get writes in the same order. When a queue gets
 //! full, its writers wait, but only for a second, so a slow task never blocks the others. It may
 //! then grow until it takes as much as the budget has left, which keeps room for shorter queues
-//! (Choudhury and Hahne, "Dynamic queue length thresholds"). Beyond that it drops points until its
+//! (Choudhury and Hahne, "Dynamic queue length thresholds"). Late is better than lost, so it drops
+//! points only beyond that, or when its task is [`MAX_DELAY`] late. It goes on dropping until its
 //! task has nearly drained it. The task then repairs one gap, and has room for live points.
 
+use std::collections::VecDeque;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -17,11 +19,11 @@ use tokio::sync::Notify;
 /// A queue with more bytes than this is full, however much memory there is.
 pub const QUEUE_BYTES: usize = 8 << 20;
 
-/// A queue that has been full for this long drops points, so that its task returns to the present.
-pub const MAX_FULL: Duration = Duration::from_secs(40);
+/// A full queue drops points when its task is this late, so that the task returns to the present.
+pub const MAX_DELAY: Duration = Duration::from_mins(5);
 
-/// It does not while it shrinks at a rate that will empty it within this time.
-const MAX_DRAINING: Duration = Duration::from_mins(1);
+/// The delay of a task is known to within this time.
+const MARK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a writer waits for full queues.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -65,19 +67,32 @@ struct State {
     /// The size of the last write. One write always fits.
     last: usize,
     full_since: Option<Duration>,
-    /// The most bytes that it has held since then, and when it did.
-    peak: usize,
-    peaked_at: Duration,
+    /// Some of the waiting writes that came while the queue was full, oldest first.
+    marks: VecDeque<Mark>,
     is_dropping: bool,
     dropped: u64,
     released_bytes: u64,
 }
 
+/// A write whose wait tells how late the task is.
+#[derive(Debug)]
+struct Mark {
+    arrived: Duration,
+    /// The write is done when [`State::released_bytes`] has reached this number.
+    end: u64,
+}
+
 impl State {
-    fn will_drain(&self, now: Duration) -> bool {
-        let drained = self.peak.saturating_sub(self.bytes) as u128;
-        let taken = now.saturating_sub(self.peaked_at);
-        self.bytes as u128 * taken.as_millis() < drained * MAX_DRAINING.as_millis()
+    /// Marks the newest write, unless one that came just before it is marked.
+    fn mark(&mut self, now: Duration) {
+        if self.marks.back().is_none_or(|last| last.arrived + MARK_INTERVAL <= now) {
+            let end = self.released_bytes + self.bytes as u64;
+            self.marks.push_back(Mark { arrived: now, end });
+        }
+    }
+
+    fn is_too_late(&self, now: Duration) -> bool {
+        self.marks.front().is_some_and(|oldest| oldest.arrived + MAX_DELAY <= now)
     }
 }
 
@@ -109,14 +124,8 @@ impl TaskQueue {
     pub fn admit(&self, bytes: usize, points: usize, now: Duration) -> Admission {
         let mut state = self.state.lock();
         let full_for = now.saturating_sub(state.full_since.unwrap_or(now));
-        let patience = if state.bytes > self.budget.left() {
-            WRITE_TIMEOUT
-        } else if state.will_drain(now) {
-            Duration::MAX
-        } else {
-            MAX_FULL
-        };
-        if !state.is_dropping && full_for >= patience {
+        let is_memory_spent = state.bytes > self.budget.left() && full_for >= WRITE_TIMEOUT;
+        if !state.is_dropping && (is_memory_spent || state.is_too_late(now)) {
             state.is_dropping = true;
             let text = "the queue of a task is full: dropping its points until it has drained";
             tracing::warn!(service = "tasks", waiting = state.bytes, "{text}");
@@ -132,10 +141,7 @@ impl TaskQueue {
             return Admission::Queued;
         }
         state.full_since.get_or_insert(now);
-        if state.bytes > state.peak {
-            state.peak = state.bytes;
-            state.peaked_at = now;
-        }
+        state.mark(now);
         if full_for < WRITE_TIMEOUT { Admission::Full } else { Admission::Queued }
     }
 
@@ -150,13 +156,6 @@ impl TaskQueue {
         }
     }
 
-    /// Keeps the time so far from counting towards [`MAX_FULL`], for a task that reads its past.
-    pub(crate) fn extend_patience(&self, now: Duration) {
-        if let Some(since) = &mut self.state.lock().full_since {
-            *since = now.saturating_sub(WRITE_TIMEOUT).max(*since);
-        }
-    }
-
     /// True if the queue is about to drop points for lack of memory.
     pub(crate) fn is_running_out(&self) -> bool {
         self.waiting() > self.budget.left() / 4 * 3
@@ -168,11 +167,15 @@ impl TaskQueue {
         state.bytes -= bytes;
         state.released_bytes += bytes as u64;
         self.budget.used.fetch_sub(bytes, Ordering::Relaxed);
+        let released = state.released_bytes;
+        while state.marks.front().is_some_and(|oldest| oldest.end <= released) {
+            state.marks.pop_front();
+        }
         if state.bytes <= self.capacity() / 8 {
             state.is_dropping = false;
         }
         if state.bytes <= state.last.max(self.capacity()) && state.full_since.take().is_some() {
-            state.peak = 0;
+            state.marks = VecDeque::new();
             self.drained.notify_waiters();
         }
     }
@@ -209,26 +212,28 @@ mod tests {
         assert_eq!([queue.admit(3, 1, at(0)), queue.admit(1, 1, at(999))], [Full, Full]);
         assert_eq!(queue.room().now_or_never(), None);
         assert_eq!(queue.admit(2, 1, at(1000)), Queued);
-        assert_eq!(queue.admit(2, 7, MAX_FULL), Dropped);
+        assert_eq!(queue.admit(2, 7, MAX_DELAY), Dropped);
         queue.release(QUEUE_BYTES / 2);
-        assert_eq!(queue.admit(2, 3, MAX_FULL), Dropped);
+        assert_eq!(queue.admit(2, 3, MAX_DELAY), Dropped);
         queue.release(QUEUE_BYTES / 2);
-        assert_eq!((queue.admit(2, 1, MAX_FULL), queue.dropped()), (Queued, 10));
+        assert_eq!((queue.admit(2, 1, MAX_DELAY), queue.dropped()), (Queued, 10));
         assert_eq!(queue.released(), QUEUE_BYTES as u64, "dropped points do not count");
     }
 
     #[test]
-    fn a_queue_that_drains_fast_enough_may_finish() {
+    fn a_queue_with_memory_drops_nothing_until_its_task_is_five_minutes_late() {
         static BUDGET: Budget = Budget::new(usize::MAX);
-        for (drained, periods, expect) in
-            [(3, 1, Dropped), (5, 1, Queued), (5, 2, Dropped), (8, 2, Queued)]
-        {
+        // The task is 20 s late, and then handles this many writes for each two that come.
+        for (handled, first_drop) in [(0, Some(301)), (1, Some(580)), (2, None)] {
             let queue = TaskQueue::within(&BUDGET);
-            for _ in 0..10 {
-                queue.admit(QUEUE_BYTES, 1, Duration::ZERO);
-            }
-            queue.release(drained * QUEUE_BYTES);
-            assert_eq!(queue.admit(1, 1, periods * MAX_FULL), expect, "{drained}, {periods}");
+            let is_dropped = |second: &u64| {
+                let admission = queue.admit(QUEUE_BYTES, 1, Duration::from_secs(*second));
+                if *second >= 20 && second % 2 < handled {
+                    queue.release(QUEUE_BYTES);
+                }
+                admission == Dropped
+            };
+            assert_eq!((0..3600).find(is_dropped), first_drop, "{handled}");
         }
     }
 

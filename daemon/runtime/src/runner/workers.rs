@@ -412,11 +412,8 @@ impl Loop {
             running.replica.check(now.into(), &log);
             running.replica.wait_for_writes_after(self.distributed, &log);
         }
-        if running.replica.is_catching_up() {
-            running.queue.extend_patience(now.elapsed);
-            if running.queue.is_running_out() {
-                running.replica.handle_full();
-            }
+        if running.replica.is_catching_up() && running.queue.is_running_out() {
+            running.replica.handle_full();
         }
         let has_room = host.has_room(running);
         let takes_points = has_room && running.agents.iter().all(Agent::has_room);
