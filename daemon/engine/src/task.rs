@@ -202,6 +202,12 @@ pub trait World {
         None
     }
 
+    /// True if the alert with this id is the one to tell `audience` about the current outage. Ask
+    /// only in order to raise it.
+    fn claim_outage_report(&self, _audience: &Str, _id: &Str) -> bool {
+        true
+    }
+
     /// Receives each point that the alert node with this id judges, so that a preview can plot it.
     fn note_judged(&self, _node: usize, _group: &Group, _time: Time, _fields: &Fields) {}
 
@@ -421,6 +427,17 @@ impl Task {
         let Some(id) = self.graph.slots.iter().position(Slot::holds_input) else { return };
         self.graph.begin_call(now);
         self.graph.release(id, Time(i64::MAX), world);
+    }
+
+    /// Lets the points that wait for other series wait at least until this time, because the
+    /// writers of those series could not deliver.
+    pub fn hold_until(&mut self, until: Time) {
+        let stages = self.graph.slots.iter_mut().flat_map(Slot::stages_mut);
+        for stage in stages.filter(|stage| stage.policy.role.combines) {
+            if let Some(due) = stage.poll_timeout().filter(|due| *due < until) {
+                stage.postpone(until.since(due));
+            }
+        }
     }
 
     /// True if [`Task::release_early`] has work to do.

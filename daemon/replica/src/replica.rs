@@ -82,6 +82,9 @@ pub struct Replica {
     trust: Trust,
     /// The [`Trust::deadman`] for which the task has last asked for a probe.
     probe_requested: Instant,
+    /// The end of an outage of InfluxDB that the state does not account for yet. It is
+    /// [`Instant::NEVER`] while the outage lasts.
+    outage_until: Option<Instant>,
     /// The task's own time. It has handled the writes and timers until then, and none after.
     clock: Now,
     /// A stall that `clock` has yet to pass, and for which no member knows when the writes came.
@@ -141,6 +144,7 @@ impl Replica {
             cleared_until: Instant::START,
             trust: Trust::FULL,
             probe_requested: Instant::START,
+            outage_until: None,
             blind: None,
             clock: now,
             loaded: None,

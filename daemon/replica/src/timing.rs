@@ -40,6 +40,8 @@ pub(crate) const STALL_PATIENCE: Duration = NO_ANSWER.saturating_mul(3);
 /// The bounds of the time between a write or a probe and the next probe.
 pub(crate) const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(1500);
 pub(crate) const MAX_PROBE_INTERVAL: Duration = Duration::from_mins(1);
+/// A failed probe begins a new outage only if none has failed for this long.
+pub(crate) const OUTAGE_SPACING: Duration = Duration::from_secs(70);
 /// Live points wait no longer than this for the points of a gap.
 pub(crate) const GAP_BUDGET: Duration = Duration::from_secs(20);
 /// Live points wait no longer than this for the history of new nodes, which cannot alert without
@@ -60,6 +62,10 @@ const _: () = {
         MAX_COPY_BACK_OFF.as_millis() + MAX_WAIT.as_millis() + STALL_PATIENCE.as_millis()
             < RETENTION.as_millis(),
         "the log must still know the writes that have waited for a copy"
+    );
+    assert!(
+        MAX_PROBE_INTERVAL.as_millis() < OUTAGE_SPACING.as_millis(),
+        "the next probe must not begin a new outage"
     );
     assert!(
         GAP_BUDGET.as_millis() < MAX_WAIT.as_millis(),

@@ -5,6 +5,7 @@
 //! those that came to no member ([`gaps`]). This file passes each input to the parts it concerns.
 
 mod gaps_of_all_members;
+mod outage;
 mod overdue_writes;
 mod own;
 
@@ -55,6 +56,8 @@ struct Database {
     uncompared: u64,
     /// The number of shared writes that came here while the member was last cut off.
     while_cut_off: u64,
+    /// When the last write came here.
+    last_write: Option<Instant>,
     /// `None` unless InfluxDB has the writes that tasks get, and gaps are filled.
     watch: Option<Watch>,
 }
@@ -110,6 +113,7 @@ impl WriteLog {
         self.expire(now);
         let index = self.index_of(dbrp);
         self.known.add_own(now, index, fingerprint);
+        self.databases[index].last_write = Some(now);
         let is_stored = self.databases[index].stores(kind);
         let write = self.own.add(now, index, kind, fingerprint, is_stored);
         if write.is_shared() {
@@ -330,6 +334,11 @@ impl WriteLog {
         self.watches(std::slice::from_ref(dbrp)).any(|watch| watch.is_broken)
     }
 
+    /// When the last write to a database came here.
+    pub fn last_write(&self, dbrp: &Dbrp) -> Option<Instant> {
+        self.databases[*self.indexes.get(dbrp)?].last_write
+    }
+
     /// The writes to these databases that came here while this member was last cut off.
     pub(crate) fn got_while_cut_off(&self, dbrps: &[Dbrp]) -> u64 {
         self.databases(dbrps).map(|database| database.while_cut_off).sum()
@@ -361,6 +370,11 @@ impl WriteLog {
     /// When the last gap in these databases began.
     pub(crate) fn gap_began(&self, dbrps: &[Dbrp]) -> Option<Instant> {
         self.watches(dbrps).filter_map(|watch| watch.gap_began).max()
+    }
+
+    /// When the last outage of these databases ended, or [`Instant::NEVER`] while one lasts.
+    pub(crate) fn outage_until(&self, dbrps: &[Dbrp]) -> Option<Instant> {
+        self.watches(dbrps).filter_map(|watch| watch.outage.until).max()
     }
 
     pub(crate) fn trust(&self, dbrps: &[Dbrp]) -> Trust {

@@ -60,6 +60,10 @@ pub struct InfluxDbs {
     /// others.
     queries: Mutex<BTreeMap<Str, Arc<Semaphore>>>,
     outages: Mutex<BTreeMap<Str, Outage>>,
+    /// The databases that have got writes during the latest outage of each InfluxDB.
+    bypasses: Mutex<BTreeMap<Str, outage::Bypass>>,
+    /// For each audience, the id of the alert that tells it about the latest outage.
+    reporters: Mutex<BTreeMap<Str, Str>>,
     /// This member is short of CPU, so a timeout says nothing about InfluxDB.
     is_member_slow: AtomicBool,
     /// The points that each InfluxDB sends to this member, if that is known.

@@ -16,6 +16,9 @@ pub mod output;
 pub mod definition;
 pub mod runner;
 
+/// The topic in which the cluster raises its own problems.
+pub const PROBLEMS_TOPIC: &str = "kapacitor";
+
 /// Ends a test that would hang. It is far longer than anything takes, even on a busy machine.
 #[cfg(test)]
 const DEADLINE: std::time::Duration = std::time::Duration::from_mins(2);

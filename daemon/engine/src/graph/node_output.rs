@@ -299,6 +299,10 @@ impl Out<'_> {
         self.world.outage(input, since)
     }
 
+    pub(crate) fn claim_outage_report(&self, audience: &Str, id: &Str) -> bool {
+        self.world.claim_outage_report(audience, id)
+    }
+
     /// True while a window before this node is emitting a batch that does not cover its whole
     /// period.
     pub(crate) fn is_partial(&self) -> bool {

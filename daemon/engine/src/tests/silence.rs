@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::ops::Range;
 
-use model::{Duration, Time};
+use model::{Duration, Str, Time};
 use tick::TaskType;
 
 use super::{Bench, settings};
@@ -99,16 +99,19 @@ fn while_influxdb_is_away_a_deadman_says_so_and_not_who_is_silent() {
     for (away, seconds, wanted) in [
         // All hosts come back with InfluxDB.
         (
-            2_500..5_500,
+            2_500..5_700,
             &[&[], both, both, &[], &[], &[], both, both, both][..],
-            "3 InfluxDB CRITICAL\n8 InfluxDB OK\n",
+            "4 InfluxDB CRITICAL\n6 InfluxDB OK\n",
         ),
         // One has died meanwhile.
         (
-            2_500..5_500,
+            2_500..5_700,
             &[&[], both, both, &[A], &[], &[], &[A], &[A], &[A]],
-            "3 InfluxDB CRITICAL\n8 InfluxDB OK\n8 k=b CRITICAL\n",
+            "4 InfluxDB CRITICAL\n6 InfluxDB OK\n7 k=b CRITICAL\n",
         ),
+        // InfluxDB is back early in an interval, or too late for all writers to return.
+        (2_100..2_400, &[&[], both, both, &[A], &[A]], "3 k=b CRITICAL\n"),
+        (2_100..2_900, &[&[], both, both, &[A], both], ""),
         // InfluxDB stays down, but points still arrive.
         (
             2_500..99_000,
@@ -119,15 +122,49 @@ fn while_influxdb_is_away_a_deadman_says_so_and_not_who_is_silent() {
         (2_950..2_990, &[&[], both, both, &[A], &[A]], "3 k=b CRITICAL\n"),
         // InfluxDB was down before the task started.
         (
-            -1_000..3_500,
+            -1_000..3_700,
             &[&[], &[], &[], &[], both, both, both],
-            "2 InfluxDB CRITICAL\n6 InfluxDB OK\n",
+            "2 InfluxDB CRITICAL\n4 InfluxDB OK\n",
         ),
     ] {
         let said = play_through(script, &settings(), seconds, away.clone()).0;
         let said = said.replace("raise x ", "").replace(":from1", "").replace(" for task 't'", "");
         assert_eq!(said, wanted, "{away:?}");
     }
+}
+
+/// The events of a `deadman` whose only host is silent from the second second on.
+fn silence_in<W: World>(world: impl Fn(Time) -> W) -> String {
+    let script = "stream|from().groupBy('k')|deadman(0.0, 1s).stateChangesOnly().topic('x')";
+    let mut bench = Bench::start(script, &settings()).expect("starts");
+    for second in 0..9 {
+        let now = Time(second * 1_000_000_000 + 5);
+        bench.write(if second == 1 { &[A] } else { &[] });
+        bench.task.handle_timeout(now, &world(now));
+        bench.drain();
+    }
+    bench.text().trim().replace(":from1", "").replace(" for task 't'", "")
+}
+
+#[test]
+fn short_outages_that_keep_a_deadman_on_hold_are_reported() {
+    let each_second = |now: Time| Away(now.0 / 1_000_000 - 400..now.0 / 1_000_000 - 100, now);
+    assert_eq!(silence_in(each_second), "raise x InfluxDB CRITICAL");
+}
+
+#[test]
+fn an_outage_that_another_alert_reports_is_not_reported_again() {
+    struct Reported(Away);
+    impl World for Reported {
+        fn outage(&self, input: &TaskInput, after: Time) -> Option<Outage> {
+            self.0.outage(input, after)
+        }
+
+        fn claim_outage_report(&self, _: &Str, _: &Str) -> bool {
+            false
+        }
+    }
+    assert_eq!(silence_in(|now| Reported(Away(1_500..99_000, now))), "");
 }
 
 #[test]

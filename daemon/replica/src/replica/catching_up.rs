@@ -57,7 +57,13 @@ impl Replica {
             self.skip_overflow(now);
             return;
         }
-        let will_read = self.state.miss(&self.spec, since, self.clock.wall, SnapshotOrigin::Peer);
+
+        // The points from an outage of InfluxDB arrived only after it. At their own times, those of
+        // the first writer to return would close the windows for all others.
+        self.wait_for_writers(now);
+        let outage_end = self.outage_until.map(|end| end.with_wall(now).wall);
+        let clock = outage_end.map_or(self.clock.wall, |end| end.max(self.clock.wall));
+        let will_read = self.state.miss(&self.spec, since, clock, SnapshotOrigin::Peer);
         if !will_read {
             self.skip_overflow(now);
         }

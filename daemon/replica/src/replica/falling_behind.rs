@@ -25,6 +25,7 @@ impl Replica {
         }
         self.cleared_until = Instant::NEVER;
         self.trust = if self.fills_gaps() { log.trust(self.dbrps()) } else { Trust::FULL };
+        self.outage_until = log.outage_until(self.dbrps()).filter(|until| *until > self.settled);
         self.blind = self.blind_time(log);
         self.inbox.sort(log);
         if let Some(overflow) = self.inbox.overflow

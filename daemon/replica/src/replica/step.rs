@@ -156,8 +156,17 @@ impl Replica {
             }
             return false;
         }
+        self.wait_for_writers(now);
         self.state.task.handle_timeouts_until(timer.due, timer.due.max(self.clock.wall), world);
         true
+    }
+
+    /// Gives writers the whole lateness to return after an outage of InfluxDB. Otherwise a sum over
+    /// hosts would lack those that had not flushed when it began.
+    pub(super) fn wait_for_writers(&mut self, now: Now) {
+        let Some(end) = self.outage_until else { return };
+        let lateness = self.spec.plan.lateness(&self.spec.settings);
+        self.state.task.hold_until(end.with_wall(now).wall.plus(lateness));
     }
 
     /// A task that waits for a write, a comparison or a probe looks again at short intervals.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use rpc::WriteKind;
 
+use super::outage::Outage;
 use crate::Instant;
 use crate::timing::{COMPARE_INTERVAL, GRACE, MAX_PROBE_INTERVAL, MAX_WAIT, MIN_PROBE_INTERVAL};
 
@@ -44,6 +45,7 @@ pub(super) struct Watch {
     pub(super) is_broken: bool,
     /// When the last gap began.
     pub(super) gap_began: Option<Instant>,
+    pub(super) outage: Outage,
 }
 
 impl Watch {
@@ -59,6 +61,7 @@ impl Watch {
             complete: now,
             is_broken: false,
             gap_began: None,
+            outage: Outage::default(),
         }
     }
 
@@ -84,6 +87,7 @@ impl Watch {
     pub(super) fn handle_probe(&mut self, now: Instant, probe: Probe) {
         self.checked = now;
         self.is_urgent = false;
+        self.outage.handle_probe(now, probe);
         match probe {
             Probe::Nothing if self.is_broken => {}
             Probe::Nothing => self.complete = now,
@@ -103,6 +107,7 @@ impl Watch {
         } else {
             self.rhythm.add(self.heard..now);
         }
+        self.outage.end(now);
         self.silent_since = now;
         self.is_urgent = false;
         self.checked = now;

@@ -11,12 +11,25 @@ use influx::Error;
 use influx::subscription_plan::Source;
 use model::{Str, Time};
 use parking_lot::MutexGuard;
+use replica::Dbrp;
 use tokio::task::JoinSet;
 
 use super::InfluxDbs;
 
 /// Interval between pings.
 const PING_INTERVAL: Duration = Duration::from_secs(2);
+/// The same while an InfluxDB is unreachable. A `deadman` is on hold until a ping succeeds.
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+/// An InfluxDB that shuts down may pass on writes for this long after it has stopped answering.
+const LAST_WRITES: model::Duration = model::Duration::from_secs(5);
+
+/// The databases whose writes do not pass through an InfluxDB, because they came during its outage.
+#[derive(Debug, Default)]
+pub(super) struct Bypass {
+    /// No request has failed since their write, which may only show that InfluxDB is back.
+    unconfirmed: BTreeSet<Dbrp>,
+    confirmed: BTreeSet<Dbrp>,
+}
 
 impl InfluxDbs {
     /// The latest outage of each InfluxDB, by name.
@@ -45,7 +58,15 @@ impl InfluxDbs {
 
     /// The InfluxDBs that have a subscription for these points, or have not been reached yet. If
     /// there is none, the points may come from the replication of the one that has their database.
-    pub(crate) fn senders_of(&self, (database, policy): &(Str, Str)) -> Vec<Str> {
+    /// An InfluxDB is left out if such points have come during its latest outage.
+    pub(crate) fn senders_of(&self, dbrp: &Dbrp) -> Vec<Str> {
+        let mut names = self.possible_senders_of(dbrp);
+        let bypasses = self.bypasses.lock();
+        names.retain(|name| bypasses.get(name).is_none_or(|all| !all.confirmed.contains(dbrp)));
+        names
+    }
+
+    fn possible_senders_of(&self, (database, policy): &Dbrp) -> Vec<Str> {
         let source = Source { database: database.to_string(), policy: policy.to_string() };
         let clients = self.now();
         let subscribed = self.subscribed.lock();
@@ -58,6 +79,21 @@ impl InfluxDbs {
     pub(crate) fn is_subscribed(&self, (database, policy): &(Str, Str)) -> bool {
         let source = Source { database: database.to_string(), policy: policy.to_string() };
         self.subscribed.lock().values().any(|sources| sources.contains(&source))
+    }
+
+    /// Records the time of a write to a database that has no subscription.
+    pub(crate) fn note_write(&self, dbrp: &Dbrp, arrived: Time) {
+        for (name, outage) in self.outages().iter() {
+            if outage.end.is_none() && outage.since.plus(LAST_WRITES) < arrived {
+                let mut bypasses = self.bypasses.lock();
+                bypasses.entry(name.clone()).or_default().unconfirmed.insert(dbrp.clone());
+            }
+        }
+    }
+
+    /// True if no other alert has been the first to tell this audience about the latest outage.
+    pub(crate) fn claim_report(&self, audience: &Str, id: &Str) -> bool {
+        self.reporters.lock().entry(audience.clone()).or_insert_with(|| id.clone()) == id
     }
 
     /// The name and error of each InfluxDB that is currently unreachable.
@@ -101,12 +137,19 @@ impl InfluxDbs {
                 let outage =
                     Outage { since: now, reached_elsewhere: now, end: None, why: why.into() };
                 outages.insert(name.clone(), outage);
+                self.bypasses.lock().remove(name);
+                self.reporters.lock().clear();
+            }
+            (Some(_), Some(_)) => {
+                if let Some(bypass) = self.bypasses.lock().get_mut(name) {
+                    bypass.confirmed.append(&mut bypass.unconfirmed);
+                }
             }
             (Some(outage), None) => {
                 tracing::info!(service = "influxdb", cluster = %name, "InfluxDB is back");
                 outage.end = Some(now);
             }
-            _ => {}
+            (None, None) => {}
         }
     }
 
@@ -142,7 +185,8 @@ pub async fn watch(influxdbs: Weak<InfluxDbs>) {
         }
         drop(all);
         checks.join_all().await;
-        tokio::time::sleep(PING_INTERVAL).await;
+        let is_any_away = influxdbs.upgrade().is_some_and(|all| !all.away().is_empty());
+        tokio::time::sleep(if is_any_away { RETRY_INTERVAL } else { PING_INTERVAL }).await;
     }
 }
 
@@ -166,6 +210,32 @@ mod tests {
         influxdbs.note(&name, None);
         assert_eq!(ask(before), Some(("refused".to_owned(), true)));
         assert_eq!(ask(clock::now()), None);
+    }
+
+    #[test]
+    fn writes_that_come_in_the_middle_of_an_outage_do_not_pass_through_influxdb() {
+        let name = Str::from("main");
+        let dbrp = ("d".into(), "r".into());
+        for (second, fails_again, is_sender) in
+            [(1, true, true), (9, false, true), (9, true, false)]
+        {
+            let influxdbs = InfluxDbs::of("[[influxdb]]\nname = 'main'\ndefault = true");
+            influxdbs.note(&name, Some("refused"));
+            influxdbs.note_write(&dbrp, clock::now().plus(model::Duration::from_secs(second)));
+            influxdbs.note(&name, fails_again.then_some("refused"));
+            assert_eq!(influxdbs.senders_of(&dbrp).contains(&name), is_sender, "{second} s");
+        }
+    }
+
+    #[test]
+    fn one_alert_reports_an_outage_to_each_audience() {
+        let influxdbs = InfluxDbs::default();
+        let claim =
+            |(audience, id): (&str, &str)| influxdbs.claim_report(&audience.into(), &id.into());
+        let claims = [("ops", "a"), ("ops", "b"), ("dev", "b"), ("ops", "a")];
+        assert_eq!(claims.map(claim), [true, false, true, true]);
+        influxdbs.note(&"main".into(), Some("refused"));
+        assert!(claim(("ops", "b")), "the task of the other alert may be gone");
     }
 
     #[test]

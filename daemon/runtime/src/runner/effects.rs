@@ -8,13 +8,14 @@ use alert::{Event, EventState, TopicReader};
 use connect::response::{MemoryReservation, head};
 use engine::{Answer, Destination, HttpPost, NodeRequest, Outage, TaskInput, World, Write};
 use host::system::{clock, fault_injection, panics};
-use member::Input;
+use member::{Input, Member};
 use model::{Str, Time};
 use notify::{AlertUpdate, DeliveryRecord, DeliveryState};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
 use super::workers::{CrashedTask, Host, Job, RequestId, RunningTask, Worker};
+use crate::PROBLEMS_TOPIC;
 use crate::cluster::member_handle::{MemberHandle, QueuedEvents};
 use crate::influxdb::InfluxDbs;
 use crate::influxdb::cluster_writer::{ClusterWriter, is_writer_of};
@@ -201,6 +202,12 @@ impl World for TaskHost {
             }
         };
         self.influxdbs.outage_of(&sources, since)
+    }
+
+    fn claim_outage_report(&self, audience: &Str, id: &Str) -> bool {
+        let has_handler = |member: &Member| member.handlers_of(PROBLEMS_TOPIC).next().is_some();
+        let is_reported_as_problem = self.member.look_blocking(has_handler).unwrap_or(false);
+        !is_reported_as_problem && self.influxdbs.claim_report(audience, id)
     }
 
     fn clock(&self) -> Duration {

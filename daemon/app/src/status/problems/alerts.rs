@@ -14,7 +14,7 @@ use super::ClusterProblem;
 use super::kinds::{KINDS, MUTED, RECEIVER, RESTART};
 use crate::App;
 
-pub(crate) const TOPIC: &str = "kapacitor";
+pub(crate) const TOPIC: &str = runtime::PROBLEMS_TOPIC;
 
 /// An alert ends when its problem has been gone for this long.
 const QUIET_TIME: Duration = Duration::from_secs(10);

@@ -161,6 +161,11 @@ impl AlertNode {
             evaluator,
         })
     }
+
+    /// Lets the next data of a group take its level from the topics.
+    pub(super) fn forget_level(&mut self, group: &Group) {
+        self.states.remove(group);
+    }
 }
 
 impl RunningNode for AlertNode {

@@ -57,6 +57,7 @@ impl Prober {
                 probing.remove(&dbrp);
             }
             let dbrps = self.ingest.wanted_dbrps();
+            self.note_writes(&dbrps);
             let way = |dbrp: &Dbrp| Some((dbrp.clone(), self.reader.sources.way(dbrp)?));
             let ways: Vec<_> = dbrps.iter().filter_map(way).collect();
             let since = |dbrp: &Dbrp| watched_since.get(dbrp).copied().unwrap_or(last_looked);
@@ -73,6 +74,17 @@ impl Prober {
                     let since = watched_since[&dbrp];
                     probes.spawn(self.clone().probe(dbrp, way, since));
                 }
+            }
+        }
+    }
+
+    /// Tells the InfluxDBs about the writes that may have come without them.
+    fn note_writes(&self, dbrps: &[Dbrp]) {
+        let influxdbs = &self.reader.sources.influxdbs;
+        for dbrp in dbrps.iter().filter(|dbrp| !influxdbs.is_subscribed(dbrp)) {
+            let last = self.ingest.write_log.read().last_write(dbrp);
+            if let Some(last) = last {
+                influxdbs.note_write(dbrp, last.with_wall(clock::both()).wall);
             }
         }
     }
