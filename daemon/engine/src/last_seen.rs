@@ -15,6 +15,9 @@ use crate::task::MAX_AHEAD;
 /// How late a point may reach InfluxDB and still be found there.
 pub const READ_OVERLAP: Duration = Duration::from_secs(300);
 
+/// A series is remembered for this long after its last point has arrived.
+const REMEMBERED: Duration = Duration(2 * READ_OVERLAP.0);
+
 /// Bounds the product of a read's overlap and its number of series, and so the number of points
 /// that are read although the task has had them.
 const OVERLAP_BUDGET: Duration = Duration::from_secs(100_000);
@@ -24,9 +27,9 @@ const OVERLAP_BUDGET: Duration = Duration::from_secs(100_000);
 const IN_TRANSIT: Duration = Duration::from_secs(60);
 
 /// A point that is older than this on arrival was delayed, or comes from a slow clock.
-const USUAL_AGE: Duration = Duration::from_secs(30);
+pub const USUAL_AGE: Duration = Duration::from_secs(30);
 
-/// A skew is steady once it has varied by less than half of this time, for this time.
+/// A skew is steady once all new points of its series have had one for this long.
 const STEADY: Duration = Duration::from_secs(40);
 
 /// The memory of a series, with the spare room of its tables.
@@ -71,14 +74,13 @@ codec!(Seen { is_fed_directly, last, kept, read, skews; ..Self::default() });
 struct Skew {
     /// The time of the last point minus that of its arrival.
     by: Duration,
-    /// The value of `by` for the first point with about this skew. That point arrived at `since`.
-    first: Duration,
+    /// When the first of the skewed points arrived.
     since: Time,
     /// The skew has lasted for [`STEADY`], which that of a backlog does not.
     is_steady: bool,
 }
 
-codec!(Skew { by, first, since, is_steady });
+codec!(Skew { by, since, is_steady });
 
 /// The points that were read from InfluxDB, and may still arrive live.
 #[derive(Clone, Default)]
@@ -108,13 +110,21 @@ impl Seen {
         self.skews.values().map(|skew| skew.by).fold(Duration(0), Duration::max)
     }
 
-    /// The time from which to read the points that InfluxDB has got since `since`.
+    /// The time from which to read the points that InfluxDB has got since `since`. See also
+    /// [`Seen::lagging_from`].
     pub fn read_from(&self, since: Time) -> Time {
         let newest = self.last.values().copied().max().unwrap_or(since).min(since);
         let overlap = Duration(OVERLAP_BUDGET.0 / (self.last.len() as i64 + 1)).max(USUAL_AGE);
-        let steady = self.skews.values().filter(|skew| skew.is_steady);
-        let slowest = steady.map(|skew| since.plus(skew.by)).fold(newest, Time::min);
-        slowest.minus(overlap).max(since.minus(READ_OVERLAP))
+        newest.minus(overlap).max(since.minus(READ_OVERLAP))
+    }
+
+    /// The same for the series whose points keep arriving late, if any had not stopped by `since`.
+    pub fn lagging_from(&self, since: Time) -> Option<Time> {
+        let lagging = self.skews.iter().filter(|(_, skew)| skew.is_steady && skew.by.0 < 0);
+        let last_if_recent = |(series, skew): (&SeriesKey, &Skew)| {
+            self.last(*series).filter(|last| since.since(last.minus(skew.by)) <= REMEMBERED)
+        };
+        lagging.filter_map(last_if_recent).min()
     }
 
     /// Records a live point.
@@ -127,15 +137,9 @@ impl Seen {
             self.skews.remove(&series);
             return;
         }
-        let by = time.since(now);
-        let fresh = Skew { by, first: by, since: now, is_steady: false };
-        let skew = self.skews.entry(series).or_insert(fresh);
-        if by.0.abs_diff(skew.first.0) < STEADY.0.unsigned_abs() / 2 {
-            skew.by = by;
-            skew.is_steady = now.since(skew.since) >= STEADY;
-        } else {
-            *skew = fresh;
-        }
+        let since = self.skews.get(&series).map_or(now, |skew| skew.since);
+        let is_steady = now.since(since) >= STEADY;
+        self.skews.insert(series, Skew { by: time.since(now), since, is_steady });
     }
 
     /// Records the time of a point. Returns true if it is the newest one of its series.
@@ -143,13 +147,12 @@ impl Seen {
         if time > now.plus(MAX_AHEAD) || !self.has_room_for(series) {
             return false;
         }
-        let last = self.last.entry(series).or_insert(time);
-        *last = time.max(*last);
-        let is_newest = *last == time;
         if self.last.len() > 2 * self.kept {
             self.forget_old(now);
         }
-        is_newest
+        let last = self.last.entry(series).or_insert(time);
+        *last = time.max(*last);
+        *last == time
     }
 
     fn has_room_for(&self, series: SeriesKey) -> bool {
@@ -166,8 +169,10 @@ impl Seen {
 
     /// Forgets the series whose last point no read can return any more.
     pub(crate) fn forget_old(&mut self, now: Time) {
-        let oldest = now.minus(READ_OVERLAP).minus(READ_OVERLAP);
-        self.last.retain(|_, last| *last >= oldest);
+        self.last.retain(|series, last| {
+            let skew = self.skews.get(series).map_or(Duration(0), |skew| skew.by);
+            now.since(last.minus(skew.min(Duration(0)))) <= REMEMBERED
+        });
         self.skews.retain(|series, _| self.last.contains_key(series));
         self.kept = self.last.len();
         self.last.shrink_to(2 * self.kept + 1);
@@ -209,11 +214,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_read_for_many_series_is_short_but_reaches_back_to_the_slowest_clock() {
+    fn a_read_for_many_series_is_short_but_reaches_back_to_those_that_lag() {
         let second = |n| Time(0).plus(Duration::from_secs(n));
-        for (series, behind, from) in
-            [(10, 0, 700), (5000, 0, 970), (5000, 60, 910), (5000, 400, 700)]
-        {
+        for (series, behind, from, lagging) in [
+            (10, 0, 700, None),
+            (5000, 0, 970, None),
+            (5000, 60, 970, Some(940)),
+            (5000, 900, 970, Some(100)),
+        ] {
             let mut seen = Seen::default();
             for now in [950, 1000] {
                 seen.add(SeriesKey::from_bits(1), second(now - behind), second(now));
@@ -222,6 +230,8 @@ mod tests {
                 }
             }
             assert_eq!(seen.read_from(second(1000)), second(from), "{series}, {behind} s");
+            assert_eq!(seen.lagging_from(second(1000)), lagging.map(second), "{behind} s");
+            assert_eq!(seen.lagging_from(second(2000)), None, "it has stopped");
         }
     }
 }

@@ -46,7 +46,7 @@ pub use effect::{
 };
 pub use graph::Sending;
 pub use inhibit::{Inhibitor, Inhibitors};
-pub use last_seen::{READ_OVERLAP, Seen, SeriesKey};
+pub use last_seen::{READ_OVERLAP, Seen, SeriesKey, USUAL_AGE};
 pub use memory_budget::Budget;
 pub use node::Edge;
 pub use node::alert::{AlertOutline, HeldAlert, Hold, JudgedField, JudgedValues};

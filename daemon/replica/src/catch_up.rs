@@ -5,10 +5,11 @@
 //! batch task reads no points, but makes the queries that fall due.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use engine::{Answer, READ_OVERLAP, Seen, Sending, SeriesKey, SnapshotOrigin, Task, Token, World};
-use model::{Duration, Point, Time};
+use model::{Duration, Point, Str, Time};
 use rustc_hash::FxHashMap;
 
 use crate::state::{Missed, State, TaskSpec};
@@ -57,6 +58,8 @@ enum Stage {
         past: Box<Task>,
         /// The points that those nodes have had.
         had: Seen,
+        /// See [`TaskSpec::lags`].
+        lags: BTreeMap<Str, Duration>,
         has_points: bool,
         /// True if users are told that the task lacks history. False for a new task that reads all
         /// that it needs, because nobody expects it to alert before its series are old enough.
@@ -79,7 +82,8 @@ pub(crate) enum Progress {
 struct Lacking {
     point: Arc<Point>,
     series: SeriesKey,
-    /// The virtual time at which the task gets it: its own time, corrected for its host's clock.
+    /// The virtual time at which the task gets it: its own time, corrected for its host's clock or
+    /// its lag.
     arrival: Time,
     /// True if the point has also arrived live, and waits in the inbox.
     is_live: bool,
@@ -89,6 +93,8 @@ struct Lacking {
 pub(crate) struct CatchUp {
     stage: Stage,
     read: Read,
+    /// Older points are wanted only if they lag.
+    usual_from: Time,
     /// The virtual time ends here. The read goes further if a host's clock is ahead.
     present: Time,
     /// All points that arrive until this virtual time have been read.
@@ -120,14 +126,17 @@ impl CatchUp {
             && lookback.0 > 0
             && let Ok(past) = spec.start()
         {
-            let read = Read { from: present.minus(lookback), until: present };
+            let from = present.minus(lookback);
+            let lag = spec.lags.values().copied().max().unwrap_or_default();
+            let read = Read { from: from.minus(lag), until: present };
             let stage = Stage::History {
                 past: Box::new(past),
                 had: state.task.seen.clone(),
+                lags: spec.lags.clone(),
                 has_points: false,
                 reports_wait: spec.settings.has_run || lookback < state.task.lookback(),
             };
-            return Some(Self::new(stage, read, read.from, spec));
+            return Some(Self { usual_from: from, ..Self::new(stage, read, from, spec) });
         }
         state.task.take_history(None);
         let mut missed = state.missed?;
@@ -141,13 +150,16 @@ impl CatchUp {
             missed.since = earliest;
             missed.clock = missed.clock.max(earliest);
         }
-        let from = missed.from.max(earliest.minus(READ_OVERLAP));
+        let oldest = earliest.minus(READ_OVERLAP);
+        let usual_from = missed.from.max(oldest);
+        let lagging = state.task.seen.lagging_from(missed.since);
+        let from = lagging.map_or(usual_from, |from| from.clamp(oldest, usual_from));
         let until = match state.task.seen.max_skew() {
             Duration(0) => now,
             ahead => now.plus(ahead).plus(SKEW_MARGIN),
         };
         let stage = Self::new(Stage::Gap(missed), Read { from, until }, missed.clock, spec);
-        Some(Self { present: now, ..stage })
+        Some(Self { usual_from, present: now, ..stage })
     }
 
     /// Skips the beginning of a history, so that no `deadman` takes that time for silence.
@@ -162,6 +174,7 @@ impl CatchUp {
         Self {
             stage,
             read,
+            usual_from: read.from,
             present: read.until,
             known_until: read.from,
             clock,
@@ -233,7 +246,7 @@ impl CatchUp {
         let mut earlier = std::mem::take(&mut self.points);
         for point in points.iter().rev() {
             let series = SeriesKey::of(point);
-            let Some(arrival) = self.arrival(point.time, state.task.seen.skew(series)) else {
+            let Some(arrival) = self.arrival(point, state.task.seen.skew(series)) else {
                 continue;
             };
             // A query may see only some fields of a point that is being written.
@@ -260,10 +273,17 @@ impl CatchUp {
     }
 
     /// See [`Lacking::arrival`]. Returns `None` for a point that is not part of the read.
-    fn arrival(&self, time: Time, skew: Duration) -> Option<Time> {
-        let skew = if matches!(self.stage, Stage::Gap(_)) { skew } else { Duration(0) };
+    fn arrival(&self, point: &Point, skew: Duration) -> Option<Time> {
+        let (from, skew) = match &self.stage {
+            Stage::History { lags, .. } => {
+                let lag = lags.get(&point.name).copied().unwrap_or_default();
+                (self.usual_from.minus(lag), Duration(-lag.0))
+            }
+            Stage::Gap(_) if skew.0 < 0 => (self.read.from, skew),
+            Stage::Gap(_) => (self.usual_from, skew),
+        };
         let until = if skew.0 > 0 { self.read.until } else { self.present };
-        (self.read.from..=until).contains(&time).then(|| time.minus(skew).min(self.present))
+        (from..=until).contains(&point.time).then(|| point.time.minus(skew).min(self.present))
     }
 
     pub(crate) fn handle_answer(

@@ -3,12 +3,13 @@
 //! This takes long for a large state, so it is not part of [`crate::Replica`], and any thread can
 //! do it.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use engine::{
     Plan, READ_OVERLAP, Settings, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes, Task,
 };
-use model::{MemberId, Time};
+use model::{MemberId, Str, Time};
 use rpc::{LogPosition, TaskState};
 
 /// Members that start within this time of each other have been down together.
@@ -32,6 +33,9 @@ pub struct TaskSpec {
     pub patience: Duration,
     /// `[task] catch-up`, or zero if InfluxDB does not have the input of the task.
     pub catch_up: model::Duration,
+    /// The measurements whose points keep arriving late, each with the age of its newest point.
+    /// Their history begins and ends that much earlier.
+    pub lags: BTreeMap<Str, model::Duration>,
     /// True if the task reads what another task writes to InfluxDB. That other task has to catch up
     /// first.
     pub reads_results: bool,
@@ -49,6 +53,7 @@ impl TaskSpec {
             member,
             patience: Duration::ZERO,
             catch_up: model::Duration(0),
+            lags: BTreeMap::new(),
             reads_results: false,
             enabled: Time::default(),
         }

@@ -3,6 +3,7 @@
 
 mod catch_up;
 mod late;
+mod outage_and_lag;
 mod reconnect;
 mod write_log;
 

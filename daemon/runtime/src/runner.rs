@@ -43,7 +43,9 @@ use crate::definition::{TaskDefinition, TaskError, TaskKind, TaskResult, namespa
 use crate::influxdb::InfluxDbs;
 use crate::influxdb::cluster_writer::ClusterWriter;
 use crate::input::catch_up::Reader;
+use crate::input::catch_up::measurements;
 use crate::input::ingest::Ingest;
+use crate::input::stored_points::Measurements;
 use crate::input::subscriptions::Subscriptions;
 use crate::input::task_queue::TaskQueue;
 use crate::output::deliver::services::Services;
@@ -320,6 +322,7 @@ impl Runner {
         };
         let reads_results = self.outputs.lock().iter().any(is_read);
         Ok(TaskSpec {
+            lags: self.lags(&plan, &settings),
             plan,
             settings,
             reads_results,
@@ -329,6 +332,21 @@ impl Runner {
             catch_up: self.catch_up(task),
             enabled: task.last_enabled.unwrap_or(task.created),
         })
+    }
+
+    /// See [`TaskSpec::lags`].
+    fn lags(&self, plan: &Plan, settings: &Settings) -> BTreeMap<Str, model::Duration> {
+        let newest = &self.ingest.newest;
+        let mut lags = BTreeMap::new();
+        for Measurements { dbrp, name } in measurements(&settings.dbrps, &plan.wanted()) {
+            for name in name.map_or_else(|| newest.measurements(&dbrp), |name| vec![name]) {
+                let lag = newest.lag(&dbrp, Some(&name), clock::now());
+                if lag.0 > 0 && lag <= self.context.catch_up {
+                    lags.insert(name, lag);
+                }
+            }
+        }
+        lags
     }
 
     /// See [`TaskSpec::catch_up`].

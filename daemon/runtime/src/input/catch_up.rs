@@ -21,6 +21,7 @@ use replica::{Dbrp, Read, Slice, TaskSpec};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep};
 
+pub(crate) use self::budget::measurements;
 use self::crash_guard::Attempts;
 use self::round::{Hanging, Round};
 use super::sources::Sources;
@@ -145,10 +146,7 @@ impl Reader {
 fn into_rounds(requests: Vec<Request>) -> Vec<Vec<Request>> {
     let mut groups = BTreeMap::<_, Vec<Request>>::new();
     for request in requests {
-        groups
-            .entry(budget::measurements(&request.dbrps, &request.wanted))
-            .or_default()
-            .push(request);
+        groups.entry(measurements(&request.dbrps, &request.wanted)).or_default().push(request);
     }
     let mut rounds: Vec<_> = groups.into_values().collect();
     rounds.sort_by_key(|round| round.iter().map(|request| request.read.from).min());

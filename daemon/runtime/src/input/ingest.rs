@@ -204,7 +204,7 @@ impl Ingest {
         // The body may be large, and passing its points on takes time.
         drop(body);
         if kind != WriteKind::Local {
-            self.newest.note(&dbrp, &measurements);
+            self.newest.note(&dbrp, &measurements, clock::now());
         }
         self.count(&dbrp, measurements.iter().map(|counted| (&counted.name, counted.lines)));
         if retention_policy.is_empty()

@@ -82,7 +82,8 @@ impl Reader {
     }
 }
 
-pub(super) fn measurements(dbrps: &[Dbrp], wanted: &[Filter]) -> BTreeSet<Measurements> {
+/// The measurements that a task reads.
+pub(crate) fn measurements(dbrps: &[Dbrp], wanted: &[Filter]) -> BTreeSet<Measurements> {
     let mut index = Index::default();
     index.insert(TaskKey(0), dbrps, wanted);
     let mut all = BTreeSet::new();

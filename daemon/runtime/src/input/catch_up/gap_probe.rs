@@ -114,7 +114,8 @@ impl Prober {
         let Some(oldest) = all.iter().map(|wanted| self.known_until(wanted, since)).min() else {
             return Some(found);
         };
-        let times = oldest.max(clock::now().minus(READ_OVERLAP))..clock::now();
+        let lag = all.iter().map(|wanted| self.lag(wanted)).max().unwrap_or_default();
+        let times = oldest.max(clock::now().minus(READ_OVERLAP).minus(lag))..clock::now();
         for client in self.reader.clients(dbrp) {
             // Usually this one query shows that nothing is missing.
             let stored = newest_of_each(&all, &client, &times).await.ok()?;
@@ -135,7 +136,12 @@ impl Prober {
     /// The points up to this time came here, or are older than the tasks.
     fn known_until(&self, measurements: &Measurements, since: Time) -> Time {
         let newest = self.ingest.newest.get(&measurements.dbrp, measurements.name.as_ref());
+        let since = since.minus(self.lag(measurements));
         newest.map_or(since, |time| time.max(since))
+    }
+
+    fn lag(&self, Measurements { dbrp, name }: &Measurements) -> model::Duration {
+        self.ingest.newest.lag(dbrp, name.as_ref(), clock::now())
     }
 
     async fn newest_unknown(

@@ -1,10 +1,11 @@
 //! The times of the newest points that have come for all members. Any newer point in InfluxDB was
-//! missed.
+//! missed. They also tell which measurements *lag*: their points keep arriving late.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use engine::{READ_OVERLAP, USUAL_AGE};
 use model::line_protocol::Measurement;
-use model::{Str, Time};
+use model::{Duration, Str, Time};
 use parking_lot::Mutex;
 use replica::Dbrp;
 use rustc_hash::FxHashMap;
@@ -16,6 +17,9 @@ const MAX_AHEAD: usize = 4096;
 
 /// The same for all measurements together.
 const MAX_ALL_AHEAD: usize = 32 * MAX_AHEAD;
+
+/// Late points must have kept arriving for this long, so that one import is no lag.
+const MIN_LATE_RUN: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub(crate) struct NewestPoints(Mutex<Table>);
@@ -46,9 +50,37 @@ struct Newest {
     ahead: BTreeSet<Time>,
     /// False if only probes have found its points.
     has_come: bool,
+    /// Set if the newest point was late when it came.
+    late: Option<LateRun>,
+}
+
+/// Consecutive writes that have each brought newer points, and only late ones.
+#[derive(Clone, Copy)]
+struct LateRun {
+    /// When the first and the last of them came.
+    first: Time,
+    last: Time,
+    /// The age of the newest point at `last`.
+    age: Duration,
 }
 
 impl Newest {
+    /// Notes the newest time in a write. Call it before [`Newest::advance`].
+    fn note_age(&mut self, time: Option<Time>, now: Time) {
+        let Some(time) = time.filter(|time| Some(*time) > self.time) else { return };
+        let age = now.since(time);
+        let first = self.late.map_or(now, |late| late.first);
+        self.late = (age > USUAL_AGE).then_some(LateRun { first, last: now, age });
+    }
+
+    /// The age of the newest point, if the measurement lags. One that has stopped does not.
+    fn lag(&self, now: Time) -> Option<Duration> {
+        let LateRun { first, last, age } = self.late?;
+        let has_stopped = now > last.plus(age).plus(READ_OVERLAP);
+        let lags = last.since(first) >= MIN_LATE_RUN && !has_stopped;
+        self.time.filter(|_| lags).map(|time| now.since(time))
+    }
+
     /// `all_ahead` is [`Table::ahead`].
     fn advance(&mut self, time: Option<Time>, ahead: &[Time], all_ahead: &mut usize) {
         self.time = self.time.max(time);
@@ -67,7 +99,7 @@ impl Newest {
 
 impl NewestPoints {
     /// Notes the measurements of a write.
-    pub(super) fn note(&self, dbrp: &Dbrp, measurements: &[Measurement]) {
+    pub(super) fn note(&self, dbrp: &Dbrp, measurements: &[Measurement], now: Time) {
         let table = &mut *self.0.lock();
         let (database, policy) = dbrp;
         let mut of_dbrp = table.by_name.get_mut(dbrp);
@@ -79,6 +111,7 @@ impl NewestPoints {
                 of_dbrp = Some(known);
             }
             if let Some(known) = of_dbrp.as_mut().and_then(|known| known.get_mut(name)) {
+                known.note_age(*newest, now);
                 known.advance(*newest, ahead, &mut table.ahead);
                 known.has_come = true;
             }
@@ -99,6 +132,11 @@ impl NewestPoints {
             all.filter(|(_, known)| known.has_come).map(|(name, _)| name.clone()).collect();
         names.sort();
         names
+    }
+
+    /// The lag of a measurement, or the longest of all. Zero if there is none.
+    pub(crate) fn lag(&self, dbrp: &Dbrp, measurement: Option<&Str>, now: Time) -> Duration {
+        self.find(dbrp, measurement, |known| known.lag(now)).unwrap_or_default()
     }
 
     /// Notes that the writer of a database has yet to send the points up to this time.
@@ -136,17 +174,44 @@ impl NewestPoints {
         self.find(dbrp, measurement, |known| known.ahead.get(&time).copied()).is_some()
     }
 
-    fn find(
+    fn find<T: Ord>(
         &self,
         dbrp: &Dbrp,
         measurement: Option<&Str>,
-        read: impl Fn(&Newest) -> Option<Time>,
-    ) -> Option<Time> {
+        read: impl Fn(&Newest) -> Option<T>,
+    ) -> Option<T> {
         let all = self.0.lock();
         let known = all.by_name.get(dbrp)?;
         match measurement {
             Some(name) => read(known.get(name)?),
             None => known.values().filter_map(read).max(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_measurement_lags_while_its_points_keep_arriving_late() {
+        let at = |second| Time(0).plus(Duration::from_secs(second));
+        // The arrival and the newest time of each write, and the lag at second 2000.
+        let cases: [(&[(i64, i64)], Option<i64>); 6] = [
+            (&[(1600, 1000), (1900, 1300)], Some(700)),
+            (&[(1600, 1000), (1900, 1300), (1950, 5)], Some(700)),
+            (&[(1900, 1000), (1901, 1300)], None),
+            (&[(700, 100), (1000, 400)], None),
+            (&[(1000, 995), (1300, 1295)], None),
+            (&[(1600, 1000), (1900, 1300), (1901, 1900)], None),
+        ];
+        for (writes, lag) in cases {
+            let mut newest = Newest::default();
+            for (arrival, time) in writes {
+                newest.note_age(Some(at(*time)), at(*arrival));
+                newest.advance(Some(at(*time)), &[], &mut 0);
+            }
+            assert_eq!(newest.lag(at(2000)), lag.map(Duration::from_secs), "{writes:?}");
         }
     }
 }
