@@ -56,7 +56,7 @@ comparison() {
 part faults 25 'faults of members and networks, and gaps'
 part_faults() { comparison faults; }
 
-part writers 8 'late and repeated points, and the set-ups of Telegraf'
+part writers 22 'late and repeated points, restarts of InfluxDB, and the set-ups of Telegraf'
 part_writers() { comparison writers; }
 
 part overload 35 'too little CPU or memory; needs the right to create cgroups'

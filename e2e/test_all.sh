@@ -112,7 +112,7 @@ part_comparison() {
     packages --tests
     debug_build
     local compare=(e2e/comparison/main.py --programs "$programs" --lateness 15)
-    background step "${compare[@]}" --members 1 --rest 10 --faults backfill,writers-cut-off-20s,restart-all,all-writes-refused,kill-all
+    background step "${compare[@]}" --members 1 --rest 10 --faults backfill,writers-cut-off-20s,restart-all,all-writes-refused,kill-all,influxdb-down-10s
     step "${compare[@]}" --rest 10 --faults pause-3s,refused-writes,no-network-4s,join
     step "${compare[@]}" --members 2 --rest 3 --setup several-urls --faults abandoned-requests,retries
 }

@@ -1,7 +1,7 @@
 """What goes wrong. Each function causes its trouble, sleeps while it lasts, and ends it.
 
 FAULTS         one member of each task still gets every point
-GAPS           no member gets the points, but InfluxDB has them
+GAPS           no member gets the points, but InfluxDB has them, or gets them when it is back
 WRITER_FAULTS  the cluster is healthy, but points come late, twice or from long ago
 SCENARIOS      all members could take themselves for behind, and leave the sending to each other
 """
@@ -38,6 +38,7 @@ class Stage:
         self.dice = random.Random(seed)
         self.state_count_limit = 5
         self.redefinitions = []
+        self.outages = []  # of InfluxDB: (first, last) times
         self.checks = []  # a scenario's own: (what must be true, whether it is, what was seen)
 
     def victim(self):
@@ -308,6 +309,16 @@ def all_writes_blocked(stage):
     stage.lab.network.heal()
 
 
+def influxdb_down(stage, seconds):
+    """The writers keep their samples, and each returns with its next flush."""
+    influxd = stage.lab.influxd
+    first = time.time()
+    influxd.stop()
+    time.sleep(seconds)
+    influxd.run()
+    stage.outages.append((first, time.time()))
+
+
 GAPS = {
     'restart-all': functools.partial(stop_all, seconds=2),
     'kill-all': kill_all,
@@ -315,6 +326,9 @@ GAPS = {
     'all-subscriptions-dropped': all_subscriptions_dropped,
     'all-writes-refused': all_writes_refused,
     'all-writes-blocked': all_writes_blocked,
+    'influxdb-down-10s': functools.partial(influxdb_down, seconds=10),
+    'influxdb-down-100s': functools.partial(influxdb_down, seconds=100),
+    'influxdb-down-7m': functools.partial(influxdb_down, seconds=420),
 }
 
 

@@ -70,6 +70,8 @@ writers)
     writers=none,retries,abandoned-requests,backfill,writers-cut-off-20s,writers-cut-off-120s,some-writers-cut-off
     together "--faults $writers "{"--members 1","--members 3","--setup several-urls"}
     together "--faults rolling-restart --setup "{several-urls,balancer}
+    # Outages that are less than 70 s apart are a double fault (docs/rare-cases.md).
+    together "--faults influxdb-down-10s,influxdb-down-100s,influxdb-down-7m --rest 75 --members "{1,3}
     ;;
 overload)
     together "--overload limit"

@@ -133,7 +133,7 @@ def run(lab, options):
     )
     stage = Stage(lab, Load(lab, SETUPS[options.setup], options.seed), options.seed)
     phases = play(stage, steps, complete, options)
-    truth = Truth(defined, stage.load, stage.redefinitions, lab.lateness)
+    truth = Truth(defined, stage.load, stage.redefinitions, lab.lateness, stage.outages)
     comparison = compare_when_done(lab, truth, phases, complete)
     return comparison, [*comparison.checks(), *stage.checks]
 

@@ -1,9 +1,11 @@
 """The alerts and results that follow from the data: each sample counts once, in order of time.
 
-In three cases the result also depends on when the samples were written. It is then *undecided*:
+In four cases the result also depends on when the samples were written. It is then *undecided*:
 - A host was silent so briefly that a `deadman` may or may not have had an interval without it.
+- A host fell silent or returned while its `deadman` was on hold for an outage of InfluxDB.
 - The batch task made a query before InfluxDB had all of its points.
-- A window across hosts has a sample that lagged behind the others by more than `lateness`.
+- A window across hosts has a sample that lagged behind the others by more than `lateness`. The
+  time in which InfluxDB was down does not count.
 Only the writers' own records decide this, and nothing that a member reports.
 """
 
@@ -16,6 +18,7 @@ from lab import Alert
 from tasks import ACROSS_PERIOD, DEADMAN_INTERVAL, QUERY_EVERY, QUERY_OFFSET, QUERY_PERIOD
 
 UNDER_WAY = 2  # seconds that a point may take from its writer to a task
+NOTICED_WITHIN = 5  # seconds until a member knows that InfluxDB is down
 
 # The rule of a task changes for the samples from this time on.
 Redefinition = collections.namedtuple('Redefinition', 'name time rule')
@@ -38,10 +41,13 @@ def next_deadman_check(time):
 class Truth:
     """Ids are TASK/GROUP. The `arrived` of an alert is the time at which it was due."""
 
-    def __init__(self, tasks, load, redefinitions, lateness):
+    def __init__(self, tasks, load, redefinitions, lateness, outages=()):
         self.tasks = tasks
         self.redefinitions = redefinitions
         self.lateness = lateness
+        self.outages = outages
+        # The times at which a `deadman` may be on hold.
+        self.holds = [(first - UNDER_WAY, last + 3 * DEADMAN_INTERVAL + UNDER_WAY) for first, last in outages]
         self.fed = first_accepted(load.feeding)
         self.stored = first_accepted(load.storing)
         self.alerts = []
@@ -65,7 +71,8 @@ class Truth:
                     self.add_stream(name, group, samples)
 
     def is_undecided(self, id, time):
-        return any(first <= time <= last for first, last in self.undecided[id])
+        is_about_outage = id.startswith('InfluxDB:')
+        return any(first <= time <= last for first, last in (self.holds if is_about_outage else self.undecided[id]))
 
     def events(self, name, results):
         """Yields the (time, level, value) that an `alert` node sends for one group's results."""
@@ -90,8 +97,11 @@ class Truth:
         results = list(task.compute(samples))
 
         def due(time):
-            wait = self.lateness if task.is_across_hosts else 0
-            return min(self.fed[host, time].began for host in hosts) + wait
+            fed = min(self.fed[host, time].began for host in hosts)
+            if not task.is_across_hosts:
+                return fed
+            returns = [last for first, last in self.outages if first < fed + self.lateness - NOTICED_WITHIN]
+            return max([fed, *returns]) + self.lateness
 
         self.states[name][group] = results[-1]
         if task.stores_every:
@@ -137,4 +147,5 @@ class Truth:
         time = next_deadman_check(request.began + wait)
         if request.ended + wait + UNDER_WAY > time:
             self.twins.add((id, time + DEADMAN_INTERVAL, level))
+        self.undecided[id] += [(first, last) for first, last in self.holds if first <= time <= last]
         self.alerts.append(Alert(id, time, level, '-', time))
