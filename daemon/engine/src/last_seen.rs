@@ -18,6 +18,9 @@ pub const READ_OVERLAP: Duration = Duration::from_secs(300);
 /// A series is remembered for this long after its last point has arrived.
 const REMEMBERED: Duration = Duration(2 * READ_OVERLAP.0);
 
+/// The series of points that are later than this come from an import, and are not remembered.
+const MAX_LAG: Duration = Duration::from_secs(24 * 3_600);
+
 /// Bounds the product of a read's overlap and its number of series, and so the number of points
 /// that are read although the task has had them.
 const OVERLAP_BUDGET: Duration = Duration::from_secs(100_000);
@@ -171,7 +174,8 @@ impl Seen {
     pub(crate) fn forget_old(&mut self, now: Time) {
         self.last.retain(|series, last| {
             let skew = self.skews.get(series).map_or(Duration(0), |skew| skew.by);
-            now.since(last.minus(skew.min(Duration(0)))) <= REMEMBERED
+            let lag = Duration(-skew.0).clamp(Duration(0), MAX_LAG);
+            now.since(last.plus(lag)) <= REMEMBERED
         });
         self.skews.retain(|series, _| self.last.contains_key(series));
         self.kept = self.last.len();
