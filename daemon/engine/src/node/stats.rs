@@ -3,7 +3,8 @@
 //!
 //! It is a separate root that watches the node it is called on. Until that node emits something, it
 //! reports a single count of zero without tags. When data arrives, that count is reported once more
-//! with the total, so that an alert on it can recover.
+//! with the total, so that an alert on it can recover. A history has no such count: it may reach
+//! back to before the first point of a source that is working.
 //!
 //! Points count when they arrive, except for those of an import, which would revive a dead host.
 
@@ -15,7 +16,7 @@ use super::{
     ensure,
 };
 use crate::ClockStep;
-use crate::graph::Out;
+use crate::graph::{Out, Sending};
 use crate::group::Groups;
 use crate::message::GroupedPoint;
 use crate::order::Lag;
@@ -195,6 +196,9 @@ impl RunningNode for StatsNode {
         self.counted_before = Some(std::mem::take(&mut self.counted));
         let ungrouped = Group::none();
         let is_empty = self.groups.len() == 0;
+        if is_empty && out.sending() == Sending::Nothing {
+            return;
+        }
         let was_empty = std::mem::replace(&mut self.reported_nothing, is_empty);
         if is_empty {
             report(&ungrouped, 0, time, out);

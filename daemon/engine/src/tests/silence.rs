@@ -6,8 +6,8 @@ use std::ops::Range;
 use model::{Duration, Str, Time};
 use tick::TaskType;
 
-use super::{Bench, settings};
-use crate::{Definition, Functions, Outage, Plan, Settings, TaskInput, World};
+use super::{Bench, Nowhere, settings};
+use crate::{Definition, Functions, Outage, Plan, Sending, Settings, TaskInput, World};
 
 /// Writes these lines in each second and lists the output at its end. Returns the task.
 fn play(script: &str, settings: &Settings, seconds: &[&[&str]]) -> (String, Bench) {
@@ -89,6 +89,35 @@ fn a_deadman_raises_what_falls_silent_and_what_comes_back() {
     assert_eq!(
         play(script, &settings(), seconds).0,
         "2 raise x nil:from1 CRITICAL\n3 raise x nil:from1 OK\n"
+    );
+}
+
+#[test]
+fn a_history_that_begins_before_the_first_point_raises_no_deadman() {
+    let second = |n: i64| Time(n * 1_000_000_000);
+    for (groups, expected) in [("", "nil"), (".groupBy('k')", "k=a")] {
+        let script =
+            format!("stream|from(){groups}|deadman(0.0, 10s).stateChangesOnly().topic('x')");
+        let mut bench = Bench::start(&script, &settings()).expect("starts");
+        bench.task.set_sending(Sending::Nothing, second(0), &Nowhere);
+        bench.write_at(second(25), &[A.to_owned()]);
+        bench.task.set_sending(Sending::All, second(26), &Nowhere);
+        bench.write_at(second(35), &[A.to_owned()]);
+        bench.pass_until(second(45));
+        assert_eq!(bench.text(), "", "{groups}");
+        bench.pass_until(second(50));
+        assert_eq!(bench.text(), format!("raise x {expected}:from1 CRITICAL\n"));
+    }
+}
+
+#[test]
+fn an_alert_whose_id_would_be_empty_is_named_after_its_task_and_group() {
+    let script = r#"stream|from().groupBy('k')
+        |deadman(0.0, 1s).id('{{ index .Tags "k" }}').stateChangesOnly().topic('x')"#;
+    let seconds: &[&[&str]] = &[&[], &[], &[], &[A], &[A]];
+    assert_eq!(
+        play(script, &settings(), seconds).0,
+        "2 raise x t:nil CRITICAL\n3 raise x t:nil OK\n"
     );
 }
 

@@ -175,13 +175,19 @@ impl Templates {
         is_named && self.id_tags.iter().all(has_tag)
     }
 
+    /// Renders the id, which is never blank. A template gives a blank one if the point lacks its
+    /// tags, as the count of a `deadman` does that has had no points.
     pub(super) fn id(
         &self,
         data: &TemplateData<'_>,
         cache: &mut GroupTexts,
         errors: &mut Vec<String>,
     ) -> Str {
-        self.id.render(data, errors).unwrap_or_else(|| cache.default_id(data))
+        match self.id.render(data, errors) {
+            None => cache.default_id(data),
+            Some(id) if id.trim().is_empty() => format!("{}:{}", data.task, data.group()).into(),
+            Some(id) => id,
+        }
     }
 
     /// Renders the message, followed by all errors so far.
