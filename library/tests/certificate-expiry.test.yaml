@@ -41,3 +41,12 @@ tests:
   alerts:
   - alert: CRITICAL certificate-expiry/s from a at 1m
     message: The certificate at s fails verification, and expires in 100d 0h 0m 0s
+
+- name: a daily check alerts and recovers without waiting for the next one
+  points:
+  - x509_cert,host=a,source=s,common_name=shop expiry=36000i
+  - x509_cert,host=a,source=s,common_name=shop expiry=7000000i at 24h every 24h for 72h
+  - x509_cert,host=a,source=s,common_name=issuer expiry=86400000i every 24h for 96h
+  alerts:
+  - CRITICAL certificate-expiry/s from a at 15m30s
+  - OK certificate-expiry/s from a at 24h30m30s
