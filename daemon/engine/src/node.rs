@@ -302,6 +302,15 @@ impl StartContext<'_> {
     }
 }
 
+/// What a `from` or `query` node tells the alerts after it that have `.expire()`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SourceActivity {
+    /// The node has passed a point, or its query has returned rows.
+    Data,
+    /// The query has succeeded without rows.
+    EmptyAnswer,
+}
+
 /// A node in a running task: a state machine that receives messages in order and emits through
 /// [`Out`]. By default, it passes on every message.
 ///
@@ -321,6 +330,9 @@ pub(crate) trait RunningNode: Send {
 
     /// For `alert`: sees a point from which a later result derives, while it has all its tags.
     fn observe(&mut self, _point: PointView<'_>, _out: &mut Out<'_>) {}
+
+    /// For `alert`: learns that its source is working, even if no data of it gets here.
+    fn note_source(&mut self, _activity: SourceActivity, _now: Time) {}
 
     /// No data of `group` older than `time` will follow.
     fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {

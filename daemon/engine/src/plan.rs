@@ -3,6 +3,7 @@
 
 mod alert_paths;
 mod builder;
+mod expiry;
 pub(crate) mod fingerprint;
 mod lookback;
 mod missing_barrier;
@@ -26,7 +27,7 @@ use self::fingerprint::Calls;
 pub(crate) use self::lookback::Lookback;
 pub(crate) use self::order_stages::Ordering;
 pub use self::tags::is_never_true;
-pub(crate) use self::tags::lineage;
+pub(crate) use self::tags::{is_always_true, lineage};
 use crate::column::Reading;
 use crate::node::alert::Alert;
 use crate::node::barrier::Barrier;
@@ -318,14 +319,16 @@ impl Plan {
     }
 
     /// The tag values that a `from` and its only child require. Other points can be skipped only if
-    /// one of the two would drop them before any node counts them.
+    /// one of the two would drop them before any node counts them. `.expire()` counts all that pass
+    /// the `from`.
     fn required_tags(&self, from: &PlannedNode) -> Option<TagFilter> {
         let required = |node: &PlannedNode| {
             tags::condition_of(node).map_or(Some(TagFilter::default()), TagFilter::of)
         };
         let own = required(from).filter(|_| self.nodes[0].watchers.is_empty())?;
+        let is_counted = !from.watchers.is_empty() || !self.expiring_after(&from.name).is_empty();
         Some(match from.children[..] {
-            [child] if from.watchers.is_empty() => {
+            [child] if !is_counted => {
                 own.and(required(&self.nodes[child.node]).unwrap_or_default())
             }
             _ => own,

@@ -208,6 +208,12 @@ pub trait World {
         true
     }
 
+    /// True if one of these databases has had a write since this time, whether or not the task
+    /// wants its points. A world that does not see all writes assumes so.
+    fn has_write_since(&self, _dbrps: &[(Str, Str)], _since: Time) -> bool {
+        true
+    }
+
     /// Receives each point that the alert node with this id judges, so that a preview can plot it.
     fn note_judged(&self, _node: usize, _group: &Group, _time: Time, _fields: &Fields) {}
 

@@ -61,12 +61,18 @@ struct Topics {
     corrections: Vec<Arc<alert::Body>>,
     /// The first so many are visible to the task, as after a restart.
     stored: usize,
+    /// The time of the last write to the database.
+    last_write: Option<Time>,
 }
 
 impl World for Topics {
     fn topic_state(&self, topic: &str, id: &str) -> Option<alert::EventState> {
         let mut stored = self.raised[..self.stored].iter();
         stored.rfind(|(of, body)| **of == *topic && *body.id == *id).map(|(_, body)| body.state())
+    }
+
+    fn has_write_since(&self, _: &[(Str, Str)], since: Time) -> bool {
+        self.last_write >= Some(since)
     }
 }
 
@@ -240,6 +246,7 @@ impl Bench {
     }
 
     fn point(&mut self, point: Arc<Point>) {
+        self.topics.last_write = Some(self.clock);
         let matches = self.index.matches(&point.database, &point.retention_policy);
         let shares = matches.map_or_else(Vec::new, |matches| matches.share(vec![point]));
         for (_, points) in shares {

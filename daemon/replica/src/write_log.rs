@@ -329,6 +329,11 @@ impl WriteLog {
         self.databases(dbrps).any(|database| database.is_shared)
     }
 
+    /// True if a write to any of these databases has come here since this time.
+    pub fn has_write_since(&self, dbrps: &[Dbrp], since: Instant) -> bool {
+        self.databases(dbrps).any(|database| database.last_write >= Some(since))
+    }
+
     /// True from the probe that finds a gap, or no InfluxDB, until the next write.
     pub fn is_broken(&self, dbrp: &Dbrp) -> bool {
         self.watches(std::slice::from_ref(dbrp)).any(|watch| watch.is_broken)

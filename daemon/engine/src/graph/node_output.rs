@@ -10,6 +10,7 @@ use super::{Doubt, Filling, NodeInfo, Out, Sending, deliver, dispatch, first, vi
 use crate::column::ColumnBatch;
 use crate::effect::{Effect, LogEntry, LogLevel, NodeRequest, Token};
 use crate::message::{GroupedPoint, Message, MessageRef, PointView, views};
+use crate::node::SourceActivity;
 use crate::plan::Link;
 use crate::size::{self, Allowance};
 use crate::task::{Outage, TaskInput};
@@ -155,6 +156,13 @@ impl Out<'_> {
         }
     }
 
+    /// Reports the activity of this source to the alert nodes with these ids.
+    pub(crate) fn report_activity(&mut self, alerts: &[usize], activity: SourceActivity) {
+        for id in alerts {
+            self.tail[id - self.info.id - 1].node.note_source(activity, self.context.now);
+        }
+    }
+
     /// Creates a stream point that was not written to any database.
     pub(crate) fn new_point(&self, name: &Str, group: &Group, data: BatchPoint) -> GroupedPoint {
         let BatchPoint { fields, tags, time } = data;
@@ -293,6 +301,10 @@ impl Out<'_> {
     /// True if the topic has had an event with this id at or after this time.
     pub(crate) fn has_passed(&self, topic: &str, id: &str, time: Time) -> bool {
         self.world.last_event(topic, id).is_some_and(|last| time <= last)
+    }
+
+    pub(crate) fn has_write_since(&self, dbrps: &[(Str, Str)], since: Time) -> bool {
+        self.world.has_write_since(dbrps, since)
     }
 
     pub(crate) fn outage(&self, input: &TaskInput, since: Time) -> Option<Outage> {

@@ -38,7 +38,7 @@ use self::output_fields::Additions;
 pub use self::run::pending_and_inhibited::{HeldAlert, Hold};
 use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
 use crate::plan::needed_names::needed_by;
-use crate::plan::{AlertOptions, Condition, Lookback, Ordering, fingerprint};
+use crate::plan::{AlertOptions, Condition, Lookback, Ordering, fingerprint, is_always_true};
 
 pub(super) static KIND: NodeKind = NodeKind {
     define: |_| Ok(Box::new(Alert::new())),
@@ -191,6 +191,11 @@ impl Alert {
 
     pub(crate) fn inhibits_on_points(&self) -> bool {
         !self.inhibits.is_empty() && self.watched.is_none()
+    }
+
+    /// True if no point can end the alert, as with `crit(lambda: TRUE)`.
+    pub(crate) fn is_endless(&self) -> bool {
+        self.conditions.iter().flatten().any(|condition| is_always_true(&condition.expr))
     }
 
     pub(crate) fn check_templates(&self) -> Result<(), String> {

@@ -11,7 +11,8 @@ use model::{Duration, Point, Str};
 use tick::{ArgType, Lambda, Signature, Value};
 
 use super::{
-    Edge, NodeDefinition, NodeKind, Placement, Property, RunningNode, StartContext, dimensions,
+    Edge, NodeDefinition, NodeKind, Placement, Property, RunningNode, SourceActivity, StartContext,
+    dimensions,
 };
 use crate::graph::Out;
 use crate::group::{Grouper, Grouping};
@@ -82,6 +83,7 @@ impl NodeDefinition for FromDefinition {
             condition: condition.map_err(|e| format!("Failed to compile from expression: {e}"))?,
             state: FunctionState::default(),
             grouper: Grouper::new(dimensions::parse(&self.group_by, &[])?),
+            expiring: start.plan.expiring_after(start.name),
         }))
     }
 }
@@ -91,6 +93,8 @@ struct FromNode {
     condition: Option<Expression>,
     state: FunctionState,
     grouper: Grouper,
+    /// See [`crate::Plan::expiring_after`].
+    expiring: Box<[usize]>,
 }
 
 impl RunningNode for FromNode {
@@ -115,6 +119,7 @@ impl RunningNode for FromNode {
         {
             return;
         }
+        out.report_activity(&self.expiring, SourceActivity::Data);
         let point = &point.point;
         let Some(group) = self.grouper.admit(*by_name, point, out) else { return };
         let time = point.time.truncate(*truncate).round(*round);

@@ -18,7 +18,9 @@ use self::missed_queries::Recovery;
 pub use self::past_queries::{PastQueries, UserQuery};
 use self::schedule::Schedule;
 use self::statement::Statement;
-use super::{NodeDefinition, NodeKind, Placement, Property, RunningNode, StartContext};
+use super::{
+    NodeDefinition, NodeKind, Placement, Property, RunningNode, SourceActivity, StartContext,
+};
 use crate::ClockStep;
 use crate::effect::{Answer, NodeRequest};
 use crate::graph::Out;
@@ -122,6 +124,7 @@ impl NodeDefinition for QueryDefinition {
             schedule,
             next,
             recovery: Recovery::new(&self.cluster, start.settings.catch_up),
+            expiring: start.plan.expiring_after(start.name),
             last: None,
             batches: 0,
             points: 0,
@@ -186,6 +189,8 @@ struct QueryNode {
     schedule: Schedule,
     next: Next,
     recovery: Recovery,
+    /// See [`crate::Plan::expiring_after`].
+    expiring: Box<[usize]>,
     /// The time of the last query that was answered since the task started.
     last: Option<Time>,
     batches: i64,
@@ -199,6 +204,7 @@ impl RunningNode for QueryNode {
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         self.batches += 1;
         self.points += batch.points.len() as i64;
+        out.report_activity(&self.expiring, SourceActivity::Data);
         out.batch(batch);
     }
 
@@ -255,6 +261,9 @@ impl RunningNode for QueryNode {
         let is_made_up = self.recovery.is_making_up();
         self.next = self.recovery.after_success(&self.schedule, tick, out);
         let found = series.len();
+        if found == 0 {
+            out.report_activity(&self.expiring, SourceActivity::EmptyAnswer);
+        }
         let (batches, filled) = self.statement.batches(tick, series);
         out.ok(filled);
         let mut emit = |out: &mut Out<'_>| {

@@ -3,7 +3,7 @@
 
 use tick::ast::{BinaryOp, Expr, ExprKind, Program};
 
-use super::{Plan, PlannedNode, lineage};
+use super::{Plan, PlannedNode};
 use crate::node::alert::Alert;
 
 impl Plan {
@@ -21,19 +21,12 @@ impl Plan {
                 .renamed_field(node)
                 .into_iter()
                 .chain(unknown)
-                .chain(self.expiry_without_groups(node))
+                .chain(self.useless_expiry(node))
                 .chain(self.missing_barrier(node));
             found.extend(texts.map(|text| (node.pos.line, text)));
         }
         found.sort();
         found.into_iter().map(|(line, text)| format!("line {line}: {text}")).collect()
-    }
-
-    fn expiry_without_groups(&self, node: &PlannedNode) -> Option<String> {
-        node.get::<Alert>()?.expire?;
-        let mut before = lineage(&self.nodes, node.id).into_iter();
-        let text = "expire has no effect without groupBy: a group expires while others have points";
-        before.all(|id| self.nodes[id].calls.grouping.is_none()).then(|| text.to_owned())
     }
 
     /// Returns advice if the node needs a field that its parent has replaced with a result.
@@ -100,6 +93,13 @@ mod tests {
             ("|alert().message('{{ .Labels.host }}')", Some("field Labels")),
             ("|alert().expire(1h)", Some("no effect without groupBy")),
             (".groupBy('host')|deadman(0.0, 1m).expire(1h)", None),
+            (r#"|where(lambda: "v" > 1)|alert().crit(lambda: "v" > 2).expire(1h)"#, None),
+            ("|alert().crit(lambda: TRUE).expire(1h)", None),
+            (r#"|where(lambda: "v" > 1)|sum('v')|alert().crit(lambda: TRUE).expire(1h)"#, None),
+            (
+                r#"|sum('v')|where(lambda: "sum" > 1)|alert().crit(lambda: TRUE).expire(1h)"#,
+                Some("move that condition into the alert"),
+            ),
             ("|alert().id('{{ .Level }}')", Some("field Level")),
             ("|alert().annotation('a', '{{ .Foo }}')", Some("field Foo")),
             ("|alert().message('{{ .Tags.host }} {{ .Fields.v | humanize }}')", None),

@@ -75,7 +75,7 @@ pub(super) fn add_observers(nodes: &mut [PlannedNode]) {
 }
 
 impl Plan {
-    fn node_named(&self, name: &str) -> Option<&PlannedNode> {
+    pub(super) fn node_named(&self, name: &str) -> Option<&PlannedNode> {
         self.nodes.iter().find(|node| *node.name == *name)
     }
 
@@ -205,6 +205,11 @@ pub fn is_never_true(condition: &Expr, tags: &Tags, is_known: &dyn Fn(&str) -> b
         ExprKind::Binary { op: BinaryOp::Or, left, right, .. } => is_false(left) && is_false(right),
         _ => evaluate(condition, tags, is_known) == Some(false),
     }
+}
+
+/// True if the condition is true for any point.
+pub(crate) fn is_always_true(condition: &Expr) -> bool {
+    evaluate(condition, &Tags::empty(), &|_| false) == Some(true)
 }
 
 fn evaluate(condition: &Expr, tags: &Tags, is_known: &dyn Fn(&str) -> bool) -> Option<bool> {

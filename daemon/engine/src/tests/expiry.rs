@@ -48,6 +48,105 @@ fn an_alert_ends_when_only_other_groups_have_had_data() {
     assert_eq!(play(&mut start(&format!("{ALERT}.expire(0s)")), "2bbb"), "C...");
 }
 
+/// Each character is a minute, in which the log has an error (`e`) or another line (`i`), only
+/// another measurement has a point (`o`), or nothing is written. The result is that of [`play`].
+fn play_log(script: &str, minutes: &str) -> String {
+    let script = format!("stream|from('log'){script}.stateChangesOnly().expire(6m).topic('t')");
+    let mut bench = Bench::start(&script, &ordered_settings()).expect(&script);
+    let step = |(minute, written): (i64, char)| {
+        bench.restore(&bench.snapshot(), SnapshotOrigin::Peer);
+        let time = minute * MINUTE;
+        bench.pass_until(Time(time));
+        match written {
+            'e' => bench.write(&[&format!("log,host=a,level=error v=9 {time}")]),
+            'i' => bench.write(&[&format!("log,host=a,level=info v=0 {time}")]),
+            'o' => bench.write(&[&format!("other v=0 {time}")]),
+            _ => {}
+        }
+        bench.pass_until(Time(time + MINUTE / 2));
+        let new = bench.topics.raised.get(bench.topics.stored);
+        new.map_or('.', |(_, body)| body.level.to_string().remove(0))
+    };
+    (1..).zip(minutes.chars()).map(step).collect()
+}
+
+#[test]
+fn the_only_alert_behind_a_filter_ends_while_its_from_passes_points() {
+    for groups in ["", ".groupBy('host')"] {
+        let script = format!(r#"{groups}|where(lambda: "level" == 'error'){ALERT}"#);
+        for (minutes, expected) in [
+            ("eiiiiiiie", "C.....O.C"),
+            ("eiiieiiiiii", "C.........O"),
+            ("eoooooooooo", "C.........."),
+            ("e          iiiii", "C..............O"),
+        ] {
+            assert_eq!(play_log(&script, minutes), expected, "{groups} {minutes}");
+        }
+    }
+}
+
+#[test]
+fn an_alert_that_no_point_can_end_expires_while_its_database_gets_points() {
+    for nodes in ["", r#".where(lambda: "level" == 'error').groupBy('host')"#] {
+        let script = format!("{nodes}|alert().crit(lambda: TRUE)");
+        for (minutes, expected) in [
+            ("eoooooooe", "C.....O.C"),
+            ("eoooeoooooo", "C.........O"),
+            ("e          ", "C.........."),
+            ("e          ooooo", "C..............O"),
+        ] {
+            assert_eq!(play_log(&script, minutes), expected, "{nodes} {minutes}");
+        }
+    }
+}
+
+#[test]
+fn an_alert_of_a_query_expires_while_that_has_rows_or_if_it_is_endless_while_that_succeeds() {
+    // Each minute's query finds a bad row (`b`), a good one (`g`) or none (`0`), or it fails.
+    for (condition, minutes, expected) in [
+        (r#""v" > 5"#, "bggggggg", "C.....O."),
+        (r#""v" > 5"#, "b0000000", "C......."),
+        ("TRUE", "b0000000", "C.....O."),
+        ("TRUE", "b       ", "C......."),
+    ] {
+        let script = format!(
+            r#"batch|query('SELECT v FROM d.r.m').period(1m).every(1m)|where(lambda: "v" > 5)
+               |alert().crit(lambda: {condition}).stateChangesOnly().expire(6m).topic('t')"#
+        );
+        let plan = plan_of(TaskType::Batch, &script, &BTreeMap::new()).expect(&script);
+        let mut bench = Bench::of(&plan, &settings()).expect(&script);
+        let step = |(minute, found): (i64, char)| {
+            let time = Time(minute * MINUTE);
+            let rows = |value: f64| {
+                let fields = [("v".into(), Value::Float(value))].into_iter().collect();
+                let row = model::BatchPoint { fields, tags: Tags::empty(), time };
+                let points = [row].into_iter().collect();
+                Answer::Series(vec![crate::Series {
+                    name: "m".into(),
+                    tags: Tags::empty(),
+                    points,
+                }])
+            };
+            let answer = match found {
+                'b' => rows(9.0),
+                'g' => rows(0.0),
+                '0' => Answer::Series(Vec::new()),
+                _ => Answer::Failed("refused".to_owned()),
+            };
+            let before = bench.topics.raised.len();
+            bench.pass_until(time);
+            let token = bench.open.pop().expect("a query");
+            bench.task.handle_answer(time, token, answer, &bench.topics);
+            bench.drain();
+            bench.pass_until(time);
+            let new = bench.topics.raised.get(before);
+            new.map_or('.', |(_, body)| body.level.to_string().remove(0))
+        };
+        let sent: String = (1..).zip(minutes.chars()).map(step).collect();
+        assert_eq!(sent, expected, "{condition} {minutes}");
+    }
+}
+
 #[test]
 fn the_recovery_gives_the_reason_and_all_nodes_forget_the_group() {
     let window = format!("|window().period(2m).every(1m)|mean('v').as('v'){ALERT}");

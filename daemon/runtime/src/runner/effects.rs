@@ -210,6 +210,11 @@ impl World for TaskHost {
         !is_reported_as_problem && self.influxdbs.claim_report(audience, id)
     }
 
+    fn has_write_since(&self, dbrps: &[(Str, Str)], since: Time) -> bool {
+        let since = replica::Instant::of_wall(since, clock::both());
+        self.write_log.read().has_write_since(dbrps, since)
+    }
+
     fn clock(&self) -> Duration {
         clock::elapsed()
     }

@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use alert::{HandlerSpec, Level, Position, Positions, ServerInfo, Source, TopicLevels};
 use model::{Batch, Duration, Group, Str, Tags, Time};
+use tick::TaskType;
 
 use self::compare_levels::Differences;
 use self::mistakes::Mistakes;
@@ -34,12 +35,12 @@ use super::{Alert, handlers};
 use crate::graph::{Out, Sending};
 use crate::group::Grouper;
 use crate::message::{GroupedPoint, PointView, views};
-use crate::node::{RunningNode, StartContext, ensure};
+use crate::node::{RunningNode, SourceActivity, StartContext, ensure};
 use crate::size::{self, Measurement};
 use crate::snapshot::codec::{Codec as _, Decoded, Decoder, plain_codec};
 use crate::snapshot::{Resumption, SavedFields, SnapshotOrigin};
 use crate::task::StateVisitor;
-use crate::{Agreement, Failure, Inhibitors};
+use crate::{Agreement, ClockStep, Failure, Inhibitors};
 
 /// The maximum `history`. Flapping detection walks it for every point.
 const MAX_HISTORY: i64 = 100_000;
@@ -52,6 +53,10 @@ pub(super) struct AlertNode {
     outage: Option<Box<OutageWatch>>,
     /// `None` without `.expire()`.
     expiry: Option<Box<Expiry>>,
+    /// See [`Alert::is_endless`].
+    is_endless: bool,
+    /// For an endless alert in a stream task: the databases whose writes let `.expire()` run.
+    watched_dbrps: Option<Arc<[(Str, Str)]>>,
     mistakes: Option<Box<Mistakes>>,
     /// The node gets computed results, and observes the points behind them.
     is_observer: bool,
@@ -127,6 +132,8 @@ impl AlertNode {
         };
         let outage = OutageWatch::start(&alert, start)?.map(Box::new);
         let is_used = alert.conditions.each_ref().map(Option::is_some);
+        let is_endless = alert.is_endless();
+        let is_stream = start.plan.task_type() == TaskType::Stream;
         let evaluator = Evaluator {
             conditions,
             blank: Box::default(),
@@ -151,6 +158,8 @@ impl AlertNode {
             states: States::default(),
             differences: None,
             expiry: None,
+            is_endless,
+            watched_dbrps: (is_endless && is_stream).then(|| Arc::clone(&settings.dbrps)),
             mistakes: None,
             is_observer: start.plan.is_observer(start.name),
             grouper: start.plan.regrouping(start.name).map(|by| Box::new(Grouper::new(by))),
@@ -263,8 +272,16 @@ impl RunningNode for AlertNode {
         self.note_data(group, time, out);
     }
 
+    fn note_source(&mut self, activity: SourceActivity, now: Time) {
+        self.run_timers(activity, now);
+    }
+
+    fn clock_stepped(&mut self, step: ClockStep) {
+        self.expiry.iter_mut().for_each(|expiry| expiry.clock_stepped(step));
+    }
+
     fn wakes_at(&self) -> Option<Time> {
-        self.expiry.as_ref()?.due()
+        self.next_expiry()
     }
 
     fn wake(&mut self, out: &mut Out<'_>) {

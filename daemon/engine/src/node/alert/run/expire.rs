@@ -7,6 +7,7 @@ use rustc_hash::FxHashSet;
 use super::{AlertNode, Evaluator, Subject};
 use crate::graph::Out;
 use crate::message::PointView;
+use crate::node::SourceActivity;
 use crate::node::alert::states::AlertState;
 
 impl AlertNode {
@@ -17,6 +18,23 @@ impl AlertNode {
             let expiry = self.expiry.get_or_insert_default();
             expiry.note_data(group, out.plausible(time), out.now(), limit);
         }
+    }
+
+    /// Lets the timers of all groups run, if this activity counts for the alert.
+    pub(super) fn run_timers(&mut self, activity: SourceActivity, now: Time) {
+        let counts = activity == SourceActivity::Data || self.is_endless;
+        if counts
+            && let Some((expiry, limit)) = self.expiry.as_mut().zip(self.evaluator.alert.expire)
+        {
+            expiry.advance(now, limit);
+        }
+    }
+
+    /// The wall-clock time at which to call [`Self::expire`].
+    pub(super) fn next_expiry(&self) -> Option<Time> {
+        let expiry = self.expiry.as_ref()?;
+        let limit = self.evaluator.alert.expire.filter(|_| self.watched_dbrps.is_some());
+        expiry.due().or_else(|| expiry.next_check(limit?))
     }
 
     /// Adapts the timers to an edit, which may have added, changed or removed `.expire()`.
@@ -58,8 +76,17 @@ impl AlertNode {
 
     /// Ends the alerts of the expired groups, and asks the task to forget these.
     pub(super) fn expire(&mut self, out: &mut Out<'_>) {
-        let Self { states, evaluator, expiry: Some(expiry), .. } = self else { return };
+        let Self { states, evaluator, expiry: Some(expiry), watched_dbrps, .. } = self else {
+            return;
+        };
         let Some(limit) = evaluator.alert.expire else { return };
+        if let Some(dbrps) = watched_dbrps {
+            expiry.check_database(out.now(), limit, |since| out.has_write_since(dbrps, since));
+        }
+        if expiry.due().is_none() {
+            return;
+        }
+
         for (group, newest) in expiry.search(limit) {
             let alerts = states.of_group(&group).filter_map(|tracked| tracked.slot.as_ref());
             for last in alerts.map(|state| state.last.clone()).collect::<Vec<_>>() {
