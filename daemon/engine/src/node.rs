@@ -26,7 +26,7 @@ pub(crate) mod http_out;
 mod http_post;
 pub(crate) mod influxdb_out;
 mod influxql;
-mod join;
+pub(crate) mod join;
 pub(crate) mod k8s_autoscale;
 pub(crate) mod kapacitor_loopback;
 mod log;

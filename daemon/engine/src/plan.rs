@@ -436,6 +436,15 @@ impl Plan {
         self.nodes.iter().any(|node| *node.name == *name && gets[node.id])
     }
 
+    /// For each input of the node with this name: the interval of the nearest `barrier` before it.
+    pub(crate) fn barrier_intervals(&self, name: &str) -> Vec<Option<Duration>> {
+        let interval = |input: &usize| {
+            let mut before = lineage(&self.nodes, *input).into_iter().rev();
+            before.find_map(|id| self.nodes[id].get().map(Barrier::spacing))
+        };
+        self.node_named(name).into_iter().flat_map(PlannedNode::parents).map(interval).collect()
+    }
+
     /// Finds the errors of [`crate::Task::start`] that no configuration can mend, except those in
     /// the options of outputs.
     pub fn check_nodes(&self) -> Result<(), PlanError> {

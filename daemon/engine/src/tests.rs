@@ -32,6 +32,7 @@ mod query;
 mod recorded;
 mod shedding;
 mod silence;
+mod silent_inputs;
 mod snapshots;
 mod split;
 mod trends;

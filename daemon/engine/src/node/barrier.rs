@@ -44,6 +44,13 @@ pub(crate) struct Barrier {
     pub(crate) delete: bool,
 }
 
+impl Barrier {
+    /// The time between two barriers of a silent group.
+    pub(crate) fn spacing(&self) -> Duration {
+        self.idle.max(self.period).max(MIN_INTERVAL)
+    }
+}
+
 impl NodeDefinition for Barrier {
     fn validate(&self) -> Result<(), String> {
         let idle = self.idle.0;
@@ -55,7 +62,7 @@ impl NodeDefinition for Barrier {
 
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let timer = Timer {
-            interval: self.idle.max(self.period).max(MIN_INTERVAL),
+            interval: self.spacing(),
             is_aligned: self.period.0 > 0 && start.settings.align_windows,
             lateness: start.lateness(),
         };

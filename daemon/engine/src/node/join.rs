@@ -3,9 +3,10 @@
 //! Within a group, messages with the same (rounded) time form *sets* with one slot per input. A set
 //! is emitted when it is complete, or when every input has moved past its time. In that case the
 //! missing fields are filled, or the set is dropped. A silent input therefore holds the others
-//! back, up to a limit. With `on`, inputs grouped by more tags are matched with inputs grouped by
-//! exactly those tags.
+//! back, up to a limit, unless it has [`barriers`]. With `on`, inputs grouped by more tags are
+//! matched with inputs grouped by exactly those tags.
 
+mod barriers;
 mod matching;
 mod merge;
 mod waiting;
@@ -16,6 +17,7 @@ use model::{Batch, Duration, Group, Str, Time};
 use smallvec::{SmallVec, smallvec};
 use tick::{ArgType, Signature};
 
+use self::barriers::Barriers;
 use self::matching::Matching;
 use self::merge::Merger;
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, prefixes};
@@ -50,7 +52,7 @@ const PROPERTIES: &[Property<Join>] = &[
 ];
 
 #[derive(Clone, Default)]
-struct Join {
+pub(crate) struct Join {
     inputs: usize,
     names: Vec<Str>,
     on: Vec<Str>,
@@ -60,6 +62,28 @@ struct Join {
     tolerance: Duration,
     fill: Option<tick::Value>,
     delete_all: bool,
+}
+
+impl Join {
+    /// True if the join fills in the fields of a missing input.
+    pub(crate) fn is_outer(&self) -> bool {
+        match &self.fill {
+            Some(tick::Value::String(word)) => &**word == "null",
+            Some(tick::Value::Int(_) | tick::Value::Float(_)) => true,
+            _ => false,
+        }
+    }
+
+    /// Without lateness, the join waits for a group that an input has never had, as in the
+    /// original.
+    fn barriers(&self, start: &StartContext<'_>) -> Barriers {
+        let lateness = start.lateness();
+        let applies = self.is_outer() && lateness.0 > 0;
+        let intervals = start.plan.barrier_intervals(start.name).into_iter();
+        Barriers(
+            intervals.map(|interval| Some(interval.filter(|_| applies)?.max(lateness))).collect(),
+        )
+    }
 }
 
 impl NodeDefinition for Join {
@@ -85,6 +109,7 @@ impl NodeDefinition for Join {
             merger: Merger::new(self)?,
             matching: (!self.on.is_empty())
                 .then(|| Matching::new(&self.on, self.inputs, start.lateness())),
+            barriers: self.barriers(start),
             groups: Groups::default(),
             held: 0,
             doubts: vec![Doubt::None; self.inputs],
@@ -159,10 +184,10 @@ impl Pending {
 
     /// Takes the oldest set if it is complete, if every input has moved past its time, or if
     /// `force`. The flag is true if the caller should go on to the next set.
-    fn pop(&mut self, force: bool) -> Option<(Time, Set, bool)> {
+    fn pop(&mut self, force: bool, barriers: &Barriers) -> Option<(Time, Set, bool)> {
         let mut oldest = self.times.first_entry()?;
         let time = *oldest.key();
-        let passed = force || self.heads.iter().all(|head| *head > Some(time));
+        let passed = force || barriers.low_mark(&self.heads) > Some(time);
         let TimeSlot { sets, filled } = oldest.get_mut();
         let set = sets.pop_front_if(|set| passed || set.len() == set.slots.len())?;
         filled.iter_mut().for_each(|filled| *filled = filled.saturating_sub(1));
@@ -179,6 +204,7 @@ struct JoinNode {
     join: Join,
     merger: Merger,
     matching: Option<Matching>,
+    barriers: Barriers,
     groups: Groups<Pending>,
     held: usize,
     /// The doubt in the last message of each input.
@@ -192,12 +218,26 @@ impl JoinNode {
         let arrival = Arrival { time, input: out.input(), group, message };
         self.doubts[out.input()] = out.doubt();
         let doubt = self.doubts.iter().copied().max().unwrap_or_default();
-        out.with_doubt(doubt, |out| match self.matching.as_mut() {
-            None => self.insert(arrival, out),
-            Some(matching) => {
-                matching.receive(arrival).into_iter().for_each(|ready| self.insert(ready, out));
+        out.with_doubt(doubt, |out| {
+            self.release_unmatched(&arrival.group, arrival.input, time, out);
+            match self.matching.as_mut() {
+                None => self.insert(arrival, out),
+                Some(matching) => {
+                    matching.receive(arrival).into_iter().for_each(|ready| self.insert(ready, out));
+                }
             }
         });
+    }
+
+    /// With `on`: moves an input of a group to `time`, and joins the data that has waited in vain.
+    fn release_unmatched(&mut self, group: &Group, input: usize, time: Time, out: &mut Out<'_>) {
+        let Some(matching) = &mut self.matching else { return };
+        for arrival in matching.advance(group, input, time, &self.barriers) {
+            // The barriers of a matched input never name the group of specific data.
+            let pending = self.groups.entry(&arrival.group, || Pending::new(self.join.inputs));
+            self.barriers.pass(&mut pending.heads, arrival.time);
+            self.insert(arrival, out);
+        }
     }
 
     fn insert(&mut self, arrival: Arrival, out: &mut Out<'_>) {
@@ -214,7 +254,7 @@ impl JoinNode {
         if force {
             out.error(format_args!("an input is silent: {MAX_HELD} messages are waiting for it"));
         }
-        while let Some((time, set, go_on)) = pending.pop(force) {
+        while let Some((time, set, go_on)) = pending.pop(force, &self.barriers) {
             self.held -= set.len();
             self.merger.emit(&set, time, group, out);
             if !go_on {
@@ -271,9 +311,7 @@ impl RunningNode for JoinNode {
     fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
         let input = out.input();
         let rounded = time.round(self.join.tolerance);
-        let released =
-            self.matching.as_mut().map(|matching| matching.advance(group, input, rounded));
-        released.into_iter().flatten().for_each(|arrival| self.insert(arrival, out));
+        self.release_unmatched(group, input, rounded, out);
         self.groups.entry(group, || Pending::new(self.join.inputs)).heads[input] = Some(rounded);
         self.emit_ready(group, out);
         out.barrier(group, time);

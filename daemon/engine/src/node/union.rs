@@ -2,22 +2,27 @@
 //!
 //! A message is emitted once every input has sent something and none can send anything older. That
 //! is, its time is no later than each input's next queued message, or its last one if none is
-//! queued. A silent input therefore holds the others back, up to a limit. At equal times, the
-//! arguments of the call come first, then the node before the `|`. Late points are emitted at once,
-//! and so are points too far ahead of the clock.
+//! queued. At equal times, the arguments of the call come first, then the node before the `|`.
+//! Late points are emitted at once, and so are points too far ahead of the clock.
+//!
+//! The union stops waiting for an input that has gone silent: see [`pace`]. Without lateness, as in
+//! a batch task, such an input holds the others back, up to a limit.
+
+mod pace;
 
 use std::collections::VecDeque;
 
 use model::{Batch, Duration, Group, Point, Str, Time};
 use tick::{ArgType, Signature};
 
+use self::pace::Pace;
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext};
 use crate::ClockStep;
-use crate::graph::Out;
+use crate::graph::{Doubt, Out};
 use crate::message::{GroupedPoint, Message};
 use crate::plan::Ordering;
 use crate::snapshot::codec::codec;
-use crate::snapshot::saves;
+use crate::snapshot::{Resumption, saves};
 
 /// Messages held back for a silent input. Beyond this, the oldest is emitted and an error is
 /// counted.
@@ -42,16 +47,25 @@ impl NodeDefinition for Union {
         Ordering::Interleaves
     }
 
-    fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
-        let inputs = vec![Input::default(); self.inputs];
-        Ok(Box::new(UnionNode { rename: self.rename.clone(), inputs, held: 0, must_flush: false }))
+    fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        Ok(Box::new(UnionNode {
+            rename: self.rename.clone(),
+            lateness: start.lateness(),
+            inputs: vec![Input::default(); self.inputs],
+            held: 0,
+            doubt: Doubt::None,
+            must_flush: false,
+        }))
     }
 }
 
 struct UnionNode {
     rename: Str,
+    lateness: Duration,
     inputs: Vec<Input>,
     held: usize,
+    /// The doubt in the last message. It applies to the messages that a timer releases.
+    doubt: Doubt,
     /// The clock was set back, so the messages that wait could hold up all later ones.
     must_flush: bool,
 }
@@ -62,9 +76,21 @@ struct Input {
     queue: VecDeque<(Time, Message)>,
     /// Time of the message that is, or last was, at the front of the queue.
     mark: Option<Time>,
+    /// `None` until any input has delivered a message.
+    pace: Option<Pace>,
+    /// The union does not wait for this input until its next message.
+    is_silent: bool,
 }
 
-codec!(Input { queue, mark });
+codec!(Input { queue, mark, pace, is_silent });
+
+impl Input {
+    /// If the union waits for this input: the wall-clock time at which it gives up.
+    fn deadline(&self, lateness: Duration) -> Option<Time> {
+        let is_awaited = self.queue.is_empty() && !self.is_silent;
+        self.pace.filter(|_| is_awaited).map(|pace| pace.silent_at(lateness))
+    }
+}
 
 impl UnionNode {
     fn receive(&mut self, time: Time, message: Message, out: &mut Out<'_>) {
@@ -77,6 +103,8 @@ impl UnionNode {
             self.must_flush = false;
             self.finish(out);
         }
+        self.note_message(input, out.now());
+        self.doubt = out.doubt();
         self.inputs[input].queue.push_back((time, message));
         self.held += 1;
         while self.emit(false, out) {}
@@ -86,10 +114,30 @@ impl UnionNode {
         }
     }
 
-    /// The time up to which messages can be emitted. `force` ignores inputs with an empty queue.
+    fn note_message(&mut self, sender: usize, now: Time) {
+        for (index, input) in self.inputs.iter_mut().enumerate() {
+            let pace = input.pace.get_or_insert_with(|| Pace::new(now));
+            if index == sender {
+                pace.note_message(now, self.lateness);
+                input.is_silent = false;
+            }
+        }
+    }
+
+    fn postpone(&mut self, by: Duration) {
+        for pace in self.inputs.iter_mut().filter_map(|input| input.pace.as_mut()) {
+            pace.postpone(by);
+        }
+    }
+
+    /// The time up to which messages can be emitted. It ignores silent inputs, and with `force` all
+    /// that have an empty queue.
     fn watermark(&mut self, force: bool) -> Option<Time> {
         let mut least = Time(i64::MAX);
-        for input in self.inputs.iter_mut().filter(|input| !force || !input.queue.is_empty()) {
+        for input in &mut self.inputs {
+            if input.is_silent || (force && input.queue.is_empty()) {
+                continue;
+            }
             input.mark = input.queue.front().map(|(time, _)| *time).or(input.mark);
             least = least.min(input.mark?);
         }
@@ -145,7 +193,27 @@ impl RunningNode for UnionNode {
         out.delete_group(&self.group(group));
     }
 
+    fn wakes_at(&self) -> Option<Time> {
+        if self.held == 0 || self.lateness.0 == 0 {
+            return None;
+        }
+        self.inputs.iter().filter_map(|input| input.deadline(self.lateness)).min()
+    }
+
+    fn wake(&mut self, out: &mut Out<'_>) {
+        for input in &mut self.inputs {
+            input.is_silent |= input.deadline(self.lateness).is_some_and(|at| at <= out.now());
+        }
+        out.with_doubt(self.doubt, |out| while self.emit(false, out) {});
+    }
+
+    /// An input is not silent while this member is down.
+    fn resume(&mut self, resumption: &Resumption<'_>) {
+        self.postpone(resumption.downtime());
+    }
+
     fn clock_stepped(&mut self, step: ClockStep) {
+        self.postpone(step.by);
         self.must_flush |= step.is_back();
     }
 

@@ -1,13 +1,16 @@
-//! Finds windows that need a `barrier`, because few points pass a `where` before them.
+//! Finds the nodes that need a `barrier`: outer joins, and windows that get few points because of
+//! a `where` before them.
 //!
 //! A script does not tell how many points pass. So this looks for conditions that select events,
 //! such as `"status" == 502`, and ignores those that select series, such as `"host" == 'a'`.
 
+use tick::TaskType;
 use tick::ast::{BinaryOp, Expr, ExprKind};
 
 use super::{Plan, PlannedNode};
 use crate::node::alert::Alert;
 use crate::node::from::FromDefinition;
+use crate::node::join::Join;
 use crate::node::where_::Where;
 
 /// The words by which a string or a regex selects failures.
@@ -16,6 +19,18 @@ const FAILURES: [&str; 10] = [
 ];
 
 impl Plan {
+    /// Returns advice if the node is an outer join that would wait for the next point of a silent
+    /// input.
+    pub(super) fn join_without_barrier(&self, node: &PlannedNode) -> Option<String> {
+        let needs_barrier = node.get::<Join>()?.is_outer()
+            && self.task_type() == TaskType::Stream
+            && self.barrier_intervals(&node.name).iter().all(Option::is_none);
+        let text = "this join fills in for a silent input only when that has its next point, so \
+                    its results can be hours late (put |barrier().idle(1m) at the end of each \
+                    input that can be silent, with a time above its usual pause)";
+        needs_barrier.then(|| text.to_owned())
+    }
+
     /// Returns advice if the node is a window whose alert would wait for the next rare point.
     pub(super) fn missing_barrier(&self, window: &PlannedNode) -> Option<String> {
         let period = window.definition.period().filter(|period| period.0 > 0)?;
@@ -82,6 +97,23 @@ mod tests {
 
     const COUNT: &str = "|window().period(5m).every(1m)|count('v')|alert()";
     const MEAN: &str = "|window().period(5m).every(1m)|mean('v')|alert()";
+
+    #[test]
+    fn an_outer_join_needs_a_barrier() {
+        for (input, fill, expected) in [
+            ("", ".fill(0.0)", true),
+            ("", ".fill('null')", true),
+            ("", ".fill('none')", false),
+            ("", "", false),
+            ("|barrier().idle(1m)", ".fill(0.0)", false),
+        ] {
+            let script =
+                format!("stream|from('a')|join(stream|from('b'){input}).as('a', 'b'){fill}");
+            let program = tick::parse(&script).expect(&script);
+            let found = plan(&script, &BTreeMap::new()).expect(&script).likely_mistakes(&program);
+            assert_eq!(found.concat().contains("|barrier().idle(1m)"), expected, "{script}");
+        }
+    }
 
     #[test]
     fn a_window_behind_a_filter_for_events_needs_a_barrier() {

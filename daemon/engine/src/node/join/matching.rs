@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Duration, Group, Str, Time};
 
+use super::barriers::Barriers;
 use super::waiting::Specific;
 use super::{Arrival, MAX_HELD};
 use crate::group::{Grouper, Grouping, Groups};
@@ -106,10 +107,11 @@ impl Matching {
         self.grouper.group_of(false, &Str::default(), group.tags())
     }
 
-    /// Returns the messages to pass to the joins of their groups, in order.
+    /// Returns the messages to pass to the joins of their groups, in order. Call
+    /// [`Self::advance`] first.
     pub(super) fn receive(&mut self, arrival: Arrival) -> Vec<Arrival> {
         let Arrival { time, input, ref group, .. } = arrival;
-        let mut out = self.advance(group, input, time);
+        let mut out = Vec::new();
         let is_specific = self.is_specific(group);
         let on = self.on(group);
         let inputs = self.inputs;
@@ -145,13 +147,19 @@ impl Matching {
     }
 
     /// Moves an input of a group to `time`. Returns the messages that no longer need to wait.
-    pub(super) fn advance(&mut self, group: &Group, input: usize, time: Time) -> Vec<Arrival> {
+    pub(super) fn advance(
+        &mut self,
+        group: &Group,
+        input: usize,
+        time: Time,
+        barriers: &Barriers,
+    ) -> Vec<Arrival> {
         let on = self.on(group);
         let is_specific = self.is_specific(group);
         let full = self.state.held > MAX_HELD;
         let state = self.state.groups.entry(&on, || OnGroup::new(self.inputs));
         state.marks[input] = Some(time);
-        let low_mark = state.marks.iter().copied().min().flatten();
+        let low_mark = barriers.low_mark(&state.marks);
         let mut out = Vec::new();
         if let Some(mark) = if full { Some(Time(i64::MAX)) } else { low_mark } {
             self.state.held -= state.pass(mark, &mut out);
