@@ -95,12 +95,14 @@ impl Usage {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct EventTime {
-    /// How long results wait for the points of other series, such as `30s`.
+    /// How long results wait for late points, such as `30s`.
     pub delay: Option<String>,
     /// The points that the task has left out since it started, by reason. No count is zero.
     pub dropped: BTreeMap<String, u64>,
     /// A sentence about the last dropped point that was not a repeat.
     pub last_dropped: Option<String>,
+    /// A setting that the task seems to need for its data.
+    pub advice: Option<String>,
 }
 
 impl EventTime {
@@ -108,13 +110,14 @@ impl EventTime {
     pub fn describe(&self) -> Vec<(&'static str, String)> {
         let mut lines = Vec::new();
         if let Some(delay) = &self.delay {
-            lines.push(("Delay", format!("results wait {delay} for the points of all series")));
+            lines.push(("Delay", format!("results wait {delay} for late points")));
         }
         if !self.dropped.is_empty() {
             let counts = self.dropped.iter().map(|(reason, count)| format!("{count} {reason}"));
             lines.push(("Dropped points", counts.collect::<Vec<_>>().join(", ")));
         }
         lines.extend(self.last_dropped.clone().map(|text| ("Last dropped", text)));
+        lines.extend(self.advice.clone().map(|text| ("Advice", text)));
         lines
     }
 }

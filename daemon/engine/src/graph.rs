@@ -35,7 +35,7 @@ const SMOOTHING: f64 = 0.1;
 pub(crate) struct Graph {
     pub(crate) slots: Vec<Slot>,
     pub(crate) context: Context,
-    has_stages: bool,
+    pub(crate) has_stages: bool,
 }
 
 /// What a task sends for its input.
@@ -43,9 +43,8 @@ pub(crate) struct Graph {
 pub enum Sending {
     #[default]
     All,
-    /// The input is a backlog. The task repeats no alerts, and scales nothing.
-    Late,
-    /// The input fills a gap. Like `Late`, and the task leaves out alerts that were sent before.
+    /// The input fills a gap. The task sends only the changes of level that were not sent before,
+    /// and scales nothing.
     Changes,
     /// The input is the task's history, which only builds up its state.
     Nothing,

@@ -55,6 +55,7 @@ impl Expression {
         out: &mut Out<'_>,
     ) -> Option<bool> {
         if self.skips(out) {
+            out.report_out_of_order(point);
             return None;
         }
         let env = Env { now: out.now(), zone: &self.zone, seed: self.seed, work: &Work::default() };

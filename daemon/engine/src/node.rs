@@ -468,6 +468,11 @@ pub(crate) trait RunningNode: Send {
         Vec::new()
     }
 
+    /// See [`crate::Task::advice`].
+    fn advice(&self, _now: Time) -> Option<String> {
+        None
+    }
+
     /// See [`crate::Task::visit_states`].
     fn visit_states(&self, _now: Time, _visit: StateVisitor<'_>) {}
 

@@ -9,6 +9,7 @@ mod fingerprints;
 mod holding;
 mod output;
 mod repeated_or_stale;
+mod run;
 mod stamp;
 mod timeline;
 
@@ -46,7 +47,7 @@ pub(crate) enum Timing {
     LateInGroup,
     /// Its own series has had a newer point.
     LateInSeries,
-    /// The message is stale, in a branch that keeps such points. Nodes take it as it comes.
+    /// The message is older than the lateness, in a branch that only writes. Nodes take it as it comes.
     Backfill,
 }
 
@@ -66,7 +67,7 @@ pub(crate) struct Role {
     /// The stage's node merges the batches of all groups, so each group counts as one series of a
     /// single group.
     pub(crate) merges_groups: bool,
-    /// The stage's branch writes points and raises no alert, so stale points pass.
+    /// The stage's branch writes points and raises no alert, so all old points pass.
     pub(crate) keeps_stale: bool,
 }
 
@@ -74,11 +75,13 @@ pub(crate) struct Role {
 #[derive(Clone, Copy)]
 pub(crate) struct Policy {
     pub(crate) role: Role,
-    /// How much older than the newest point of its series a point may be. Always positive.
+    /// How long a point may wait for older ones. Always positive.
     pub(crate) lateness: Duration,
+    /// Points wait for the lateness even in a group of one series, because the script asks for it.
+    pub(crate) always_waits: bool,
     /// Points that are further ahead of the clock pass without moving any time.
     pub(crate) max_ahead: Duration,
-    /// Bounds the held points, the stale points of a minute, and the series of each group.
+    /// Bounds the held points, the kept points of a minute, and the series of each group.
     pub(crate) max_bytes: usize,
     /// Set while the budget is spent: the memory that held points may take. Further series of a
     /// group are then refused by the first stage, and not remembered by later ones.
@@ -111,9 +114,9 @@ pub(crate) struct Stage {
     occurrences: Occurrences,
     /// The stage has delayed points in order to combine series.
     has_waited: bool,
-    /// The current minute of the wall clock, and the bytes of its stale points.
-    stale_minute: Time,
-    stale_bytes: usize,
+    /// The current minute of the wall clock, and the bytes of the points that were kept in it.
+    kept_minute: Time,
+    kept_bytes: usize,
     /// A rough size of all series that were ever added to a known group.
     series_bytes: usize,
 }
@@ -141,8 +144,8 @@ impl Stage {
             state: StageState::default(),
             occurrences: Occurrences::default(),
             has_waited: false,
-            stale_minute: Time(0),
-            stale_bytes: 0,
+            kept_minute: Time(0),
+            kept_bytes: 0,
             series_bytes: 0,
         }
     }
@@ -158,6 +161,7 @@ impl Stage {
     pub(crate) fn admit_next(&mut self, now: Time, group: &Group, stamp: Stamp) -> bool {
         let Self { policy, state: StageState { timelines, holding, outputs, .. }, .. } = self;
         let is_admitted = stamp.time <= now.plus(policy.max_ahead)
+            && !policy.always_waits
             && !holding.has(group)
             && outputs.is_empty()
             && timelines
@@ -201,8 +205,9 @@ impl Stage {
         let last = holding.last_in_lane(group, lane);
         // Points that fill a hole wait for the end of their write, which may have more of them.
         let due = timeline.deadline(now, &arrival, last, policy).or(last.map(|_| now));
-        if let Some(due) = due {
-            self.has_waited |= timeline.waits_for_series(policy);
+        let requested = timeline.requested_deadline(now, time, policy);
+        if let Some(due) = due.max(requested) {
+            self.has_waited |= requested.is_some() || timeline.waits_for_series(policy);
             self.hold(now, group, lane, arrival.to_held(), due);
             return false;
         }
@@ -218,15 +223,18 @@ impl Stage {
     pub(crate) fn handle_signal(&mut self, now: Time, group: &Group, message: Message) {
         let timeline = self.state.timelines.get(group);
         let waits = timeline.is_some_and(|timeline| timeline.waits_for_series(&self.policy));
+        let requested = |time| timeline?.requested_deadline(now, time, &self.policy);
         let last = self.state.holding.last(group);
-        let (time, due) = match (&message, last) {
-            (Message::Barrier(_, time), _) if waits => (*time, now.plus(self.policy.lateness)),
-            (Message::Barrier(_, time), Some(last)) => (*time, last.due),
-            (_, Some(last)) => (last.time, last.due),
-            (_, None) => {
-                self.pass_signal(message, false);
-                return;
+        let place = match &message {
+            Message::Barrier(_, time) if waits => Some((*time, now.plus(self.policy.lateness))),
+            Message::Barrier(_, time) => {
+                last.map(|last| last.due).max(requested(*time)).map(|due| (*time, due))
             }
+            _ => last.map(|last| (last.time, last.due)),
+        };
+        let Some((time, due)) = place else {
+            self.pass_signal(message, false);
+            return;
         };
         let held = Held { message, stamp: Stamp::of_signal(time), marks: Marks::default() };
         self.hold(now, group, Lane::Group, held, due);
@@ -246,8 +254,12 @@ impl Stage {
         loop {
             self.release(now, &group, lane, up_to);
             let timeline = self.state.timelines.get(&group);
-            let is_ready =
-                |time| timeline.is_none_or(|timeline| timeline.is_next(lane, time, &self.policy));
+            let is_ready = |time| {
+                timeline.is_none_or(|timeline| {
+                    timeline.is_next(lane, time, &self.policy)
+                        && timeline.requested_deadline(now, time, &self.policy).is_none()
+                })
+            };
             match self.state.holding.oldest(&group, lane) {
                 Some(oldest) if is_ready(oldest) => up_to = oldest,
                 _ => break,
@@ -296,10 +308,10 @@ impl Stage {
         self.policy.restriction = min_bytes.map(|bytes| bytes.max(held));
     }
 
-    /// A number that rises with each held or stale point, and each further series of a group.
+    /// A number that rises with each held or kept point, and each further series of a group.
     pub(crate) fn rough_bytes(&self) -> usize {
         self.state.holding.total_bytes()
-            + self.stale_bytes.min(self.policy.max_bytes)
+            + self.kept_bytes.min(self.policy.max_bytes)
             + self.series_bytes
     }
 
@@ -362,14 +374,14 @@ impl Stage {
     }
 
     fn carry_out(&mut self, now: Time, group: &Group, held: Held, verdict: Verdict) {
+        if let Verdict::Pass(Timing::LateInSeries) | Verdict::Repeat | Verdict::Stale = verdict {
+            self.keep(now, group, &held, matches!(verdict, Verdict::Pass(_)));
+        }
         let output = match verdict {
             Verdict::Pass(timing) => Output::Message(held.message, Marks { timing, ..held.marks }),
             Verdict::Repeat => Output::Dropped(held.message, DropReason::Repeated),
             Verdict::Refused => Output::Dropped(held.message, DropReason::Refused),
-            Verdict::Stale => {
-                self.keep_stale(now, group, &held);
-                Output::Dropped(held.message, DropReason::Stale)
-            }
+            Verdict::Stale => Output::Dropped(held.message, DropReason::Stale),
             Verdict::Restart { rewind, mut kept } => {
                 self.state.outputs.extend(rewind.map(|by| Output::Rewind(group.clone(), by)));
                 kept.push(held);
@@ -380,18 +392,21 @@ impl Stage {
         self.state.outputs.push_back(output);
     }
 
-    /// Keeps a point in case its series begins anew with it, unless a large import is under way.
-    fn keep_stale(&mut self, now: Time, group: &Group, held: &Held) {
+    /// Keeps an old point in case its series begins anew with it, unless a large import is under
+    /// way.
+    fn keep(&mut self, now: Time, group: &Group, held: &Held, has_passed: bool) {
+        let timeline = self.state.timelines.get_mut(group);
+        let room = timeline.and_then(|timeline| timeline.room_to_keep(held.stamp, &self.policy));
+        let Some(kept) = room else { return };
         let minute = now.truncate(Duration::from_secs(60));
-        if self.stale_minute != minute {
-            self.stale_minute = minute;
-            self.stale_bytes = 0;
+        if self.kept_minute != minute {
+            self.kept_minute = minute;
+            self.kept_bytes = 0;
         }
-        self.stale_bytes += held.bytes();
-        if self.stale_bytes <= self.policy.max_bytes
-            && let Some(timeline) = self.state.timelines.get_mut(group)
-        {
-            timeline.keep_stale(held.clone());
+        self.kept_bytes += held.bytes();
+        if self.kept_bytes <= self.policy.max_bytes {
+            let marks = Marks { has_passed_before: has_passed, ..held.marks };
+            kept.push(Held { marks, ..held.clone() });
         }
     }
 

@@ -5,6 +5,7 @@
 //! and [`Task::suspend`]. After each, call [`Task::poll_effect`] until it returns `None`, then
 //! check [`Task::poll_timeout`]. All other methods are read-only.
 
+mod backlog;
 mod clock_step;
 mod compare_levels;
 mod dot;
@@ -28,6 +29,7 @@ use std::time::Duration as Elapsed;
 use jiff::tz::TimeZone;
 use model::{Batch, Duration, Fields, Group, Point, Str, Time, Value};
 
+use self::backlog::Backlog;
 pub use self::clock_step::ClockStep;
 pub use self::compare_levels::Agreement;
 pub use self::dropped::{DropReason, Dropped, DroppedSeries};
@@ -47,7 +49,7 @@ use crate::memory_budget::{Account, Budget};
 use crate::message::GroupedPoint;
 use crate::node::deadman::DeadmanTexts;
 use crate::node::ensure;
-use crate::order::{DEFAULT_LATENESS, Policy, Stage};
+use crate::order::{DEFAULT_LATENESS, Policy, Role, Stage};
 use crate::plan::Plan;
 use crate::udf::FromAgent;
 
@@ -230,6 +232,8 @@ pub struct Task {
     graph: Graph,
     account: Account,
     pub seen: Seen,
+    /// `None` unless the task scales something.
+    backlog: Option<Box<Backlog>>,
     /// The group of points before `from` has grouped them.
     ungrouped: Group,
     throughput: Throughput,
@@ -271,6 +275,7 @@ impl Task {
             seen: Seen::default(),
             graph: Graph::new(slots, settings.max_result_bytes()),
             account: Account::open(settings.budget.clone()),
+            backlog: plan.kubernetes().next().map(|_| Box::default()),
             ungrouped: Group::none(),
             throughput: Throughput::default(),
             points: 0,
@@ -281,8 +286,16 @@ impl Task {
         })
     }
 
+    /// Sorts the points of a write by time, if the task goes by their times. Points with equal times
+    /// keep their order.
+    pub fn sort_write(&self, points: &mut Arc<[Arc<Point>]>) {
+        if self.graph.has_stages && !points.is_sorted_by_key(|point| point.time) {
+            Arc::make_mut(points).sort_by_key(|point| point.time);
+        }
+    }
+
     /// Runs the points of one write through the task. They must be those that the
-    /// [`crate::Index`] selected for this task. `now` is the wall clock.
+    /// [`crate::Index`] selected for this task, after [`Task::sort_write`]. `now` is the wall clock.
     ///
     /// Returns how many points were processed. That is fewer than given if the time slice ran out.
     pub fn handle_points(&mut self, now: Time, points: &[Arc<Point>], world: &dyn World) -> usize {
@@ -314,9 +327,13 @@ impl Task {
             done += 1;
             self.points += 1;
             self.graph.context.timed = self.points.is_multiple_of(TIMED_EVERY);
+            if let Some(backlog) = &mut self.backlog {
+                self.graph.context.marks.is_backlog = backlog.includes(now, point.time);
+            }
             let point = GroupedPoint { point: point.clone(), group: self.ungrouped.clone() };
             self.graph.point(&point, world);
         }
+        self.graph.context.marks.is_backlog = false;
         self.throughput.count(now, done as u64);
         done
     }
@@ -534,9 +551,17 @@ fn start_stages(
     let roles = plan.stages();
     let count = roles.iter().flatten().flatten().count();
     let max_bytes = settings.budget.limit() / 8 / count.max(1);
-    let start = |role: Option<_>| {
+    let start = |role: Option<Role>| {
         let role = role.filter(|_| lateness.0 > 0)?;
-        Some(Stage::new(Policy { role, lateness, max_ahead, max_bytes, restriction: None }))
+        let always_waits = role.combines && plan.own_lateness().is_some();
+        Some(Stage::new(Policy {
+            role,
+            lateness,
+            always_waits,
+            max_ahead,
+            max_bytes,
+            restriction: None,
+        }))
     };
     roles.into_iter().map(|inputs| inputs.into_iter().map(start).collect()).collect()
 }

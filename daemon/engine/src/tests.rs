@@ -34,6 +34,7 @@ mod shedding;
 mod silence;
 mod silent_inputs;
 mod snapshots;
+mod sources;
 mod split;
 mod trends;
 mod udf;
@@ -269,7 +270,8 @@ impl Bench {
     /// One write of these lines, which arrives at this time.
     fn write_at(&mut self, time: Time, lines: &[String]) {
         self.pass_until(time);
-        let points: Vec<_> = lines.iter().map(|line| point(line)).collect();
+        let mut points = lines.iter().map(|line| point(line)).collect();
+        self.task.sort_write(&mut points);
         self.task.handle_points(self.clock, &points, &self.topics);
         self.drain();
     }

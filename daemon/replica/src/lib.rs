@@ -18,7 +18,6 @@ mod state;
 mod state_search;
 mod timing;
 mod write_log;
-mod writer_backlog;
 
 #[cfg(test)]
 mod tests;

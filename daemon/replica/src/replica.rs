@@ -26,7 +26,6 @@ use crate::state::{State, TaskSpec};
 use crate::state_search::{Ask, Response, Search};
 use crate::timing::{HELD_UP, NO_ANSWER};
 use crate::write_log::Trust;
-use crate::writer_backlog::Backlog;
 use crate::{Instant, WriteLog};
 
 /// How a task stops.
@@ -97,7 +96,6 @@ pub struct Replica {
     /// The progress that the member was last told.
     reported: TaskProgress,
     lag: Lag,
-    backlog: Backlog,
     outputs: VecDeque<Output>,
 }
 
@@ -151,7 +149,6 @@ impl Replica {
             is_unconfirmed: false,
             reported: TaskProgress::READY,
             lag: Lag::default(),
-            backlog: Backlog::default(),
             outputs: VecDeque::new(),
         };
         replica.reported = replica.progress();
@@ -232,7 +229,8 @@ impl Replica {
     }
 
     /// Queues points. Writes must come in the order of the log.
-    pub fn handle_points(&mut self, points: Points) {
+    pub fn handle_points(&mut self, mut points: Points) {
+        self.state.task.sort_write(&mut points.points);
         if let Phase::Behind { search, .. } = &mut self.phase {
             search.note_write(points.write);
         }

@@ -120,8 +120,6 @@ pub struct Observed {
     pub(crate) bursts: Vec<(Duration, usize)>,
     /// When InfluxDB answered the read of a task, and its id.
     pub(crate) reads: Vec<(Duration, Str)>,
-    /// When clocks were set ahead, and by how much.
-    pub(crate) clocks_ahead: BTreeMap<Duration, Duration>,
     /// The times at which tasks were saved.
     pub(crate) saved: Vec<Duration>,
     /// The last time at which a task started with neither a copy nor its previous version.

@@ -13,9 +13,9 @@ async fn dropped_points_and_the_delay_show_in_the_api_on_the_page_and_in_the_met
         let line = |(host, second): &(&str, i64)| format!("m,host={host} v=1 {second}000000000\n");
         member.write(&points.iter().map(line).collect::<String>()).await;
     };
-    write(&[("a", 100), ("b", 100), ("a", 110)]).await;
+    write(&[("a", 7_100), ("b", 7_100), ("a", 7_110)]).await;
     member.shows("/kapacitor/v1/tasks/t/sum", ",2]").await;
-    write(&[("a", 110), ("a", 50), ("a", 120)]).await;
+    write(&[("a", 7_110), ("a", 50), ("a", 7_120)]).await;
 
     member
         .shows("/kapacitor/v1/tasks/t", "m,host=a: its time 1970-01-01T00:00:50Z is older than")

@@ -139,30 +139,7 @@ async fn influxdb_2_can_check_a_replication_with_an_empty_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn old_and_live_points_in_one_write_are_told_apart() {
-    let member = Daemon::start().await;
-    let file = member.path("alerts.log");
-    member.define_log_handler("cpu", "h", &file).await;
-    let script = "stream|from().groupBy('host')|alert().id('{{ .Group }}').topic('cpu')\
-        .crit(lambda: \"value\" > 90)";
-    member.define("t", script).await;
-    let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
-    for (n, hosts) in (0..).zip([["old", "live"], ["live", "old"], ["old", "live"]]) {
-        let time = |host| now + n - if host == "old" { 3600 } else { 10 };
-        let lines = hosts.map(|host| format!("cpu,host={host} value=99 {}", time(host)));
-        let path = "/api/v2/write?bucket=telegraf&precision=s";
-        request(member.http(), "POST", path, &[], lines.join("\n").as_bytes()).await.success();
-    }
-    until("only the live alert is repeated", async || {
-        let mut ids: Vec<_> = alerts_in(&file).into_iter().map(|(id, _)| id).collect();
-        ids.sort();
-        same(&ids.join(" ").as_str(), &"host=live host=live host=live host=old")
-    })
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_backlog_of_hours_sends_only_changes_of_level() {
+async fn age_alone_suppresses_no_event() {
     let member = Daemon::start().await;
     let file = member.path("alerts.log");
     member.define_log_handler("cpu", "h", &file).await;
@@ -173,15 +150,12 @@ async fn a_backlog_of_hours_sends_only_changes_of_level() {
         let path = "/api/v2/write?bucket=telegraf&precision=s";
         request(member.http(), "POST", path, &[], line.as_bytes()).await.success();
     };
-    for minutes_ago in (1..=180).rev() {
-        write(if (60..120).contains(&minutes_ago) { 1 } else { 99 }, minutes_ago).await;
+    for (value, minutes_ago) in [(99, 180), (99, 170), (1, 120), (99, 20), (99, 19), (1, 0)] {
+        write(value, minutes_ago).await;
     }
-    // Live points are repeated again.
-    write(99, 0).await;
-    write(1, 0).await;
-    until("the changes are sent", async || {
+    until("each bad point is sent", async || {
         let levels: Vec<_> = alerts_in(&file).into_iter().map(|(_, level)| level).collect();
-        same(&levels.join(" ").as_str(), &"CRITICAL OK CRITICAL CRITICAL OK")
+        same(&levels.join(" ").as_str(), &"CRITICAL CRITICAL OK CRITICAL CRITICAL OK")
     })
     .await;
     holds_nothing(&member).await;

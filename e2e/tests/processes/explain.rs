@@ -24,7 +24,7 @@ const RULES: &[Case] = &[
     ("field", r#"|alert().crit(lambda: "lod" > 1)"#, HIGH, "error", r#"did you mean "load"?"#),
     ("early", "|window().period(1h).every(1h)|mean('lod') ALERT", HIGH, "no-data", r#"mean "load"?"#),
     ("type", r#"|alert().crit(lambda: "team" > 1).quiet()"#, HIGH, "error", "is a tag"),
-    ("stale", "ALERT", &[(1, 1), (99, 600)], "dropped", "as stale"),
+    ("stale", "ALERT", &[(1, 1), (99, 7_200)], "dropped", "as stale"),
     ("stuck", "ALERT.for(1m)", &[(99, 100), (99, 100)], "dropped", "as repeated"),
     ("retry", "ALERT", &[(1, 1), (1, 1)], "within-limit", "false for v=1"),
     ("hour", "|window().period(1h).every(1h)|mean('v').as('v') ALERT", HIGH, "window-not-full", "line 1"),

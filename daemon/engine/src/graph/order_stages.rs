@@ -21,8 +21,11 @@ pub(crate) struct Marks {
     pub(crate) doubt: Doubt,
     /// The message derives from a window that does not cover its whole period.
     pub(crate) is_partial: bool,
-    /// The message is part of a backlog: it arrived with [`Sending::Late`].
+    /// The message is part of a writer's backlog. Only a task that scales tells.
     pub(crate) is_backlog: bool,
+    /// The message has passed as one that is out of order. It comes again, because its writer's
+    /// clock has turned out to be set back.
+    pub(crate) has_passed_before: bool,
 }
 
 plain_codec!(Marks);
@@ -232,9 +235,7 @@ impl Out<'_> {
     pub(crate) fn report_dropped(&mut self, why: DropReason, name: &Str, tags: &Tags, time: Time) {
         let now = self.now();
         let dropped = self.context.dropped.get_or_insert_default();
-        dropped.count(why);
-        let series = DroppedSeries::new(why, name, tags, time, now);
-        dropped.remember(series.clone());
+        let series = dropped.count(DroppedSeries::new(why, name, tags, time, now));
         if why == DropReason::Refused {
             dropped.note_refused(series);
             return;
@@ -249,9 +250,22 @@ impl Out<'_> {
         }
     }
 
+    /// Like [`Out::report_dropped`], for a point whose loss is intended. It causes no warning and no
+    /// problem.
+    #[cold]
+    pub(crate) fn count_dropped(&mut self, why: DropReason, point: PointView<'_>) {
+        let series = DroppedSeries::new(why, point.name, point.tags, point.time, self.now());
+        self.context.dropped.get_or_insert_default().count(series);
+    }
+
     /// Reports a point whose result was already computed.
     pub(crate) fn report_late(&mut self, point: PointView<'_>) {
         self.report_dropped(DropReason::Late, point.name, point.tags, point.time);
+    }
+
+    /// Reports a point that the node skips, because it has had a newer one.
+    pub(crate) fn report_out_of_order(&mut self, point: PointView<'_>) {
+        self.report_dropped(DropReason::OutOfOrder, point.name, point.tags, point.time);
     }
 
     /// Like [`Out::report_dropped`], for data that is too far ahead of the clock. Such data also
@@ -263,9 +277,16 @@ impl Out<'_> {
     }
 
     pub(crate) fn sending(&self) -> Sending {
-        match self.context.sending {
-            Sending::All if self.context.marks.is_backlog => Sending::Late,
-            sending => sending,
-        }
+        self.context.sending
+    }
+
+    /// See [`Marks::is_backlog`].
+    pub(crate) fn is_backlog(&self) -> bool {
+        self.context.marks.is_backlog
+    }
+
+    /// See [`Marks::has_passed_before`].
+    pub(crate) fn has_passed_before(&self) -> bool {
+        self.context.marks.has_passed_before
     }
 }

@@ -120,7 +120,7 @@ impl Transform for EvalNode {
 
     fn apply(&mut self, states: &mut Self::State, point: PointView<'_>, out: &mut Out<'_>) -> Step {
         if self.steps.iter().any(|step| step.expression.skips(out)) {
-            out.report_late(point);
+            out.report_out_of_order(point);
             return Step::Drop;
         }
         if states.is_empty() {

@@ -22,6 +22,7 @@ use crate::message::GroupedPoint;
 use crate::plan::Ordering;
 use crate::snapshot::codec::codec;
 use crate::snapshot::saves;
+use crate::task::DropReason;
 
 /// The resources that can be scaled, as named in the Kubernetes API.
 const KINDS: [&str; 4] = ["deployments", "replicasets", "statefulsets", "replicationcontrollers"];
@@ -306,10 +307,15 @@ impl RunningNode for K8sAutoscaleNode {
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         // A partial window shows only a fraction of the load, and an old point shows a past load.
         // Neither may scale the resource.
-        if !out.is_partial() && out.sending() == Sending::All {
-            self.state.queue.push_back(point.clone());
-            self.run_queue(out);
+        if out.is_partial() || out.sending() == Sending::Nothing {
+            return;
         }
+        if out.is_backlog() || out.sending() == Sending::Changes {
+            out.count_dropped(DropReason::Past, point.view());
+            return;
+        }
+        self.state.queue.push_back(point.clone());
+        self.run_queue(out);
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {

@@ -88,7 +88,7 @@ impl<T: Transform> RunningNode for TransformNode<T> {
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         if self.transform.skips_late_points() && out.timing().is_late() {
-            out.report_late(point.view());
+            out.report_out_of_order(point.view());
             return;
         }
         let state = self.groups.entry(&point.group, T::State::default);

@@ -236,6 +236,9 @@ impl<H: Held> TimeWindow<H> {
                     out.report_late(point);
                 }
                 Some(point) if out.timing() != Timing::InOrder => {
+                    if window.every.0 > 0 && time < next.minus(window.every) {
+                        out.report_late(point);
+                    }
                     self.late.entry(group, Vec::new).push(point.to_batch_point());
                 }
                 _ => add(points),

@@ -121,6 +121,12 @@ impl Cadence {
         self.is_even.map(|is_even| is_even && self.doubt <= TOLERATED_DOUBT)
     }
 
+    /// True if none of the recent steps was erratic.
+    #[inline]
+    pub(super) fn is_undoubted(&self) -> bool {
+        self.doubt == 0
+    }
+
     /// The usual step, to the millisecond.
     pub(super) fn usual_step(&self) -> Duration {
         Duration::from_millis((self.step / 1e6).round() as i64)

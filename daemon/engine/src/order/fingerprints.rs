@@ -1,6 +1,7 @@
 //! The fingerprints of a series' recent points, by which its repeats are recognised.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use model::{Duration, Time};
 use smallvec::SmallVec;
@@ -8,8 +9,20 @@ use smallvec::SmallVec;
 use super::Stamp;
 use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder};
 
-/// The most points of a series that each of the two lists remembers.
-const MAX_POINTS: usize = 1 << 16;
+/// The most points that each of the two lists holds, even in a flood. Otherwise their series trims
+/// them earlier.
+pub(super) const MAX_POINTS: usize = 1 << 18;
+
+/// No point is kept for this long, so ticks are never compared across their wrap.
+const MAX_AGE: Duration = Duration::from_secs(24 * 3_600);
+
+/// The times of a list, oldest first.
+pub(super) trait Times:
+    DoubleEndedIterator<Item = Time> + ExactSizeIterator + Clone
+{
+}
+
+impl<T: DoubleEndedIterator<Item = Time> + ExactSizeIterator + Clone> Times for T {}
 
 /// The points that were the newest of their series when they came, oldest first.
 ///
@@ -19,34 +32,61 @@ const MAX_POINTS: usize = 1 << 16;
 pub(super) struct InOrder(SmallVec<[(u32, u32); 4]>);
 
 /// A tick is about a millisecond.
+const TICK_BITS: u32 = 20;
+
 fn ticks(nanoseconds: i64) -> u32 {
-    (nanoseconds >> 20) as u32
+    (nanoseconds >> TICK_BITS) as u32
 }
 
 fn shorten(stamp: Stamp) -> (u32, u32) {
     (ticks(stamp.time.0), stamp.fingerprint as u32)
 }
 
+/// All methods need the `newest` time of the series, because ticks only tell an age.
 impl InOrder {
-    /// Adds a point that is newer than `newest`, the time of the last one.
+    /// Adds a point that is newer than all others.
     #[inline]
-    pub(super) fn push(&mut self, stamp: Stamp, newest: Time, lateness: Duration) {
-        if stamp.time.since(newest) > lateness {
-            self.0.clear();
-        } else if self.0.len() == self.0.capacity() {
-            self.make_room(stamp.time, lateness);
-        }
+    pub(super) fn push(&mut self, stamp: Stamp) {
         self.0.push(shorten(stamp));
     }
 
-    #[inline(never)]
-    fn make_room(&mut self, newest: Time, lateness: Duration) {
-        let expired = self.count_before(newest.minus(lateness), newest);
-        self.0.drain(..expired.max(self.0.len().saturating_sub(MAX_POINTS)));
+    #[inline]
+    pub(super) fn is_full(&self) -> bool {
+        self.0.len() == self.0.capacity()
+    }
+
+    #[inline]
+    pub(super) fn is_inline(&self) -> bool {
+        !self.0.spilled()
+    }
+
+    /// Leaves as much room as there are points. Without it, each point would move the whole list.
+    pub(super) fn make_room(&mut self) {
         if self.0.spilled() {
-            // Without spare room, each point would move the whole list.
+            self.0.drain(..self.0.len().saturating_sub(MAX_POINTS));
             self.0.grow(2 * self.0.len());
         }
+    }
+
+    pub(super) fn remove(&mut self, times: Range<Time>, newest: Time) {
+        if !times.is_empty() {
+            self.0.drain(
+                self.count_before(times.start, newest)..self.count_before(times.end, newest),
+            );
+        }
+    }
+
+    pub(super) fn forget_before(&mut self, oldest: Time, newest: Time) {
+        self.0.drain(..self.count_before(oldest, newest));
+        if self.0.len() <= self.0.inline_size() {
+            self.0.shrink_to_fit();
+        }
+    }
+
+    /// The times of the points, to a tick.
+    pub(super) fn times(&self, newest: Time) -> impl Times {
+        let age = move |tick: u32| i64::from(ticks(newest.0).wrapping_sub(tick)) << TICK_BITS;
+        self.0.iter().map(move |(tick, _)| newest.minus(Duration(age(*tick))))
     }
 
     pub(super) fn contains(&self, stamp: Stamp, newest: Time) -> bool {
@@ -57,6 +97,9 @@ impl InOrder {
     }
 
     fn count_before(&self, time: Time, newest: Time) -> usize {
+        if newest.since(time) > MAX_AGE {
+            return 0;
+        }
         let age = |tick: u32| ticks(newest.0).wrapping_sub(tick);
         self.0.partition_point(|(tick, _)| age(*tick) > age(ticks(time.0)))
     }
@@ -94,6 +137,18 @@ impl OutOfOrder {
         while self.0.first().is_some_and(|(time, _)| *time < oldest) {
             self.0.pop_first();
         }
+    }
+
+    /// Removes the points within `times` that are `is_removed`.
+    pub(super) fn remove(&mut self, times: Range<Time>, is_removed: impl Fn(Time) -> bool) {
+        if !times.is_empty() {
+            let range = (times.start, 0)..(times.end, 0);
+            self.0.extract_if(range, |(time, _)| is_removed(*time)).for_each(drop);
+        }
+    }
+
+    pub(super) fn times(&self) -> impl Times {
+        self.0.iter().map(|(time, _)| *time)
     }
 
     pub(super) fn is_empty(&self) -> bool {

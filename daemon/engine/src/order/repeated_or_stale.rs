@@ -1,40 +1,65 @@
 //! The points that a series has had: finds its repeats and stale points, and a clock that was set
 //! back.
+//!
+//! Within the lateness, a series knows each point by its fingerprint. Beyond that, it remembers
+//! evenly spaced points only as [`Run`]s of times, so a steady series takes no memory on the heap.
+
+use std::collections::VecDeque;
 
 use model::{Duration, Time};
 
-use super::cadence::Cadence;
-use super::fingerprints::{InOrder, OutOfOrder};
+use super::cadence::{Cadence, NEVER};
+use super::fingerprints::{InOrder, MAX_POINTS, OutOfOrder, Times};
+use super::run::Run;
 use super::timeline::Verdict;
-use super::{DEFAULT_LATENESS, Held, Policy, Stamp, Timing};
+use super::{DEFAULT_LATENESS, Held, MAX_LATENESS, Policy, Stamp, Timing};
 use crate::snapshot::codec::codec;
+
+/// How far back a series remembers its points.
+const MEMORY: Duration = MAX_LATENESS;
+
+/// A list with more than [`FEW`] entries goes back only this far, or by the lateness. Otherwise a
+/// fleet with jitter would take several times the memory.
+const SHORT_MEMORY: Duration = Duration::from_secs(600);
+const FEW: usize = 64;
+
+/// A series forgets old points whenever its time changes in a higher bit than this, which is every
+/// 34 s. All members thus do it at the same points.
+const FORGET_BIT: u32 = 35;
 
 /// A [`Lag`] must last for one step of its series before it counts, but a step counts for at most
 /// this long.
 const MAX_STEP: Duration = Duration::from_secs(600);
 
-/// The most stale points that a series keeps in case it begins anew with them.
+/// The most old points that a series keeps in case it begins anew with them.
 const MAX_KEPT: usize = 128;
 
 #[derive(Clone, Default)]
 pub(super) struct Series {
     pub(super) cadence: Cadence,
-    recent: InOrder,
-    /// `None` while all recent points were in order.
+    in_order: InOrder,
+    /// The run that ends at the newest point.
+    run: Run,
+    /// `None` while all remembered points came in order and in one run.
     disorder: Option<Box<Disorder>>,
 }
 
-codec!(Series { cadence, recent, disorder });
+codec!(Series { cadence, in_order, run, disorder });
 
 #[derive(Clone, Default)]
 struct Disorder {
-    recent: OutOfOrder,
+    out_of_order: OutOfOrder,
+    /// The earlier runs with their last times, oldest first.
+    runs: VecDeque<(Time, Run)>,
+    /// Points before this time were forgotten early, because there were too many.
+    horizon: Option<Time>,
     lag: Option<Lag>,
 }
 
-codec!(Disorder { recent, lag });
+codec!(Disorder { out_of_order, runs, horizon, lag });
 
-/// A run of stale points that keep pace with the clock, without any other point in between.
+/// Points that are older than the newest by more than the lateness, and keep pace with the clock,
+/// without any other point in between.
 #[derive(Clone)]
 pub(crate) struct Lag {
     /// The wall-clock time and the event time of its first point.
@@ -46,11 +71,11 @@ pub(crate) struct Lag {
 codec!(Lag { arrived, time, kept });
 
 impl Lag {
-    /// Adds a stale point to the run, or begins another run. Removes and returns the run once it
-    /// has lasted for twice the lateness, and for the `step` after which a live point would have
-    /// ended it.
+    /// Adds an old point to the lag, or begins another lag. Removes and returns the lag once it has
+    /// lasted for twice the lateness, and for the `step` after which a live point would have ended
+    /// it.
     pub(crate) fn extend(
-        run: &mut Option<Self>,
+        lag: &mut Option<Self>,
         now: Time,
         time: Time,
         lateness: Duration,
@@ -58,15 +83,15 @@ impl Lag {
     ) -> Option<Self> {
         let lateness = lateness.max(DEFAULT_LATENESS);
         let lasting = Duration(2 * lateness.0).max(step.min(MAX_STEP));
-        run.take_if(|lag| {
+        lag.take_if(|lag| {
             let expected = lag.time.plus(now.since(lag.arrived));
             time.since(expected).0.saturating_abs() >= lateness.0
         });
-        run.get_or_insert(Self { arrived: now, time, kept: Vec::new() });
-        run.take_if(|lag| now.since(lag.arrived) >= lasting)
+        lag.get_or_insert(Self { arrived: now, time, kept: Vec::new() });
+        lag.take_if(|lag| now.since(lag.arrived) >= lasting)
     }
 
-    /// How far the writer's clock was set back, given the cadence of its points `before` the run.
+    /// How far the writer's clock was set back, given the cadence of its points `before` the lag.
     pub(super) fn step_back(&self, before: &Cadence) -> Duration {
         before.newest.plus(before.usual_step()).since(self.time)
     }
@@ -74,51 +99,80 @@ impl Lag {
 
 impl Series {
     /// Ends a lag as soon as a newer point arrives, however long that point then waits.
+    #[inline]
     pub(super) fn note_arrival(&mut self, time: Time) {
-        if let Some(disorder) = &mut self.disorder
-            && time > self.cadence.newest
-        {
+        if time > self.cadence.newest {
+            self.end_lag();
+        }
+    }
+
+    #[inline]
+    pub(super) fn end_lag(&mut self) {
+        if let Some(disorder) = &mut self.disorder {
             disorder.lag = None;
         }
     }
 
-    /// Admits a point that is newer than all others, unless there is disorder to tidy up.
+    /// Admits a point that is newer than all others, and has not waited.
     #[inline]
-    pub(super) fn admit_newer(&mut self, stamp: Stamp, policy: &Policy) -> bool {
-        let is_orderly = self.disorder.is_none();
-        if is_orderly {
-            self.advance(stamp, policy);
-        }
-        is_orderly
+    pub(super) fn admit_newer(&mut self, stamp: Stamp, policy: &Policy) {
+        self.note_arrival(stamp.time);
+        self.advance(stamp, policy);
     }
 
     #[inline]
     fn advance(&mut self, stamp: Stamp, policy: &Policy) {
-        if policy.role.is_first {
-            self.recent.push(stamp, self.cadence.newest, policy.lateness);
-        }
+        let previous = self.cadence.newest;
         self.cadence.advance(stamp.time);
+        if !policy.role.is_first {
+            return;
+        }
+
+        // A log with coarse timestamps has even steps, too, but its times do not identify its lines.
+        let step = stamp.time.since(previous);
+        if !(self.cadence.is_undoubted() && self.run.extend(step)) {
+            self.end_run(previous, policy.lateness);
+            self.run = Run::begin(step);
+        }
+        if step > MEMORY {
+            self.in_order = InOrder::default();
+        } else if self.in_order.is_full() {
+            self.make_room(policy.lateness);
+        }
+        self.in_order.push(stamp);
+
+        let has_lists = !self.in_order.is_inline() || self.disorder.is_some();
+        if has_lists && (previous.0 ^ stamp.time.0) >> FORGET_BIT != 0 {
+            self.forget_old(policy.lateness);
+        }
     }
 
     pub(super) fn admit(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> Verdict {
-        if stamp.time <= self.cadence.newest {
-            return self.admit_older(now, stamp, policy);
-        }
-        self.advance(stamp, policy);
-        if let Some(disorder) = &mut self.disorder {
-            disorder.recent.forget_before(stamp.time.minus(policy.lateness));
-            self.disorder.take_if(|disorder| disorder.recent.is_empty() && disorder.lag.is_none());
-        }
-        Verdict::Pass(Timing::InOrder)
-    }
-
-    fn admit_older(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> Verdict {
         let newest = self.cadence.newest;
-        if newest.since(stamp.time) > policy.lateness {
-            return self.admit_stale(now, stamp.time, policy);
+        if stamp.time > newest {
+            self.advance(stamp, policy);
+            return Verdict::Pass(Timing::InOrder);
         }
-        if policy.role.is_first && !self.remember(stamp) {
-            return Verdict::Repeat;
+
+        let is_old = self.is_old(stamp.time, policy);
+        if is_old {
+            let step = self.cadence.usual_step();
+            let lag = &mut self.disorder.get_or_insert_default().lag;
+            if let Some(lag) = Lag::extend(lag, now, stamp.time, policy.lateness, step) {
+                let before = std::mem::take(self).cadence;
+                return Verdict::Restart { rewind: Some(lag.step_back(&before)), kept: lag.kept };
+            }
+            if policy.role.keeps_stale {
+                return Verdict::Pass(Timing::Backfill);
+            }
+        }
+        if policy.role.is_first {
+            if is_old && stamp.time < self.horizon() {
+                return Verdict::Stale;
+            }
+            if (is_old && self.has_in_run(stamp.time)) || !self.remember(stamp) {
+                return Verdict::Repeat;
+            }
         }
         if stamp.time < newest {
             return Verdict::Pass(Timing::LateInSeries);
@@ -127,23 +181,75 @@ impl Series {
         Verdict::Pass(Timing::InOrder)
     }
 
-    /// Returns false if the point is a repeat.
-    fn remember(&mut self, stamp: Stamp) -> bool {
-        !self.recent.contains(stamp, self.cadence.newest)
-            && self.disorder.get_or_insert_default().recent.insert(stamp)
+    fn is_old(&self, time: Time, policy: &Policy) -> bool {
+        self.cadence.newest.since(time) > policy.lateness
     }
 
-    fn admit_stale(&mut self, now: Time, time: Time, policy: &Policy) -> Verdict {
-        let run = &mut self.disorder.get_or_insert_default().lag;
-        if let Some(lag) = Lag::extend(run, now, time, policy.lateness, self.cadence.usual_step()) {
-            let before = std::mem::take(self).cadence;
-            Verdict::Restart { rewind: Some(lag.step_back(&before)), kept: lag.kept }
-        } else if policy.role.keeps_stale {
-            Verdict::Pass(Timing::Backfill)
-        } else if policy.role.is_first {
-            Verdict::Stale
-        } else {
-            Verdict::Pass(Timing::LateInSeries)
+    /// The time from which the series knows all of its points.
+    fn horizon(&self) -> Time {
+        let early = self.disorder.as_ref().and_then(|disorder| disorder.horizon);
+        self.cadence.newest.minus(MEMORY).max(early.unwrap_or(NEVER))
+    }
+
+    fn has_in_run(&self, time: Time) -> bool {
+        let earlier = self.disorder.as_ref().and_then(|disorder| {
+            disorder.runs.get(disorder.runs.partition_point(|(last, _)| *last < time))
+        });
+        self.run.contains(self.cadence.newest, time)
+            || earlier.is_some_and(|(last, run)| run.contains(*last, time))
+    }
+
+    /// Records a point that is not the newest. Returns false if its fingerprint is known.
+    fn remember(&mut self, stamp: Stamp) -> bool {
+        !self.in_order.contains(stamp, self.cadence.newest)
+            && self.disorder.get_or_insert_default().out_of_order.insert(stamp)
+    }
+
+    #[inline(never)]
+    fn end_run(&mut self, last: Time, lateness: Duration) {
+        if self.run.first(last).is_some() {
+            self.drop_fingerprints_of_run(last, lateness);
+            self.disorder.get_or_insert_default().runs.push_back((last, self.run));
+        }
+    }
+
+    #[inline(never)]
+    fn make_room(&mut self, lateness: Duration) {
+        self.drop_fingerprints_of_run(self.cadence.newest, lateness);
+        self.in_order.make_room();
+    }
+
+    /// Drops the fingerprints that the run, which ends at `last`, makes unnecessary.
+    fn drop_fingerprints_of_run(&mut self, last: Time, lateness: Duration) {
+        let Some(first) = self.run.first(last) else { return };
+        let times = first..last.minus(lateness);
+        self.in_order.remove(times.clone(), last);
+        if let Some(disorder) = &mut self.disorder {
+            disorder.out_of_order.remove(times, |time| self.run.contains(last, time));
+        }
+    }
+
+    #[cold]
+    fn forget_old(&mut self, lateness: Duration) {
+        let newest = self.cadence.newest;
+        self.drop_fingerprints_of_run(newest, lateness);
+
+        let recent = newest.minus(SHORT_MEMORY.max(lateness));
+        let mut horizon = self.horizon().max(first_to_keep(self.in_order.times(newest), recent));
+        if let Some(disorder) = &self.disorder {
+            let runs = disorder.runs.iter().map(|(last, _)| *last);
+            horizon = horizon.max(first_to_keep(runs, recent));
+            horizon = horizon.max(first_to_keep(disorder.out_of_order.times(), recent));
+        }
+
+        self.in_order.forget_before(horizon, newest);
+        let early = (horizon > newest.minus(MEMORY)).then_some(horizon);
+        if early.is_some() || self.disorder.is_some() {
+            let disorder = self.disorder.get_or_insert_default();
+            disorder.horizon = early;
+            disorder.out_of_order.forget_before(horizon);
+            disorder.runs.drain(..disorder.runs.partition_point(|(last, _)| *last < horizon));
+            self.disorder.take_if(|disorder| disorder.is_empty());
         }
     }
 
@@ -151,16 +257,34 @@ impl Series {
         self.disorder.is_some()
     }
 
-    /// The stale points that the series has kept.
+    /// The points that the series has kept.
     pub(super) fn into_kept(self) -> Vec<Held> {
         self.disorder.and_then(|disorder| disorder.lag).map(|lag| lag.kept).unwrap_or_default()
     }
 
-    /// Keeps a point for which [`Series::admit`] has just returned [`Verdict::Stale`].
-    pub(super) fn keep_stale(&mut self, held: Held) {
-        let lag = self.disorder.as_mut().and_then(|disorder| disorder.lag.as_mut());
-        if let Some(lag) = lag.filter(|lag| lag.kept.len() < MAX_KEPT) {
-            lag.kept.push(held);
-        }
+    /// The place for a point that was just admitted, if the series may begin anew with it.
+    pub(super) fn room_to_keep(&mut self, time: Time, policy: &Policy) -> Option<&mut Vec<Held>> {
+        let is_wanted =
+            policy.role.is_first && !policy.role.keeps_stale && self.is_old(time, policy);
+        let kept = &mut self.disorder.as_mut()?.lag.as_mut()?.kept;
+        (is_wanted && kept.len() < MAX_KEPT).then_some(kept)
     }
+}
+
+impl Disorder {
+    fn is_empty(&self) -> bool {
+        let Self { out_of_order, runs, horizon, lag } = self;
+        out_of_order.is_empty() && runs.is_empty() && horizon.is_none() && lag.is_none()
+    }
+}
+
+/// The time before which a list must lose its entries, or [`NEVER`] if it can keep all. It keeps
+/// those that are `recent` unless they are very many, and a few in any case.
+fn first_to_keep(mut times: impl Times, recent: Time) -> Time {
+    let oldest_of = |count: usize| {
+        let beyond = times.len() > count;
+        beyond.then(|| times.clone().nth_back(count - 1)).flatten().unwrap_or(NEVER)
+    };
+    let first = oldest_of(FEW).min(recent).max(oldest_of(MAX_POINTS / 2));
+    if times.next().is_some_and(|oldest| oldest < first) { first } else { NEVER }
 }

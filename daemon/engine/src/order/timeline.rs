@@ -65,13 +65,13 @@ pub(super) struct Several {
     /// The newest time that was not in the future. A fast clock must not make the others late.
     present: Time,
     is_concurrent: bool,
-    /// False until the first stale point, so that no lag has to be looked for.
-    had_stale: bool,
+    /// False until the first point that is older than the lateness, so that no lag has to be looked for.
+    had_old: bool,
     /// Set while all points of the group are far older than its newest.
     lag: Option<Lag>,
 }
 
-codec!(Several { series, until_sweep, cadence, leader, present, is_concurrent, had_stale, lag });
+codec!(Several { series, until_sweep, cadence, leader, present, is_concurrent, had_old, lag });
 
 impl Timeline {
     pub(super) fn new(key: SeriesKey) -> Self {
@@ -83,9 +83,11 @@ impl Timeline {
     pub(super) fn admit_next(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> bool {
         match self {
             Self::One(key, series) => {
-                *key == stamp.series
-                    && series.cadence.is_in_step(stamp.time)
-                    && series.admit_newer(stamp, policy)
+                let is_next = *key == stamp.series && series.cadence.is_in_step(stamp.time);
+                if is_next {
+                    series.admit_newer(stamp, policy);
+                }
+                is_next
             }
             Self::Several(several) => several.admit_next(now, stamp, policy),
         }
@@ -135,7 +137,7 @@ impl Timeline {
     pub(super) fn note_arrival(&mut self, stamp: Stamp, policy: &Policy) {
         match self {
             Self::One(_, series) => series.note_arrival(stamp.time),
-            Self::Several(several) if several.had_stale => several.note_arrival(stamp, policy),
+            Self::Several(several) if several.had_old => several.note_arrival(stamp, policy),
             Self::Several(_) => {}
         }
     }
@@ -183,6 +185,18 @@ impl Timeline {
         }
     }
 
+    /// The wall-clock time until which a message of this time waits because the script has a
+    /// lateness, or `None` if that has passed.
+    pub(super) fn requested_deadline(
+        &self,
+        now: Time,
+        time: Time,
+        policy: &Policy,
+    ) -> Option<Time> {
+        let due = time.min(now).plus(policy.lateness);
+        (policy.always_waits && time > self.newest() && due > now).then_some(due)
+    }
+
     /// The wall-clock time until which a point waits at most, or `None` if it need not wait.
     /// `last` is about the points that its lane already holds.
     pub(super) fn deadline(
@@ -215,13 +229,13 @@ impl Timeline {
         }
     }
 
-    /// See [`Series::keep_stale`].
-    pub(super) fn keep_stale(&mut self, held: Held) {
+    /// See [`Series::room_to_keep`].
+    pub(super) fn room_to_keep(&mut self, stamp: Stamp, policy: &Policy) -> Option<&mut Vec<Held>> {
         let series = match self {
             Self::One(_, series) => series,
-            Self::Several(several) => several.series.entry(held.stamp.series).or_default(),
+            Self::Several(several) => several.series.get_mut(&stamp.series)?,
         };
-        series.keep_stale(held);
+        series.room_to_keep(stamp.time, policy)
     }
 }
 
@@ -244,7 +258,7 @@ impl Several {
     #[cold]
     fn new(key: SeriesKey, first: Series, now: Time) -> Self {
         let cadence = first.cadence;
-        let had_stale = first.has_disorder();
+        let had_old = first.has_disorder();
         Self {
             series: [(key, first)].into_iter().collect(),
             until_sweep: MIN_NEW_SERIES,
@@ -252,36 +266,36 @@ impl Several {
             leader: key,
             present: cadence.newest.min(now),
             is_concurrent: false,
-            had_stale,
+            had_old,
             lag: None,
         }
     }
 
     #[inline]
     fn admit_next(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> bool {
-        let is_admitted = !self.is_concurrent
+        let is_next = !self.is_concurrent
             && self.lag.is_none()
             && stamp.time <= now
-            && self.cadence.is_in_step(stamp.time)
-            && self
-                .series
-                .get_mut(&stamp.series)
-                .is_some_and(|series| series.admit_newer(stamp, policy));
-        if is_admitted {
-            self.cadence.advance(stamp.time);
-            self.leader = stamp.series;
-            self.present = stamp.time;
-        }
-        is_admitted
+            && self.cadence.is_in_step(stamp.time);
+        let Some(series) = self.series.get_mut(&stamp.series).filter(|_| is_next) else {
+            return false;
+        };
+        series.admit_newer(stamp, policy);
+        self.cadence.advance(stamp.time);
+        self.leader = stamp.series;
+        self.present = stamp.time;
+        true
     }
 
-    fn is_stale(&self, time: Time, policy: &Policy) -> bool {
+    fn is_old(&self, time: Time, policy: &Policy) -> bool {
         self.cadence.newest.since(time) > policy.lateness
     }
 
     fn note_arrival(&mut self, stamp: Stamp, policy: &Policy) {
-        if !self.is_stale(stamp.time, policy) {
-            self.lag = None;
+        let has_ended_lag = !self.is_old(stamp.time, policy) && self.lag.take().is_some();
+        if has_ended_lag && !self.is_concurrent {
+            // Series that take turns share a clock, so a live point shows that it is right for all.
+            self.series.values_mut().for_each(Series::end_lag);
         }
         if let Some(series) = self.series.get_mut(&stamp.series) {
             series.note_arrival(stamp.time);
@@ -295,9 +309,9 @@ impl Several {
     }
 
     fn admit(&mut self, now: Time, stamp: Stamp, policy: &Policy) -> Verdict {
-        let is_stale = self.is_stale(stamp.time, policy);
-        self.had_stale |= is_stale;
-        if is_stale
+        let is_old = self.is_old(stamp.time, policy);
+        self.had_old |= is_old;
+        if is_old
             && let Some(lag) = Lag::extend(
                 &mut self.lag,
                 now,
@@ -314,7 +328,11 @@ impl Several {
         };
         let timing = match verdict {
             Verdict::Pass(timing) => timing,
-            Verdict::Restart { kept, .. } => return Verdict::Restart { rewind: None, kept },
+            Verdict::Restart { mut kept, .. } => {
+                // Without a rewind, nodes still have the points that have passed.
+                kept.retain(|held| !held.marks.has_passed_before);
+                return Verdict::Restart { rewind: None, kept };
+            }
             dropped => return dropped,
         };
         if stamp.time > self.cadence.newest {
@@ -324,7 +342,7 @@ impl Several {
             self.is_concurrent |= policy.role.combines && self.cadence.is_regular() == Some(false);
         } else if stamp.series != self.leader {
             // An import says little about the live points, but it is safer to wait.
-            self.is_concurrent |= policy.role.combines || !is_stale;
+            self.is_concurrent |= policy.role.combines || !is_old;
         } else if stamp.time == self.cadence.newest {
             self.cadence.note_tie();
         }
@@ -333,7 +351,7 @@ impl Several {
             self.present = self.present.max(stamp.time);
         }
         Verdict::Pass(match timing {
-            _ if is_stale && policy.role.keeps_stale => Timing::Backfill,
+            _ if is_old && policy.role.keeps_stale => Timing::Backfill,
             Timing::InOrder if stamp.time < self.present => Timing::LateInGroup,
             _ => timing,
         })

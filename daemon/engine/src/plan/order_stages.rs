@@ -53,6 +53,11 @@ impl Plan {
         stream.map_or(Duration(0), |stream| stream.lateness.unwrap_or(settings.lateness))
     }
 
+    /// The lateness that the script sets.
+    pub(crate) fn own_lateness(&self) -> Option<Duration> {
+        self.nodes.first()?.get::<Stream>()?.lateness
+    }
+
     /// For each node and each of its inputs: the role of the stage there, if there is one.
     pub(crate) fn stages(&self) -> Vec<Vec<Option<Role>>> {
         let mut orders: Vec<Order> = Vec::with_capacity(self.nodes.len());

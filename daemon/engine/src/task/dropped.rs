@@ -6,6 +6,7 @@ use std::fmt;
 use model::{Duration, Str, Tags, Time};
 
 use super::Task;
+use crate::order::MAX_LATENESS;
 
 /// The number of series that a task names.
 const MAX_NAMED: usize = 5;
@@ -26,19 +27,30 @@ const NAMED_FOR: Duration = Duration::from_secs(600);
 pub enum DropReason {
     /// An earlier write had the same point.
     Repeated,
-    /// The point is older than the newest one of its series by more than the lateness.
+    /// The point is older than all that its series remembers, so it may be a copy or an import.
     Stale,
-    /// The result that the point belongs to was already computed.
+    /// A result that the point belongs to was already computed.
     Late,
+    /// The node has had a newer point, and cannot go back.
+    OutOfOrder,
     /// The point is too far ahead of the clock.
     Ahead,
+    /// The point was read after a gap, so its event is not repeated; or it is too old to scale by.
+    Past,
     /// The point's group or series is new, and memory is short.
     Refused,
 }
 
 impl DropReason {
-    pub const ALL: [Self; 5] =
-        [Self::Repeated, Self::Stale, Self::Late, Self::Ahead, Self::Refused];
+    pub const ALL: [Self; 7] = [
+        Self::Repeated,
+        Self::Stale,
+        Self::Late,
+        Self::OutOfOrder,
+        Self::Ahead,
+        Self::Past,
+        Self::Refused,
+    ];
 
     /// Its name in the API and in metrics.
     pub fn name(self) -> &'static str {
@@ -46,7 +58,9 @@ impl DropReason {
             Self::Repeated => "repeated",
             Self::Stale => "stale",
             Self::Late => "late",
+            Self::OutOfOrder => "out-of-order",
             Self::Ahead => "ahead",
+            Self::Past => "past",
             Self::Refused => "refused",
         }
     }
@@ -61,11 +75,17 @@ pub struct DroppedSeries {
     pub time: Time,
     /// The wall-clock time at which the point was left out.
     pub at: Time,
+    /// The lateness with which the task would have waited for this point and for the recent ones
+    /// like it. `None` if no lateness is that long.
+    needed_lateness: Option<Duration>,
 }
 
 impl DroppedSeries {
     pub fn new(reason: DropReason, name: &Str, tags: &Tags, time: Time, at: Time) -> Self {
-        Self { reason, name: name.clone(), tags: tags.clone(), time, at }
+        let minutes = (at.since(time).0 / MINUTE.0).max(0) + 1;
+        let needed_lateness = Some(Duration(minutes.saturating_mul(MINUTE.0)))
+            .filter(|needed| *needed <= MAX_LATENESS);
+        Self { reason, name: name.clone(), tags: tags.clone(), time, at, needed_lateness }
     }
 
     /// How far the point was ahead of the clock. Negative if it was behind.
@@ -73,22 +93,39 @@ impl DroppedSeries {
         self.time.since(self.at)
     }
 
-    /// Names the series, and says why its point was dropped.
+    /// Names the series, says why its point was dropped, and gives the [`Self::remedy`].
     pub fn explain(&self) -> String {
         let distance = self.ahead().0.saturating_abs() / 1_000_000_000;
         let distance = Duration::from_secs(distance).to_go_string();
         let why = match self.reason {
-            DropReason::Repeated => "came before with the same fields".to_owned(),
-            DropReason::Stale => "is older than the newest point of that series by more than the \
-                                  lateness. Write a newer time, or raise stream.lateness()"
-                .to_owned(),
-            DropReason::Late => "belongs to a result that was already computed. Write a newer \
-                                 time, or raise stream.lateness()"
-                .to_owned(),
-            DropReason::Ahead => format!("is {distance} ahead of this member's clock"),
+            DropReason::Repeated => "came before",
+            DropReason::Stale => "is older than all points that the task remembers of that series",
+            DropReason::Late => "belongs to a result that was already computed",
+            DropReason::OutOfOrder => {
+                "came after a newer one, so it lowers no level, and for, rate and differences skip it"
+            }
+            DropReason::Ahead => &format!("is {distance} ahead of this member's clock"),
+            DropReason::Past => {
+                "came in a gap or a backlog. A gap repeats no event, and neither scales anything"
+            }
             DropReason::Refused => return format!("{self}: there was no memory for a new series"),
         };
-        format!("{self}: its time {} {why}", self.time)
+        let remedy = self.remedy().map(|remedy| format!(". To count such points, {remedy}"));
+        format!("{self}: its time {} {why}{}", self.time, remedy.unwrap_or_default())
+    }
+
+    /// The change of the script with which points like this one count, if there is one.
+    pub fn remedy(&self) -> Option<String> {
+        match (self.reason, self.needed_lateness) {
+            (DropReason::Stale | DropReason::Late, Some(lateness)) => {
+                Some(format!("write stream.lateness({}m)", lateness.0 / MINUTE.0))
+            }
+            (DropReason::Late, None) => Some("use a batch task with an offset".to_owned()),
+            (DropReason::Stale | DropReason::OutOfOrder, _) => {
+                Some("write stream.lateness(0s), which takes them as they come".to_owned())
+            }
+            _ => None,
+        }
     }
 
     fn is_recent(&self, now: Time) -> bool {
@@ -124,7 +161,12 @@ impl Streak {
     }
 
     fn is_lasting(&self) -> bool {
-        self.minutes >= LASTING_MINUTES || self.last.reason == DropReason::Ahead
+        match self.last.reason {
+            DropReason::Ahead => true,
+            // The series advances, so these are most likely copies that its source sends again.
+            DropReason::Stale => false,
+            _ => self.minutes >= LASTING_MINUTES,
+        }
     }
 }
 
@@ -141,15 +183,22 @@ pub struct Dropped {
 }
 
 impl Dropped {
-    pub(crate) fn count(&mut self, reason: DropReason) {
-        self.counts[reason as usize] += 1;
-    }
-
-    pub(crate) fn remember(&mut self, series: DroppedSeries) {
+    /// Counts and remembers a point. Returns it with the lateness that the recent ones need, too.
+    pub(crate) fn count(&mut self, mut series: DroppedSeries) -> DroppedSeries {
+        self.counts[series.reason as usize] += 1;
+        let is_alike = |last: &&DroppedSeries| {
+            last.reason == series.reason && series.at.since(last.at) < MAX_LATENESS
+        };
+        if series.needed_lateness.is_some()
+            && let Some(last) = self.last.as_ref().filter(is_alike)
+        {
+            series.needed_lateness = series.needed_lateness.max(last.needed_lateness);
+        }
         if self.recent.len() == MAX_RECENT {
             self.recent.pop_front();
         }
-        self.recent.push_back(series);
+        self.recent.push_back(series.clone());
+        series
     }
 
     /// The last points that were left out for any reason, and the last one of each named series.
@@ -186,7 +235,8 @@ impl Dropped {
         DropReason::ALL.into_iter().zip(self.counts)
     }
 
-    /// The last point that was left out, not counting repeats and nodes with `.quiet()`.
+    /// The last point that was left out, not counting repeats, nodes with `.quiet()`, and losses
+    /// that are intended.
     pub fn last(&self) -> Option<&DroppedSeries> {
         self.last.as_ref()
     }
@@ -201,7 +251,7 @@ impl Dropped {
 impl Task {
     pub fn dropped(&self) -> &Dropped {
         static NOTHING: Dropped = Dropped {
-            counts: [0; 5],
+            counts: [0; DropReason::ALL.len()],
             last: None,
             refused_at: None,
             streaks: Vec::new(),
@@ -215,7 +265,7 @@ impl Task {
         self.graph.context.dropped = replaced.graph.context.dropped.take();
     }
 
-    /// The time by which the task's results wait for the points of other series, on the slowest
+    /// The time by which the task's results wait for late points, on the slowest
     /// path.
     pub fn delay(&self) -> Duration {
         let mut delays = vec![0; self.graph.slots.len()];

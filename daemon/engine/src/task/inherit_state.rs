@@ -94,7 +94,6 @@ impl Task {
     pub fn set_sending(&mut self, sending: Sending, now: Time, world: &dyn World) {
         self.graph.begin_call(now);
         self.graph.context.sending = sending;
-        self.graph.context.marks.is_backlog = sending == Sending::Late;
         for id in 0..self.graph.slots.len() {
             let (node, mut out) = self.graph.node(id, world);
             node.sending_changed(&mut out);

@@ -71,6 +71,11 @@ impl Task {
         self.graph.slots.iter().flat_map(|slot| slot.node.alerts_without_data(now)).collect()
     }
 
+    /// Names a setting that the task seems to need for its data.
+    pub fn advice(&self, now: Time) -> Option<String> {
+        self.graph.slots.iter().find_map(|slot| slot.node.advice(now))
+    }
+
     /// The alerts that are inhibited, or pending and still get data.
     pub fn held_alerts(&self, now: Time) -> impl Iterator<Item = HeldAlert> {
         self.graph.slots.iter().flat_map(move |slot| slot.node.held_alerts(now))

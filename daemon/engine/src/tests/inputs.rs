@@ -389,7 +389,7 @@ fn an_idle_barrier_closes_the_window_and_drops_what_is_older() {
     expect![[r#"
         o {"name":"m","columns":["time","v"],"values":[["1970-01-01T00:00:01Z",1]]}
         o {"name":"m","columns":["time","v"],"values":[["1970-01-01T00:00:06Z",3]]}
-        Warn barrier2 dropped data of m: its time 1970-01-01T00:00:05.999999999Z belongs to a result that was already computed. Write a newer time, or raise stream.lateness()
+        Warn barrier2 dropped data of m: its time 1970-01-01T00:00:05.999999999Z belongs to a result that was already computed. To count such points, write stream.lateness(1m)
     "#]]
     .assert_eq(&bench.text());
 }

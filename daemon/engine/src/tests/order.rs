@@ -148,13 +148,40 @@ fn only_repeats_and_stale_points_are_dropped() {
         ("0: a=1@0 a=1@0", "1@0 2@0"),
         ("0: a=1@0 a=1@0; 0: a=1@0 a=1@0 a=1@0", "1@0 2@0 3@0 (2 repeated)"),
         ("0: a/x=1@0; 0: a/y=1@0", "1@0 2@0"),
-        ("31: a=1@31; 31: a=1@1 a=1@0", "1@31 2@1+30 (1 stale)"),
+        ("0: a=1@0; 1: a=1@-3600 a=1@-3601", "1@0 2@-3600+3601 (1 stale)"),
+        // A write is sorted, and equal times keep their order.
+        ("9: a=4@9 a=2@5 a=1@5 a=8@0", "8@0+9 10@5+4 11@5+4 15@9"),
         // A point from the far future makes no other one stale.
         ("0: a=1@601; 1: a=1@1", "1@601 2@1"),
         ("0: a=1@7200; 1: a=1@7200 a=1@7201", "1@7200 2@7201 (1 repeated)"),
     ] {
         assert_eq!(play(&script, writes), expect, "{writes}");
     }
+}
+
+#[test]
+fn an_old_point_is_a_copy_only_if_its_series_has_had_it() {
+    let script = format!("{BY_HOST}{THRESHOLD}");
+    let even = steady("a=1", 0..3_000, 0);
+    let with_hole = steady("a=1", 0..200, 0) + &steady("a=1", 210..3_000, 0);
+    let jitter = |second: i64| format!("{second}: a=1@{};", second - second / 10 % 3);
+    let uneven: String = (0..3_000).step_by(10).map(jitter).collect();
+    for (before, old, expect) in [
+        (&even, "a=1@100", "(1 repeated)"),
+        // Of evenly spaced points, only the times are known.
+        (&even, "a=9@100", "(1 repeated)"),
+        (&even, "a=9@105", "9@105+2890"),
+        (&even, "a=9@-10", "9@-10+3005"),
+        (&with_hole, "a=1@190 a=1@210 a=1@220", "(3 repeated)"),
+        (&with_hole, "a=9@200", "9@200+2795"),
+        (&uneven, "a=1@2400", "(1 repeated)"),
+        (&uneven, "a=9@2400", "9@2400+595"),
+        (&uneven, "a=1@2100", "(1 stale)"),
+    ] {
+        assert_eq!(play(&script, &format!("{before}2995: {old}")), expect, "{old}");
+    }
+    let twice = format!("{even}2995: a=9@105; 2996: a=9@105");
+    assert_eq!(play(&script, &twice), "9@105+2890 (1 repeated)");
 }
 
 #[test]
@@ -174,21 +201,21 @@ fn a_late_point_can_raise_a_level_but_moves_neither_for_nor_rate() {
     let rate = r#"|eval(lambda: rate("v")).as('r')"#;
     for (nodes, writes, expect) in [
         (THRESHOLD, "10: a=1@10; 11: a=9@5; 20: a=1@20", "9@5+6 1@20"),
-        (THRESHOLD, "10: a=9@10; 11: a=1@5", "9@10 (1 late)"),
+        (THRESHOLD, "10: a=9@10; 11: a=1@5", "9@10 (1 out-of-order)"),
         // Clocks that are ahead, and old points between two of a slow series.
-        (THRESHOLD, "5: a/x=1@0 a/y=1@5; 20: a/x=9@23; 20: a/y=1@15", "9@23"),
-        (THRESHOLD, "0: a=9@7200; 1: a=1@-86400", "9@7200 (1 late)"),
-        (THRESHOLD, "0: a=9@0; 300: a=9@300; 360: a=1@-300; 420: a=1@-240", "9@0 (2 stale)"),
-        (&held, "20: a=1@20; 21: a=9@5; 30: a=9@30", ""),
-        (&held, "10: a=9@10; 11: a=1@5; 30: a=9@30", "9@30"),
-        (rate, "10: a=10@10; 11: a=0@5; 20: a=30@20", "2@20 (1 late)"),
+        (THRESHOLD, "5: a/x=1@0 a/y=1@5; 20: a/x=9@23; 20: a/y=1@15", "9@23 (1 out-of-order)"),
+        (THRESHOLD, "0: a=9@7200; 1: a=1@-86400", "9@7200 (1 out-of-order)"),
+        (THRESHOLD, "0: a=9@0; 300: a=9@300; 360: a=1@-300; 420: a=1@-240", "9@0 (2 out-of-order)"),
+        (&held, "20: a=1@20; 21: a=9@5; 30: a=9@30", "(1 out-of-order)"),
+        (&held, "10: a=9@10; 11: a=1@5; 30: a=9@30", "9@30 (1 out-of-order)"),
+        (rate, "10: a=10@10; 11: a=0@5; 20: a=30@20", "2@20 (1 out-of-order)"),
     ] {
         assert_eq!(play(&format!("{BY_HOST}{nodes}"), writes), expect, "{nodes}: {writes}");
     }
 }
 
 #[test]
-fn a_result_waits_only_if_its_group_has_concurrent_series() {
+fn a_result_waits_only_for_concurrent_series_or_for_the_lateness_of_the_script() {
     let turns = "0: a/x=1@0; 10: a/y=1@10; 20: a/y=1@20";
     for (source, writes, expect, delay) in [
         (BY_HOST, &*steady("a=1", 0..30, 0), "2@20", 0),
@@ -197,6 +224,9 @@ fn a_result_waits_only_if_its_group_has_concurrent_series() {
         (ALL, &steady("a=1 b=1", 0..30, 0), "4@20+30", 30),
         (ALL, "20: a=1@10 a=1@20; 20: b=1@10", "2@20+1", 0),
         ("stream.lateness(1m)|from()", &steady("a=1 b=1", 0..30, 0), "4@20+60", 60),
+        ("stream.lateness(1m)|from()", &(steady("a=1", 0..30, 0) + "70: a=5@15"), "7@20+60", 60),
+        // These points are that old when they arrive.
+        ("stream.lateness(1m)|from()", "90: a=1@0 a=1@10 a=1@20", "2@20+71", 0),
         ("stream.lateness(0s)|from()", &steady("a=1 b=1", 0..30, 0), "4@20", 0),
     ] {
         let (said, bench) = play_with(&ordered_settings(), &format!("{source}{SUM}"), writes);
@@ -210,9 +240,9 @@ fn a_point_that_comes_after_its_result_counts_only_in_open_windows() {
     let sliding = "|window().period(40s).every(20s).align()";
     for (nodes, expect) in [
         (SUM, "4@20+30 4@40+30 4@60+30 (1 late)"),
-        (&format!("{sliding}|sum('v')"), "4@20+30 108@40+30 8@60+30"),
-        (&format!("{sliding}|max('v')"), "1@20+30 100@40+30 1@60+30"),
-        (&format!("{sliding}|log()|sum('v')"), "4@20+30 108@40+30 8@60+30"),
+        (&format!("{sliding}|sum('v')"), "4@20+30 108@40+30 8@60+30 (1 late)"),
+        (&format!("{sliding}|max('v')"), "1@20+30 100@40+30 1@60+30 (1 late)"),
+        (&format!("{sliding}|log()|sum('v')"), "4@20+30 108@40+30 8@60+30 (1 late)"),
         (".truncate(20s)|sum('v')", "4@0+50 4@20+50 4@40+50 (1 late)"),
     ] {
         assert_eq!(play(&format!("{ALL}{nodes}"), &writes), expect, "{nodes}");
@@ -231,30 +261,42 @@ fn a_fast_clock_makes_no_other_host_late() {
 fn a_host_whose_clock_is_set_back_goes_on_where_it_was() {
     let held = format!("{THRESHOLD}.for(2m)");
     let minutes = "|window().period(1m).every(1m).align()|sum('v')";
+    let each = r#"|alert().crit(lambda: "v" > 4)"#;
     for (nodes, before, after, expect) in [
-        (THRESHOLD, "a=9", "a=9", "9@300 (6 stale)"),
-        (THRESHOLD, "a=9", "a=1", "9@300 1@60+60 (6 stale)"),
-        (&held, "a=9", "a=9", "9@120 (6 stale)"),
-        (minutes, "a=1", "a=1", "6@60+60 6@120 6@180 (6 stale)"),
-        (&held, "a/x=9 a/y=9", "a/x=9 a/y=9", "9@120 (12 stale)"),
+        (THRESHOLD, "a=9", "a=9", "9@300"),
+        (THRESHOLD, "a=9", "a=1", "9@300 1@60+60 (6 out-of-order)"),
+        (&held, "a=9", "a=9", "9@120 (6 out-of-order)"),
+        (minutes, "a=1", "a=1", "6@60+60 6@120 6@180 (6 late)"),
+        (&held, "a/x=9 a/y=9", "a/x=9 a/y=9", "9@120 (18 out-of-order)"),
     ] {
         let writes = steady(before, 0..60, 300) + &steady(after, 60..190, 0);
         assert_eq!(play(&format!("{BY_HOST}{nodes}"), &writes), expect, "{nodes}: {after}");
     }
-    let writes = steady("a/x=1 a/y=1", 0..60, 0) + &steady("a/x=1 a/y=1", 60..190, -3_600);
-    let expect = "12@-3540+3690 12@-3480+3630 12@-3420+3630 (12 stale)";
+    let writes = steady("a=1", 0..60, 300) + &steady("a=9", 60..140, 0);
+    let (_, bench) =
+        play_with(&ordered_settings(), &format!("{BY_HOST}{each}.topic('t')"), &writes);
+    assert_eq!(bench.topics.raised.len(), 8, "each bad point is sent once");
+    let writes = steady("a/x=1 a/y=1", 0..60, 0) + &steady("a/x=1 a/y=1", 60..190, -7_200);
+    let expect = "12@-7140+7290 12@-7080+7230 12@-7020+7230 (12 stale)";
     assert_eq!(play(&format!("{BY_HOST}{minutes}"), &writes), expect);
 }
 
 #[test]
 fn so_does_a_host_that_flushes_once_a_minute() {
     let flush = |end: i64| {
-        let points = (end - 60..end).step_by(10).map(|second| format!(" a=9@{}", second - 600));
+        let points = (end - 60..end).step_by(10).map(|second| format!(" a=9@{}", second - 6_000));
         format!("{end}:{};", points.collect::<String>())
     };
     let writes: String = (60..=300).step_by(60).map(flush).collect();
     let script = format!("stream.lateness(2m)|from(){THRESHOLD}");
-    assert_eq!(play(&script, &format!("0: a=1@0; {writes}")), "9@-600+900 (24 stale)");
+    assert_eq!(play(&script, &format!("0: a=1@0; {writes}")), "9@-6000+6300 (24 stale)");
+}
+
+#[test]
+fn retries_of_a_series_that_has_had_its_turn_are_not_taken_for_such_a_clock() {
+    let turns = steady("a/x=9", 0..120, 0) + &steady("a/y=1", 120..240, 0);
+    let writes = format!("{turns} 135: a/x=9@10; 205: a/x=9@70; 215: a/x=9@80");
+    assert_eq!(play(&format!("{BY_HOST}{THRESHOLD}"), &writes), "9@0 1@120 (3 repeated)");
 }
 
 #[test]
@@ -283,13 +325,13 @@ fn a_branch_that_only_writes_keeps_a_backfill() {
     let sums = format!("var sums = {BY_HOST}.truncate(1m)|sum('v')\n");
     let writer = "sums|influxDBOut().database('d')\n";
     assert_eq!(play(&format!("{sums}{writer}sums"), writes), "1@0 4@-600+600 3@-540+540");
-    assert_eq!(play(&format!("{sums}{writer}sums|alert()\nsums"), writes), "(4 stale)");
+    assert_eq!(play(&format!("{sums}{writer}sums|alert()\nsums"), writes), "(4 late)");
 }
 
 #[test]
 fn a_deadman_counts_stale_points() {
     let script = format!("var m = {BY_HOST}\nm{THRESHOLD}\nm|deadman(0.0, 20s).stateChangesOnly()");
-    let writes = steady("a=1", 0..40, 0) + &steady("a=1", 40..80, -3_600);
+    let writes = steady("a=1", 0..40, 0) + &steady("a=1", 40..80, -7_200);
     assert_eq!(play(&script, &writes), "0@100 (4 stale)");
 }
 
@@ -313,8 +355,8 @@ fn barriers_let_time_pass_and_queue_behind_held_points() {
     let period = format!("{BY_HOST}|barrier().period(20s){SUM}{nonzero}");
     let periodic_door = door.replace("idle", "period");
     let set_back = steady("a=1", 0..30, 0)
-        + &steady("a=1", 30..120, -3_600)
-        + "120: a=9@-3480; 135: a=1@-3465";
+        + &steady("a=1", 30..120, -7_200)
+        + "120: a=9@-7080; 135: a=1@-7065";
     let aligned = Settings { align_windows: true, ..ordered_settings() };
     for (script, writes, expect) in [
         (&door, "0: a=9@0; 600: a=1@600", "9@25+5 1@600"),

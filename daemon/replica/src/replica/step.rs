@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use engine::{Sending, SeriesKey, SnapshotOrigin, Task, World};
+use engine::{SeriesKey, SnapshotOrigin, Task, World};
 use member::Now;
 use model::{Point, Time};
 
@@ -193,23 +193,15 @@ impl Replica {
         let rest = self.inbox.rest();
         let task = &mut self.state.task;
         let points = &rest[..rest.len().min(limit)];
-        let (is_backlog, alike) = self.backlog.first_run(now, points);
-        let points = &points[..alike];
         if !self.inbox.has_begun() {
             task.begin_write();
         }
         task.seen.is_fed_directly = !write.is_stored;
-        if is_backlog {
-            task.set_sending(Sending::Late, now.wall, world);
-        }
         let done = if self.spec.catch_up.0 == 0 || !write.is_shared() {
             task.continue_write(now.wall, points, world)
         } else {
             handle_unread(task, now.wall, points, world)
         };
-        if is_backlog {
-            task.set_sending(Sending::All, now.wall, world);
-        }
         self.inbox.advance(done);
         true
     }

@@ -2,6 +2,7 @@
 
 use client::task::EventTime;
 use engine::{DroppedSeries, NodeStats, Task, TaskStats};
+use host::system::clock;
 use serde_json::{Map, Value as Json, json};
 
 /// Renders the `event-time` field of a running task, unless there is nothing to say.
@@ -11,6 +12,7 @@ pub(super) fn event_time(task: &Task) -> Option<EventTime> {
         delay: Some(task.delay()).filter(|delay| delay.0 > 0).map(|delay| delay.to_string()),
         dropped: counts.map(|(reason, count)| (reason.name().to_owned(), count)).collect(),
         last_dropped: task.dropped().last().map(DroppedSeries::explain),
+        advice: task.advice(clock::now()),
     };
     (event_time != EventTime::default()).then_some(event_time)
 }

@@ -26,8 +26,6 @@ const IN_FLIGHT: Duration = Duration::from_secs(2);
 /// A fault affects events up to this long after its end, by their own time: writers retry for 20 s,
 /// and the windows of the rules cover another 20 s.
 const AFTERMATH: Duration = Duration::from_secs(40);
-/// A clock that is this far ahead makes a retried point look 15 minutes old, like a backlog.
-const BACKLOG_SKEW: Duration = Duration::from_mins(14);
 
 /// An excuse for what happens in a single fault.
 struct Excuse {
@@ -86,16 +84,6 @@ const EXCUSES: &[Excuse] = &[
     },
     // Members agree on the time of a write, but not on that of its repeat (rare-cases.md).
     Excuse { name: "deadman-by-late-repeat", faults: &[LateData], applies: counts_late_repeat },
-    // A member whose clock is far ahead takes all points for a backlog, for which only changes of
-    // level are sent (rare-cases.md).
-    Excuse {
-        name: "repeat-in-backlog",
-        faults: &[Clock],
-        applies: |case, fault, world| {
-            let is_far_ahead = world.observed.clocks_ahead.get(&fault.from) > Some(&BACKLOG_SKEW);
-            case.deviation == Unrepeated && is_far_ahead
-        },
-    },
     // Only changes of level are sent for a gap (changes-and-gaps.md).
     Excuse {
         name: "repeat-in-gap",

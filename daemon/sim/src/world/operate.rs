@@ -113,9 +113,6 @@ impl World {
 
     /// Sets the offset of a host's wall clock, in nanoseconds.
     pub(crate) fn set_skew(&mut self, n: usize, skew: i64) {
-        if skew > 0 {
-            self.observed.clocks_ahead.insert(self.now, Duration::from_nanos(skew.unsigned_abs()));
-        }
         let node = &mut self.nodes[n];
         let expected = node.wall(self.now);
         node.skew = skew;

@@ -1722,12 +1722,13 @@ components:
 
     EventTime:
       type: object
-      description: Present if a task delays its results or has dropped points.
-      required: [delay, dropped, last-dropped]
+      description: Present if a task delays its results, has dropped points, or has advice.
+      required: [delay, dropped, last-dropped, advice]
       properties:
         delay: {type: string, nullable: true}
         dropped: {type: object, additionalProperties: {type: integer, format: int64}, description: By reason.}
         last-dropped: {type: string, nullable: true}
+        advice: {type: string, nullable: true, description: A setting that the task seems to need for its data.}
 
     PendingAlert:
       type: object

@@ -83,7 +83,8 @@ impl Walk<'_, '_> {
             )
         } else {
             format!(
-                "pending. It becomes {level} with the next data for which the condition is true"
+                "pending. It becomes {level} with the next data for which the condition is true. \
+                 If the source sends only changes, put |barrier().idle(1m) before the alert"
             )
         };
         Some(not_firing(Cause::Pending, &why))
@@ -204,7 +205,7 @@ impl Walk<'_, '_> {
     fn delay(&self) -> String {
         match self.state.delay {
             Duration(0) => String::new(),
-            delay => format!(". Its results wait {delay} for the points of all series"),
+            delay => format!(". Its results wait {delay} for late points"),
         }
     }
 }

@@ -398,15 +398,17 @@ fn point_times(seen: &Observation<'_>) -> Vec<Symptom> {
         format!("{series} (about {} min {side})", minutes.abs().max(1.0))
     };
     let found = seen.mistimed.iter().map(|(id, dropped)| {
-        let remedy = if dropped.iter().all(|series| series.reason == engine::DropReason::Ahead) {
-            "correct the clock or the time zone of the host that writes them"
-        } else {
-            "correct the clock of the host that writes them, or raise the task's stream.lateness()"
+        let oldest = dropped.iter().min_by_key(|series| series.ahead());
+        let remedy = match oldest.and_then(engine::DroppedSeries::remedy) {
+            Some(remedy) => {
+                format!("if the clock of their host is wrong, correct it; otherwise {remedy}")
+            }
+            None => "correct the clock or the time zone of the host that writes them".to_owned(),
         };
         let series: BTreeSet<String> = dropped.iter().map(describe).collect();
         let series = series.into_iter().collect::<Vec<_>>().join("; ");
         let text = format!("task {id} keeps dropping points because of their times: {series}");
-        Symptom { count: dropped.len() as u64, ..symptom(format!("task {id}"), text, remedy) }
+        Symptom { count: dropped.len() as u64, ..symptom(format!("task {id}"), text, &remedy) }
     });
     found.collect()
 }

@@ -40,9 +40,14 @@ impl LastData {
         self.arrived = now;
     }
 
+    /// True if the data arrived longer ago than this, and than [`MIN_SILENCE`].
+    pub(super) fn is_older_than(&self, age: Duration, now: Time) -> bool {
+        now.since(self.arrived) > age.max(MIN_SILENCE)
+    }
+
     /// The time at which the last data arrived, if the next data is overdue.
     pub(super) fn no_data_since(&self, now: Time) -> Option<Time> {
-        let usual = Duration(self.step.0.saturating_mul(MISSED_STEPS)).max(MIN_SILENCE);
-        (now.since(self.arrived) > usual).then_some(self.arrived)
+        let usual = Duration(self.step.0.saturating_mul(MISSED_STEPS));
+        self.is_older_than(usual, now).then_some(self.arrived)
     }
 }

@@ -445,6 +445,16 @@ impl RunningNode for AlertNode {
         states.filter_map(silent).collect()
     }
 
+    fn advice(&self, now: Time) -> Option<String> {
+        let states = self.states.iter().filter_map(|(_, tracked)| tracked.slot.as_deref());
+        let waiting =
+            states.filter_map(|state| self.evaluator.waits_for_point(state, now)).min()?;
+        Some(format!(
+            "{waiting} is pending, but has had no further point. If its source sends only changes, \
+             put |barrier().idle(1m) before the alert"
+        ))
+    }
+
     fn failure(&self, _: &Str) -> Option<Failure> {
         self.mistakes.as_ref()?.unjudged.as_ref().map(|(_, failure)| failure.clone())
     }

@@ -17,6 +17,7 @@ use crate::node::alert::level_history::LevelHistory;
 use crate::node::alert::states::{AlertState, StateSlot};
 use crate::node::alert::templates::{GroupTexts, TemplateData};
 use crate::order::Timing;
+use crate::task::DropReason;
 
 impl Evaluator {
     /// The alert id of this data. Template errors are reported later, with the event.
@@ -94,10 +95,13 @@ impl Evaluator {
         }
         let point = subject.point;
         if subject.is_late {
-            if level < current && out.timing() == Timing::LateInSeries {
-                out.report_late(point);
+            let has_delay = self.delay.as_ref().is_some_and(|delay| delay.duration.0 > 0);
+            if has_delay && level > current && out.timing() == Timing::LateInSeries {
+                out.report_out_of_order(point);
+                return None;
             }
-            if level < current || self.delay.as_ref().is_some_and(|delay| delay.duration.0 > 0) {
+            if has_delay || level < current {
+                out.count_dropped(DropReason::OutOfOrder, point);
                 return None;
             }
             time = time.max(state.history.last());
@@ -130,7 +134,7 @@ impl Evaluator {
             if !self.alert.no_recoveries || level != Level::Ok {
                 let body = self.body(state, duration, subject, out);
                 let quiet = self.is_inhibited(state);
-                return Some(self.fire(state, Body { quiet, ..body }, out));
+                return Some(self.fire(state, Body { quiet, ..body }, point, out));
             }
         }
         if state.history.recovery_is_unpublished() {
@@ -146,7 +150,13 @@ impl Evaluator {
     }
 
     /// Raises an event. An inhibited (`quiet`) event reaches its topics only if it is a recovery.
-    fn fire(&mut self, state: &mut AlertState, body: Body, out: &mut Out<'_>) -> Arc<Body> {
+    fn fire(
+        &mut self,
+        state: &mut AlertState,
+        body: Body,
+        point: PointView<'_>,
+        out: &mut Out<'_>,
+    ) -> Arc<Body> {
         if body.quiet {
             self.inhibited += 1;
             if let Some(topic) = self.named().or(self.anonymous()).cloned() {
@@ -158,12 +168,15 @@ impl Evaluator {
         } else if self.withheld.is_none() {
             self.triggered[body.level as usize] += 1;
         }
-        let is_repeat = body.level == state.history.published();
+        let is_repeat = body.level == state.history.published() && body.level != Level::Ok;
         state.history.mark_published(!body.quiet);
-        if is_repeat
-            && matches!(out.sending(), Sending::Late | Sending::Changes)
-            && body.level != Level::Ok
-        {
+        if is_repeat && out.has_passed_before() {
+            return Arc::new(body);
+        }
+        if is_repeat && out.sending() == Sending::Changes {
+            if !self.topics().any(|topic| out.has_passed(topic, &body.id, body.time)) {
+                out.count_dropped(DropReason::Past, point);
+            }
             return Arc::new(body);
         }
         self.raise(body, out)

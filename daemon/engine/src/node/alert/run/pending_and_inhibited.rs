@@ -46,6 +46,14 @@ impl Evaluator {
         Some(HeldAlert { alert: self.as_if_on(state, &pending.id, level, since), hold })
     }
 
+    /// The id of the alert, if it is pending and its data has stopped.
+    pub(super) fn waits_for_point<'a>(&self, state: &'a AlertState, now: Time) -> Option<&'a Str> {
+        let pending = state.pending.as_deref().filter(|pending| pending.point.is_none())?;
+        let (since, _) = pending.next()?;
+        let remaining = since.plus(self.alert.delay?).since(state.last.time);
+        state.last.is_older_than(remaining, now).then_some(&pending.id)
+    }
+
     pub(super) fn group_state(
         &self,
         group: &Group,

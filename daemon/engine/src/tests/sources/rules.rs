@@ -1,0 +1,268 @@
+//! Runs a rule over a source, and compares its events with those that follow from the samples.
+
+use std::collections::BTreeMap;
+
+use alert::Level;
+use model::{Duration, Time, Value};
+
+use super::samples::{LIMIT, MINUTE, SECOND, Sample, Source};
+use crate::tests::{Bench, ordered_settings};
+use crate::{DroppedSeries, SnapshotOrigin, Task};
+
+/// A multiple of every period.
+const START: i64 = 20_000 * 24 * 60 * MINUTE;
+
+/// How long a point may wait for a missing one, and how long it takes to recognise a clock that was
+/// set back.
+const HOLE_WAIT: i64 = 10 * SECOND;
+const CLOCK_WAIT: i64 = MINUTE + HOLE_WAIT;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rule {
+    EachPoint,
+    Threshold,
+    For,
+    Sum,
+    Max,
+    Expire,
+    Deadman,
+}
+
+/// An event of the host that has the samples.
+struct Event {
+    level: Level,
+    value: Option<i64>,
+    sent: i64,
+}
+
+/// An event that should be sent: its value, and the earliest time at which that is possible.
+type Expected = (i64, i64);
+
+pub(super) struct Run<'a> {
+    rule: Rule,
+    source: &'a Source,
+    /// The time that the script's settings may add to the delay of an event.
+    extra_wait: i64,
+    events: Vec<Event>,
+    /// What `kapacitor show` would have said in the course of the run.
+    pub(super) advice: Vec<String>,
+    /// The series that a problem would have named.
+    pub(super) problems: Vec<String>,
+}
+
+fn at(millis: i64) -> Time {
+    Time((START + millis) * 1_000_000)
+}
+
+impl Rule {
+    fn nodes(self, source: &Source) -> String {
+        let Source { period, pause, .. } = source;
+        let has_value = r#"|where(lambda: isPresent("v"))"#;
+        let alert = format!(r#"{has_value}|alert().crit(lambda: "v" > {LIMIT})"#);
+        let window = |function| {
+            format!(
+                "{has_value}|window().period({period}ms).every({period}ms).align()\
+                 |{function}('v').as('v')|alert().crit(lambda: TRUE)"
+            )
+        };
+        match self {
+            Self::EachPoint => format!("{alert}.noRecoveries()"),
+            Self::Threshold => format!("{alert}.stateChangesOnly()"),
+            Self::For => format!("{alert}.stateChangesOnly().for({period}ms)"),
+            Self::Sum => window("sum"),
+            Self::Max => window("max"),
+            Self::Expire => format!("{alert}.stateChangesOnly().expire({}ms)", 6 * pause),
+            Self::Deadman => format!("|deadman(0.0, {}ms).stateChangesOnly()", 2 * pause),
+        }
+    }
+
+    /// Host `a` writes the samples. Host `b` is healthy, and goes on after `a` has stopped.
+    pub(super) fn run<'a>(
+        self,
+        source: &'a Source,
+        lateness: Option<Duration>,
+        barrier: &str,
+    ) -> Run<'a> {
+        let setting = lateness.map(|lateness| format!(".lateness({lateness})")).unwrap_or_default();
+        let nodes = self.nodes(source);
+        let script = format!("stream{setting}|from().groupBy('host'){barrier}{nodes}.topic('t')");
+        let mut bench = Bench::start(&script, &ordered_settings()).expect(&script);
+        let lateness = lateness.map_or(0, |lateness| lateness.0 / 1_000_000);
+        let extra_wait = lateness + if barrier.is_empty() { 0 } else { MINUTE };
+        let mut run = Run {
+            rule: self,
+            source,
+            extra_wait,
+            events: Vec::new(),
+            advice: Vec::new(),
+            problems: Vec::new(),
+        };
+        let writes = writes(source, source.last_arrival() + 8 * source.pause + extra_wait);
+        bench.clock = at(*writes.keys().next().expect("a write"));
+        for (number, (arrival, lines)) in writes.into_iter().enumerate() {
+            while let Some(due) = bench.task.poll_timeout().filter(|due| *due <= at(arrival)) {
+                bench.pass_until(due.max(bench.clock));
+                run.collect(&mut bench);
+            }
+            run.ask(&bench, at(arrival));
+            bench.write_at(at(arrival), &lines);
+            run.collect(&mut bench);
+            if number % 50 == 49 {
+                let task = Task::start(&bench.plan, &bench.settings).expect("it started before");
+                let copy = task.restore(&bench.snapshot(), SnapshotOrigin::Peer, bench.clock);
+                let mut old = std::mem::replace(&mut bench.task, copy.expect("its own snapshot"));
+                bench.task.keep_dropped(&mut old);
+            }
+        }
+        run
+    }
+}
+
+impl Source {
+    fn last_arrival(&self) -> i64 {
+        *self.writes.keys().next_back().expect("a write")
+    }
+}
+
+/// The lines of both hosts by their arrival.
+fn writes(source: &Source, end: i64) -> BTreeMap<i64, Vec<String>> {
+    let mut writes = BTreeMap::<_, Vec<_>>::new();
+    for (arrival, samples) in &source.writes {
+        let lines = writes.entry(*arrival).or_default();
+        for Sample { stamp, value, .. } in samples {
+            lines.push(format!("m,host=a v={value}i {}", at(*stamp).0));
+            lines.extend(source.is_split.then(|| format!("m,host=a other=1i {}", at(*stamp).0)));
+        }
+    }
+    let first = *source.writes.keys().next().expect("a write");
+    for time in (first + 1..end).step_by(source.pause as usize / 2) {
+        writes.entry(time).or_default().push(format!("m,host=b v=0i {}", at(time).0));
+    }
+    writes
+}
+
+impl Run<'_> {
+    fn collect(&mut self, bench: &mut Bench) {
+        let sent = bench.clock.0 / 1_000_000 - START;
+        for (_, body) in bench.topics.raised.drain(..).filter(|(_, body)| body.id.contains("=a")) {
+            let value = body.data.fields.get("v").and_then(Value::as_float);
+            self.events.push(Event { level: body.level, value: value.map(|v| v as i64), sent });
+        }
+    }
+
+    fn ask(&mut self, bench: &Bench, now: Time) {
+        let dropped = bench.task.dropped();
+        self.advice.extend(dropped.last().map(DroppedSeries::explain));
+        self.advice.extend(bench.task.advice(now));
+        self.problems.extend(dropped.lasting(now).map(DroppedSeries::explain));
+    }
+
+    pub(super) fn judge(&self) -> Result<(), String> {
+        let Source { samples, pause, .. } = self.source;
+        let stopped = self.source.last_arrival();
+        match self.rule {
+            Rule::EachPoint => {
+                let bad = samples.iter().filter(|sample| sample.is_bad());
+                self.has_raised(bad.map(|sample| (sample.value, sample.arrival)).collect())
+            }
+            Rule::Threshold => self.has_reported_incidents(0, &self.events),
+            Rule::For => self.has_reported_incidents(self.source.period, &self.events),
+            Rule::Sum => self.has_raised(self.windows(|values| values.iter().sum())),
+            Rule::Max => {
+                self.has_raised(self.windows(|values| values.iter().copied().fold(0, i64::max)))
+            }
+            Rule::Expire => {
+                let (end, others) = self.events.split_last().ok_or("no event")?;
+                self.has_reported_incidents(0, others)?;
+                has_come(end, Level::Ok, stopped + 5 * pause, stopped + 7 * pause)
+            }
+            Rule::Deadman => match &self.events[..] {
+                [only] => has_come(only, Level::Critical, stopped + 2 * pause, stopped + 4 * pause),
+                events => Err(format!("{} events", events.len())),
+            },
+        }
+    }
+
+    /// The result of each window that a later sample ends.
+    fn windows(&self, function: impl Fn(&[i64]) -> i64) -> Vec<Expected> {
+        let Source { samples, period, .. } = self.source;
+        let windows: Vec<_> = samples.chunk_by(|a, b| a.time / period == b.time / period).collect();
+        let result = |(n, window): (usize, &&[Sample])| {
+            let later = windows[n + 1..].iter().copied().flatten();
+            let ended = later.map(|sample| sample.arrival).min()?;
+            let values: Vec<_> = window.iter().map(|sample| sample.value).collect();
+            Some((function(&values), ended))
+        };
+        windows.iter().enumerate().filter_map(result).collect()
+    }
+
+    /// Each run of bad samples that lasts for `delay` is reported once, and each but one that lasts
+    /// until the end is followed by a recovery.
+    fn has_reported_incidents(&self, delay: i64, events: &[Event]) -> Result<(), String> {
+        let Source { samples, sends_only_changes, .. } = self.source;
+        let runs: Vec<_> = samples.chunk_by(|a, b| a.is_bad() == b.is_bad()).collect();
+        let mut raised = Vec::new();
+        let mut recoveries = Vec::new();
+        for (n, run) in runs.iter().enumerate().filter(|(_, run)| run[0].is_bad()) {
+            let due = run[0].time + delay;
+            let next = runs.get(n + 1).map(|good| good[0]);
+            let firing = if *sends_only_changes {
+                next.is_none_or(|good| good.time > due)
+                    .then(|| (run[0].value, run[0].arrival + delay))
+            } else {
+                run.iter().find(|sample| sample.time >= due).map(|bad| (bad.value, bad.arrival))
+            };
+            if let Some((value, arrival)) = firing {
+                raised.push((value, arrival));
+                // A late sample is followed by the next one that arrives.
+                let good = runs.get(n + 1).into_iter().copied().flatten();
+                recoveries.extend(good.map(|good| good.arrival).filter(|at| *at >= arrival).min());
+            }
+        }
+        self.has_sent(events, raised)?;
+        let sent: Vec<_> = events.iter().filter(|event| event.level == Level::Ok).collect();
+        if sent.len() != recoveries.len() {
+            return Err(format!("{} recoveries instead of {}", sent.len(), recoveries.len()));
+        }
+        let mut pairs = sent.into_iter().zip(recoveries);
+        pairs.try_for_each(|(event, due)| has_come(event, Level::Ok, due, due + self.max_wait(due)))
+    }
+
+    fn has_raised(&self, expected: Vec<Expected>) -> Result<(), String> {
+        self.has_sent(&self.events, expected)
+    }
+
+    /// Exactly these critical events were sent, and each in time.
+    fn has_sent(&self, events: &[Event], mut expected: Vec<Expected>) -> Result<(), String> {
+        expected.sort_by_key(|(_, due)| *due);
+        let critical: Vec<_> = events.iter().filter(|event| event.level != Level::Ok).collect();
+        let got: Vec<_> = critical.iter().filter_map(|event| event.value).collect();
+        let right: Vec<_> = expected.iter().map(|(value, _)| *value).collect();
+        assert!(right.len() > 2, "{} has too few events", self.source.name);
+        if got != right {
+            let same = got.iter().zip(&right).take_while(|(got, right)| got == right).count();
+            let (got, right) = (got.get(same), right.get(same));
+            return Err(format!("event {same} has the value {got:?} instead of {right:?}"));
+        }
+        critical.into_iter().zip(expected).try_for_each(|(event, (_, due))| {
+            has_come(event, Level::Critical, due, due + self.max_wait(due))
+        })
+    }
+
+    /// The delay that `docs/time.md` allows for an event whose last point arrives at this time.
+    fn max_wait(&self, arrival: i64) -> i64 {
+        let set_back =
+            self.source.samples.iter().find(|sample| sample.time - sample.stamp > MINUTE);
+        let follows_step = set_back
+            .is_some_and(|first| (first.arrival..first.arrival + MINUTE).contains(&arrival));
+        self.extra_wait + if follows_step { CLOCK_WAIT } else { HOLE_WAIT }
+    }
+}
+
+fn has_come(event: &Event, level: Level, earliest: i64, latest: i64) -> Result<(), String> {
+    let Event { level: got, sent, .. } = event;
+    if *got == level && (earliest..=latest).contains(sent) {
+        return Ok(());
+    }
+    Err(format!("{got} came at {sent} ms, instead of {level} at {earliest} to {latest}"))
+}
