@@ -105,13 +105,15 @@ impl Recordings {
     ) -> TaskResult<Recording> {
         let task = self.task(task, TaskKind::Stream)?;
         let runner = &self.tasks.runner;
-        let dbrps = runner.settings(&task).dbrps;
-        let wanted = runner.plan(&task)?.measurements();
+        let settings = runner.settings(&task);
+        let plan = runner.plan(&task)?;
         let (sender, points) = channel();
         let queue = Arc::<TaskQueue>::default();
         // Connect now, so that points wait in the channel until the thread has started.
-        let target = Target { inbox: Arc::new(stream::Channel(sender)), queue: queue.clone() };
-        let tap = runner.ingest.tap(runner.new_key(), &dbrps, &wanted, target);
+        let channel = stream::Channel { sender, sorts_writes: plan.lateness(&settings).0 > 0 };
+        let target = Target { inbox: Arc::new(channel), queue: queue.clone() };
+        let tap =
+            runner.ingest.tap(runner.new_key(), &settings.dbrps, &plan.measurements(), target);
         self.begin(id, TaskKind::Stream, move |_, path, control| {
             let _tap = tap;
             stream::record(path, stop, stream::GRACE, &points, &queue, control)

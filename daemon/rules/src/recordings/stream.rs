@@ -1,6 +1,7 @@
 //! Records the points for a task as they arrive.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender};
 
 use engine::TaskKey;
@@ -20,12 +21,20 @@ pub(super) const GRACE: Duration = Duration::from_secs(10);
 const FLUSH_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// Passes points to the thread that records them.
-pub(super) struct Channel(pub(super) Sender<Points>);
+pub(super) struct Channel {
+    pub(super) sender: Sender<Points>,
+    /// The task sorts each write by time. A replay cannot, because the file does not tell where a
+    /// write ends.
+    pub(super) sorts_writes: bool,
+}
 
 impl Inbox for Channel {
-    fn take(&self, _: TaskKey, points: Points) {
+    fn take(&self, _: TaskKey, mut points: Points) {
+        if self.sorts_writes {
+            Arc::make_mut(&mut points.points).sort_by_key(|point| point.time);
+        }
         // The receiver is gone once the recording has ended.
-        let _ = self.0.send(points);
+        let _ = self.sender.send(points);
     }
 
     // `record` reads the count of the queue.
@@ -100,7 +109,7 @@ mod tests {
         Points { write: Logged::default(), points: points.into(), bytes: 0 }
     }
 
-    fn read_all(path: &Path) -> Vec<std::sync::Arc<model::Point>> {
+    fn read_all(path: &Path) -> Vec<Arc<model::Point>> {
         let mut reader = PointReader::open(path).expect("opened");
         std::iter::from_fn(|| reader.read().expect("read")).collect()
     }
