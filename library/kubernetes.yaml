@@ -36,18 +36,10 @@ spec:
         |from('x509_cert')
             .where(filter)
             .groupBy('host', 'source')
-        // Ends the window if the next check is hours away.
-        |barrier()
-            .idle(15m)
-        |window()
-            .period(1m)
-            .every(1m)
-            .align()
+            .truncate(1m)
         // Of the certificates in a chain or a file, the one that expires first.
+        // It is known when the next check arrives.
         |min('expiry')
-        // Lets the time of keepFor pass.
-        |barrier()
-            .idle(15m)
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "source" }} from {{ index .Tags "host" }}')
             .message('The certificate {{ with index .Tags "common_name" }}{{ . }} {{ end }}at {{ index .Tags "source" }} {{ if gt (index .Fields "min") 0 }}{{ if eq (index .Tags "verification") "invalid" }}fails verification, and {{ end }}expires in {{ index .Fields "min" | humanizeDuration }}{{ else }}has expired{{ end }}')

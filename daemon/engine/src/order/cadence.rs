@@ -118,7 +118,12 @@ impl Cadence {
 
     /// `None` until there have been two steps.
     pub(super) fn is_regular(&self) -> Option<bool> {
-        self.is_even.map(|is_even| is_even && self.doubt <= TOLERATED_DOUBT)
+        self.is_even.map(|is_even| is_even && !self.is_erratic())
+    }
+
+    /// True if many of the recent steps were erratic, as those of a log are.
+    pub(super) fn is_erratic(&self) -> bool {
+        self.doubt > TOLERATED_DOUBT
     }
 
     /// True if none of the recent steps was erratic.

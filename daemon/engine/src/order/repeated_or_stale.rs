@@ -65,10 +65,11 @@ pub(crate) struct Lag {
     /// The wall-clock time and the event time of its first point.
     arrived: Time,
     time: Time,
+    points: u32,
     kept: Vec<Held>,
 }
 
-codec!(Lag { arrived, time, kept });
+codec!(Lag { arrived, time, points, kept });
 
 impl Lag {
     /// Adds an old point to the lag, or begins another lag. Removes and returns the lag once it has
@@ -87,8 +88,27 @@ impl Lag {
             let expected = lag.time.plus(now.since(lag.arrived));
             time.since(expected).0.saturating_abs() >= lateness.0
         });
-        lag.get_or_insert(Self { arrived: now, time, kept: Vec::new() });
+        let current = lag.get_or_insert(Self { arrived: now, time, points: 0, kept: Vec::new() });
+        current.points = current.points.saturating_add(1);
         lag.take_if(|lag| now.since(lag.arrived) >= lasting)
+    }
+
+    /// Like [`Lag::extend`], but returns the lag only if the writer's clock was set back.
+    ///
+    /// Slow requests lag, too, while no quick ones succeed. A clock differs from them in that the
+    /// even steps from `before` go on. No request is older than [`SHORT_MEMORY`].
+    pub(super) fn find_clock_step(
+        lag: &mut Option<Self>,
+        now: Time,
+        time: Time,
+        lateness: Duration,
+        before: &Cadence,
+    ) -> Option<Self> {
+        let step = before.usual_step();
+        let lag = Self::extend(lag, now, time, lateness, step)?;
+        let covered = step.0.saturating_mul(lag.points.into());
+        let keeps_steps = !before.is_erratic() && covered >= now.since(lag.arrived).0 / 2;
+        (keeps_steps || before.newest.since(lag.time) > SHORT_MEMORY).then_some(lag)
     }
 
     /// How far the writer's clock was set back, given the cadence of its points `before` the lag.
@@ -156,9 +176,10 @@ impl Series {
 
         let is_old = self.is_old(stamp.time, policy);
         if is_old {
-            let step = self.cadence.usual_step();
             let lag = &mut self.disorder.get_or_insert_default().lag;
-            if let Some(lag) = Lag::extend(lag, now, stamp.time, policy.lateness, step) {
+            if let Some(lag) =
+                Lag::find_clock_step(lag, now, stamp.time, policy.lateness, &self.cadence)
+            {
                 let before = std::mem::take(self).cadence;
                 return Verdict::Restart { rewind: Some(lag.step_back(&before)), kept: lag.kept };
             }

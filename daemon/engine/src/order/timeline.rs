@@ -312,13 +312,8 @@ impl Several {
         let is_old = self.is_old(stamp.time, policy);
         self.had_old |= is_old;
         if is_old
-            && let Some(lag) = Lag::extend(
-                &mut self.lag,
-                now,
-                stamp.time,
-                policy.lateness,
-                self.cadence.usual_step(),
-            )
+            && let Some(lag) =
+                Lag::find_clock_step(&mut self.lag, now, stamp.time, policy.lateness, &self.cadence)
         {
             return self.restart(&lag);
         }
