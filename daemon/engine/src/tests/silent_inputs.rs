@@ -40,8 +40,9 @@ fn a_union_waits_for_the_lateness_and_twice_the_usual_pause_of_an_input() {
     for (others, expected) in [
         (vec![], "1000 h=x CRITICAL"),
         (vec![(other, 0..1000, 10)], "1040 h=x CRITICAL"),
-        (vec![(other, 0..1000, 300)], "1530 h=x CRITICAL"),
-        (vec![(other, 0..2000, 300)], "1200 h=x CRITICAL"),
+        (vec![(other, 0..1000, 300)], "1000 h=x CRITICAL"),
+        // A long pause counts for no more than the lateness.
+        (vec![(other, 0..2000, 480)], "1050 h=x CRITICAL"),
         // One outage is no usual pause. The point after it is held for 10 s, because of the gap.
         (vec![(other, 0..100, 10), (other, 990..1000, 10)], "1050 h=x CRITICAL"),
         // The union waits again for an input that is back.

@@ -33,8 +33,10 @@ impl Pace {
 
     /// The time from which the input counts as silent: after the lateness and twice its usual
     /// pause. That is the shorter of the samples, so one outage does not make long pauses usual.
+    /// It counts for at most the lateness, or an input of rare events would hold the others back
+    /// for hours.
     pub(super) fn silent_at(&self, lateness: Duration) -> Time {
-        let usual = self.pauses[0].min(self.pauses[1]);
+        let usual = self.pauses[0].min(self.pauses[1]).min(lateness);
         self.heard.plus(lateness).plus(usual).plus(usual)
     }
 
