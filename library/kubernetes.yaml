@@ -37,8 +37,10 @@ spec:
             .where(filter)
             .groupBy('host', 'source')
             .truncate(1m)
+        // Lets time pass if the next check is hours away.
+        |barrier()
+            .idle(15m)
         // Of the certificates in a chain or a file, the one that expires first.
-        // It is known when the next check arrives.
         |min('expiry')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "source" }} from {{ index .Tags "host" }}')

@@ -49,4 +49,4 @@ tests:
   - x509_cert,host=a,source=s,common_name=issuer expiry=86400000i every 24h for 96h
   alerts:
   - CRITICAL certificate-expiry/s from a at 15m30s
-  - OK certificate-expiry/s from a at 24h30m30s
+  - OK certificate-expiry/s from a at 24h15m30s

@@ -436,6 +436,16 @@ impl Plan {
         self.nodes.iter().any(|node| *node.name == *name && gets[node.id])
     }
 
+    /// The coarsest unit to which a `from` truncates or rounds the times that reach the node with
+    /// this name.
+    pub(crate) fn time_precision(&self, name: &str) -> Duration {
+        let before =
+            self.node_named(name).into_iter().flat_map(|node| lineage(&self.nodes, node.id));
+        let units =
+            before.filter_map(|id| self.nodes[id].get().map(FromDefinition::time_precision));
+        units.max().unwrap_or_default()
+    }
+
     /// For each input of the node with this name: the interval of the nearest `barrier` before it.
     pub(crate) fn barrier_intervals(&self, name: &str) -> Vec<Option<Duration>> {
         let interval = |input: &usize| {

@@ -57,6 +57,11 @@ pub(crate) struct FromDefinition {
 }
 
 impl FromDefinition {
+    /// The unit to which the node truncates or rounds times; zero if it keeps them.
+    pub(crate) fn time_precision(&self) -> Duration {
+        self.truncate.max(self.round)
+    }
+
     pub(crate) fn own_grouping(&self) -> Option<Grouping> {
         dimensions::parse(&self.group_by, &[]).ok()
     }

@@ -200,7 +200,8 @@ impl NodeDefinition for InfluxQl {
                 if let Aggregate::Forecast { period, .. } = &mut function {
                     *period = start.plan.batch_period(start.name).unwrap_or_default();
                 }
-                Box::new(AggregateNode::new(function, call, self.point_times))
+                let span = start.plan.time_precision(start.name);
+                Box::new(AggregateNode::new(function, call, self.point_times, span))
             }
             Function::Running(function) => RunningFunctionNode { function, call }.into_node(),
         })

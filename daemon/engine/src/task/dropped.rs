@@ -98,7 +98,7 @@ impl DroppedSeries {
         let distance = self.ahead().0.saturating_abs() / 1_000_000_000;
         let distance = Duration::from_secs(distance).to_go_string();
         let why = match self.reason {
-            DropReason::Repeated => "came before",
+            DropReason::Repeated => "is that of a point that came before",
             DropReason::Stale => "is older than all points that the task remembers of that series",
             DropReason::Late => "belongs to a result that was already computed",
             DropReason::OutOfOrder => {

@@ -300,6 +300,22 @@ fn retries_of_a_series_that_has_had_its_turn_are_not_taken_for_such_a_clock() {
 }
 
 #[test]
+fn nor_are_requests_that_time_out_while_no_others_succeed() {
+    let script = format!("{BY_HOST}|window().period(10m).every(10m).align()|count('v')");
+    let even: Vec<i64> = (0..400).collect();
+    let erratic: Vec<i64> = (0..400).filter(|second| [0, 9, 10].contains(&(second % 20))).collect();
+    for (quick, timeouts) in [(even, 20), (erratic, 1)] {
+        let requests: String =
+            quick.iter().map(|second| format!("{second}: a=1@{second};")).collect();
+        let slow = (400..500).step_by(timeouts);
+        let slow: String = slow.map(|second| format!("{second}: a=9@{};", second - 500)).collect();
+        let expected = format!("{}@600", quick.len());
+        let said = play(&script, &format!("{requests}{slow}600: a=1@600"));
+        assert!(said.starts_with(&expected), "{said}");
+    }
+}
+
+#[test]
 fn an_import_is_not_taken_for_a_clock_that_was_set_back() {
     let import: String = (1..200).map(|n| format!("{n}: a=1@{};", 10 * n - 86_400)).collect();
     let script = format!("{BY_HOST}{THRESHOLD}");
@@ -372,6 +388,17 @@ fn barriers_let_time_pass_and_queue_behind_held_points() {
         (&period, "8: a=1@0; 12: a=1@10", "2@20+30"),
     ] {
         assert_eq!(play_with(&aligned, script, writes).0, expect, "{script}: {writes}");
+    }
+}
+
+#[test]
+fn a_barrier_ends_an_aggregate_on_a_stream_once_no_point_can_have_its_time() {
+    let script = format!("{BY_HOST}.truncate(1m)|barrier().idle(25s)|sum('v')");
+    for (writes, expect) in [
+        ("0: a=1@0; 40: a=2@40; 200: a=4@200", "3@0+115"),
+        ("0: a=1@0; 100: a=2@50; 101: a=4@101", "1@0+75 (1 late)"),
+    ] {
+        assert_eq!(play(&script, writes), expect, "{writes}");
     }
 }
 

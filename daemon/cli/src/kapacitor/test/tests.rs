@@ -173,7 +173,7 @@ fn failures_come_with_explanations() {
             FAILED  m.test.yaml:12: sent once
 
                     expected         got
-                0s  CRITICAL         CRITICAL
+                0s  CRITICAL         CRITICAL m:host=
               > 1m  CRITICAL         -
                     once more at 2m
 

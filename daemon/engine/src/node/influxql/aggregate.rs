@@ -15,6 +15,8 @@ use crate::snapshot::saves;
 
 pub(super) struct AggregateNode {
     aggregator: Aggregator,
+    /// On a stream: points that were written up to this far apart can have the same time.
+    span: Duration,
     groups: Groups<GroupState>,
 }
 
@@ -37,10 +39,10 @@ struct GroupState {
 codec!(GroupState { name, time, open });
 
 impl AggregateNode {
-    pub(super) fn new(function: Aggregate, call: Call, point_times: bool) -> Self {
+    pub(super) fn new(function: Aggregate, call: Call, point_times: bool, span: Duration) -> Self {
         let reading = function.reading(&call.field);
         let aggregator = Aggregator { function, call, reading, point_times };
-        Self { aggregator, groups: Groups::default() }
+        Self { aggregator, span, groups: Groups::default() }
     }
 
     /// Emits the result of a batch. `compute` refers to points by index, and `point_at` finds a
@@ -81,6 +83,13 @@ impl Aggregator {
     ) {
         if let Some(value) = self.call.input(point, &mut accumulator.kind, out) {
             accumulator.add(self.function, value, point.time, point.tags, selected);
+        }
+    }
+
+    fn emit_open(&self, group: &Group, state: &mut GroupState, out: &mut Out<'_>) {
+        let open = state.open.take().filter(|open| open.kind.is_some());
+        if let Some(outcome) = open.and_then(|open| open.finish(self.function)) {
+            self.emit(outcome, |selected| selected, group, state, out);
         }
     }
 
@@ -169,10 +178,7 @@ impl RunningNode for AggregateNode {
             return;
         }
         if state.time != point.time {
-            let open = state.open.take().filter(|open| open.kind.is_some());
-            if let Some(outcome) = open.and_then(|open| open.finish(aggregator.function)) {
-                aggregator.emit(outcome, |selected| selected, point.group, state, out);
-            }
+            aggregator.emit_open(point.group, state, out);
             *state = fresh();
         }
         let selected = || (point.fields.clone(), point.tags.clone());
@@ -206,6 +212,20 @@ impl RunningNode for AggregateNode {
             point_at,
             out,
         );
+    }
+
+    /// Without lateness, only a point ends a result, as in the original.
+    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
+        if out.is_ordered()
+            && let Some(state) = self.groups.get_mut(group)
+            && state.open.is_some()
+            && time > state.time.plus(self.span)
+        {
+            self.aggregator.emit_open(group, state, out);
+            // Further points with the time of that result are late.
+            state.time = state.time.plus(Duration(1));
+        }
+        out.barrier(group, time);
     }
 
     fn rewind(&mut self, group: &Group, by: Duration) {
