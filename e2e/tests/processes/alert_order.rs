@@ -23,13 +23,14 @@ fn check(chain: &str, (points, wanted): (&[(i64, i64)], &[&str]), away: bool) {
     if away {
         receiver.behave(Behaviour::Answer(503, Duration::ZERO));
     }
-    let mut lines = String::new();
+    // A single write would be sorted.
     for (at, value) in points {
+        let mut lines = String::new();
         for host in 0..HOSTS {
             let _ = writeln!(lines, "temp,host=h{host} v={value}i {}000000000", 1_700_002_800 + at);
         }
+        member.write(&lines).expect("accepted");
     }
-    member.write(&lines).expect("accepted");
     if away {
         receiver.wait_for(HOSTS);
         receiver.behave(Behaviour::Answer(200, Duration::ZERO));
