@@ -172,7 +172,7 @@ def total(lab, metric):
 
 
 def wait_until_drained(lab):
-    """Returns whether all tasks are back in the present. Late is better than lost, so this can take minutes."""
+    """Returns whether all tasks are back in the present. That can take minutes."""
 
     def is_drained(member):
         metrics = member.metrics()

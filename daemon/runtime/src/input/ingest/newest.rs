@@ -197,17 +197,16 @@ mod tests {
     fn a_measurement_lags_while_its_points_keep_arriving_late() {
         let at = |second| Time(0).plus(Duration::from_secs(second));
         // The arrival and the newest time of each write, and the lag at second 2000.
-        let cases: [(&[(i64, i64)], Option<i64>); 6] = [
-            (&[(1600, 1000), (1900, 1300)], Some(700)),
-            (&[(1600, 1000), (1900, 1300), (1950, 5)], Some(700)),
-            (&[(1900, 1000), (1901, 1300)], None),
-            (&[(700, 100), (1000, 400)], None),
-            (&[(1000, 995), (1300, 1295)], None),
-            (&[(1600, 1000), (1900, 1300), (1901, 1900)], None),
-        ];
-        for (writes, lag) in cases {
+        for (writes, lag) in [
+            (vec![(1600, 1000), (1900, 1300)], Some(700)),
+            (vec![(1600, 1000), (1900, 1300), (1950, 5)], Some(700)),
+            (vec![(1900, 1000), (1901, 1300)], None),
+            (vec![(700, 100), (1000, 400)], None),
+            (vec![(1000, 995), (1300, 1295)], None),
+            (vec![(1600, 1000), (1900, 1300), (1901, 1900)], None),
+        ] {
             let mut newest = Newest::default();
-            for (arrival, time) in writes {
+            for (arrival, time) in &writes {
                 newest.note_age(Some(at(*time)), at(*arrival));
                 newest.advance(Some(at(*time)), &[], &mut 0);
             }
