@@ -301,17 +301,22 @@ impl World for Outages {
 
 #[test]
 fn the_queries_of_an_outage_are_made_up_and_send_no_repeats() {
-    // `[task] catch-up` and the time of a query, in seconds; the minutes that are answered.
-    for (catch_up, takes, answered) in
-        [(3600, 0, "0 1 2 3 4 5"), (90, 0, "0 3 4 5"), (3600, 12, "0 1 2 5"), (0, 0, "0 5")]
-    {
+    // `[task] catch-up` and the time of a query after the outage, in seconds; the end of the test;
+    // the minutes that are answered.
+    for (catch_up, takes, until, answered) in [
+        (3600, 0, "01:06:00", "0 1 2 3 4 5"),
+        (90, 0, "01:06:00", "0 3 4 5"),
+        (3600, 12, "01:07:00", "0 1 2 3 4 5 6"),
+        (3600, 100, "01:10:00", "0 1 2 3 9"),
+        (0, 0, "01:06:00", "0 5"),
+    ] {
         let script = "batch|query('SELECT v FROM d.r.m').period(1m).every(1m).align()
             .groupBy('host')|alert().crit(lambda: \"v\" > 0).topic('x')";
         let settings = Settings { catch_up: Duration::from_secs(catch_up), ..settings() };
         let mut bench = start(script, &settings).expect("it starts");
         let mut now = time("00:59:30");
         let mut minutes = Vec::new();
-        while wait(&bench.task, now) < time("01:06:00") {
+        while wait(&bench.task, now) < time(until) {
             now = wait(&bench.task, now);
             bench.task.handle_timeout(now, &Outages(now));
             bench.drain();
@@ -323,7 +328,9 @@ fn the_queries_of_an_outage_are_made_up_and_send_no_repeats() {
                 minutes.push(end[4..5].to_owned());
                 series(&[&end[..8]])
             };
-            now = now.plus(Duration::from_secs(takes));
+            if now >= time("01:04:10") {
+                now = now.plus(Duration::from_secs(takes));
+            }
             bench.task.handle_answer(now, token, answer, &Outages(now));
             bench.drain();
         }

@@ -13,8 +13,9 @@ use crate::graph::{Out, Sending};
 /// Writers get this long to send their buffers when InfluxDB is back: three flushes of Telegraf.
 const REFILL: Duration = Duration::from_secs(30);
 
-/// The longest time that the node spends on missed queries before it skips to the present.
-const BUDGET: Duration = Duration::from_secs(20);
+/// The longest time that the node spends on missed queries before it skips to the present. Late is
+/// better than lost, so it is as long as a queue may make a stream task wait.
+const BUDGET: Duration = Duration::from_secs(300);
 
 /// Chooses the next query.
 pub(super) struct Recovery {
