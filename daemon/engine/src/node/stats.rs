@@ -23,7 +23,7 @@ use crate::order::Lag;
 use crate::plan::Lookback;
 use crate::snapshot::codec::codec;
 use crate::snapshot::{Resumption, saves};
-use crate::task::{GroupState, StateVisitor};
+use crate::task::{DropReason, GroupState, StateVisitor};
 
 /// A point that is this much older than the newest of its group is part of an import. A buffer or a
 /// wrong time zone accounts for less.
@@ -140,6 +140,7 @@ impl RunningNode for StatsNode {
             let run = self.imports.entry(&point.group, || None);
             let lasting = Lag::extend(run, out.now(), time, self.lateness, Duration(0));
             if lasting.is_none() {
+                out.count_dropped(DropReason::Stale, point.view());
                 return;
             }
             count.newest = time;

@@ -357,7 +357,7 @@ fn an_import_revives_no_dead_host_but_a_clock_that_is_weeks_behind_does() {
     let script = format!("{BY_HOST}|deadman(0.0, 20s).stateChangesOnly()");
     let import: String = (70..200).map(|n| format!("{n}: a=1@{};", 10 * n - MONTH)).collect();
     let set_back = steady("a=1", 80..200, -MONTH);
-    for (then, expect) in [(import, "0@60"), (set_back, "0@60 2@160 0@220")] {
+    for (then, expect) in [(import, "0@60 (130 stale)"), (set_back, "0@60 2@160 0@220 (6 stale)")] {
         assert_eq!(play(&script, &(steady("a=1", 0..40, 0) + &then)), expect);
     }
 }
