@@ -98,13 +98,16 @@ class _SmtpSession(socketserver.StreamRequestHandler):
                 break
             text += line[1:] if line.startswith(b'..') else line
         mail = email.message_from_bytes(text, policy=email.policy.default)
-        return {
+        message = {
             'from': mail['From'],
             'to': mail['To'],
             'subject': mail['Subject'],
             'content_type': mail.get_content_type(),
-            'body': mail.get_content().replace('\r\n', '\n'),
+            'body': mail.get_body(('html', 'plain')).get_content().replace('\r\n', '\n'),
         }
+        if mail.is_multipart():
+            message['text'] = mail.get_body(('plain',)).get_content().replace('\r\n', '\n')
+        return message
 
 
 def _address_in(command):

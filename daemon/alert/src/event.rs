@@ -8,7 +8,8 @@ use model::{Duration, Fields, Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AlertGroup, Annotations, Details, EventState, Level, Position, Series, SeriesRow, Source,
+    AlertGroup, Annotations, ConditionValues, Details, EventState, Level, Position, Series,
+    SeriesRow, Source,
 };
 pub(crate) use cut::pair_weight;
 pub use cut::{MAX_EVENT_BYTES, head, text_of};
@@ -100,6 +101,9 @@ pub struct Data {
     /// of the group. Read them with [`Data::alert_tags`].
     pub gained_tags: Tags,
     pub inhibits: Arc<[Inhibit]>,
+    /// The values that the conditions have read. Empty if the rule has its own message.
+    #[serde(default)]
+    pub condition_values: ConditionValues,
 }
 
 /// One `.inhibit()` of an alert node: while its alert is on, it holds back the alerts of `category`
@@ -130,6 +134,9 @@ pub struct EventOrigin {
     pub inhibits: Arc<[Inhibit]>,
     /// See [`Event::hops`].
     pub hops: u8,
+    /// See [`Data::condition_values`].
+    #[serde(default)]
+    pub condition_values: ConditionValues,
 }
 
 impl Event {
@@ -167,6 +174,7 @@ impl Event {
             category,
             inhibits,
             hops,
+            condition_values,
         } = origin;
         let data = Data {
             name,
@@ -180,6 +188,7 @@ impl Event {
             series: Series::Point,
             annotations,
             gained_tags,
+            condition_values,
         };
         let details = Details::of_text(details);
         let body = Body {
@@ -304,6 +313,7 @@ impl Body {
             category: self.data.category.clone(),
             inhibits: Arc::clone(&self.data.inhibits),
             hops: 0,
+            condition_values: self.data.condition_values.clone(),
         }
     }
 

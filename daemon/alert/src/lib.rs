@@ -10,6 +10,7 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod annotations;
+mod condition_values;
 mod event;
 mod level;
 mod position;
@@ -33,6 +34,7 @@ pub mod sample;
 mod tests;
 
 pub use annotations::{Annotations, MAX_ANNOTATIONS};
+pub use condition_values::ConditionValues;
 pub use data::{AlertData, template_tags, template_value};
 pub use details::{Details, ServerInfo, escape_html};
 pub use event::{
@@ -40,7 +42,7 @@ pub use event::{
     MEMORY_FACTOR, head, text_of,
 };
 pub use glob::{BadPattern, Glob};
-pub use group::{AlertGroup, GroupedAlert};
+pub use group::{AlertGroup, GroupedAlert, Occasion, Title, mentions};
 pub use handler_spec::{
     HandlerName, HandlerSpec, InvalidSpec, MAX_SPEC_BYTES, ManagedHandler, REDACTED,
 };

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use model::{Duration, Fields, Tags, Time};
 
-use crate::{Annotations, Body, Data, Details, Event, Level, Position, Series, SeriesRow, Source};
+use crate::{
+    Annotations, Body, ConditionValues, Data, Details, Event, Level, Position, Series, SeriesRow,
+    Source,
+};
 
 impl Event {
     /// One sample event per level, to validate templates.
@@ -44,6 +47,7 @@ impl Body {
                 recoverable: true,
                 annotations: Annotations::default(),
                 gained_tags: Tags::empty(),
+                condition_values: ConditionValues::default(),
                 series: Series::Point,
             },
             quiet: false,
@@ -73,6 +77,7 @@ pub fn body() -> Body {
             recoverable: true,
             annotations: Annotations::default(),
             gained_tags: Tags::empty(),
+            condition_values: ConditionValues::default(),
             series: Series::Point,
         },
         quiet: false,

@@ -1,31 +1,44 @@
 //! What a message of a handler with `notify` shows to people. Each receiver writes it in its own
 //! markup.
+//!
+//! One alert takes four lines: the title, the rule and its start, the tags, and the links. Nothing
+//! is said twice: a line leaves out what the title has said.
 
-use alert::{AlertGroup, Body, GroupedAlert, Level, escape_html};
+use alert::{
+    ALERT_NAME, AlertGroup, Body, GroupedAlert, Level, Occasion, Title, escape_html, mentions,
+};
 use model::{Duration, Tags, Time};
 
 use crate::{Context, fit};
 
-/// The number of alerts that a message of a group lists.
-const LISTED: usize = 10;
+/// The number of alerts that a message of a group lists below its title.
+const LISTED: usize = 5;
 
-/// Maximum characters of one text, and maximum numbers of tags and annotations. Together they keep
-/// a message within the limits of all chats.
+/// Maximum characters of one text and of one name, and maximum numbers of tags and annotations.
+/// Together they keep a message within the limits of all chats.
 const MAX_TEXT: usize = 200;
+const MAX_NAME: usize = 50;
 const MAX_TAGS: usize = 8;
-const MAX_NOTES: usize = 4;
+const MAX_ANNOTATIONS: usize = 4;
+
+/// Stands between the parts of one line.
+const SEPARATOR: &str = " · ";
 
 pub(crate) struct Layout {
-    /// Such as `CRITICAL: 40 alerts for switch=a`.
+    /// Such as `CRITICAL: db1 is down; 39 more are firing`.
     pub(crate) title: String,
-    /// The whole text, if the title does not say it.
+    /// The rest of a text that is too long for the title.
     pub(crate) text: Option<String>,
-    /// Names and values: since when, the tags, the annotations, who has acknowledged it.
-    pub(crate) facts: Vec<(String, String)>,
-    /// The first alerts of a group.
+    /// The first alerts of a group that the title does not name.
     pub(crate) alerts: Vec<Link>,
     /// The number of alerts that are not listed.
     pub(crate) more: usize,
+    /// Since when it is firing or how long it has lasted, and why it has escalated.
+    pub(crate) times: Vec<(&'static str, String)>,
+    /// The rule, if all alerts have the same one, and the title does not name it.
+    rule: Option<String>,
+    /// The tags that the title does not name, and the annotations that are not links.
+    tags: Vec<String>,
     /// The links of the annotations, and with `[http] external-url` those to the status page.
     pub(crate) actions: Vec<Link>,
 }
@@ -85,20 +98,45 @@ impl Layout {
         let group = c.event.group.as_deref()?;
         let body = c.body();
         let page = Page::of(c);
-        let has_text = group.has_own_message || group.key.is_none();
-        let listed = if group.key.is_some() { &group.alerts[..] } else { &[] };
-        let line = |alert: &GroupedAlert| Link {
-            text: describe(alert),
+        let (Title { line: title, rest }, others): (_, Vec<_>) = if group.has_own_message {
+            // A handler's template may or may not list the alerts of a group.
+            let is_left_out = |alert: &&GroupedAlert| !body.message.contains(alert.text());
+            let listed = if group.key.is_some() { &group.alerts[..] } else { &[] };
+            (group.title_of_own(&body.message), listed.iter().filter(is_left_out).collect())
+        } else {
+            (group.title(), group.alerts.iter().skip(1).collect())
+        };
+        let line = |alert: &&GroupedAlert| Link {
+            text: describe(alert, body.level),
             url: page.alert(&alert.event.body.id),
         };
+        let rule = &body.data.task;
+        let has_rule = !rule.is_empty() && !mentions(&title, rule);
         Some(Self {
-            title: title(body, group),
-            text: has_text.then(|| fit(&body.message, 5 * MAX_TEXT).into_owned()),
-            facts: facts(body, group),
-            alerts: listed.iter().take(LISTED).map(line).collect(),
-            more: listed.len().saturating_sub(LISTED),
+            text: (!rest.is_empty()).then(|| fit(&rest, 5 * MAX_TEXT).into_owned()),
+            alerts: others.iter().take(LISTED).map(line).collect(),
+            more: others.len().saturating_sub(LISTED),
+            times: times(body, group),
+            rule: has_rule.then(|| fit(rule, MAX_TEXT).into_owned()),
+            tags: tags(body, &title),
             actions: page.actions(body, group),
+            title,
         })
+    }
+
+    /// The line with the rule and the start, and the line of tags. Empty ones are left out.
+    pub(crate) fn context(&self) -> impl Iterator<Item = String> {
+        let times = self.times.iter().map(|(name, time)| format!("{} {time}", name.to_lowercase()));
+        let origin: Vec<String> = self.rule.iter().cloned().chain(times).collect();
+        let lines = [origin.join(SEPARATOR), self.tags.join(SEPARATOR)];
+        lines.into_iter().filter(|line| !line.is_empty())
+    }
+
+    /// The title in bold, and the body below it.
+    pub(crate) fn whole(&self, markup: &Markup, limit: usize) -> String {
+        let title = (markup.bold)(&(markup.escape)(&self.title));
+        let body = self.body(markup, limit.saturating_sub(title.len() + markup.line_break.len()));
+        [title, body].join(markup.line_break)
     }
 
     /// Everything but the title, in at most `limit` characters. Alerts are left out until it fits.
@@ -116,12 +154,9 @@ impl Layout {
         lines.extend(alerts.map(|alert| format!("{}{}", markup.bullet, markup.write(alert))));
         let more = self.more + self.alerts.len() - listed;
         lines.extend((more > 0).then(|| format!("and {more} more")));
-        let fact = |(name, value): &(String, String)| {
-            format!("{} {}", (markup.bold)(&format!("{}:", escape(name))), escape(value))
-        };
-        lines.extend(self.facts.iter().map(fact));
+        lines.extend(self.context().map(|line| escape(&line)));
         let actions: Vec<String> = self.actions.iter().map(|action| markup.write(action)).collect();
-        lines.extend((!actions.is_empty()).then(|| actions.join(" · ")));
+        lines.extend((!actions.is_empty()).then(|| actions.join(SEPARATOR)));
         lines.join(markup.line_break)
     }
 }
@@ -136,52 +171,58 @@ pub(crate) fn escape_markdown(text: &str) -> String {
     backslash(text, "\\`*_~[]()<>|@")
 }
 
-fn title(body: &Body, group: &AlertGroup) -> String {
-    let subject = group.subject().unwrap_or_else(|| body.id.to_string());
-    let still = if group.is_reminder { "Still " } else { "" };
-    format!("{still}{}: {}", body.level, fit(&subject, MAX_TEXT))
-}
-
-fn describe(alert: &GroupedAlert) -> String {
-    let body = &alert.event.body;
-    let text = fit(&body.message, MAX_TEXT).replace('\n', " ");
-    let mut text =
-        if text.contains(body.level.name()) { text } else { format!("{}: {text}", body.level) };
-    if alert.was_missed {
-        text.push_str(" (came and went)");
+/// An alert in a list. Its level is named if it differs from that of the title.
+fn describe(alert: &GroupedAlert, title_level: Level) -> String {
+    let level = alert.event.body.level;
+    let text = fit(alert.text(), MAX_TEXT).replace('\n', " ") + &alert.notes_suffix();
+    if level == title_level || mentions(&text, level.name()) {
+        return text;
     }
-    text.extend(
-        alert.acknowledged_by.as_ref().map(|name| format!(" (taken by {})", fit(name, 50))),
-    );
-    text
+    format!("{level}: {text}")
 }
 
-fn facts(body: &Body, group: &AlertGroup) -> Vec<(String, String)> {
-    let mut facts = Vec::new();
+fn times(body: &Body, group: &AlertGroup) -> Vec<(&'static str, String)> {
+    let mut times = Vec::new();
     let began = |alert: &GroupedAlert| alert.event.body.time.minus(alert.event.body.duration);
     match group.firing().map(began).min() {
-        Some(since) => facts.push(("Since".to_owned(), utc(since))),
-        None if body.duration.0 > 0 => {
-            let lasted = Time(body.duration.0).round(Duration::from_secs(1));
-            facts.push(("Lasted".to_owned(), Duration(lasted.0).to_go_string()));
-        }
+        Some(since) => times.push(("Since", utc(since))),
+        None if body.duration.0 > 0 => times.push(("Lasted", length(body.duration))),
         None => {}
     }
-    let tags = body.data.tags.iter().take(MAX_TAGS);
-    facts.extend(
-        tags.map(|(name, value)| (fit(name, 50).into_owned(), fit(value, 50).into_owned())),
-    );
-    let notes = body.data.annotations.notes().take(MAX_NOTES);
-    facts.extend(
-        notes.map(|(name, text)| (fit(name, 50).into_owned(), fit(text, MAX_TEXT).into_owned())),
-    );
-    if let (None, [alert]) = (&group.key, &group.alerts[..]) {
-        let taken = alert.acknowledged_by.as_ref();
-        facts.extend(taken.map(|name| ("Taken by".to_owned(), fit(name, 50).into_owned())));
-        let missed = "it has ended since, before it could be sent";
-        facts.extend(alert.was_missed.then(|| ("Note".to_owned(), missed.to_owned())));
+    if let Occasion::Escalation(after) = group.occasion {
+        times.push(("Not acknowledged within", length(after)));
     }
-    facts
+    times
+}
+
+fn tags(body: &Body, title: &str) -> Vec<String> {
+    let is_said = |name: &str, value: &str| {
+        // A number or a single letter in the title may well mean something else.
+        let is_ambiguous = value.parse::<f64>().is_ok()
+            || (value.len() == 1 && value.starts_with(char::is_alphabetic));
+        mentions(title, &format!("{name}={value}")) || (!is_ambiguous && mentions(title, value))
+    };
+    let tags = body.data.tags.iter().filter(|(name, value)| {
+        &**name != ALERT_NAME && !value.is_empty() && !is_said(name, value)
+    });
+    let tags =
+        tags.map(|(name, value)| format!("{}={}", fit(name, MAX_NAME), fit(value, MAX_NAME)));
+    let annotations = annotations(body).map(|(name, text)| format!("{name}: {text}"));
+    tags.take(MAX_TAGS).chain(annotations).collect()
+}
+
+/// The names and texts of the first annotations that are not links.
+pub(crate) fn annotations(body: &Body) -> impl Iterator<Item = (String, String)> {
+    let notes = body.data.annotations.notes().take(MAX_ANNOTATIONS);
+    notes.map(|(name, text)| (fit(name, MAX_NAME).into(), fit(text, MAX_TEXT).into()))
+}
+
+/// `4s`, `15m` or `2h5m`: whole seconds, without the units that are zero.
+fn length(duration: Duration) -> String {
+    let seconds = duration.to_std().as_secs_f64().round().max(1.0) as u64;
+    let parts = [(seconds / 3600, "h"), (seconds / 60 % 60, "m"), (seconds % 60, "s")];
+    let parts = parts.iter().filter(|(count, _)| *count > 0);
+    parts.map(|(count, unit)| count.to_string() + unit).collect()
 }
 
 fn utc(time: Time) -> String {
@@ -304,17 +345,14 @@ mod tests {
     #[test]
     fn each_receiver_gets_the_first_alerts_and_links_in_its_own_markup() {
         let link = "https://k.example.com/ui/alert?topic=t";
-        let markdown = format!(r"[CRITICAL: \\<b\\> a\\_b]({link}&id=ping%2F9)");
+        let markdown = format!(r"[\\<b\\> a\\_b]({link}&id=ping%2F5)");
         for (kind, alert) in [
-            ("slack", format!("• <{link}&amp;id=ping%2F9|CRITICAL: &lt;b&gt; a_b>")),
+            ("slack", format!("• <{link}&amp;id=ping%2F5|&lt;b&gt; a_b>")),
             ("discord", markdown.clone()),
             ("teams", markdown),
-            (
-                "telegram",
-                format!(r#"<a href=\"{link}&amp;id=ping%2F9\">CRITICAL: &lt;b&gt; a_b</a>"#),
-            ),
-            ("smtp", "CRITICAL: &lt;b&gt; a_b</a></li>".to_owned()),
-            ("pagerduty2", r#""CRITICAL: <b> a_b","and 290 more"]"#.to_owned()),
+            ("telegram", format!(r#"<a href=\"{link}&amp;id=ping%2F5\">&lt;b&gt; a_b</a>"#)),
+            ("smtp", ">&lt;b&gt; a_b</a></li>".to_owned()),
+            ("pagerduty2", r#""<b> a_b","and 294 more"]"#.to_owned()),
         ] {
             let request = sent(kind, flood(300, "<b> a_b"))
                 .replace(r"\u003c", "<")
@@ -322,7 +360,8 @@ mod tests {
                 .replace(r"\u0026", "&");
             for part in [
                 &alert,
-                "and 290 more",
+                "and 294 more",
+                "; 299 more are firing",
                 "Thu 1 Jan 00:00 UTC",
                 "/ui/new-silence?topic=t",
                 "tag=bay%3Da",
@@ -331,10 +370,6 @@ mod tests {
             ] {
                 assert!(request.contains(part), "{kind} lacks {part}: {request}");
             }
-            assert!(
-                kind == "pagerduty2" || request.contains("CRITICAL: 300 alerts for bay=a"),
-                "{request}"
-            );
         }
     }
 
@@ -345,6 +380,70 @@ mod tests {
             serde_json::from_str(request.lines().last().expect("a body")).expect("JSON");
         let text = body["embeds"][0]["description"].as_str().expect("a text");
         assert!(text.chars().count() <= 4096 && text.ends_with("tag=bay%3Da)"), "{text}");
-        assert!(text.contains("and 292 more"), "{text}");
+        assert!(text.contains("and 295 more"), "{text}");
+    }
+
+    /// The message about one full disk.
+    fn full_disk(level: Level, occasion: Occasion) -> Event {
+        let message = "/var on db1 is 99 % full".into();
+        let duration = Duration::from_secs(3900);
+        let mut body = Body { message, level, duration, time: Time(duration.0), ..sample::body() };
+        body.data.task = "disk-full".into();
+        let tags = "alertname=disk-full host=db1 path=/var rack=99 team=db zone=";
+        let tags = tags.split(' ').filter_map(|tag| tag.split_once('='));
+        body.data.tags = tags.map(|(name, value)| (name.into(), value.into())).collect();
+        let event = Event::new("t".into(), Arc::new(body));
+        let alert = GroupedAlert {
+            event: Arc::new(event.clone()),
+            was_missed: false,
+            has_left: false,
+            acknowledged_by: None,
+        };
+        let group = AlertGroup { occasion, alerts: vec![alert], ..AlertGroup::default() };
+        Event { group: Some(Arc::new(group)), ..event }
+    }
+
+    #[test]
+    fn one_alert_takes_four_lines_in_every_chat_and_says_nothing_twice() {
+        let escalation = Occasion::Escalation(Duration::from_secs(900));
+        for (level, occasion, label, times) in [
+            (Level::Critical, Occasion::Change, "CRITICAL", "since Thu 1 Jan 00:00 UTC"),
+            (Level::Warning, Occasion::Reminder, "WARNING (reminder)", "since Thu 1 Jan 00:00 UTC"),
+            (
+                Level::Critical,
+                escalation,
+                "CRITICAL (escalated)",
+                "since Thu 1 Jan 00:00 UTC · not acknowledged within 15m",
+            ),
+            (Level::Ok, Occasion::Change, "OK", "lasted 1h5m"),
+        ] {
+            for (kind, texts) in [
+                ("slack", &["/text", "/attachments/0/fallback", "/attachments/0/text"][..]),
+                ("discord", &["/embeds/0/title", "/embeds/0/description"]),
+                ("teams", &["/title", "/text"]),
+                ("telegram", &["/text"]),
+            ] {
+                let request = sent(kind, full_disk(level, occasion));
+                let parse = |line| serde_json::from_str::<serde_json::Value>(line).ok();
+                let body = request.lines().find_map(parse).expect("JSON");
+                let texts = texts.iter().filter_map(|path| body.pointer(path)?.as_str());
+                let lines = texts.flat_map(str::lines).filter(|line| !line.is_empty());
+                let lines: Vec<String> = lines.map(|line| line.replace('\\', "")).collect();
+                let [title, origin, tags, links] = &lines[..] else { panic!("{kind}: {lines:?}") };
+                assert!(title.contains(&format!("{label}: /var on db1 is 99 % full")), "{title}");
+                assert_eq!(*origin, format!("disk-full · {times}"), "{kind}");
+                assert_eq!(tags, "rack=99 · team=db", "{kind}");
+                assert!(links.contains("https://k.example.com/ui/"), "{kind}: {links}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_mail_has_the_same_lines_in_plain_text() {
+        let mail = sent("smtp", full_disk(Level::Ok, Occasion::Change));
+        let title = "OK: /var on db1 is 99 % full";
+        let text = "disk-full · lasted 1h5m\nrack=99 · team=db\n\nOpen: https://k.example.com/ui/";
+        assert_eq!(mail.lines().nth(2), Some(title), "the subject");
+        assert!(mail.contains(&format!("\n{title}\n{text}")), "{mail}");
     }
 }

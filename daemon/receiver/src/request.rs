@@ -75,6 +75,8 @@ pub struct Mail {
     pub to: Vec<String>,
     pub subject: String,
     pub html: String,
+    /// The same content as plain text. Without it, the mail has only the HTML.
+    pub text: Option<String>,
 }
 
 pub struct MailLogin {

@@ -104,7 +104,8 @@ fn shown(request: HandlerRequest) -> String {
             });
             let server = format!("{}@{}:{}", login.unwrap_or(":".to_owned()), mail.host, mail.port);
             let head = format!("{} -> {}\n{}", mail.from, mail.to.join(", "), mail.subject);
-            format!("{server}\n{head}\n{}", mail.html)
+            let text = mail.text.map(|text| format!("\nplain:\n{text}")).unwrap_or_default();
+            format!("{server}\n{head}\n{}{text}", mail.html)
         }
         HandlerRequest::Exec { program, arguments, input } => {
             format!("{program} {arguments:?}\n{input}")

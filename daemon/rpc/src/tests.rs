@@ -115,6 +115,7 @@ fn event() -> Event {
             recoverable: true,
             annotations: alert::Annotations::default(),
             gained_tags: model::Tags::empty(),
+            condition_values: alert::ConditionValues::default(),
             series: Series::Point,
         },
         quiet: false,

@@ -226,6 +226,7 @@ fn body() -> Body {
             recoverable: true,
             annotations: alert::Annotations::default(),
             gained_tags: model::Tags::empty(),
+            condition_values: alert::ConditionValues::default(),
             series: Series::Point,
         },
         quiet: false,

@@ -9,6 +9,6 @@ tests:
   alerts:
   - alert: CRITICAL at 15m30s
     to: 'slack:#db'
-    message: 'CRITICAL: 2 alerts for alertname=host-down: host-down/db1, host-down/db2'
+    message: 'CRITICAL: db1 sends no points: the host or its Telegraf is down; 1 more is firing'
   - {alert: CRITICAL at 30m30s, to: 'email:lead@example.com'}
   - {alert: CRITICAL at 1h, to: pagerduty2}

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::{
-    Body, CurrentAlert, Data, Details, Event, EventOrigin, Forced, HAS_ENDED, HandlerSpec, Level,
-    Series,
+    Body, ConditionValues, CurrentAlert, Data, Details, Event, EventOrigin, Forced, HAS_ENDED,
+    HandlerSpec, Level, Series,
 };
 use model::{Fields, Str, Time};
 
@@ -89,6 +89,7 @@ impl Events {
                 series: Series::Point,
                 annotations,
                 gained_tags,
+                condition_values: ConditionValues::default(),
             },
             quiet: no_recoveries,
             source,

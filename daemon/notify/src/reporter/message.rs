@@ -3,16 +3,15 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use alert::{AlertGroup, Body, Details, Event, GroupedAlert, Level, Report, ReportedAlert};
+use alert::{
+    AlertGroup, Body, Details, Event, GroupedAlert, Level, Occasion, Report, ReportedAlert,
+};
 use model::{Duration, Str, Tags, Time};
 
 use super::Facts;
 use super::candidate::{Candidate, Situation};
 use super::group::{Group, MAX_LAG};
 use crate::Policy;
-
-/// The default text of a message names this many alerts.
-const NAMED: usize = 5;
 
 /// The details of a message have the texts of this many alerts.
 const DETAILED: usize = 200;
@@ -50,6 +49,13 @@ impl Line {
         let data = &mut Arc::make_mut(&mut Arc::make_mut(&mut self.event).body).data;
         data.tags = kept.unwrap_or_else(|| data.alert_tags().to_tags());
     }
+
+    /// Gives the alert a message that says what is wrong, if its rule has written none.
+    fn build_message(&mut self) {
+        if let Some(message) = self.event.body.built_message() {
+            Arc::make_mut(&mut Arc::make_mut(&mut self.event).body).message = message.into();
+        }
+    }
 }
 
 pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Option<Message> {
@@ -60,6 +66,7 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
     let keeps_tags = policy.refresh.is_some();
     for line in &mut lines {
         line.set_tags(group, keeps_tags);
+        line.build_message();
     }
     let report = report(facts.now, group, &lines, keeps_tags);
     lines.sort_by_key(|line| (Reverse(line.event.body.level), line.news.is_none()));
@@ -79,7 +86,7 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
     };
     let content = AlertGroup {
         key: group.key.clone(),
-        is_reminder: news.is_empty(),
+        occasion: occasion(policy, group, &lines),
         has_own_message: policy.message.is_some(),
         alerts: lines.into_iter().map(listed).collect(),
     };
@@ -91,6 +98,7 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
         }
     };
     event.previous = group.level;
+    Arc::make_mut(&mut event.body).message = content.message();
     event.group = Some(Arc::new(content));
     // A template that fails must not cost the message, so the default text stays then.
     let own = policy
@@ -101,6 +109,22 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
         Arc::make_mut(&mut event.body).message = text.into();
     }
     Some(Message { event, news, report })
+}
+
+fn occasion(policy: &Policy, group: &Group, lines: &[Line]) -> Occasion {
+    let mut firing = lines.iter().filter(|line| line.event.body.level != Level::Ok).peekable();
+    // A receiver that needs each alert again and again does not show that to anyone.
+    if firing.peek().is_none() || policy.refresh.is_some() {
+        return Occasion::Change;
+    }
+    if lines.iter().all(|line| line.news.is_none()) {
+        return Occasion::Reminder;
+    }
+    let has_new_alert = firing.any(|line| group.reported_level(&line.event.body.id) == Level::Ok);
+    match policy.after {
+        Some(after) if has_new_alert => Occasion::Escalation(after),
+        _ => Occasion::Change,
+    }
 }
 
 /// The alerts that the receiver should have after the message, and those that end with it.
@@ -227,9 +251,7 @@ fn summary(now: Time, id: &Str, key: &Tags, content: &AlertGroup) -> Body {
         |(name, value): &&(Str, Str)| bodies().all(|body| body.data.tags.get(name) == Some(value));
     let mut body = Body::of_rows(id, "", now, Vec::new());
     body.level = first.level;
-    body.duration =
-        bodies().map(|body| now.since(body.time.minus(body.duration))).max().unwrap_or_default();
-    body.message = headline(first.level, content).into();
+    body.duration = duration(now, content);
     let texts: Vec<&str> = bodies().take(DETAILED).map(|body| &*body.message).collect();
     body.details = Details::of_plain(&texts.join("\n"));
     body.source = first.source.clone();
@@ -243,15 +265,13 @@ fn summary(now: Time, id: &Str, key: &Tags, content: &AlertGroup) -> Body {
     body
 }
 
-/// `CRITICAL: 40 alerts for switch=a: ping:host=h1, … and 35 more`, or the message of its only
-/// alert.
-fn headline(level: Level, content: &AlertGroup) -> String {
-    if let Some(message) = content.only_message() {
-        return message.to_owned();
-    }
-    let count = if level == Level::Ok { content.alerts.len() } else { content.firing().count() };
-    let named = content.alerts.iter().take(count.min(NAMED));
-    let ids: Vec<&str> = named.map(|alert| &*alert.event.body.id).collect();
-    let text = format!("{level}: {}: {}", content.subject().unwrap_or_default(), ids.join(", "));
-    if count > NAMED { format!("{text} and {} more", count - NAMED) } else { text }
+/// The time from the start of the first alert until now or, if all have ended, until the end of the
+/// last one. The message may have waited since.
+fn duration(now: Time, content: &AlertGroup) -> Duration {
+    let bodies = content.alerts.iter().map(|alert| &*alert.event.body);
+    // An alert that its topic no longer has is OK, and its times are unknown.
+    let timed = bodies.filter(|body| body.level != Level::Ok || body.duration.0 > 0);
+    let start = timed.clone().map(|body| body.time.minus(body.duration)).min();
+    let end = timed.map(|body| if body.level == Level::Ok { body.time } else { now }).max();
+    start.zip(end).map(|(start, end)| end.since(start)).unwrap_or_default()
 }

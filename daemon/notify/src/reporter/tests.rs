@@ -473,8 +473,36 @@ fn a_group_of_one_has_the_message_and_all_tags_of_its_alert() {
     world.raise("a1", Level::Critical);
     world.run_until(Time::default().plus(Duration::from_secs(30)));
     let Body { id, message, data, .. } = &*world.messages[0].1.body;
-    assert_eq!((&**id, &**message), ("t/h:alertname=al", "a1 is CRITICAL"));
+    assert_eq!((&**id, &**message), ("t/h:alertname=al", "CRITICAL: al for bay=a"));
     assert_eq!(AlertGroup::describe_key(&data.tags), "alertname=al,bay=a,rack=a");
+}
+
+#[test]
+fn escalations_and_reminders_say_what_they_are() {
+    let mut world = World::default();
+    world.define("h", r#""notify": {"after": "15m", "repeat": "1h"}"#);
+    world.raise("a1", Level::Warning);
+    for (minutes, level) in [(80, Level::Critical), (90, Level::Ok)] {
+        world.run_until(Time::default().plus(Duration::from_secs(60 * minutes)));
+        world.raise("a1", level);
+    }
+    world.run_until(world.now);
+    let texts: Vec<_> = world.messages.iter().map(|(_, event)| &*event.body.message).collect();
+    let labels = ["WARNING (escalated)", "WARNING (reminder)", "CRITICAL", "OK"];
+    assert_eq!(texts, labels.map(|label| format!("{label}: al for bay=a")));
+}
+
+#[test]
+fn the_duration_of_an_ended_group_leaves_out_the_wait_of_its_message() {
+    let mut world = World::default();
+    world.define("h", BY_RACK);
+    for (seconds, change) in [(0, "a1=C"), (10, "a2=C"), (40, "a1=O"), (50, "a2=O")] {
+        world.run_until(Time::default().plus(Duration::from_secs(seconds)));
+        world.act(&[change]);
+    }
+    world.run_until(Time::default().plus(Duration::from_secs(3600)));
+    let Body { level, duration, .. } = *world.messages.last().expect("a message").1.body;
+    assert_eq!((level, duration), (Level::Ok, Duration::from_secs(50)));
 }
 
 #[test]
@@ -494,7 +522,7 @@ fn a_group_that_an_edit_removes_ends() {
 #[test]
 fn a_message_has_the_worst_level_the_common_tags_and_a_stable_id() {
     for (message, expect) in [
-        ("null", "CRITICAL: 7 alerts for rack=a: a6, a0, a1, a2, a3 and 2 more"),
+        ("null", "CRITICAL: al for bay=a; 6 more are firing"),
         (
             r#""{{ len .Alerts }} in {{ index .Tags \"rack\" }}, {{ (index .Alerts 0).ID }}""#,
             "7 in a, a6",

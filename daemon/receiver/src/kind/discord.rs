@@ -68,8 +68,10 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     if let Some(layout) = Layout::of(c) {
         if c.text("embed-title").is_empty() {
             embed["title"] = fit(&escape_markdown(&layout.title), 256).into();
+            embed["description"] = layout.body(&Markup::MARKDOWN, 4096).into();
+        } else {
+            embed["description"] = layout.whole(&Markup::MARKDOWN, 4096).into();
         }
-        embed["description"] = layout.body(&Markup::MARKDOWN, 4096).into();
     }
     let body = json!({
         "username": c.text("username"),

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use tick::{ArgType, Signature};
 
+use crate::layout::annotations;
 use crate::parameter::{option, text};
 use crate::service_test::{Sets, sample};
 use crate::{
@@ -12,6 +13,10 @@ use crate::{
 
 const S: ArgType = ArgType::String;
 const LINKS: Form = Form::Records(&["href", "text"]);
+
+/// Maximum number of tags in the details, and maximum characters of a name or a value.
+const MAX_TAGS: usize = 50;
+const MAX_TAG: usize = 200;
 
 pub(super) static PAGERDUTY2: HandlerKind = HandlerKind {
     script: Some(Script::plain("pagerDuty2", "PagerDuty2Handler")),
@@ -65,17 +70,12 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     // An event is limited to 512 KB, so the rows of a very long window are omitted.
     let rows = if c.result_text().len() > 400_000 { Value::Null } else { c.result() };
     let mut details = json!({"result": rows});
+    let mut summary = c.nonempty_message();
     if let Some(layout) = Layout::of(c) {
         links
             .extend(layout.actions.iter().map(|link| json!({"href": link.url, "text": link.text})));
-        for (name, value) in layout.facts {
-            details[name] = value.into();
-        }
-        if !layout.alerts.is_empty() {
-            let more = (layout.more > 0).then(|| format!("and {} more", layout.more));
-            details["alerts"] =
-                layout.alerts.into_iter().map(|alert| alert.text).chain(more).collect();
-        }
+        add_details(&mut details, c, &layout);
+        summary = layout.title.into();
     }
     // Limits: developer.pagerduty.com/docs/events-api-v2/trigger-events
     let body = json!({
@@ -83,7 +83,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "event_action": action,
         "dedup_key": fit_key(&c.body().id, 255),
         "payload": {
-            "summary": fit(&c.nonempty_message(), 1024),
+            "summary": fit(&summary, 1024),
             "source": data.tags.get("host").map_or("unknown", |host| &**host),
             "severity": severity,
             "timestamp": format!("{:.9}", jiff::Timestamp::from_nanosecond(nanos).unwrap_or_default()),
@@ -100,6 +100,27 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let http = Http::json("PagerDuty2", c.section.text("url"), &body)
         .header("Accept", "application/vnd.pagerduty+json;version=2");
     Ok(Http { refusal, ..http }.into())
+}
+
+/// The details have all tags, also those that the title names: PagerDuty's rules can match them.
+fn add_details(details: &mut Value, c: &Context<'_>, layout: &Layout) {
+    for (name, value) in c.body().data.tags.iter().take(MAX_TAGS) {
+        details[&*fit(name, MAX_TAG)] = fit(value, MAX_TAG).into();
+    }
+    for (name, text) in annotations(c.body()) {
+        details[name] = text.into();
+    }
+    for (name, time) in &layout.times {
+        details[*name] = time.as_str().into();
+    }
+    if let Some(text) = &layout.text {
+        details["text"] = text.as_str().into();
+    }
+    if !layout.alerts.is_empty() {
+        let more = (layout.more > 0).then(|| format!("and {} more", layout.more));
+        let listed = layout.alerts.iter().map(|alert| alert.text.clone());
+        details["other alerts"] = listed.chain(more).collect();
+    }
 }
 
 fn refusal(service: &str, status: u16, body: &str) -> String {

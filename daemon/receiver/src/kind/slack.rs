@@ -66,18 +66,22 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     // api.slack.com/changelog/2018-04-truncating-really-long-messages
     let message = fit(&c.marked_up_message(escape_html), 40_000).into_owned();
     let color = c.by_level(["good", "good", "warning", "danger"]);
-    let mut attachment =
-        json!({"fallback": &message, "color": color, "text": &message, "mrkdwn_in": ["text"]});
-    if let Some(layout) = Layout::of(c) {
-        attachment["fallback"] = escape_html(&fit(&c.body().message, 40_000)).into();
-        attachment["title"] = escape_html(&layout.title).into();
-        attachment["text"] = layout.body(&MRKDWN, 7_000).into();
-    }
+    let (text, attachment) = match Layout::of(c) {
+        // Notifications show `text`, so the attachment needs no `fallback` that repeats it.
+        Some(layout) => (
+            (MRKDWN.bold)(&escape_html(&layout.title)),
+            json!({"color": color, "text": layout.body(&MRKDWN, 7_000), "mrkdwn_in": ["text"]}),
+        ),
+        None => (
+            String::new(),
+            json!({"fallback": &message, "color": color, "text": &message, "mrkdwn_in": ["text"]}),
+        ),
+    };
     let body = json!({
         "channel": c.rendered("channel")?,
         "username": c.text("username"),
         "icon_emoji": c.text("icon-emoji"),
-        "text": "",
+        "text": text,
         "attachments": [attachment],
     });
     let http = Http::json("Slack", c.text("url"), &body).bearer(c.text("token"));

@@ -1,5 +1,5 @@
 //! `smtp` (`.email()` in scripts): an email with the message as its subject and the details as its
-//! HTML body.
+//! HTML body. With `notify`, it has the [`Layout`], as HTML and as plain text.
 
 use alert::escape_html;
 use template::{Mode, Template};
@@ -117,9 +117,9 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         return Err("not sending email, no recipients defined".to_owned());
     }
     let server = c.section;
-    let (subject, html) = match Layout::of(c) {
-        Some(layout) => (layout.title.clone(), page(c, &layout)),
-        None => (c.body().message.to_string(), c.body().details().to_string()),
+    let (subject, html, text) = match Layout::of(c) {
+        Some(layout) => (layout.title.clone(), page(c, &layout), Some(plain_text(layout))),
+        None => (c.body().message.to_string(), c.body().details().to_string(), None),
     };
     Ok(HandlerRequest::Mail(Mail {
         host: server.text("host").to_owned(),
@@ -130,6 +130,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         to,
         subject,
         html,
+        text,
     }))
 }
 
@@ -146,6 +147,14 @@ fn login(server: &Options) -> Option<MailLogin> {
     (!user.is_empty()).then_some(login)
 }
 
+/// The plain text of a mail of a handler with `notify`. Each link has a line of its own.
+fn plain_text(mut layout: Layout) -> String {
+    let actions = std::mem::take(&mut layout.actions).into_iter();
+    let links = actions.filter_map(|Link { text, url }| Some(format!("{text}: {}", url?)));
+    let links = links.collect::<Vec<_>>().join("\n");
+    format!("{}\n\n{links}", layout.whole(&Markup::PLAIN, usize::MAX)).trim_end().to_owned()
+}
+
 /// The mail of a handler with `notify`. Mail programs ignore style sheets, so each element has its
 /// own style.
 fn page(c: &Context<'_>, layout: &Layout) -> String {
@@ -158,14 +167,13 @@ fn page(c: &Context<'_>, layout: &Layout) -> String {
     let items = layout.alerts.iter().map(|alert| Markup::HTML.write(alert)).chain(more);
     let items: String =
         items.map(|item| format!(r#"<li style="margin:4px 0">{item}</li>"#)).collect();
-    let fact = |(name, value): &(String, String)| {
-        let name = escape_html(name);
-        let value = escape_html(value);
-        format!(
-            r#"<tr><td style="padding:2px 16px 2px 0;color:#5c636a">{name}</td><td>{value}</td></tr>"#
-        )
+    let list = if items.is_empty() {
+        items
+    } else {
+        format!(r#"<ul style="padding-left:20px">{items}</ul>"#)
     };
-    let facts: String = layout.facts.iter().map(fact).collect();
+    let context: Vec<String> = layout.context().map(|line| escape_html(&line)).collect();
+    let context = context.join("<br>");
     let button = |action: &Link| {
         let style = "display:inline-block;margin:12px 8px 0 0;padding:10px 16px;border-radius:6px;\
                      background:#3b5bdb;color:#fff;text-decoration:none";
@@ -177,7 +185,7 @@ fn page(c: &Context<'_>, layout: &Layout) -> String {
 <body style="margin:0;padding:16px;font:15px/1.4 system-ui,sans-serif;color:#212529;background:#fff">
 <div style="max-width:640px;border:1px solid #dee2e6;border-radius:8px;overflow:hidden">
 <h1 style="margin:0;padding:14px 16px;font-size:18px;color:#fff;background:{color}">{title}</h1>
-<div style="padding:4px 16px 16px">{text}<ul style="padding-left:20px">{items}</ul><table>{facts}</table>{actions}</div>
+<div style="padding:4px 16px 16px">{text}{list}<p style="margin:12px 0 0;color:#5c636a">{context}</p>{actions}</div>
 </div></body></html>"#
     )
 }

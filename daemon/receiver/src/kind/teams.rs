@@ -69,13 +69,19 @@ fn check(body: &str) -> Option<Rejection> {
 
 fn message_card(c: &Context<'_>, title: &str, text: &str) -> Value {
     let color = c.by_level(["34CC25", "34CC25", "FFA533", "CC4A31"]);
-    let summary = format!("{title} - {}", c.marked_up_message(escape_markdown));
+    // Notifications show the summary in place of the card.
+    let summary = if c.event.group.is_some() {
+        title.to_owned()
+    } else {
+        let whole = format!("{title} - {}", c.marked_up_message(escape_markdown));
+        format!("{}...", head(&whole, 70))
+    };
     json!({
         "@type": "MessageCard",
         "@context": "http://schema.org/extensions",
         "title": title,
         "text": text,
-        "summary": format!("{}...", head(&summary, 70)),
+        "summary": summary,
         "themeColor": color,
     })
 }

@@ -61,10 +61,11 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let url = format!("{}{}/sendMessage", c.section.text("url"), c.section.text("token"));
     let plain = Http { refusal, ..Http::json("Telegram", &url, &body) };
     let mode = c.text("parse-mode");
+    // Only a handler's own template can be written for its `parse-mode`.
+    let has_own_message = c.event.group.as_ref().is_some_and(|group| group.has_own_message);
     match (mode, Layout::of(c)) {
-        ("", Some(layout)) => {
-            let title = (Markup::HTML.bold)(&(Markup::HTML.escape)(&layout.title));
-            body["text"] = format!("{title}\n{}", layout.body(&Markup::HTML, 3800)).into();
+        (_, Some(layout)) if mode.is_empty() || !has_own_message => {
+            body["text"] = layout.whole(&Markup::HTML, 4096).into();
             body["parse_mode"] = "HTML".into();
         }
         ("", None) => return Ok(plain.into()),

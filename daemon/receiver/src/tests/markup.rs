@@ -50,7 +50,7 @@ fn notification(message: &str, is_grouped: bool) -> Event {
     Event { group: Some(Arc::new(group)), ..whole }
 }
 
-/// The body of the first request, without the escapes of JSON, or the body of the mail.
+/// The body of the first request, without the escapes of JSON, or the HTML of the mail.
 fn markup(kind: &str, options: &str, event: Event) -> String {
     let url = "http://r/";
     let section =
@@ -58,7 +58,7 @@ fn markup(kind: &str, options: &str, event: Event) -> String {
     let request = sent_event(kind, serde_json::from_str(options).expect("JSON"), &section, event);
     match request.lines().find_map(|line| serde_json::from_str::<Value>(line).ok()) {
         Some(body) => body.to_string().replace(r"\\", r"\"),
-        None => request.lines().skip(3).collect(),
+        None => request.lines().skip(3).take_while(|line| *line != "plain:").collect(),
     }
 }
 
@@ -80,6 +80,9 @@ fn every_receiver_with_markup_gets_a_tag_escaped() {
         notification(&format!("{TAG} is hot"), true),
     ] {
         for (kind, options, escaped) in WITH_MARKUP {
+            // The layout of `notify` is HTML in Telegram, whatever the mode.
+            let has_layout = kind == "telegram" && event.group.is_some();
+            let escaped = if has_layout { IN_HTML } else { escaped };
             let sent = markup(kind, options, event.clone());
             assert!(sent.contains(escaped) && !sent.contains(TAG), "{kind} {options}: {sent}");
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use connect::Guard;
 use lettre::message::header::{ContentType, MIME_VERSION_1_0};
-use lettre::message::{Mailbox, MessageBuilder};
+use lettre::message::{Mailbox, MessageBuilder, MultiPart};
 use lettre::{Address, Message};
 use notify::Outcome;
 use receiver::Mail;
@@ -153,11 +153,13 @@ fn message(name: &str, mail: &Mail, from: &Mailbox, to: &[Mailbox]) -> Result<Ve
     let message = to.iter().cloned().fold(message, MessageBuilder::to);
     let message = message
         .subject(subject(&mail.subject))
-        .message_id(Some(format!("<{}@{name}>", Uuid::new_v4())))
-        .header(MIME_VERSION_1_0)
-        .header(ContentType::TEXT_HTML)
-        .body(mail.html.clone())
-        .map_err(|e| format!("failed to write the mail: {e}"))?;
+        .message_id(Some(format!("<{}@{name}>", Uuid::new_v4())));
+    let html = mail.html.clone();
+    let message = match &mail.text {
+        Some(text) => message.multipart(MultiPart::alternative_plain_html(text.clone(), html)),
+        None => message.header(MIME_VERSION_1_0).header(ContentType::TEXT_HTML).body(html),
+    };
+    let message = message.map_err(|e| format!("failed to write the mail: {e}"))?;
     let mut text = message.formatted();
     // The SMTP client terminates the last line itself.
     if text.ends_with(b"\r\n") {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use alert::{Body, Data, Position, Series, SeriesRow};
+use alert::{Body, ConditionValues, Data, Position, Series, SeriesRow};
 use model::{Batch, Duration, Str, Tags};
 
 use super::{Evaluator, Subject};
@@ -73,6 +73,10 @@ impl Evaluator {
             }),
             annotations,
             gained_tags: state.gained.clone(),
+            condition_values: match self.alert.message {
+                Some(_) => ConditionValues::default(),
+                None => ConditionValues::from_fields(fields, self.conditions.references()),
+            },
         };
         let body = Body {
             id,

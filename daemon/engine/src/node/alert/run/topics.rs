@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use alert::{Annotations, EventOrigin, EventState, Level};
+use alert::{Annotations, ConditionValues, EventOrigin, EventState, Level};
 use model::{Group, Str, Tags};
 
 use super::{Evaluator, Subject};
@@ -92,6 +92,7 @@ impl Evaluator {
                 no_recoveries: self.alert.no_recoveries,
                 annotations: Annotations::default(),
                 gained_tags: self.gained_tags(point),
+                condition_values: ConditionValues::default(),
             };
             out.effect(Effect::Restore {
                 topic: topic.clone(),

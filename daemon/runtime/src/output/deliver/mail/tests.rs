@@ -128,6 +128,7 @@ async fn send_with(
         to: to.iter().map(ToString::to_string).collect(),
         subject: subject.to_owned(),
         html: "<b>hot</b>".to_owned(),
+        text: None,
     };
     let outcome = attempt("box", mail, token.map(str::to_owned), &Guard::default()).await;
     server.abort();

@@ -1,0 +1,263 @@
+//! The title of a message of a handler with `notify`: what is wrong, and why the message comes.
+
+use std::fmt::Write as _;
+
+use model::Str;
+
+use super::{AlertGroup, GroupedAlert, Occasion};
+use crate::{Body, Level};
+
+/// A title has at most this many bytes of an alert's text. The rest follows below it.
+const MAX_TITLE_TEXT: usize = 160;
+
+/// A longer name of a person is cut, in bytes.
+const MAX_NAME: usize = 50;
+
+/// A text, divided into its title and the rest.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Title {
+    /// `CRITICAL (reminder): db1 is down; 2 more are firing`
+    pub line: String,
+    /// The part of the text that `line` has no room for. It is usually empty.
+    pub rest: String,
+}
+
+impl GroupedAlert {
+    /// What a reader must know besides the alert's text. Titles and lists show it after that text.
+    pub fn notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        if self.was_missed {
+            notes.push("came and went".to_owned());
+        }
+        if let Some(name) = &self.acknowledged_by {
+            notes.push(format!("acknowledged by {}", crate::head(name, MAX_NAME)));
+        }
+        notes
+    }
+
+    /// The notes in parentheses after a space, or nothing.
+    pub fn notes_suffix(&self) -> String {
+        let notes = self.notes();
+        if notes.is_empty() { String::new() } else { format!(" ({})", notes.join(", ")) }
+    }
+
+    /// The alert's message, without a level at its start.
+    pub fn text(&self) -> &str {
+        let Body { id, message, level, .. } = &*self.event.body;
+        match without_level(message, *level) {
+            "" => id,
+            text => text,
+        }
+    }
+}
+
+impl AlertGroup {
+    /// Names the trouble of the first alert, which is the worst, and counts the others.
+    pub fn title(&self) -> Title {
+        let first = self.first();
+        let mut title = self.title_of(first.text());
+        title.line += &first.notes_suffix();
+
+        let others = &self.alerts[1..];
+        let firing = others.iter().filter(|alert| alert.event.body.level != Level::Ok).count();
+        let left = others.iter().filter(|alert| alert.has_left).count();
+        let more = if first.event.body.level == Level::Ok { "more " } else { "" };
+        for (count, more, one, several) in [
+            (firing, "more ", "is firing", "are firing"),
+            (others.len() - firing - left, more, "has ended", "have ended"),
+            (left, more, "no longer belongs here", "no longer belong here"),
+        ] {
+            if count > 0 {
+                let state = if count == 1 { one } else { several };
+                let _ = write!(title.line, "; {count} {more}{state}");
+            }
+        }
+        title
+    }
+
+    /// The title for a message that the handler's own template has written.
+    pub fn title_of_own(&self, message: &str) -> Title {
+        let mut title = match without_level(message, self.first().event.body.level) {
+            "" => return self.title(),
+            text => self.title_of(text),
+        };
+        if let [alert] = &self.alerts[..] {
+            title.line += &alert.notes_suffix();
+        }
+        title
+    }
+
+    /// The default message, for receivers that take only one text. That is the alert's own message
+    /// if there is nothing to add to it.
+    pub fn message(&self) -> Str {
+        if let [alert] = &self.alerts[..]
+            && self.occasion == Occasion::Change
+            && alert.notes().is_empty()
+        {
+            return alert.event.body.message.clone();
+        }
+        let Title { line, rest } = self.title();
+        if rest.is_empty() { line.into() } else { format!("{line}\n{rest}").into() }
+    }
+
+    fn title_of(&self, text: &str) -> Title {
+        let first = &self.first().event;
+        let level = first.body.level;
+        let (start, rest) = split(text);
+        // Only other alerts have changed, so this must not read like a new page.
+        let is_known = self.alerts.len() > 1 && level != Level::Ok && first.previous == level;
+        let label = match (self.occasion, mentions(&start, level.name())) {
+            (Occasion::Reminder, true) => "Reminder: ".to_owned(),
+            (Occasion::Reminder, false) => format!("{level} (reminder): "),
+            (Occasion::Escalation(_), true) => "Escalated: ".to_owned(),
+            (Occasion::Escalation(_), false) => format!("{level} (escalated): "),
+            (Occasion::Change, true) => String::new(),
+            (Occasion::Change, false) if is_known => format!("Still {level}: "),
+            (Occasion::Change, false) => format!("{level}: "),
+        };
+        Title { line: label + &start, rest }
+    }
+
+    fn first(&self) -> &GroupedAlert {
+        self.alerts.first().expect("a message has alerts")
+    }
+}
+
+impl Body {
+    /// A message from the rule, the group and the values that the conditions have read, such as
+    /// `CRITICAL: load for host=db1: mean=50`. Returns `None` if the rule has written its own.
+    pub fn built_message(&self) -> Option<String> {
+        let Self { id, level, data, .. } = self;
+        let rest = self.message.strip_prefix(&**id)?;
+        let is_default = Level::ALL.iter().any(|any| rest.strip_prefix(" is ") == Some(any.name()));
+        if data.task.is_empty() || !(is_default || self.has_plain_message()) {
+            return None;
+        }
+
+        let rule = &data.task;
+        let subject = if !data.group.is_empty() {
+            format!("{rule} for {}", data.group.replace('\n', " "))
+        } else if mentions(id, rule) {
+            id.to_string()
+        } else if id.ends_with(":nil") {
+            rule.to_string()
+        } else {
+            // Without groups, only the id tells the alerts of a rule apart.
+            format!("{rule} for {id}")
+        };
+        Some(if !is_default {
+            format!("{level}: {subject}{rest}")
+        } else if data.condition_values.is_empty() {
+            format!("{level}: {subject}")
+        } else {
+            format!("{level}: {subject}: {}", data.condition_values)
+        })
+    }
+}
+
+/// True if `text` contains `word`, and not as part of a longer name.
+pub fn mentions(text: &str, word: &str) -> bool {
+    let continues = |c: char| c.is_alphanumeric() || c == '_' || c == '-';
+    text.match_indices(word).any(|(at, _)| {
+        !text[..at].ends_with(continues) && !text[at + word.len()..].starts_with(continues)
+    })
+}
+
+fn without_level(message: &str, level: Level) -> &str {
+    let message = message.trim();
+    message.strip_prefix(level.name()).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(message)
+}
+
+/// Divides a text after its first line. If that is too long, it is divided between two clauses, or
+/// else between two words.
+fn split(text: &str) -> (String, String) {
+    let (line, below) = text.split_once('\n').unwrap_or((text, ""));
+    if line.len() <= MAX_TITLE_TEXT {
+        return (line.trim_end().to_owned(), below.trim().to_owned());
+    }
+    let room = &line[..line.floor_char_boundary(MAX_TITLE_TEXT)];
+    if let Some(end) = room.rfind("; ").max(room.rfind(". ")) {
+        return (text[..end].to_owned(), text[end + 2..].to_owned());
+    }
+    let end = room.rfind(' ').unwrap_or(room.len());
+    (format!("{}…", &text[..end]), format!("…{}", text[end..].trim_start()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use model::Duration;
+
+    use super::*;
+    use crate::{ConditionValues, Event, sample};
+
+    /// Each alert is its previous level, its level, `!` if it came and went, and its message.
+    fn group(occasion: Occasion, alerts: &[&str]) -> AlertGroup {
+        let alert = |text: &&str| {
+            let (levels, message) = text.split_once(' ').expect("a message");
+            let level = |at| Level::ALL["OIWC".find(&levels[at..=at]).expect("a level")];
+            let body = Body { level: level(1), message: message.into(), ..sample::body() };
+            let event = Event { previous: level(0), ..Event::new("t".into(), Arc::new(body)) };
+            GroupedAlert {
+                event: Arc::new(event),
+                was_missed: levels.ends_with('!'),
+                has_left: false,
+                acknowledged_by: None,
+            }
+        };
+        AlertGroup { occasion, alerts: alerts.iter().map(alert).collect(), ..AlertGroup::default() }
+    }
+
+    #[test]
+    fn a_title_names_the_trouble_and_the_occasion_and_has_the_level_once() {
+        use Occasion::{Change, Reminder};
+        let escalation = Occasion::Escalation(Duration::from_secs(900));
+        for (occasion, alerts, expected) in [
+            (Change, &["OC a is down"][..], "CRITICAL: a is down"),
+            (Change, &["OC CRITICAL: a is down"], "CRITICAL: a is down"),
+            (Change, &["OC a is CRITICAL: 5 % idle"], "a is CRITICAL: 5 % idle"),
+            (Change, &["CO OKD is back"], "OK: OKD is back"),
+            (Change, &["OC "], "CRITICAL: kiln:bay=a"),
+            (Change, &["OC! a is down"], "CRITICAL: a is down (came and went)"),
+            (Reminder, &["WW a is slow"], "WARNING (reminder): a is slow"),
+            (Reminder, &["WW a is WARNING"], "Reminder: a is WARNING"),
+            (escalation, &["OC a is down"], "CRITICAL (escalated): a is down"),
+            (Change, &["OC a is down", "OW b", "OW c"], "CRITICAL: a is down; 2 more are firing"),
+            (Change, &["CC a is down", "CO b"], "Still CRITICAL: a is down; 1 has ended"),
+            (Change, &["CO a is back", "CO b"], "OK: a is back; 1 more has ended"),
+        ] {
+            assert_eq!(group(occasion, alerts).title().line, expected);
+        }
+    }
+
+    #[test]
+    fn what_does_not_fit_into_the_title_follows_it() {
+        let long = "x".repeat(155);
+        for (text, line, rest) in [
+            ("a is down\nsee the wiki".to_owned(), "a is down".to_owned(), "see the wiki"),
+            (format!("{long}; start it again"), long.clone(), "start it again"),
+            (format!("{long} started again"), format!("{long}…"), "…started again"),
+        ] {
+            assert_eq!(split(&text), (line, rest.to_owned()));
+        }
+    }
+
+    #[test]
+    fn a_rule_without_a_message_gets_one_from_its_name_its_group_and_its_values() {
+        for (id, group, message, expected) in [
+            ("k:bay=a", "bay=a", "k:bay=a is CRITICAL", Some("CRITICAL: al for bay=a: t=35")),
+            ("k:nil", "", "k:nil is CRITICAL", Some("CRITICAL: al: t=35")),
+            ("web", "", "web is CRITICAL", Some("CRITICAL: al for web: t=35")),
+            ("al/web", "", "al/web is CRITICAL", Some("CRITICAL: al/web: t=35")),
+            ("a", "bay=a", "a has ended: why", Some("CRITICAL: al for bay=a has ended: why")),
+            ("a", "bay=a", "a is hot", None),
+        ] {
+            let mut body = Body { id: id.into(), message: message.into(), ..sample::body() };
+            body.data.group = group.into();
+            body.data.condition_values =
+                ConditionValues::from_fields(&body.data.fields, ["t".into()].iter());
+            assert_eq!(body.built_message().as_deref(), expected);
+        }
+    }
+}
