@@ -8,8 +8,8 @@ use model::{Duration, Fields, Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AlertGroup, Annotations, ConditionValues, Details, EventState, Level, Position, Series,
-    SeriesRow, Source,
+    AlertGroup, Annotations, ConditionValues, Details, EventState, Level, Position, Reading,
+    Series, SeriesRow, Source,
 };
 pub(crate) use cut::pair_weight;
 pub use cut::{MAX_EVENT_BYTES, head, text_of};
@@ -47,6 +47,9 @@ pub struct Event {
     /// messages, so this field is never stored or sent to other members.
     #[serde(skip)]
     pub group: Option<Arc<AlertGroup>>,
+    /// True if this only carries a new [`Body::reading`] from a task to its member.
+    #[serde(skip)]
+    pub is_refresh: bool,
 }
 
 /// Marks a recovery that is due to a change of the alert's task, or to a request. The script may be
@@ -76,6 +79,9 @@ pub struct Body {
     /// The order among the events of its id. A summary uses the end of its window, which is the
     /// same on all members regardless of the events they received.
     pub position: Position,
+    /// What has become of the alert since, or of its conditions while `keepFor` held its level.
+    #[serde(default)]
+    pub reading: Option<Arc<Reading>>,
 }
 
 /// The data that caused an event.
@@ -150,6 +156,7 @@ impl Event {
             forced: None,
             level_since: None,
             group: None,
+            is_refresh: false,
         }
     }
 
@@ -160,7 +167,8 @@ impl Event {
 
     /// The event that a state came from, without the fields of its point.
     pub fn of_state(topic: Str, id: Str, position: Position, state: EventState) -> Self {
-        let EventState { time, level, message, details, duration, origin, level_since } = state;
+        let EventState { time, level, message, details, duration, origin, level_since, reading } =
+            state;
         let EventOrigin {
             source,
             task,
@@ -202,6 +210,7 @@ impl Event {
             quiet: false,
             source,
             position,
+            reading,
         };
         Self { hops, version, level_since, ..Self::new(topic, Arc::new(body)) }
     }
@@ -255,6 +264,7 @@ impl Event {
                 .sum::<usize>()
             + tags.map(|(key, value)| pair_weight(key, value)).sum::<usize>()
             + body.data.annotations.weight()
+            + body.reading.as_deref().map_or(0, Reading::weight)
             + rows
     }
 }
@@ -293,6 +303,7 @@ impl Body {
             level: self.level,
             origin: self.origin(),
             level_since: None,
+            reading: self.reading.clone(),
         }
     }
 

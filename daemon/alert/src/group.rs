@@ -4,7 +4,7 @@ mod title;
 
 use std::sync::Arc;
 
-use model::{Duration, Str, Tags};
+use model::{Duration, Str, Tags, Time};
 
 use crate::{Event, Level};
 pub use title::{Title, mentions};
@@ -44,8 +44,26 @@ pub struct GroupedAlert {
     /// True if the alert is still on, but the handler's `match` no longer takes it, so the message
     /// shows it as OK.
     pub has_left: bool,
+    /// True if only `keepFor` holds the alert at this level.
+    pub is_recovering: bool,
+    /// The time of the data behind its text, if that text is not current.
+    pub text_from: Option<Time>,
     /// Who has acknowledged the alert.
     pub acknowledged_by: Option<Str>,
+}
+
+impl GroupedAlert {
+    /// An alert about which there is nothing to add.
+    pub fn new(event: Arc<Event>) -> Self {
+        Self {
+            event,
+            was_missed: false,
+            has_left: false,
+            is_recovering: false,
+            text_from: None,
+            acknowledged_by: None,
+        }
+    }
 }
 
 impl AlertGroup {

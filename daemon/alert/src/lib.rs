@@ -14,6 +14,7 @@ mod condition_values;
 mod event;
 mod level;
 mod position;
+mod reading;
 mod source;
 mod tags;
 
@@ -48,12 +49,13 @@ pub use handler_spec::{
 };
 pub use level::{InvalidLevel, Level};
 pub use position::{Position, Positions};
+pub use reading::Reading;
 pub use report::{GroupKey, Report, ReportedAlert};
 pub use row_template::RowTemplate;
 pub use series::{RowValues, Series, SeriesRow};
 pub use source::{AnonymousTopic, Source};
 pub use tags::{ALERT_NAME, AlertTags};
 pub use topics::{
-    Collected, Correction, CurrentAlert, EventState, SharedTopics, TopicLevel, TopicLevels,
-    TopicReader, TopicStatus, Topics,
+    Collected, Correction, CurrentAlert, EventState, Refreshed, SharedTopics, TopicLevel,
+    TopicLevels, TopicReader, TopicStatus, Topics,
 };

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use model::{Duration, Fields, Tags, Time};
 
 use crate::{
-    Annotations, Body, ConditionValues, Data, Details, Event, Level, Position, Series, SeriesRow,
-    Source,
+    Annotations, Body, ConditionValues, Data, Details, Event, Level, Position, Reading, Series,
+    SeriesRow, Source,
 };
 
 impl Event {
@@ -53,6 +53,7 @@ impl Body {
             quiet: false,
             source: Source::of_node(None, "t", "alert2"),
             position: Position::at(time),
+            reading: None,
         }
     }
 }
@@ -83,6 +84,7 @@ pub fn body() -> Body {
         quiet: false,
         source: Source::of_node(None, "al", "alert2"),
         position: Position::default(),
+        reading: None,
     }
 }
 
@@ -92,4 +94,13 @@ pub fn event(topic: &str, id: &str, level: Level, at: i64) -> Event {
     let position = Position::at(time);
     let body = Body { id: id.into(), level, time, position, ..body() };
     Event::new(topic.into(), Arc::new(body))
+}
+
+/// A refresh of an alert at `level`, with a text such as `WARNING at 180` for its true level and its
+/// time in seconds.
+pub fn refresh(topic: &str, id: &str, level: Level, true_level: Level, at: i64) -> Event {
+    let body = Body::clone(&event(topic, id, level, at).body);
+    let message = format!("{true_level} at {at}").into();
+    let reading = Reading::from_body(&Body { level: true_level, message, ..body.clone() });
+    Event::refresh(topic.into(), Arc::new(Body { reading: Some(Arc::new(reading)), ..body }))
 }

@@ -5,6 +5,7 @@
 
 mod current;
 mod levels;
+mod refresh;
 mod shared;
 
 use std::collections::BTreeMap;
@@ -14,9 +15,10 @@ use model::{Duration, Str, Time};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
-use crate::{AnonymousTopic, Body, Event, EventOrigin, Glob, Level, Position};
+use crate::{AnonymousTopic, Body, Event, EventOrigin, Glob, Level, Position, Reading};
 pub use current::CurrentAlert;
 pub use levels::{Correction, TopicLevel, TopicLevels};
+pub use refresh::Refreshed;
 pub use shared::{SharedTopics, TopicReader};
 
 /// Maximum number of OK states per topic. Beyond it, the older half is forgotten.
@@ -31,7 +33,7 @@ struct Limits {
 }
 
 /// The last state of an event id, as shown and stored.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct EventState {
     pub time: Time,
     pub level: Level,
@@ -43,6 +45,9 @@ pub struct EventState {
     pub origin: EventOrigin,
     /// The time of the event that brought the alert to this level; `None` if the last event did.
     pub level_since: Option<Time>,
+    /// See [`Body::reading`].
+    #[serde(default)]
+    pub reading: Option<Arc<Reading>>,
 }
 
 /// The result of [`Topics::collect`].

@@ -380,6 +380,20 @@ impl Dedup {
         withdrawn
     }
 
+    /// Replaces a waiting event by an edited copy with the same position.
+    pub fn replace(&mut self, now: Duration, id: QueueId, event: Event, cluster: &impl Cluster) {
+        self.now = now;
+        let Some(queue) = self.queues.get_mut(&id) else { return };
+        let Some(waiting) = queue.events.get_mut(&event.body.position) else { return };
+        // The copy may be due at once. All members then count their turns from here.
+        if waiting.event.body.is_recovering() {
+            queue.last_activity = now;
+        }
+        self.total_size.bytes = self.total_size.bytes - waiting.event.weight() + event.weight();
+        waiting.event = Arc::new(event);
+        self.decide(id, cluster);
+    }
+
     /// Drops all events of one queue, without marking them as done.
     pub fn withdraw_queue(&mut self, now: Duration, id: QueueId, cluster: &impl Cluster) {
         self.now = now;

@@ -35,6 +35,9 @@ pub enum Effect {
     /// An alert node raised an event: `Event::new(topic, body)`. The topic is either the node's
     /// anonymous topic (`main:TASK:alert2`) or its named one.
     Raise { topic: Str, body: Arc<alert::Body> },
+    /// A firing alert has a new reading: `Event::refresh(topic, body)`. Pass it on in order with
+    /// the events.
+    Refresh { topic: Str, body: Arc<alert::Body> },
     /// A topic has the wrong level: see [`crate::Task::compare_levels`].
     Correct(alert::Correction),
     /// An alert fired but was inhibited. `topic` would have received it.

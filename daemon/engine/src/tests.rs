@@ -340,7 +340,7 @@ impl Bench {
                     let _ = writeln!(self.log, "create {}.{}", to.database, to.retention_policy);
                 }
                 Effect::Correct(correction) => self.topics.corrections.push(correction.body),
-                Effect::Inhibited { .. } => {}
+                Effect::Inhibited { .. } | Effect::Refresh { .. } => {}
                 Effect::Restore { topic, id, state } => {
                     let _ = writeln!(self.log, "restore {topic} {id} {}", state.level);
                 }

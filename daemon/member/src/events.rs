@@ -20,6 +20,7 @@ mod local_tasks;
 mod merge_states;
 mod overtaken;
 mod raise;
+mod refresh;
 mod reports;
 mod shared_ids;
 mod slow_members;

@@ -2,6 +2,7 @@
 
 mod corrections;
 mod cut_off;
+mod days;
 mod direct_probe;
 mod ending;
 mod future;

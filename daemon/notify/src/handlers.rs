@@ -130,6 +130,21 @@ impl Handlers {
         topics.flat_map(|(_, handlers)| handlers.values()).map(|handler| handler.name()).collect()
     }
 
+    /// A topic, and all topics that its `publish` handlers may pass an event on to.
+    pub fn with_publish_targets(&self, topic: &Str) -> Vec<Str> {
+        let mut topics = vec![topic.clone()];
+        let mut next = 0;
+        while let Some(topic) = topics.get(next).cloned() {
+            for target in self.of_topic(&topic).flat_map(|handler| handler.action().targets()) {
+                if topics.iter().all(|known| **known != *target) {
+                    topics.push(target.into());
+                }
+            }
+            next += 1;
+        }
+        topics
+    }
+
     /// The topics with an `aggregate` handler, and those that publish to such a topic.
     pub fn aggregated_topics(&self) -> BTreeSet<Str> {
         let mut topics: BTreeSet<Str> =

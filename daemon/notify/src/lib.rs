@@ -65,5 +65,5 @@ pub use receiver::keeps_incidents;
 pub use reporter::{Facts, Message, Reporter, ReporterOutput, SavedAlert, WaitReason};
 pub use route::{Route, Verdict, is_unrouted, route};
 pub use selector::{InvalidSelector, Selector};
-pub use silence::release::{Release, ReleaseReason, release};
+pub use silence::release::{Release, ReleaseReason, refresh_held, release};
 pub use silence::{InvalidSilence, Silence, Silences};

@@ -161,7 +161,7 @@ impl Reporter {
             let group = self.groups.get_mut(key).expect("a candidate keeps its group");
             let candidate = group.candidates.get_mut(id).expect("the group has its candidates");
             if !candidate.failed.contains(handler) {
-                candidate.failed.push(handler.clone());
+                candidate.note_failure(handler);
                 group.wake_by(now, *key, &mut self.timers);
             }
         }
@@ -412,6 +412,7 @@ impl Reporter {
         };
         let reported =
             self.groups.get(&key).map_or(Level::Ok, |group| group.reported_level(&event.body.id));
+        candidate.judge(handler);
         // Without a wait, an alert that ends before the next timeout must not be lost.
         candidate.advance(&Situation::new(facts, policy), reported);
         self.insert_candidate(facts.now, handler, candidate);

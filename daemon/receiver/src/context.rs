@@ -154,10 +154,8 @@ pub(crate) fn check_template(name: &str, text: &str) -> Result<(), String> {
 /// Parses and validates the template of a message of a handler with `notify`.
 pub fn parse_message(text: &str) -> Result<Template, String> {
     let template = Template::parse("message", text, Mode::Text)?;
-    let listed =
-        |event| GroupedAlert { event, was_missed: false, has_left: false, acknowledged_by: None };
     let group = Arc::new(AlertGroup {
-        alerts: Event::samples().map(listed).collect(),
+        alerts: Event::samples().map(GroupedAlert::new).collect(),
         ..AlertGroup::default()
     });
     for event in Event::samples() {

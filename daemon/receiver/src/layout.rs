@@ -310,7 +310,7 @@ mod tests {
             let body =
                 Body { id: format!("ping/{n}").into(), message: text.into(), ..sample::body() };
             let event = Arc::new(Event::new("t".into(), Arc::new(body)));
-            GroupedAlert { event, was_missed: false, has_left: false, acknowledged_by: None }
+            GroupedAlert::new(event)
         };
         let key = Some(sample::body().data.tags);
         let group =
@@ -397,6 +397,8 @@ mod tests {
             event: Arc::new(event.clone()),
             was_missed: false,
             has_left: false,
+            is_recovering: false,
+            text_from: None,
             acknowledged_by: None,
         };
         let group = AlertGroup { occasion, alerts: vec![alert], ..AlertGroup::default() };

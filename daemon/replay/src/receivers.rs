@@ -9,7 +9,10 @@ mod silenced;
 use std::fmt;
 use std::sync::Arc;
 
-use alert::{AnonymousTopic, Event, EventState, HandlerName, HandlerSpec, Position, Topics};
+use alert::{
+    AnonymousTopic, Body, Event, EventState, HandlerName, HandlerSpec, Position, Reading,
+    Refreshed, Topics,
+};
 use model::{Str, Time, nearest};
 use notify::{
     Acknowledgement, Acknowledgements, Facts, Handler, HandlerError, Handlers, Inhibitions,
@@ -86,6 +89,27 @@ impl Receivers {
         let mut sent = self.advance(now);
         self.collect(now, event, &mut sent);
         self.collect_published(now, &mut sent);
+        self.send_due_messages(now, &mut sent);
+        sent
+    }
+
+    /// Applies an [`engine::Effect::Refresh`]. Returns the notifications that are due, which
+    /// include those that have waited for a condition to be true again.
+    pub fn refresh(&mut self, now: Time, topic: &Str, body: &Body) -> Vec<Notification> {
+        let mut sent = self.advance(now);
+        for topic in self.handlers.with_publish_targets(topic) {
+            let Some(refreshed) = self.topics.refresh(now, &topic, body) else { continue };
+            let state = self.topics.last_event(&topic, &body.id, Position::FIRST);
+            let state = state.expect("the topic has just refreshed it");
+            let reading = state.body.reading.as_ref().expect("a refresh leaves a reading");
+            for handler in self.handlers.of_topic(&topic) {
+                let key = (handler.name(), body.id.clone());
+                self.held.refresh(now, &self.silences, &key, reading, &mut sent);
+            }
+            if refreshed == Refreshed::TrueLevel {
+                self.report(now, |reporter, facts| reporter.observe(facts, &state));
+            }
+        }
         self.send_due_messages(now, &mut sent);
         sent
     }
@@ -183,7 +207,11 @@ impl Receivers {
             match verdict {
                 Verdict::Matched if handler.policy().is_some() => {}
                 Verdict::Matched => self.held.pass(now, &self.silences, handler, &event, sent),
-                Verdict::Filtered => {}
+                Verdict::Filtered => {
+                    let key = (handler.name(), event.body.id.clone());
+                    let reading = Arc::new(Reading::from_body(&event.body));
+                    self.held.refresh(now, &self.silences, &key, &reading, sent);
+                }
                 Verdict::MatchFailed(why) => self.note_mistake(&handler.name(), &why),
             }
         }

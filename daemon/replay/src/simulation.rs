@@ -235,6 +235,10 @@ impl Host for SimulatedHost {
                 let told = self.receivers.raise(now, event);
                 self.record_deliveries(told);
             }
+            Effect::Refresh { topic, body } => {
+                let told = self.receivers.refresh(now, &topic, &body);
+                self.record_deliveries(told);
+            }
             Effect::Restore { topic, id, state } => self.receivers.restore(&topic, id, state),
             Effect::Loopback { points, .. } => {
                 self.observed.written.extend(points.iter().cloned());

@@ -85,7 +85,7 @@ pub struct Question {
 }
 
 /// The response to a call that was accepted.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Reply {
     Ok,
     Hello(Box<HelloReply>),

@@ -1,8 +1,8 @@
 //! Messages of the sync procedure, and the rows of the shared tables. See `daemon/member/SYNC.md`.
 
-use alert::{Event, EventState, Level, Position, Report};
+use alert::{Event, EventState, Level, Position, Reading, Report};
 use dedup::QueueId;
-use model::{BootGeneration, Str};
+use model::{BootGeneration, Str, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::spec::{SpecKey, SpecState, Stamp};
@@ -62,7 +62,7 @@ pub struct RangeDigest {
 }
 
 /// The response to a [`Pull`].
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct PullPage {
     pub rows: SharedRows,
     /// The start of the next pull; `None` at the end of the table.
@@ -70,7 +70,7 @@ pub struct PullPage {
 }
 
 /// Rows of the shared tables.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct SharedRows {
     pub positions: Vec<(QueueId, Position)>,
     pub specs: Vec<(SpecKey, SpecState)>,
@@ -80,7 +80,7 @@ pub struct SharedRows {
 }
 
 /// The latest state of an event id in a topic.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TopicState {
     pub topic: Str,
     pub id: Str,
@@ -97,7 +97,7 @@ impl TopicState {
     }
 
     pub fn version(&self) -> StateVersion {
-        StateVersion { position: self.position, level: self.state.level }
+        StateVersion::new(self.position, self.state.level, self.state.reading.as_deref())
     }
 }
 
@@ -107,11 +107,26 @@ pub struct StateVersion {
     pub position: Position,
     /// Decides between two states with the same position.
     pub level: Level,
+    /// See [`Reading::changed_at`].
+    pub changed_at: Option<Time>,
+    /// See [`Reading::level`].
+    pub true_level: Level,
 }
 
 impl StateVersion {
+    pub fn new(position: Position, level: Level, reading: Option<&Reading>) -> Self {
+        let changed_at = reading.and_then(|reading| reading.changed_at);
+        let true_level = reading.map_or(level, |reading| reading.level);
+        Self { position, level, changed_at, true_level }
+    }
+
+    /// True if both are states of one event, which may have different readings.
+    pub fn is_same_event(&self, other: &Self) -> bool {
+        (self.position, self.level) == (other.position, other.level)
+    }
+
     /// The version of the state that an event sets.
     pub fn of(event: &Event) -> Self {
-        Self { position: event.body.position, level: event.body.level }
+        Self::new(event.body.position, event.body.level, event.body.reading.as_deref())
     }
 }

@@ -86,6 +86,7 @@ fn state() -> TopicState {
         position: position(),
         state: EventState {
             level_since: None,
+            reading: None,
             time: Time(1),
             level: Level::Warning,
             message: "m".into(),
@@ -119,6 +120,7 @@ fn event() -> Event {
             series: Series::Point,
         },
         quiet: false,
+        reading: None,
         source: Source::of_node(None, "t", "alert2"),
         position: position(),
     };

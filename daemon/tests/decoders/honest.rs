@@ -93,6 +93,7 @@ fn state(n: usize) -> TopicState {
         position: POSITION,
         state: EventState {
             level_since: None,
+            reading: None,
             time: Time(1_600_000_000_000_000_000),
             level: Level::Warning,
             message: "m".into(),
@@ -230,6 +231,7 @@ fn body() -> Body {
             series: Series::Point,
         },
         quiet: false,
+        reading: None,
         source: Source::of_node(None, "t", "alert2"),
         position: POSITION,
     }

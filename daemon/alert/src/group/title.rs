@@ -29,6 +29,12 @@ impl GroupedAlert {
         if self.was_missed {
             notes.push("came and went".to_owned());
         }
+        if self.is_recovering {
+            notes.push("recovering".to_owned());
+        }
+        if let Some(time) = self.text_from {
+            notes.push(time.to_timestamp().strftime("as of %a %H:%M UTC").to_string());
+        }
         if let Some(name) = &self.acknowledged_by {
             notes.push(format!("acknowledged by {}", crate::head(name, MAX_NAME)));
         }
@@ -187,12 +193,13 @@ fn split(text: &str) -> (String, String) {
 mod tests {
     use std::sync::Arc;
 
-    use model::Duration;
+    use model::{Duration, Time};
 
     use super::*;
     use crate::{ConditionValues, Event, sample};
 
-    /// Each alert is its previous level, its level, `!` if it came and went, and its message.
+    /// Each alert is its previous level, its level, a mark, and its message. `!` means that it
+    /// came and went, `~` that it is recovering, and `?` that its text is old.
     fn group(occasion: Occasion, alerts: &[&str]) -> AlertGroup {
         let alert = |text: &&str| {
             let (levels, message) = text.split_once(' ').expect("a message");
@@ -200,10 +207,10 @@ mod tests {
             let body = Body { level: level(1), message: message.into(), ..sample::body() };
             let event = Event { previous: level(0), ..Event::new("t".into(), Arc::new(body)) };
             GroupedAlert {
-                event: Arc::new(event),
                 was_missed: levels.ends_with('!'),
-                has_left: false,
-                acknowledged_by: None,
+                is_recovering: levels.ends_with('~'),
+                text_from: levels.ends_with('?').then_some(Time(0)),
+                ..GroupedAlert::new(Arc::new(event))
             }
         };
         AlertGroup { occasion, alerts: alerts.iter().map(alert).collect(), ..AlertGroup::default() }
@@ -220,6 +227,8 @@ mod tests {
             (Change, &["CO OKD is back"], "OK: OKD is back"),
             (Change, &["OC "], "CRITICAL: kiln:bay=a"),
             (Change, &["OC! a is down"], "CRITICAL: a is down (came and went)"),
+            (Change, &["OC~ a is down"], "CRITICAL: a is down (recovering)"),
+            (Change, &["OC? a is down"], "CRITICAL: a is down (as of Thu 00:00 UTC)"),
             (Reminder, &["WW a is slow"], "WARNING (reminder): a is slow"),
             (Reminder, &["WW a is WARNING"], "Reminder: a is WARNING"),
             (escalation, &["OC a is down"], "CRITICAL (escalated): a is down"),

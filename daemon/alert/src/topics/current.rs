@@ -12,6 +12,9 @@ pub struct CurrentAlert {
     pub topic: Str,
     pub id: Str,
     pub level: Level,
+    /// True if only `keepFor` holds the alert at its level.
+    pub is_recovering: bool,
+    /// The newest text: that of its reading, or else of its last event.
     pub message: Str,
     /// The event time at which the alert left OK or, if it is OK, at which it recovered.
     pub since: Time,
@@ -51,12 +54,13 @@ impl Entry {
         };
         let level = self.level();
         let time = self.time();
-        let message = message.clone();
+        let message = self.reading().map_or(message, |reading| &reading.message).clone();
         let since = if level == Level::Ok { time } else { time.minus(duration) };
         CurrentAlert {
             topic: topic.clone(),
             id: id.clone(),
             level,
+            is_recovering: self.true_level() < level,
             message,
             since,
             level_since: self.level_since(),

@@ -251,7 +251,9 @@ fn outcome(route: &Route, record: Option<&DeliveryRecord>, is_on: bool) -> (Opti
                 WaitReason::Silenced(_) => Cause::Silenced,
                 WaitReason::OffDuty(_) => Cause::OutsideHours,
                 WaitReason::Acknowledged(_) => Cause::Acknowledged,
-                WaitReason::Taken(..) | WaitReason::Escalation(_) => Cause::Waiting,
+                WaitReason::Taken(..) | WaitReason::Escalation(_) | WaitReason::Recovering => {
+                    Cause::Waiting
+                }
                 WaitReason::Wait(_) | WaitReason::Interval(_) | WaitReason::Delivery => {
                     return waiting(format!("waits {reason}"));
                 }

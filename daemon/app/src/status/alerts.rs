@@ -257,6 +257,7 @@ mod tests {
             message: "Disk is full".into(),
             since: Time(1),
             level_since: Time(0),
+            is_recovering: false,
             time: Time(1),
             origin: EventOrigin {
                 source: Source::of_node(None, task, "alert2"),

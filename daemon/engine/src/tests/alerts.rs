@@ -138,6 +138,7 @@ impl Known {
     fn with(mut self, topic: &str, level: alert::Level, at: i64) -> Self {
         let state = EventState {
             level_since: None,
+            reading: None,
             message: "".into(),
             details: "".into(),
             time: Time(at),

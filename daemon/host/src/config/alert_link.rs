@@ -85,6 +85,7 @@ mod tests {
             message: "".into(),
             since: Time(7_200_000_000_000),
             level_since: Time(0),
+            is_recovering: false,
             time: Time(0),
             origin: EventOrigin { task: "a-b".into(), tags, ..EventOrigin::default() },
         };

@@ -392,7 +392,7 @@ impl Cluster for DeliveryOrder {
         let (due, is_skipped) = match reason {
             ReleaseReason::NotSilenced | ReleaseReason::Recovery => (Duration::ZERO, false),
             ReleaseReason::SilenceEnds(at) => (at, false),
-            ReleaseReason::LevelUnchanged(at) => (at, true),
+            ReleaseReason::LevelUnchanged(at) | ReleaseReason::Recovering(at) => (at, true),
         };
         Some(Next {
             not_before: self.may_send_from(&event).max(due).max(patient_until),

@@ -94,6 +94,7 @@ impl Events {
             quiet: no_recoveries,
             source,
             position: last.next(last.time),
+            reading: None,
         }
     }
 }

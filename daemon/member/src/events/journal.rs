@@ -61,7 +61,8 @@ impl Events {
             }
             let Some(state) = state else { continue };
             let key = row_key(&state.topic, &state.id);
-            if states.get(&key).is_none_or(|known| known.position <= state.position) {
+            let order = |state: &TopicState| (state.position, state.version().changed_at);
+            if states.get(&key).is_none_or(|known| order(known) <= order(&state)) {
                 states.insert(key, state);
             }
         }

@@ -47,8 +47,12 @@ impl Events {
         let TopicState { topic, id, state, .. } = &theirs;
         let version = theirs.version();
         let own = self.states.version(topic, id);
-        let is_same = own == Some(version);
-        if own > Some(version) || (is_same && self.states.index().has_texts(topic, id)) {
+        let is_same = own.is_some_and(|own| own.is_same_event(&version));
+        if is_same && self.states.index().has_texts(topic, id) {
+            self.merge_reading(&theirs);
+            return;
+        }
+        if own > Some(version) {
             return;
         }
         let lacks_texts =

@@ -130,7 +130,7 @@ impl Events {
     /// event of the next. Call this when an event has been delivered, and has left its queue.
     pub(super) fn resend_other_version(&mut self, old: &Event, handler: &Str) {
         let id = &old.body.id;
-        let Some(StateVersion { position, level }) = self.states.version(&old.topic, id) else {
+        let Some(StateVersion { position, level, .. }) = self.states.version(&old.topic, id) else {
             return;
         };
         if position <= old.body.position || level == old.body.level {
@@ -157,7 +157,7 @@ impl Events {
     /// The state of an alert as an event, unless it has the level of the `old` one.
     fn repeat_after(&self, old: &Event, handler: &str) -> Option<Event> {
         let id = &old.body.id;
-        let StateVersion { position, level } = self.states.version(&old.topic, id)?;
+        let StateVersion { position, level, .. } = self.states.version(&old.topic, id)?;
         let forgotten = || (level == Level::Ok).then(|| ok_without_texts(position, old.origin()));
         let state = self.states.topics().stored(&old.topic, id).or_else(forgotten)?;
         let is_quiet = level == Level::Ok && state.origin.no_recoveries;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use alert::{Event, HandlerName, Position};
+use alert::{Body, Event, HandlerName, Position, Reading};
 use dedup::{Message, Offer, Offerer, QueueId};
 use model::{MemberId, Str};
 use notify::{DeliveryRecord, DeliveryState, Route, Unpublished, Verdict};
@@ -14,10 +14,12 @@ use crate::output::{Output, Severity};
 use crate::persist::Record;
 
 impl Events {
-    /// Raises an event of a local task.
+    /// Takes an event or a refresh of a local task.
     pub(crate) fn raise(&mut self, event: Event) {
         if self.order.is_ready_only_elsewhere(&event) {
-            self.counters.warming_up += 1;
+            self.counters.warming_up += u64::from(!event.is_refresh);
+        } else if event.is_refresh {
+            self.refresh(&event);
         } else if !self.tasks.is_left_behind(&event.body.data.task) {
             self.accept(event);
         }
@@ -35,16 +37,20 @@ impl Events {
         let event = self.collect(event);
         let handlers = if event.body.quiet { Vec::new() } else { self.match_handlers(&event) };
         self.enqueue(&event, handlers, None);
-        // Members that run the task raise the event themselves. The others need its state.
-        for peer in self.order.peers() {
-            let task = self.order.task(peer, &event.body.data.task);
-            if task.is_none_or(|task| task.progress.is_taking_over) {
-                self.effects
-                    .push_back(Effect::PushState(peer, row_key(&event.topic, &event.body.id)));
-            }
-        }
+        self.push_state(&event.topic, &event.body);
         if !event.body.quiet {
             self.publish(&event);
+        }
+    }
+
+    /// Sends the state of an alert to the members that do not run its task. The others compute it
+    /// themselves.
+    pub(super) fn push_state(&mut self, topic: &str, body: &Body) {
+        for peer in self.order.peers() {
+            let task = self.order.task(peer, &body.data.task);
+            if task.is_none_or(|task| task.progress.is_taking_over) {
+                self.effects.push_back(Effect::PushState(peer, row_key(topic, &body.id)));
+            }
         }
     }
 
@@ -168,7 +174,11 @@ impl Events {
                     matching.push(id.clone());
                     self.matched_record(event, id)
                 }
-                Verdict::Filtered => self.new_record(event, id, DeliveryState::Filtered),
+                Verdict::Filtered => {
+                    // An earlier event under a silence must not be sent as if it were still true.
+                    self.refresh_held(event, &id, || Arc::new(Reading::from_body(&event.body)));
+                    self.new_record(event, id, DeliveryState::Filtered)
+                }
                 Verdict::MatchFailed(reason) => {
                     self.note_match_error(event, &id, &reason);
                     DeliveryRecord { reason, ..self.new_record(event, id, DeliveryState::Filtered) }

@@ -45,7 +45,10 @@ impl Slot {
     }
 
     fn hash(&self, key: u64) -> u64 {
-        position_hash(key ^ u64::from(self.version.level.number()), self.version.position)
+        let StateVersion { position, level, true_level, .. } = self.version;
+        // Texts are left out: members refresh them at different moments, and would sync for ever.
+        let recovery = u64::from(level.number() ^ true_level.number()) << 8;
+        position_hash(key ^ u64::from(level.number()) ^ recovery, position)
     }
 }
 
@@ -196,7 +199,7 @@ mod tests {
     const MAX_OK: usize = 1_000;
 
     fn at(time: i64, level: Level) -> StateVersion {
-        StateVersion { position: Position::at(model::Time(time)), level }
+        StateVersion::new(Position::at(model::Time(time)), level, None)
     }
 
     #[test]

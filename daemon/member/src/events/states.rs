@@ -8,10 +8,10 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use alert::{
-    AnonymousTopic, Collected, CurrentAlert, Event, EventOrigin, EventState, Level, Position,
-    SharedTopics, Source, TopicReader, Topics,
+    AnonymousTopic, Body, Collected, CurrentAlert, Event, EventOrigin, EventState, Level, Position,
+    Reading, Refreshed, SharedTopics, Source, TopicReader, Topics,
 };
-use model::Str;
+use model::{Str, Time};
 use rpc::{RowKey, StateVersion, TopicState};
 
 use super::state_index::StateIndex;
@@ -65,7 +65,8 @@ impl States {
         self.version(topic, id).map_or(Position::FIRST, |version| version.position)
     }
 
-    /// True if the event's id has a later state, or one with the same position and another level.
+    /// True if the event's id has a later state, or one with the same position and another level
+    /// or true level.
     pub(super) fn supersedes(&self, event: &Event) -> bool {
         let new = StateVersion::of(event);
         let known = self.version(&event.topic, &event.body.id);
@@ -74,7 +75,7 @@ impl States {
 
     /// A state with its texts. Those of an OK state are empty if they are no longer known.
     pub(super) fn row(&self, key: RowKey) -> Option<TopicState> {
-        let (topic, id, StateVersion { position, level }) = self.index.row(key)?;
+        let (topic, id, StateVersion { position, level, .. }) = self.index.row(key)?;
         let state = self.topics().stored(topic, id).or_else(|| {
             (level == Level::Ok).then(|| ok_without_texts(position, EventOrigin::default()))
         })?;
@@ -83,7 +84,7 @@ impl States {
 
     /// The state of an id as an event. The texts of an OK state may have been forgotten.
     pub(super) fn last_event(&self, topic: &Str, id: &Str) -> Option<Arc<Event>> {
-        let StateVersion { position, level } = self.version(topic, id)?;
+        let StateVersion { position, level, .. } = self.version(topic, id)?;
         let without_texts = || {
             let state = ok_without_texts(position, EventOrigin::default());
             Arc::new(Event::of_state(topic.clone(), id.clone(), position, state))
@@ -127,6 +128,24 @@ impl States {
             self.index.put(&row.topic, &row.id, row.version());
         }
         has_room
+    }
+
+    /// See [`Topics::refresh`].
+    pub(super) fn refresh(&mut self, now: Time, topic: &Str, body: &Body) -> Option<Refreshed> {
+        let refreshed = self.topics.write().refresh(now, topic, body)?;
+        if refreshed == Refreshed::TrueLevel {
+            let position = self.position(topic, &body.id);
+            let reading = self.topics().reading(topic, &body.id);
+            let version = StateVersion::new(position, body.level, reading.as_deref());
+            self.index.put(topic, &body.id, version);
+        }
+        Some(refreshed)
+    }
+
+    /// Takes the reading of a state that is at the same event as the stored one.
+    pub(super) fn set_reading(&mut self, row: &TopicState, reading: Arc<Reading>) {
+        self.topics.write().set_reading(&row.topic, &row.id, reading);
+        self.index.put(&row.topic, &row.id, row.version());
     }
 
     /// Notes that an id is OK without listing it in its topic, because there is no text to show.
@@ -182,5 +201,6 @@ pub(super) fn ok_without_texts(position: Position, origin: EventOrigin) -> Event
         duration: model::Duration(0),
         origin,
         level_since: None,
+        reading: None,
     }
 }

@@ -113,11 +113,7 @@ fn check_hashes(recording: &mut Recording) {
 
     recording.check_hash("row key of a state", state_index::row_key("cpu", "a"));
     let mut states = StateIndex::default();
-    states.put(
-        &"cpu".into(),
-        &"a".into(),
-        StateVersion { position: POSITION, level: Level::Critical },
-    );
+    states.put(&"cpu".into(), &"a".into(), StateVersion::new(POSITION, Level::Critical, None));
     recording.check_hash("digest of states", states.digest());
 
     recording.check_hash("queue id", QueueId::of(&event("cpu", "a", 1), "h").0);

@@ -173,7 +173,7 @@ impl World {
         world
     }
 
-    fn now(&self) -> Now {
+    pub(super) fn now(&self) -> Now {
         Now { elapsed: self.now, wall: Time(EPOCH + self.now.as_nanos() as i64) }
     }
 

@@ -8,8 +8,8 @@ use model::{Str, Time};
 use serde::{Deserialize, Serialize};
 
 use super::Facts;
-use crate::Policy;
 use crate::route::responsible_for;
+use crate::{Handler, Policy};
 
 /// An alert that a handler with `notify` matches, with its timers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -33,6 +33,13 @@ pub struct Candidate {
     began: Time,
     /// For a fallback: the handlers whose receivers have not taken the alert.
     pub(super) failed: Vec<HandlerName>,
+    /// The level that the alert's conditions give, or OK if the handler does not match that level.
+    /// It is below the level of `event` while the alert is recovering.
+    pub(super) true_level: Level,
+    /// The alert as it was when its condition was true, and nothing but `wait`, `interval` or the
+    /// receiver kept a message from being sent. That message follows even if the alert is
+    /// recovering by then.
+    pub(super) released: Option<Arc<Event>>,
 }
 
 /// What holds for all alerts of a handler at one moment.
@@ -66,6 +73,8 @@ pub enum WaitReason {
     OffDuty(Option<Time>),
     /// The handler has `after`, and the named person has acknowledged the alert.
     Acknowledged(Str),
+    /// Only `keepFor` holds the level. A message follows if the condition is true again.
+    Recovering,
     /// `after` ends at this time.
     Escalation(Time),
     /// `wait` ends at this time.
@@ -117,7 +126,67 @@ impl Candidate {
             is_suspended: false,
             began: event.body.time,
             failed: Vec::new(),
+            true_level: event.body.level,
+            released: None,
         }
+    }
+
+    /// The level to tell a receiver that has the level `reported`. `keepFor` keeps what the receiver
+    /// has or is owed, but it raises nothing.
+    pub(super) fn level(&self, reported: Level) -> Level {
+        if self.has_ended {
+            return self.event.body.level;
+        }
+        let released = self.released.as_ref().map_or(Level::Ok, |event| event.body.level);
+        self.event.body.level.min(self.true_level.max(released).max(reported))
+    }
+
+    /// The alert at this level, with the newest text that this member has.
+    pub(super) fn current(&self, facts: &Facts<'_>, level: Level) -> Arc<Event> {
+        let own = &self.event.body;
+        // The reporter is not told of refreshes that only change the text.
+        let state = (facts.state)(&self.event.topic, &own.id);
+        let same =
+            state.filter(|state| (state.body.time, state.body.level) == (own.time, own.level));
+        let mut event = match same.and_then(|state| state.body.reading.clone()) {
+            Some(reading) => Arc::new(self.event.with_reading(reading)).with_current_text(),
+            None => self.event.with_current_text(),
+        };
+        if level != own.level {
+            Arc::make_mut(&mut Arc::make_mut(&mut event).body).level = level;
+        }
+        event
+    }
+
+    /// Sets [`Self::true_level`] from the alert's event.
+    pub(super) fn judge(&mut self, handler: &Handler) {
+        self.true_level = self.event.body.true_level();
+        if self.event.body.is_recovering() {
+            let mut lower = Event::clone(&self.event);
+            Arc::make_mut(&mut lower.body).level = self.true_level;
+            if !handler.takes(&lower) {
+                self.true_level = Level::Ok;
+            }
+        }
+    }
+
+    /// Sets or clears [`Self::released`]. Returns true after a change.
+    pub(super) fn release(&mut self, situation: &Situation<'_>, reported: Level) -> bool {
+        let released = self.released.as_ref().map_or(reported, |event| event.body.level);
+        if self.event.body.level <= reported || self.hold(situation, reported).is_some() {
+            return self.released.take().is_some();
+        }
+        if self.true_level <= released {
+            return false;
+        }
+        self.released = Some(self.current(situation.facts, self.true_level));
+        true
+    }
+
+    /// Notes that a handler has failed to send the alert, so that a fallback owes the message.
+    pub(super) fn note_failure(&mut self, handler: &HandlerName) {
+        self.failed.push(handler.clone());
+        self.released.get_or_insert_with(|| Arc::clone(&self.cause));
     }
 
     /// True if the event changes nothing that a decision depends on.
@@ -126,6 +195,7 @@ impl Candidate {
         let new = &event.body;
         !self.has_ended
             && old.level == new.level
+            && old.true_level() == new.true_level()
             && old.data.tags == new.data.tags
             && old.data.gained_tags == new.data.gained_tags
             && old.data.category == new.data.category
@@ -139,7 +209,8 @@ impl Candidate {
             .filter(|worst| is_owed && worst.body.level > event.body.level);
         let due = self.due.filter(|_| is_owed);
         let cause = if is_same_level { self.cause } else { Arc::clone(event) };
-        Self { event: Arc::clone(event), cause, peak, due, has_ended: false, ..self }
+        let released = self.released.filter(|released| released.body.level <= event.body.level);
+        Self { event: Arc::clone(event), cause, peak, due, released, has_ended: false, ..self }
     }
 
     /// Marks the alert as ended, and keeps its worst state for the next message.
@@ -214,11 +285,16 @@ impl Candidate {
         let delays_escalation =
             has_not_begun && policy.after.is_some() && situation.muted(&self.event).is_some();
         self.is_suspended = reported == Level::Ok && (is_inhibited || delays_escalation);
+
+        let release_has_changed = self.release(situation, reported);
         let has_waited =
             reported != Level::Ok || self.eligible(policy).plus(policy.wait) <= facts.now;
-        let due = self.due.or(has_waited.then_some(facts.now));
-        self.due = due.filter(|_| self.hold(situation, reported).is_none());
-        self.is_suspended != was_suspended || self.due != old_due
+        if self.is_withheld(situation, reported) {
+            self.due = None;
+        } else if has_waited {
+            self.due.get_or_insert(facts.now);
+        }
+        self.is_suspended != was_suspended || self.due != old_due || release_has_changed
     }
 
     /// Makes the alert due if it has outlasted `wait` in event time. `end` is the time of the event
@@ -236,9 +312,19 @@ impl Candidate {
         let began = silence_end.map_or(self.began, |silence_end| silence_end.max(self.began));
         let has_waited =
             policy.after.is_none() && !self.is_suspended && began.plus(policy.wait) <= end;
-        if has_waited && self.hold(situation, reported).is_none() {
+        if has_waited && !self.is_withheld(situation, reported) {
             self.due.get_or_insert(self.since.plus(policy.wait).min(facts.now));
         }
+    }
+
+    /// True if the alert has risen above `reported`, but only `keepFor` still holds it there.
+    pub(super) fn waits_for_condition(&self, reported: Level) -> bool {
+        reported < self.event.body.level && self.level(reported) == reported
+    }
+
+    fn is_withheld(&self, situation: &Situation<'_>, reported: Level) -> bool {
+        let has_nothing_to_say = self.peak.is_none() && self.waits_for_condition(reported);
+        has_nothing_to_say || self.hold(situation, reported).is_some()
     }
 }
 
@@ -265,7 +351,7 @@ impl WaitReason {
                 Some(*at)
             }
             Self::Taken(_, until) | Self::OffDuty(until) => *until,
-            Self::Inhibited(_) | Self::Acknowledged(_) | Self::Delivery => None,
+            Self::Inhibited(_) | Self::Acknowledged(_) | Self::Recovering | Self::Delivery => None,
         }
     }
 }
@@ -282,6 +368,7 @@ impl fmt::Display for WaitReason {
             Self::Acknowledged(author) => {
                 write!(f, "acknowledged by {author}, so it does not escalate")
             }
+            Self::Recovering => f.write_str("recovering, so it is sent only if it returns"),
             Self::Escalation(_) => write!(f, "escalates at {until} unless it is acknowledged"),
             Self::Wait(_) => write!(f, "until {until}, in case it ends or others join it"),
             Self::Interval(_) => write!(f, "for the group's next message at {until}"),

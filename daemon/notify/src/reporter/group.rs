@@ -141,7 +141,8 @@ impl Group {
 
     pub(super) fn differences(&self) -> Vec<Str> {
         let differs = |(id, candidate): &(&Str, &Candidate)| {
-            candidate.event.body.level != self.reported_level(id)
+            let reported = self.reported_level(id);
+            candidate.level(reported) != reported
         };
         let changed = self.candidates.iter().filter(differs).map(|(id, _)| id);
         changed.chain(self.gone().map(|alert| &alert.id)).cloned().collect()

@@ -16,6 +16,9 @@ use crate::Policy;
 /// The details of a message have the texts of this many alerts.
 const DETAILED: usize = 200;
 
+/// A text whose data is older than this is sent with its time. Texts are refreshed every minute.
+const MAX_TEXT_AGE: Duration = Duration::from_secs(120);
+
 /// A message, and the report that results if the receiver takes it.
 #[derive(Clone, Debug)]
 pub struct Message {
@@ -39,9 +42,29 @@ struct Line {
     /// this level.
     news: Option<Arc<Event>>,
     was_missed: bool,
+    /// True if only `keepFor` holds the alert at this level.
+    is_recovering: bool,
 }
 
 impl Line {
+    fn new(event: Arc<Event>, news: Option<Arc<Event>>) -> Self {
+        let is_recovering = event.body.is_recovering();
+        Self { event, news, was_missed: false, is_recovering }
+    }
+
+    /// A level that the alert no longer has, and that no message has reported.
+    fn missed(event: &Arc<Event>, news: &Arc<Event>) -> Self {
+        let news = Some(Arc::clone(news));
+        Self { event: Arc::clone(event), news, was_missed: true, is_recovering: false }
+    }
+
+    /// See [`GroupedAlert::text_from`].
+    fn text_from(&self, now: Time) -> Option<Time> {
+        let body = &self.event.body;
+        let read_at = if self.was_missed { body.time } else { body.read_at() };
+        (now.since(read_at) > MAX_TEXT_AGE).then_some(read_at)
+    }
+
     /// Gives the alert all of its tags, or those that the receiver identifies it by.
     fn set_tags(&mut self, group: &Group, keeps_tags: bool) {
         let reported = group.reported(&self.event.body.id).filter(|alert| alert.level != Level::Ok);
@@ -78,6 +101,8 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
     let listed = |line: Line| GroupedAlert {
         acknowledged_by: facts.acknowledgements.covering(&line.event).map(|ack| ack.author.clone()),
         was_missed: line.was_missed,
+        is_recovering: line.is_recovering,
+        text_from: line.text_from(facts.now),
         has_left: line.event.body.level == Level::Ok && is_on(&line.event),
         event: Arc::new(Event {
             previous: group.reported_level(&line.event.body.id),
@@ -136,18 +161,20 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
     for alert in on {
         let body = &alert.event.body;
         let reported = group.reported_level(&body.id);
+        let level = alert.level(reported);
         let is_held = body.level > reported && alert.hold(&situation, reported).is_some();
         if let Some(peak) = group.peak(alert).filter(|_| !is_held) {
-            lines.push(Line {
-                event: Arc::clone(peak),
-                news: Some(Arc::clone(peak)),
-                was_missed: true,
-            });
+            lines.push(Line::missed(peak, peak));
         } else if is_held || group.is_ahead(facts.now, &body.id, Some(body.position)) {
-            lines.extend(as_reported(group, &alert.event));
-        } else {
-            let news = (body.level != reported).then(|| Arc::clone(&alert.cause));
-            lines.push(Line { event: Arc::clone(&alert.event), news, was_missed: false });
+            lines.extend(as_reported(group, &alert.current(facts, body.level)));
+        } else if level > reported.max(alert.true_level) {
+            // The current text would not say what the message is about.
+            let raised = Arc::clone(alert.released.as_ref().unwrap_or(&alert.cause));
+            let news = Some(Arc::clone(&alert.cause));
+            lines.push(Line { is_recovering: true, ..Line::new(raised, news) });
+        } else if level != Level::Ok {
+            let news = (level != reported).then(|| Arc::clone(&alert.cause));
+            lines.push(Line::new(alert.current(facts, level), news));
         }
     }
     for alert in group.gone() {
@@ -164,7 +191,7 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
         let news = Some(Arc::clone(&alert.cause));
         let body = &alert.event.body;
         if body.level > level.max(group.reported_level(&body.id)) {
-            lines.push(Line { event: Arc::clone(&alert.event), news, was_missed: true });
+            lines.push(Line::missed(&alert.event, &alert.cause));
         } else {
             let state = (facts.state)(&group.handler.topic, &body.id);
             let was_missed = group.reported_level(&body.id) == Level::Ok;
@@ -180,7 +207,7 @@ fn as_reported(group: &Group, event: &Arc<Event>) -> Option<Line> {
     let body =
         Body { level: reported.level, position: reported.position, ..Body::clone(&event.body) };
     let event = Arc::new(Event { body: Arc::new(body), ..Event::clone(event) });
-    Some(Line { event, news: None, was_missed: false })
+    Some(Line::new(event, None))
 }
 
 /// The end of an alert. Its state may be at any level that the handler does not match.
@@ -196,7 +223,7 @@ fn end(state: &Arc<Event>, was_missed: bool) -> Line {
         body.details = Details::of_plain(&body.message);
         body.level = Level::Ok;
     }
-    Line { event, news: Some(Arc::clone(state)), was_missed }
+    Line { was_missed, ..Line::new(event, Some(Arc::clone(state))) }
 }
 
 /// Stands in for the state of an alert that its topic no longer has.

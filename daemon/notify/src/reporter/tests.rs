@@ -2,8 +2,9 @@
 //! cluster.
 
 mod random;
+mod recovering;
 
-use alert::{HandlerSpec, Inhibit, Position, sample};
+use alert::{HandlerSpec, Inhibit, Position, Reading, sample};
 
 use super::*;
 use crate::{Acknowledgement, Selector, Silence};
@@ -99,6 +100,16 @@ impl World {
         self.with(|reporter, facts| reporter.observe(facts, &event));
     }
 
+    /// Gives an alert a reading. `true_level` is the first letter of its level.
+    fn refresh(&mut self, id: &str, true_level: &str) {
+        let level = Level::ALL["OIWC".find(true_level).expect("a level")];
+        let state = &self.states[id];
+        let body = Body { level, time: self.now, ..Body::clone(&state.body) };
+        let event = Arc::new(state.with_reading(Arc::new(Reading::from_body(&body))));
+        self.states.insert(id.into(), Arc::clone(&event));
+        self.with(|reporter, facts| reporter.observe(facts, &event));
+    }
+
     /// Keeps only what a member saves.
     fn restart(&mut self) {
         let old = std::mem::take(&mut self.reporter);
@@ -135,7 +146,7 @@ impl World {
     }
 
     /// Notes the time, and each alert with the first letter of its level. `!` marks one that was
-    /// missed.
+    /// missed, and `~` one that is recovering.
     fn send(&mut self, key: GroupKey) {
         let Some(message) = self.with(|reporter, facts| reporter.compose(facts, key)) else {
             self.reporter.postpone(key, self.now);
@@ -144,10 +155,11 @@ impl World {
         let alerts = message.event.group.as_ref().expect("a group").alerts.iter();
         let alerts = alerts.map(|alert| {
             format!(
-                " {}={}{}",
+                " {}={}{}{}",
                 alert.event.body.id,
                 &alert.event.body.level.name()[..1],
-                if alert.was_missed { "!" } else { "" }
+                if alert.was_missed { "!" } else { "" },
+                if alert.is_recovering { "~" } else { "" }
             )
         });
         let report = message.report(self.now);
@@ -200,6 +212,7 @@ impl World {
                 let name = HandlerName { topic: "t".into(), handler: (*handler).into() };
                 self.reporter.handle_failure(self.now, &name, &(*id).into());
             }
+            [id, "reads", level] => self.refresh(id, level),
             ["restart"] => self.restart(),
             ["receiver", "down"] => self.outage = Some(Vec::new()),
             ["receiver", "up"] => {

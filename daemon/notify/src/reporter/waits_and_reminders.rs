@@ -92,6 +92,9 @@ impl Group {
         if level == self.reported_level(id) && !candidate.has_ended {
             return None;
         }
+        if candidate.waits_for_condition(self.reported_level(id)) {
+            return Some(WaitReason::Recovering);
+        }
         let hold = candidate
             .hold(situation, self.reported_level(id))
             .filter(|_| level > self.reported_level(id));
@@ -112,7 +115,10 @@ impl Group {
         for (id, candidate) in &mut self.candidates {
             let reported = self.report.as_ref().and_then(|report| report.alert(id));
             let level = reported.map_or(Level::Ok, |alert| alert.level);
-            if !candidate.is_listed_as(reported) && candidate.advance(situation, level) {
+            if candidate.is_listed_as(reported) {
+                // A recovering alert may have been reported at the lower level that was true.
+                candidate.release(situation, level);
+            } else if candidate.advance(situation, level) {
                 let candidate = Some(candidate.clone());
                 let saved = SavedAlert { candidate, ..SavedAlert::none(&self.handler, id.clone()) };
                 outputs.push_back(ReporterOutput::Save(saved));
@@ -135,22 +141,30 @@ impl Group {
 
     fn next_for(&self, situation: &Situation<'_>, alert: &Candidate) -> Next {
         let Situation { facts, policy, .. } = situation;
-        let body = &self.peak(alert).unwrap_or(&alert.event).body;
+        let peak = self.peak(alert);
+        let body = &peak.unwrap_or(&alert.event).body;
         let reported = self.reported_level(&body.id);
-        if body.level != reported && self.is_ahead(facts.now, &body.id, Some(body.position)) {
+        let level = peak.map_or(alert.level(reported), |peak| peak.body.level);
+        if level != reported && self.is_ahead(facts.now, &body.id, Some(body.position)) {
             return Next::Look(self.heard_at.plus(MAX_LAG));
         }
-        if body.level < reported || (alert.has_ended && body.level == reported) {
+        if level < reported || (alert.has_ended && level == reported) {
             return Next::Message(self.next_improvement(policy));
         }
-        let reminder = policy.repeat.map(|repeat| self.reported_at.plus(repeat));
-        let is_acknowledged = || facts.acknowledgements.covering(&alert.event).is_some();
-        if body.level == reported && (reminder.is_none() || is_acknowledged()) {
-            return Next::Nothing;
+
+        // The receiver has the level, so at most a reminder is due.
+        if level == reported {
+            let is_acknowledged = || facts.acknowledgements.covering(&alert.event).is_some();
+            let Some(repeat) = policy.repeat else { return Next::Nothing };
+            if alert.true_level == Level::Ok || is_acknowledged() {
+                return Next::Nothing;
+            }
+            let reminder = self.reported_at.plus(repeat);
+            if reminder > facts.now {
+                return Next::Look(reminder);
+            }
         }
-        if let Some(at) = reminder.filter(|at| body.level == reported && *at > facts.now) {
-            return Next::Look(at);
-        }
+
         if let Some(hold) = alert.hold(situation, reported) {
             return hold.until().map_or(Next::Nothing, Next::Look);
         }
@@ -158,7 +172,7 @@ impl Group {
         let waited = if is_new { alert.eligible(policy).plus(policy.wait) } else { facts.now };
         Next::Message(match self.level {
             Level::Ok => waited,
-            level if body.level > level => facts.now,
+            of_group if level > of_group => facts.now,
             _ => waited.max(self.next_message(policy)),
         })
     }

@@ -4,7 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Event, Level, Position};
+use alert::{Event, Level, Position, Reading};
+
+/// An event that is recovering when its silence ends is dropped after this time. Usually the end of
+/// its alert replaces it long before, but the handler's `match` may reject that.
+const MAX_RECOVERY: Duration = Duration::from_hours(7 * 24);
 
 /// The event to send next.
 #[derive(Clone, Debug, PartialEq)]
@@ -26,11 +30,14 @@ pub enum ReleaseReason {
     SilenceEnds(Duration),
     /// Like `SilenceEnds`, but the receiver already has the event's level, so nothing is sent.
     LevelUnchanged(Duration),
+    /// Like `SilenceEnds`, but the event's condition is no longer true. Unless it becomes true
+    /// again, the event is dropped at this time.
+    Recovering(Duration),
 }
 
 /// Chooses the oldest event, but silenced events collapse into the newest of them. That one then
 /// changes the level that the receiver saw last. An event that is not silenced overtakes those that
-/// still are.
+/// still are. One that is recovering stays silenced, and so does the event that follows it.
 ///
 /// `events` are oldest first, each with the end of its silence (see
 /// [`Silences::end_for`](crate::Silences::end_for)). Returns `None` if there are none.
@@ -38,10 +45,12 @@ pub fn release<'a>(
     now: Duration,
     events: impl Iterator<Item = (&'a Arc<Event>, Option<Duration>)>,
 ) -> Option<Release> {
-    let mut silenced = Vec::new();
+    let mut silenced: Vec<(&Arc<Event>, Duration)> = Vec::new();
     let mut unsilenced = None;
     for (event, silence_end) in events {
-        let Some(end) = silence_end else {
+        let overdue =
+            silenced.last().filter(|(last, end)| *end <= now && last.body.is_recovering());
+        let Some(end) = silence_end.or(overdue.map(|(_, end)| *end)) else {
             unsilenced = Some(event);
             break;
         };
@@ -60,18 +69,30 @@ pub fn release<'a>(
     };
     let (oldest, _) = silenced[0];
     let last_sent = oldest.previous;
-    let mut event = Arc::clone(newest);
+    let mut event = newest.with_current_text();
     if event.previous != last_sent {
         Arc::make_mut(&mut event).previous = last_sent;
     }
     let reason = if event.changed() && event.body.level == Level::Ok {
         ReleaseReason::Recovery
+    } else if event.body.is_recovering() && event.body.level > last_sent {
+        ReleaseReason::Recovering(end.saturating_add(MAX_RECOVERY))
     } else if event.changed() {
         ReleaseReason::SilenceEnds(end)
     } else {
         ReleaseReason::LevelUnchanged(end)
     };
     Some(Release { event, reason, superseded })
+}
+
+/// The last event in a queue with a newer reading, if it is still held back. An event that is due
+/// keeps the text that made it due, however long its delivery takes.
+pub fn refresh_held(event: &Event, is_silenced: bool, reading: &Arc<Reading>) -> Option<Event> {
+    let body = &event.body;
+    let is_held = is_silenced || body.is_recovering();
+    let applies =
+        body.level != Level::Ok && reading.level <= body.level && body.time <= reading.time;
+    (is_held && applies).then(|| event.with_reading(Arc::clone(reading)))
 }
 
 #[cfg(test)]
@@ -124,6 +145,28 @@ mod tests {
             let waiting: Vec<_> = levels.iter().map(|level| (*level, Some(LATER))).collect();
             assert_eq!(check(sent, &waiting), expect, "{sent} {levels:?}");
         }
+    }
+
+    #[test]
+    fn a_recovering_event_waits_for_its_condition_and_is_replaced_by_its_end() {
+        let raised = sample::event("t", "a", Critical, 1);
+        let read = |level, at| {
+            let reading = sample::refresh("t", "a", Critical, level, at).body.reading.clone();
+            reading.expect("a refresh has one")
+        };
+        let recovering = Arc::new(refresh_held(&raised, true, &read(Ok, 2)).expect("silenced"));
+        let released = release(NOW, [(&recovering, Some(PAST))].into_iter()).expect("it waits");
+        assert_eq!(released.reason, ReleaseReason::Recovering(PAST + MAX_RECOVERY));
+
+        let ended = Arc::new(Event { previous: Critical, ..sample::event("t", "a", Ok, 3) });
+        let both = [(&recovering, Some(PAST)), (&ended, None)];
+        assert_eq!(release(NOW, both.into_iter()).expect("they wait").reason, LevelUnchanged(PAST));
+
+        let back = Arc::new(refresh_held(&recovering, false, &read(Critical, 4)).expect("held"));
+        let released = release(NOW, [(&back, Some(PAST))].into_iter()).expect("it waits");
+        assert_eq!(released.reason, SilenceEnds(PAST));
+        assert_eq!(&*released.event.body.message, "CRITICAL at 4");
+        assert_eq!(refresh_held(&back, false, &read(Ok, 5)), None, "it is due, however briefly");
     }
 
     /// Events with the same id may have different tags, so a silence may match only some of them.

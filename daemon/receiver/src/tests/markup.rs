@@ -45,7 +45,14 @@ fn notification(message: &str, is_grouped: bool) -> Event {
     let event = Arc::new(event(message));
     let key = is_grouped.then(|| event.body.data.tags.clone());
     let whole = Event::clone(&event);
-    let alert = GroupedAlert { event, was_missed: false, has_left: false, acknowledged_by: None };
+    let alert = GroupedAlert {
+        event,
+        was_missed: false,
+        has_left: false,
+        is_recovering: false,
+        text_from: None,
+        acknowledged_by: None,
+    };
     let group = AlertGroup { key, alerts: vec![alert], ..AlertGroup::default() };
     Event { group: Some(Arc::new(group)), ..whole }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Event, HandlerName};
+use alert::{Event, HandlerName, Reading};
 use model::{Str, Time};
 use notify::{Handler, Release, ReleaseReason, Silences};
 
@@ -43,6 +43,24 @@ impl HeldEvents {
         }
     }
 
+    /// Gives a reading to the last event of one alert for one handler, if that is held back.
+    pub(super) fn refresh(
+        &mut self,
+        now: Time,
+        silences: &Silences,
+        key: &(HandlerName, Str),
+        reading: &Arc<Reading>,
+        sent: &mut Vec<Notification>,
+    ) {
+        let Some(queue) = self.0.get_mut(key) else { return };
+        let Some((event, _)) = queue.events.last_mut() else { return };
+        let is_silenced = silences.active_until(event, now).is_some();
+        if let Some(refreshed) = notify::refresh_held(event, is_silenced, reading) {
+            *event = Arc::new(refreshed);
+            queue.release(now, silences, sent);
+        }
+    }
+
     pub(super) fn poll_timeout(&self) -> Option<Time> {
         self.0.values().filter_map(|queue| queue.until).min()
     }
@@ -72,17 +90,19 @@ impl Queue {
             else {
                 return;
             };
-            if let ReleaseReason::SilenceEnds(end) | ReleaseReason::LevelUnchanged(end) = reason
+            if let ReleaseReason::SilenceEnds(end)
+            | ReleaseReason::LevelUnchanged(end)
+            | ReleaseReason::Recovering(end) = reason
                 && end > since_epoch(now)
             {
                 self.events.retain(|(held, _)| !superseded.contains(&held.body.position));
                 self.until = Some(Time(end.as_nanos() as i64));
                 return;
             }
-            let index =
-                self.events.iter().position(|(held, _)| Arc::ptr_eq(&held.body, &event.body));
+            let position = event.body.position;
+            let index = self.events.iter().position(|(held, _)| held.body.position == position);
             self.events.drain(..=index.expect("the released event is one of the queue"));
-            if !matches!(reason, ReleaseReason::LevelUnchanged(_)) {
+            if !matches!(reason, ReleaseReason::LevelUnchanged(_) | ReleaseReason::Recovering(_)) {
                 let receiver = Receiver::Handler(Arc::clone(&self.handler));
                 sent.push(Notification { at: now, event, receiver });
             }

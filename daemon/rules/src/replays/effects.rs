@@ -48,6 +48,10 @@ impl Host for ReplayHost<'_> {
                 let event = Event { version: self.version, ..Event::new(topic, body) };
                 self.task_host.wait_to_raise(event, &self.queued_events);
             }
+            Effect::Refresh { topic, body } => {
+                let refresh = Event { version: self.version, ..Event::refresh(topic, body) };
+                self.task_host.wait_to_raise(refresh, &self.queued_events);
+            }
             Effect::Restore { topic, id, state } => {
                 self.task_host.tell(Input::RestoreState { topic, id, state });
             }

@@ -460,6 +460,9 @@ impl Loop {
                 Effect::Raise { topic, body } => {
                     raised.push(Event { version: running.version, ..Event::new(topic, body) });
                 }
+                Effect::Refresh { topic, body } => {
+                    raised.push(Event { version: running.version, ..Event::refresh(topic, body) });
+                }
                 Effect::Correct(correction) => self.host.tell(Input::Correct(correction)),
                 Effect::Inhibited { topic, body } => self.host.inhibited(&topic, body),
                 Effect::Loopback { database, retention_policy, points } => {

@@ -328,6 +328,9 @@ impl World {
             Output::Effect(Effect::Raise { topic, body }) => {
                 self.raise_event(n, Event { version, ..Event::new(topic, body) });
             }
+            Output::Effect(Effect::Refresh { topic, body }) => {
+                self.input(n, Input::Raise(Event { version, ..Event::refresh(topic, body) }));
+            }
             Output::Effect(Effect::Correct(correction)) => self.propose_correction(n, correction),
             Output::Effect(Effect::Restore { topic, id, state }) => {
                 self.input(n, Input::RestoreState { topic, id, state });

@@ -63,12 +63,7 @@ async fn attempt(app: &App, handler: &Handler, level: Level, text: String) -> Op
         event.previous = Level::Critical;
     }
     if handler.policy().is_some() {
-        let alert = GroupedAlert {
-            event: Arc::new(event.clone()),
-            was_missed: false,
-            has_left: false,
-            acknowledged_by: None,
-        };
+        let alert = GroupedAlert::new(Arc::new(event.clone()));
         event.group = Some(Arc::new(AlertGroup { alerts: vec![alert], ..AlertGroup::default() }));
     }
     let action = handler.action();

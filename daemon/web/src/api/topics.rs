@@ -124,8 +124,16 @@ async fn put_event(app: AppState, Path((topic, id)): InTopic, body: Bytes) -> Ap
     let known = app.member.look(event_reader(topic.clone(), id.clone())).await?;
     if known.is_none_or(|known| known.time < time) {
         let origin = alert::EventOrigin::default();
-        let state =
-            EventState { message, details, time, duration, level, origin, level_since: None };
+        let state = EventState {
+            message,
+            details,
+            time,
+            duration,
+            level,
+            origin,
+            level_since: None,
+            reading: None,
+        };
         audit::record("import", format_args!("alert {id} of topic {topic}"));
         app.member.tell(member::Input::RestoreState { topic, id, state });
         app.member.command(Command::Barrier).await?;

@@ -124,6 +124,7 @@ pub(super) mod tests {
             message: "Disk is full".into(),
             since: Time(1),
             level_since: Time(0),
+            is_recovering: false,
             time: Time(1),
             origin,
         }

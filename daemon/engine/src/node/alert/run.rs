@@ -8,6 +8,7 @@ mod expire;
 mod inhibit;
 mod mistakes;
 pub(super) mod pending_and_inhibited;
+pub(super) mod refresh;
 mod topics;
 mod withheld;
 
@@ -210,6 +211,9 @@ impl RunningNode for AlertNode {
         // The topics are newer than a snapshot on disk, but may lag behind another member's task.
         if resumption.origin != SnapshotOrigin::Peer {
             self.states.iter_mut().for_each(|tracked| tracked.has_level = false);
+        }
+        for state in self.states.iter_mut().filter_map(|tracked| tracked.slot.as_mut()) {
+            state.last_text = None;
         }
         self.register_inhibitions();
     }

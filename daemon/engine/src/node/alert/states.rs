@@ -12,6 +12,7 @@ use super::last_data::LastData;
 use super::level_history::LevelHistory;
 use super::pending::{Pending, Presence};
 use super::run::Evaluator;
+use super::run::refresh::LastText;
 use super::templates::GroupTexts;
 use crate::graph::Out;
 use crate::group::Groups;
@@ -37,11 +38,30 @@ pub(super) struct AlertState {
     /// `None` if the node inhibits nothing.
     pub(super) inhibition: Option<Inhibition>,
     pub(super) values: ValueLog,
+    /// `None` if it is unknown which text the topics have.
+    pub(super) last_text: Option<LastText>,
 }
 
-codec!(AlertState { conditions, pending, kept, last, gained, history, texts, inhibition, values });
+codec!(AlertState {
+    conditions,
+    pending,
+    kept,
+    last,
+    gained,
+    history,
+    texts,
+    inhibition,
+    values,
+    last_text
+});
 
 impl AlertState {
+    /// The level that the conditions give. It is below the alert's while only `keepFor` holds that.
+    pub(super) fn true_level(&self) -> Level {
+        let level = self.history.level();
+        self.kept.as_ref().map_or(level, |kept| kept.judged().min(level))
+    }
+
     /// The tags of its last data, and those that it has gained.
     pub(super) fn alert_tags(&self) -> Tags {
         with_tags(&self.last.tags, self.gained.iter().as_slice())

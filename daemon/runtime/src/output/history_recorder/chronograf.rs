@@ -26,7 +26,8 @@ pub static DESTINATION: LazyLock<Arc<Destination>> = LazyLock::new(|| {
 
 /// Returns one point for each alert among `events`, or `None` if there is no alert.
 pub(crate) fn points(events: &[alert::Event]) -> Option<Write> {
-    let mut bodies: Vec<_> = events.iter().map(|event| &event.body).collect();
+    let raised = events.iter().filter(|event| !event.is_refresh);
+    let mut bodies: Vec<_> = raised.map(|event| &event.body).collect();
     // An alert with inline handlers and a topic is two events.
     bodies.dedup_by(|a, b| Arc::ptr_eq(a, b));
     let mut lines = String::new();

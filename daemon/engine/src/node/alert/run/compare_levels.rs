@@ -184,6 +184,7 @@ impl AlertNode {
         if let Some(own) = tracked.slot.as_ref().filter(|_| level != Level::Ok) {
             state.history = own.history.clone();
             state.gained = own.gained.clone();
+            state.kept.clone_from(&own.kept);
         } else {
             let id = evaluator.id(subject.point);
             let sent = evaluator.topics().find_map(|topic| out.topic_state(topic, &id));

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use alert::{Body, Level, Position};
 use model::{Str, Tags, Time};
 
+use super::refresh::LastText;
 use super::{Evaluator, Subject};
 use crate::effect::Effect;
 use crate::graph::{Doubt, Out, Sending};
@@ -47,6 +48,7 @@ impl Evaluator {
             texts: GroupTexts::new(point.group),
             inhibition: None,
             values: ValueLog::default(),
+            last_text: None,
         })
     }
 
@@ -105,6 +107,9 @@ impl Evaluator {
                 return None;
             }
             time = time.max(state.history.last());
+            if level > current {
+                state.kept = None;
+            }
         } else {
             let end = subject.batch.map_or(time, |batch| out.plausible(batch.tmax));
             if let Some(delay) = &self.delay {
@@ -128,8 +133,13 @@ impl Evaluator {
         } else {
             change.fires_on_stream()
         };
-        if fires || (state.history.holds_back(change) && !self.is_inhibited(state)) {
+        let is_due = fires || (state.history.holds_back(change) && !self.is_inhibited(state));
+        // While `keepFor` holds a level, repeats and events that an inhibitor has held back wait
+        // until the condition is true again.
+        let is_true_or_better = state.true_level() == level || level < state.history.published();
+        if is_due && is_true_or_better {
             let duration = state.history.fire(change, time);
+            state.last_text = Some(LastText { time, true_level: state.true_level() });
             self.inhibit(state, level != Level::Ok);
             if !self.alert.no_recoveries || level != Level::Ok {
                 let body = self.body(state, duration, subject, out);
@@ -141,6 +151,9 @@ impl Evaluator {
             let body = self.body(state, state.history.duration(time), subject, out);
             self.raise(Body { quiet: true, ..body }, out);
             state.history.mark_published(self.alert.no_recoveries);
+        }
+        if !subject.is_late {
+            self.refresh(state, subject, time, out);
         }
         let is_idle = state.conditions.is_empty() && state.pending.is_none();
         if change.previous == Level::Ok && state.history.is_settled() && is_idle {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use alert::{Body, ConditionValues, Data, Position, Series, SeriesRow};
+use alert::{Body, ConditionValues, Data, Level, Position, Series, SeriesRow};
 use model::{Batch, Duration, Str, Tags};
 
 use super::{Evaluator, Subject};
@@ -47,8 +47,18 @@ impl Evaluator {
         duration: Duration,
         of: Subject<'_>,
     ) -> (Body, Vec<String>) {
+        let (body, errors) = self.render_level(state, state.history.level(), duration, of);
+        (Body { reading: self.reading_if_recovering(state, of), ..body }, errors)
+    }
+
+    pub(super) fn render_level(
+        &self,
+        state: &mut AlertState,
+        level: Level,
+        duration: Duration,
+        of: Subject<'_>,
+    ) -> (Body, Vec<String>) {
         let PointView { name, tags, fields, time, .. } = of.point;
-        let level = state.history.level();
         let group = state.texts.group.clone();
         let mut errors = Vec::new();
         let mut data = self.template_data(of.point, &group);
@@ -89,6 +99,7 @@ impl Evaluator {
             quiet: false,
             source: self.source.clone(),
             position: Position::default(),
+            reading: None,
         };
         (body, errors)
     }

@@ -90,6 +90,7 @@ impl Evaluator {
             message: Str::default(),
             since,
             level_since: since,
+            is_recovering: false,
             time: since,
             origin: EventOrigin {
                 source: self.source.clone(),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::{Body, Level};
+use alert::{Body, Level, Reading};
 use model::Str;
 
 use super::Evaluator;
@@ -18,6 +18,12 @@ pub(super) struct Withheld(BTreeMap<Str, (Arc<Body>, Option<Message>)>);
 impl Withheld {
     pub(super) fn add(&mut self, event: &Arc<Body>) {
         self.0.insert(event.id.clone(), (Arc::clone(event), None));
+    }
+
+    pub(super) fn refresh(&mut self, id: &str, reading: Arc<Reading>) {
+        if let Some((event, _)) = self.0.get_mut(id) {
+            Arc::make_mut(event).reading = Some(reading);
+        }
     }
 }
 

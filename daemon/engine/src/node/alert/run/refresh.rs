@@ -1,0 +1,82 @@
+//! Tells the topics what a firing alert's data says now, between its events.
+
+use std::sync::Arc;
+
+use alert::{Body, Level, Reading};
+use model::Time;
+use serde::{Deserialize, Serialize};
+
+use super::{Evaluator, Subject};
+use crate::effect::Effect;
+use crate::graph::Out;
+use crate::node::alert::states::AlertState;
+use crate::snapshot::codec::plain_codec;
+
+/// The newest text that the topics have of an alert, from an event or a refresh.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(in crate::node::alert) struct LastText {
+    /// The time of its data.
+    pub(super) time: Time,
+    /// The level that the conditions gave.
+    pub(super) true_level: Level,
+}
+
+plain_codec!(LastText);
+
+impl Evaluator {
+    /// Sends a refresh if the alert has begun or ceased to recover, or if its text is old.
+    pub(super) fn refresh(
+        &mut self,
+        state: &mut AlertState,
+        subject: Subject<'_>,
+        time: Time,
+        out: &mut Out<'_>,
+    ) {
+        let level = state.history.level();
+        let true_level = state.true_level();
+        // A clock that was set back makes the age negative.
+        let is_current = state.last_text.is_some_and(|last| {
+            last.true_level == true_level
+                && (0..Reading::INTERVAL.0).contains(&time.since(last.time).0)
+        });
+        let is_in_topics = level == state.history.published() && self.topics().next().is_some();
+        if is_current || level == Level::Ok || !is_in_topics {
+            return;
+        }
+
+        state.last_text = Some(LastText { time, true_level });
+        let body = self.render_true_level(state, subject, time);
+        let reading = Arc::new(Reading::from_body(&body));
+        if let Some(withheld) = &mut self.withheld {
+            withheld.refresh(&body.id, reading);
+            // The topics have got nothing, so the first live data must refresh them.
+            state.last_text = None;
+            return;
+        }
+        let body = Arc::new(Body { level, reading: Some(reading), ..body });
+        for topic in self.topics() {
+            out.effect(Effect::Refresh { topic: topic.clone(), body: Arc::clone(&body) });
+        }
+    }
+
+    /// The reading for an event that is raised while its alert is recovering.
+    pub(super) fn reading_if_recovering(
+        &self,
+        state: &mut AlertState,
+        subject: Subject<'_>,
+    ) -> Option<Arc<Reading>> {
+        if state.true_level() == state.history.level() {
+            return None;
+        }
+        let body = self.render_true_level(state, subject, subject.point.time);
+        Some(Arc::new(Reading::from_body(&body)))
+    }
+
+    /// Renders the texts for the level that the conditions give, so that a message such as "sends
+    /// no points" is not repeated for a host that is back. The event has reported template errors.
+    fn render_true_level(&self, state: &mut AlertState, subject: Subject<'_>, time: Time) -> Body {
+        let duration = state.history.duration(time);
+        let (body, _) = self.render_level(state, state.true_level(), duration, subject);
+        Body { time, ..body }
+    }
+}

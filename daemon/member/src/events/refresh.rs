@@ -1,0 +1,83 @@
+//! Keeps the texts of firing alerts current, and follows whether they are recovering.
+//!
+//! A refresh is no event: no handler gets it, and the history does not list it. It changes the
+//! [`Reading`] of a state, which messages and lists use when they need a text.
+
+use std::sync::Arc;
+
+use alert::{Event, Reading, Refreshed};
+use dedup::{PendingEvent, QueueId};
+use model::Str;
+use rpc::TopicState;
+
+use super::state_index::row_key;
+use super::{Effect, Events};
+use crate::persist::Record;
+
+impl Events {
+    /// Takes a refresh of a local task.
+    pub(super) fn refresh(&mut self, refresh: &Event) {
+        let body = &refresh.body;
+        for topic in self.handlers.with_publish_targets(&refresh.topic) {
+            let Some(refreshed) = self.states.refresh(self.now.wall, &topic, body) else {
+                continue;
+            };
+            self.reading_changed(&topic, &body.id, refreshed);
+            self.push_state(&topic, body);
+        }
+    }
+
+    /// Takes the reading of a peer's state that is at the same event as this member's, if it is
+    /// newer.
+    pub(super) fn merge_reading(&mut self, theirs: &TopicState) {
+        let TopicState { topic, id, state, .. } = theirs;
+        let Some(reading) = &state.reading else { return };
+        let own_version = self.states.version(topic, id);
+        let own_time = self.states.topics().reading(topic, id).map(|own| own.time);
+        if (Some(theirs.version()), Some(reading.time)) <= (own_version, own_time) {
+            return;
+        }
+        self.states.set_reading(theirs, Arc::clone(reading));
+        let has_turned = own_version != Some(theirs.version());
+        let refreshed = if has_turned { Refreshed::TrueLevel } else { Refreshed::Text };
+        self.reading_changed(topic, id, refreshed);
+    }
+
+    fn reading_changed(&mut self, topic: &Str, id: &Str, refreshed: Refreshed) {
+        let Some(state) = self.states.last_event(topic, id) else { return };
+        if let Some(reading) = &state.body.reading {
+            let handlers: Vec<_> =
+                self.handlers.external(topic).map(|(id, _)| id.clone()).collect();
+            for handler in handlers {
+                self.refresh_held(&state, &handler, || Arc::clone(reading));
+            }
+        }
+        if refreshed == Refreshed::Text {
+            return;
+        }
+
+        self.state_changed(topic, id);
+        // Without this, a restart would escalate an alert that is recovering.
+        if self.states.is_persistent()
+            && let Some(row) = self.states.row(row_key(topic, id))
+        {
+            self.effects.push_back(Effect::Write(Record::EventState(row)));
+        }
+    }
+
+    /// Passes a reading to the event of this alert that a handler without `notify` still holds
+    /// back, if there is one.
+    pub(super) fn refresh_held(
+        &mut self,
+        alert: &Event,
+        handler: &str,
+        reading: impl FnOnce() -> Arc<Reading>,
+    ) {
+        let queue = QueueId::of(alert, handler);
+        let Some(PendingEvent { event, .. }) = self.dedup.waiting_in(queue).last() else { return };
+        let is_silenced = self.order.silenced_until(&event).is_some();
+        if let Some(refreshed) = notify::refresh_held(&event, is_silenced, &reading()) {
+            self.dedup.replace(self.now.elapsed, queue, refreshed, &self.order);
+        }
+    }
+}
