@@ -21,7 +21,7 @@ use model::{MemberId, Str};
 use rpc::{
     Call, Header, MAX_INBOUND_CALLS, Question, Refusal, Reply, Request, WireError, WriteKind,
 };
-use rules::end_alerts::{self, END_ALERTS};
+use rules::end_alerts::{self, END_ALERTS, FORGET_GROUPS};
 use rules::inspect;
 use rules::inspect::live::LIVE;
 use rules::tasks::alerts_of_deleted::HAS_TASK;
@@ -173,6 +173,7 @@ impl Port {
                 end_alerts::end_for_peer(&app.tasks, parse(&json)?).await;
                 json!(null)
             }
+            FORGET_GROUPS => json!(end_alerts::forget_here(&app.tasks, &parse(&json)?).await),
             LOG => json!(self.followers.poll(&app.log, parse(&json)?)),
             _ => return Err(Refusal::Unsupported(format!("unknown query {about:?}").into())),
         };

@@ -103,8 +103,8 @@ pub struct Data {
     /// The rows that handlers receive.
     pub series: Series,
     pub annotations: Annotations,
-    /// The tags that the latest points of its group shared when the alert began, other than those
-    /// of the group. Read them with [`Data::alert_tags`].
+    /// The tags that the latest points of its group shared when the level last rose, other than
+    /// those of the group. Read them with [`Data::alert_tags`].
     pub gained_tags: Tags,
     pub inhibits: Arc<[Inhibit]>,
     /// The values that the conditions have read. Empty if the rule has its own message.
@@ -235,14 +235,6 @@ impl Event {
 
     pub fn origin(&self) -> EventOrigin {
         EventOrigin { version: self.version, hops: self.hops, ..self.body.origin() }
-    }
-
-    /// The `.inhibit()` calls that this event puts into effect, if any. A published copy inhibits
-    /// nothing, because its topic may never get the recovery.
-    pub fn inhibits(&self) -> Option<&Arc<[Inhibit]>> {
-        let Body { level, data, source, .. } = &*self.body;
-        let is_live = *level != Level::Ok && self.hops == 0 && !source.is_replay();
-        Some(&data.inhibits).filter(|inhibits| is_live && !inhibits.is_empty())
     }
 
     /// Approximate size in bytes, for queue limits.

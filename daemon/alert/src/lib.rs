@@ -12,6 +12,7 @@
 mod annotations;
 mod condition_values;
 mod event;
+mod inhibition;
 mod level;
 mod position;
 mod reading;
@@ -47,6 +48,7 @@ pub use group::{AlertGroup, GroupedAlert, Occasion, Title, mentions};
 pub use handler_spec::{
     HandlerName, HandlerSpec, InvalidSpec, MAX_SPEC_BYTES, ManagedHandler, REDACTED,
 };
+pub use inhibition::{Inhibitions, Participant};
 pub use level::{InvalidLevel, Level};
 pub use position::{Position, Positions};
 pub use reading::Reading;

@@ -22,6 +22,10 @@ pub struct AlertTags<'a> {
 }
 
 impl<'a> AlertTags<'a> {
+    pub fn new(task: &'a Str, gained: &'a Tags, of_data: &'a Tags) -> Self {
+        Self { task, gained, of_data }
+    }
+
     pub fn get(self, name: &str) -> Option<&'a Str> {
         if name == ALERT_NAME && !self.task.is_empty() {
             return Some(self.task);

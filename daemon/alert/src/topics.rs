@@ -3,6 +3,7 @@
 //! Call [`Topics::collect`] for each event. A topic is *open* while it is listed by the API, and
 //! *closed* while its task is stopped. Lists are sorted by id.
 
+mod causes;
 mod current;
 mod levels;
 mod refresh;
@@ -15,7 +16,9 @@ use model::{Duration, Str, Time};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
-use crate::{AnonymousTopic, Body, Event, EventOrigin, Glob, Level, Position, Reading};
+use crate::{
+    AnonymousTopic, Body, Event, EventOrigin, Glob, Inhibitions, Level, Position, Reading,
+};
 pub use current::CurrentAlert;
 pub use levels::{Correction, TopicLevel, TopicLevels};
 pub use refresh::Refreshed;
@@ -77,6 +80,8 @@ pub struct Topics {
     open: BTreeMap<Str, Topic>,
     /// The topics of stopped tasks, with their stored states.
     closed: BTreeMap<Str, Topic>,
+    /// The states of both kinds of topics that inhibit other alerts.
+    inhibitions: Inhibitions,
     overflowed: u64,
     forgotten: u64,
 }
@@ -132,7 +137,8 @@ impl Topics {
         let limits = Limits { states: usize::MAX, ok: MAX_OK_STATES };
         let open = BTreeMap::new();
         let closed = BTreeMap::new();
-        Self { persist, limits, open, closed, overflowed: 0, forgotten: 0 }
+        let inhibitions = Inhibitions::default();
+        Self { persist, limits, open, closed, inhibitions, overflowed: 0, forgotten: 0 }
     }
 
     /// Bounds the number of states per topic. Events with further ids are handled but not stored,
@@ -153,6 +159,7 @@ impl Topics {
         let event = Arc::new(event);
         let entry = Entry::Event(Arc::clone(&event));
         let put = topic.put(event.body.id.clone(), entry, limits);
+        self.index_cause(&event.topic, &event.body.id);
         let remembered = self.note(put);
         Collected { event, remembered }
     }
@@ -161,7 +168,8 @@ impl Topics {
     /// collected. Returns false if the topic is full.
     pub fn restore(&mut self, topic: &Str, id: Str, state: EventState) -> bool {
         let limits = self.limits;
-        let put = self.open_topic(topic).put(id, Entry::Restored(Box::new(state)), limits);
+        let put = self.open_topic(topic).put(id.clone(), Entry::Restored(Box::new(state)), limits);
+        self.index_cause(topic, &id);
         self.note(put)
     }
 
@@ -185,18 +193,22 @@ impl Topics {
         if self.persist && !topic.states.is_empty() {
             topic.collected = 0;
             self.closed.insert(id, topic);
+        } else {
+            self.inhibitions.remove_where(|(topic, _)| *topic == id);
         }
         true
     }
 
     /// Deletes a topic and its states. Returns false for an unknown topic.
     pub fn delete(&mut self, topic: &str) -> bool {
+        self.inhibitions.remove_where(|(of, _)| **of == *topic);
         let open = self.open.remove(topic).is_some();
         self.closed.remove(topic).is_some() || open
     }
 
     /// Deletes the state of an event id.
     pub fn remove(&mut self, topic: &str, id: &str) {
+        self.inhibitions.set(&(topic.into(), id.into()), None);
         let Some(topic) = self.open.get_mut(topic).or_else(|| self.closed.get_mut(topic)) else {
             return;
         };

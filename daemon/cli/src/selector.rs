@@ -42,15 +42,31 @@ pub(crate) async fn change_alerts(
     done: &str,
     change: impl AsyncFn(&Selector) -> Result<Vec<Str>, client::Error>,
 ) -> CommandResult {
+    let lines = async |selector: &Selector| Ok(report_lines(done, &change(selector).await?));
+    change_and_report(call, needed, lines).await
+}
+
+pub(crate) fn report_lines(done: &str, ids: &[Str]) -> String {
+    let mut lines = String::new();
+    lines.extend(ids.iter().map(|id| format!("{done} {id}\n")));
+    lines
+}
+
+/// Like [`change_alerts`], for a change that returns its own [`report_lines`].
+pub(crate) async fn change_and_report(
+    call: &Call,
+    needed: &str,
+    change: impl AsyncFn(&Selector) -> Result<String, client::Error>,
+) -> CommandResult {
     let mut changed = String::new();
     let mut unmatched = Vec::new();
     for selector in call.selectors()? {
         selector.validate()?;
-        let ids = change(&selector).await?;
-        if ids.is_empty() {
+        let lines = change(&selector).await?;
+        if lines.is_empty() {
             unmatched.push(selector.to_string());
         }
-        changed.extend(ids.iter().map(|id| format!("{done} {id}\n")));
+        changed += &lines;
     }
     if unmatched.is_empty() {
         return Ok(changed.into());

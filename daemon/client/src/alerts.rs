@@ -102,6 +102,15 @@ impl FromStr for AlertState {
     }
 }
 
+/// The response of `DELETE /alerts`: two lists of alert ids.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct EndedAlerts {
+    pub ended: Vec<Str>,
+    /// These had not fired yet, and the tasks no longer watch their groups.
+    pub forgotten: Vec<Str>,
+}
+
 impl Client {
     /// Without a state, lists all alerts that are on or pending.
     pub async fn alerts(
@@ -122,9 +131,8 @@ impl Client {
         self.select(Method::GET, "history", selector, range).await?.decode()
     }
 
-    /// Returns the ids of the alerts that have ended.
-    pub async fn end_alerts(&self, selector: &Selector) -> Result<Vec<Str>, Error> {
-        self.select(Method::DELETE, "alerts", selector, &[]).await?.decode_list("ended")
+    pub async fn end_alerts(&self, selector: &Selector) -> Result<EndedAlerts, Error> {
+        self.select(Method::DELETE, "alerts", selector, &[]).await?.decode()
     }
 
     /// Returns the ids of the acknowledged alerts. `author` counts only without a login.

@@ -45,7 +45,7 @@ pub use effect::{
     Token, Write, WriteCounters,
 };
 pub use graph::Sending;
-pub use inhibit::{Inhibitor, Inhibitors};
+pub use inhibit::Inhibitors;
 pub use last_seen::{READ_OVERLAP, Seen, SeriesKey, USUAL_AGE};
 pub use memory_budget::Budget;
 pub use node::Edge;

@@ -418,6 +418,24 @@ pub(crate) trait RunningNode: Send {
     /// See [`crate::Task::forget_group`].
     fn forget_group(&mut self, _id: &str, _out: &mut Out<'_>) {}
 
+    /// The groups for which the node emits something even if they have no data.
+    fn watched_groups(&self) -> Vec<Group> {
+        Vec::new()
+    }
+
+    /// For `alert`: the alert of a watched group, if [`crate::Task::watched_alerts`] selects it.
+    fn watched_alert(
+        &self,
+        _group: &Group,
+        _matches: &mut dyn FnMut(&::alert::CurrentAlert) -> bool,
+    ) -> Option<::alert::CurrentAlert> {
+        None
+    }
+
+    fn as_alert(&mut self) -> Option<&mut alert::AlertNode> {
+        None
+    }
+
     /// True if the node fetches its own data. Its open request is abandoned when the task stops.
     fn is_source(&self) -> bool {
         false

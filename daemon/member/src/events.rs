@@ -22,6 +22,7 @@ mod overtaken;
 mod raise;
 mod refresh;
 mod reports;
+mod retries;
 mod shared_ids;
 mod slow_members;
 pub(crate) mod state_index;
@@ -52,6 +53,7 @@ use delivery_order::DeliveryOrder;
 use group_messages::GroupMessages;
 use local_tasks::LocalTasks;
 use overtaken::RecentDeliveries;
+use retries::FailingMessages;
 use shared_ids::SharedIds;
 use states::States;
 use unrouted::UnroutedAlerts;
@@ -92,6 +94,7 @@ pub(crate) struct Events {
     dedup: Dedup,
     delivery: Delivery,
     recent_deliveries: RecentDeliveries,
+    failing: FailingMessages,
 
     // Mistakes in the definitions, which users see as problems.
     unrouted: UnroutedAlerts,
@@ -117,6 +120,7 @@ impl Events {
             dedup: new_dedup(me, config),
             delivery: new_delivery(config),
             recent_deliveries: RecentDeliveries::default(),
+            failing: FailingMessages::default(),
             unrouted: UnroutedAlerts::default(),
             shared_ids: SharedIds::default(),
             effects: VecDeque::new(),

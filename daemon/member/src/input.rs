@@ -217,13 +217,15 @@ pub struct Ending {
     pub reason: String,
 }
 
-/// The topics of an alert node.
+/// The topics of an alert node, and its part in inhibition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlertTopics {
     pub source: alert::Source,
     /// True if it has inline handlers, so that `source` is also a topic.
     pub is_anonymous: bool,
     pub named: Option<Str>,
+    pub category: Str,
+    pub inhibits: Arc<[alert::Inhibit]>,
 }
 
 /// The reason that a call got no response.

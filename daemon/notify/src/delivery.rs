@@ -107,6 +107,18 @@ pub enum End {
     Cancelled,
 }
 
+/// An attempt that has failed, and will be repeated.
+#[derive(Clone, Debug)]
+pub struct Retry {
+    pub handler: HandlerName,
+    /// The key that the event was offered with.
+    pub key: u128,
+    pub event: Arc<Event>,
+    /// The number of attempts so far.
+    pub attempts: u32,
+    pub error: String,
+}
+
 /// An event that is no longer pending for a handler.
 #[derive(Clone, Debug)]
 pub struct Finished {
@@ -206,11 +218,19 @@ impl Delivery {
         self.running.retain(|_, name| name != handler);
     }
 
-    pub fn handle_outcome(&mut self, now: Duration, token: Token, outcome: Outcome) {
+    /// Returns `None` unless the event will be attempted again.
+    pub fn handle_outcome(
+        &mut self,
+        now: Duration,
+        token: Token,
+        outcome: Outcome,
+    ) -> Option<Retry> {
         self.shared.now = self.shared.now.max(now);
-        if let Some(handler) = self.running.remove(&token) {
-            self.update(&handler, |queue, shared| queue.end_attempt(token.0, outcome, shared));
-        }
+        let handler = self.running.remove(&token)?;
+        self.update(&handler, |queue, shared| {
+            queue.end_attempt(token.0, outcome, shared);
+            queue.retry(token.0)
+        })
     }
 
     /// Ends an attempt that was not started after all, and cancels its event.

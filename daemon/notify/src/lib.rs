@@ -11,7 +11,7 @@
 //!    back, and what is sent when that ends ([`ReleaseReason`]).
 //!
 //!    For a handler with `notify`, [`Reporter`] finds the event's group, and decides when a message
-//!    is due, by fallback, [`Inhibitions`], silences, hours, acknowledgements and timers
+//!    is due, by fallback, inhibition, silences, hours, acknowledgements and timers
 //!    ([`WaitReason`]).
 //!
 //!    After either, the crate `dedup` decides which member sends it.
@@ -40,7 +40,6 @@ mod publish;
 // Stage 3
 mod acknowledgement;
 mod calendar;
-mod inhibition;
 mod reporter;
 mod silence;
 
@@ -53,12 +52,11 @@ mod history;
 pub use acknowledgement::{Acknowledgement, Acknowledgements};
 pub use calendar::{Calendar, InvalidPeriod};
 pub use delivery::{
-    Attempt, Delivery, DeliveryCounters, DeliveryLimits, End, Finished, Outcome, Token,
+    Attempt, Delivery, DeliveryCounters, DeliveryLimits, End, Finished, Outcome, Retry, Token,
 };
 pub use handler::{Handler, HandlerError};
 pub use handlers::Handlers;
 pub use history::{AlertRecord, AlertUpdate, DeliveryRecord, DeliveryState, History, HistoryQuery};
-pub use inhibition::Inhibitions;
 pub use policy::{InvalidPolicy, Policy};
 pub use publish::{CollectedEvent, Publisher, Unpublished};
 pub use receiver::keeps_incidents;

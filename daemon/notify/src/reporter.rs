@@ -15,7 +15,7 @@ mod waits_and_reminders;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use alert::{AlertGroup, Body, Event, GroupKey, HandlerName, Level, Report};
+use alert::{AlertGroup, Body, Event, GroupKey, HandlerName, Inhibitions, Level, Report};
 use model::{Duration, Str, Tags, Time};
 use rustc_hash::FxHashMap;
 
@@ -25,7 +25,7 @@ pub use message::Message;
 use self::candidate::{Candidate, Situation, taken};
 use self::deleted::Deleted;
 use self::group::Group;
-use crate::{Acknowledgements, Handler, Handlers, Inhibitions, Policy, Silences};
+use crate::{Acknowledgements, Handler, Handlers, Policy, Silences};
 
 /// After a change, a group checks all of its alerts. That check is delayed by this much for each
 /// alert beyond [`SMALL_GROUP`], so that a flood takes a bounded share of the processor.
@@ -167,7 +167,7 @@ impl Reporter {
         }
     }
 
-    /// Call this when [`Inhibitions::observe`] returns true.
+    /// Call this when [`Inhibitions::version`] has changed.
     pub fn inhibitions_changed(&mut self, now: Time) {
         let delay = check_delay_for(self.inhibitable.len());
         for key in std::mem::take(&mut self.inhibitable) {
@@ -197,7 +197,7 @@ impl Reporter {
         }
     }
 
-    /// Restores the timers of an alert. Call it after the handlers are set, and before its state is
+    /// Restores the timers of an alert. Call it after the handlers are set, and before any state is
     /// observed.
     pub fn restore(&mut self, now: Time, saved: SavedAlert) {
         let name = HandlerName { topic: saved.topic.clone(), handler: saved.handler.clone() };
@@ -319,6 +319,15 @@ impl Reporter {
     /// The ids of the alerts in a group whose current level is not in its report.
     pub fn differences(&self, key: GroupKey) -> Vec<Str> {
         self.groups.get(&key).map(Group::differences).unwrap_or_default()
+    }
+
+    /// The topic and the id of each alert whose end a handler has yet to send.
+    pub fn unsent_recoveries(&self) -> impl Iterator<Item = (&Str, &Str)> {
+        self.groups.values().flat_map(|group| {
+            let missed = group.candidates.iter().filter(|(_, candidate)| candidate.has_ended);
+            let ids = group.gone().map(|alert| &alert.id).chain(missed.map(|(id, _)| id));
+            ids.map(|id| (&group.handler.topic, id))
+        })
     }
 
     /// The topic and the alerts of the `group-by` group whose messages have this id.

@@ -15,8 +15,8 @@ use alert::{
 };
 use model::{Str, Time, nearest};
 use notify::{
-    Acknowledgement, Acknowledgements, Facts, Handler, HandlerError, Handlers, Inhibitions,
-    Publisher, Reporter, ReporterOutput, Route, Silence, Silences, Unpublished, Verdict,
+    Acknowledgement, Acknowledgements, Facts, Handler, HandlerError, Handlers, Publisher, Reporter,
+    ReporterOutput, Route, Silence, Silences, Unpublished, Verdict,
 };
 use receiver::{HandlerKind, KINDS, Work};
 
@@ -28,7 +28,6 @@ pub struct Receivers {
     handlers: Handlers,
     publisher: Publisher,
     reporter: Reporter,
-    inhibitions: Inhibitions,
     acknowledgements: Acknowledgements,
     silences: Silences,
     held: HeldEvents,
@@ -66,7 +65,6 @@ impl Receivers {
             handlers,
             publisher: Publisher::default(),
             reporter,
-            inhibitions: Inhibitions::default(),
             acknowledgements: Acknowledgements::default(),
             silences: Silences::default(),
             held: HeldEvents::default(),
@@ -158,7 +156,7 @@ impl Receivers {
     fn report<T>(&mut self, now: Time, input: impl FnOnce(&mut Reporter, &Facts<'_>) -> T) -> T {
         let facts = Facts {
             handlers: &self.handlers,
-            inhibitions: &self.inhibitions,
+            inhibitions: self.topics.inhibitions(),
             now,
             silences: &self.silences,
             acknowledgements: &self.acknowledgements,
@@ -190,9 +188,9 @@ impl Receivers {
     }
 
     fn collect(&mut self, now: Time, event: Event, sent: &mut Vec<Notification>) {
+        let inhibitions_before = self.topics.inhibitions().version();
         let event = self.topics.collect(event).event;
-        let has_changed = self.inhibitions.observe(&event.topic, &event.body.id, Some(&event));
-        if has_changed {
+        if self.topics.inhibitions().version() != inhibitions_before {
             self.reporter.inhibitions_changed(now);
         }
         self.report(now, |reporter, facts| reporter.observe(facts, &event));

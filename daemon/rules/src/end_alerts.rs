@@ -14,7 +14,7 @@ use notify::Selector;
 use rpc::Question;
 use runtime::cluster::ask::ask_others;
 use runtime::definition::{TaskError, TaskResult};
-use runtime::runner::workers::Job;
+use runtime::runner::workers::{Job, RunningTask};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -23,6 +23,9 @@ use crate::tasks::Tasks;
 
 /// Asks a member to end alerts: the request is an [`EndRequest`].
 pub const END_ALERTS: &str = "end-alerts";
+
+/// Asks a member to call [`forget_here`]: the request is a [`Selector`].
+pub const FORGET_GROUPS: &str = "forget-groups";
 
 /// Time that another member has to respond.
 const DEADLINE: Duration = Duration::from_secs(2);
@@ -44,6 +47,40 @@ struct EndedAlert {
     task: Str,
     node: Str,
     group: Str,
+}
+
+/// Makes the tasks of all members forget the groups that the selector names, and whose alerts have
+/// not fired yet. Returns the ids of those alerts.
+///
+/// Call it before [`end_matching`], which then finds any alert that has fired meanwhile.
+pub async fn forget_matching(tasks: &Tasks, selector: &Selector) -> BTreeSet<Str> {
+    let mut forgotten = forget_here(tasks, selector).await;
+    let question =
+        Question { about: FORGET_GROUPS.into(), json: json!(selector).to_string().into() };
+    let runner = &tasks.runner;
+    for (member, answer) in ask_others(&runner.member, &runner.caller, question, DEADLINE).await {
+        let parse = |json: Str| serde_json::from_str::<Vec<Str>>(&json).map_err(|e| e.to_string());
+        match answer.and_then(parse) {
+            Ok(ids) => forgotten.extend(ids),
+            Err(error) => {
+                tracing::warn!(service = "tasks", %member, error, "failed to forget groups on a member");
+            }
+        }
+    }
+    for id in &forgotten {
+        audit::record("forget", format_args!("alert {id}"));
+    }
+    forgotten
+}
+
+/// The part of [`forget_matching`] for the tasks that run on this member.
+pub async fn forget_here(tasks: &Tasks, selector: &Selector) -> BTreeSet<Str> {
+    let selector = selector.clone();
+    let find = move |running: &RunningTask| running.task().watched_alerts(selector.matcher());
+    let by_task = tasks.runner.look_at(&tasks.runner.running(), find).await;
+    let alerts: Vec<_> = by_task.values().flatten().map(|alert| EndedAlert::of(&[alert])).collect();
+    forget_and_wait(tasks, &alerts).await;
+    alerts.into_iter().map(|alert| alert.id).collect()
 }
 
 /// Ends the alerts that match in one of their topics: in all of their topics, and on all
@@ -100,9 +137,7 @@ pub async fn end_for_peer(tasks: &Tasks, mut request: EndRequest) {
 async fn end_here(tasks: &Tasks, EndRequest { author, alerts }: &EndRequest) {
     let task_ids: BTreeSet<&str> = alerts.iter().map(|alert| &*alert.task).collect();
     // The groups are forgotten first, so that a `deadman` raises nothing after the recovery.
-    forget_groups(tasks, alerts);
-    join_all(task_ids.iter().map(|id| tasks.runner.look(id, |_| ()))).await;
-    tasks.runner.wait_for_events().await;
+    forget_and_wait(tasks, alerts).await;
     let definitions = task_ids.iter().filter_map(|id| tasks.last_run(id));
     let in_topics = |alert: &EndedAlert| {
         alert.topics.iter().map(|topic| (topic.clone(), alert.id.clone())).collect::<Vec<_>>()
@@ -115,6 +150,14 @@ async fn end_here(tasks: &Tasks, EndRequest { author, alerts }: &EndRequest) {
     // The groups are forgotten again, because a point may have made the node read the old level
     // meanwhile.
     forget_groups(tasks, alerts);
+}
+
+/// Returns when the topics have all events that were raised before the groups were forgotten.
+async fn forget_and_wait(tasks: &Tasks, alerts: &[EndedAlert]) {
+    let task_ids: BTreeSet<&str> = alerts.iter().map(|alert| &*alert.task).collect();
+    forget_groups(tasks, alerts);
+    join_all(task_ids.iter().map(|id| tasks.runner.look(id, |_| ()))).await;
+    tasks.runner.wait_for_events().await;
 }
 
 fn forget_groups(tasks: &Tasks, alerts: &[EndedAlert]) {

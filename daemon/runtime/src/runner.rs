@@ -122,6 +122,7 @@ pub struct TaskContext {
     pub global_deadman: Option<(f64, model::Duration)>,
     pub deadman_texts: Arc<DeadmanTexts>,
     pub sideloads: Arc<Sideloads>,
+    pub inhibitors: Inhibitors,
     /// `[alert] history-influxdb`
     pub history_influxdb: bool,
     /// The database and retention policy of `[stats]`, if it is enabled.
@@ -137,7 +138,6 @@ pub struct Runner {
     pub caller: Caller,
     cluster: Mutex<ClusterInfo>,
     pub(crate) context: TaskContext,
-    inhibitors: Inhibitors,
     pub budget: Arc<Budget>,
     dbrps: DbrpLists,
     /// The running tasks.
@@ -174,7 +174,6 @@ impl Runner {
             cluster: Mutex::new(cluster),
             budget: Budget::new(context.memory_limit),
             context,
-            inhibitors: Inhibitors::default(),
             dbrps: DbrpLists::default(),
             handles: Mutex::default(),
             just_disabled: Mutex::default(),
@@ -297,7 +296,7 @@ impl Runner {
             influxdbs: self.context.influxdbs.names(),
             deadman: self.context.deadman_texts.clone(),
             sideloads: self.context.sideloads.clone(),
-            inhibitors: self.inhibitors.clone(),
+            inhibitors: self.context.inhibitors.clone(),
             replay: None,
             catch_up: self.context.catch_up,
             disabled_handlers: self.context.disabled_handlers.clone(),

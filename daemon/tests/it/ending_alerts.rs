@@ -201,6 +201,25 @@ async fn a_deadman_forgets_the_host_of_an_alert_that_is_ended() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn all_members_forget_a_host_whose_alert_has_not_fired() {
+    let scene = Scene::new(3, true, "|deadman(0.0, 1h)").await;
+    scene.write("m,host=a v=1\nm,host=b v=1").await;
+    let all_watch = async |hosts: u64| {
+        for member in &scene.members {
+            let stats = member.get("/tasks/t").await["stats"]["node-stats"].take();
+            same(&stats["stats2"]["working_cardinality"], &json!(hosts))?;
+        }
+        Ok(())
+    };
+    until("both hosts are watched", async || all_watch(2).await).await;
+    for (query, forgotten) in [("task=t", json!([])), ("tag=host=a", json!(["a"]))] {
+        let answer = scene.members[2].ask("DELETE", &format!("/alerts?{query}"), "").await;
+        assert_eq!(answer.json(), json!({"ended": [], "forgotten": forgotten}), "{query}");
+    }
+    until("only the other host is watched", async || all_watch(1).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_alerts_of_a_disabled_task_are_counted_and_marked_and_the_page_ends_them() {
     let scene = Scene::firing(1, true).await;
     let member = &scene.members[0];

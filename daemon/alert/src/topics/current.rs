@@ -28,15 +28,7 @@ pub struct CurrentAlert {
 impl CurrentAlert {
     /// True if one of its `.inhibit()` calls applies to the other alert.
     pub fn inhibits(&self, other: &Self) -> bool {
-        let cause = &self.origin;
-        let symptom = &other.origin;
-        let is_mutual = cause.category == symptom.category
-            && symptom.inhibits.iter().any(|inhibit| inhibit.category == symptom.category);
-        let is_equal = |tag: &Str| cause.alert_tags().get(tag) == symptom.alert_tags().get(tag);
-        !is_mutual
-            && cause.inhibits.iter().any(|inhibit| {
-                inhibit.category == symptom.category && inhibit.tags.iter().all(is_equal)
-            })
+        self.origin.participant().inhibits(other.origin.participant())
     }
 
     /// Identifies the alert across topics: its source (or else its topic), and its id.

@@ -5,6 +5,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use super::{EventState, Topics};
+use crate::{Participant, Source};
 
 /// The owner of the topics, which alone can change them. No write can be waiting while the owner
 /// reads, so even a long read never blocks a [`TopicReader`].
@@ -38,5 +39,11 @@ impl TopicReader {
     /// See [`Topics::stored`].
     pub fn stored(&self, topic: &str, id: &str) -> Option<EventState> {
         self.0.read().unwrap_or_else(PoisonError::into_inner).stored(topic, id)
+    }
+
+    /// True if an alert in a topic inhibits this one, and its source `counts`.
+    pub fn is_inhibited(&self, symptom: Participant<'_>, counts: impl Fn(&Source) -> bool) -> bool {
+        let topics = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        topics.inhibiting_sources(symptom).any(counts)
     }
 }

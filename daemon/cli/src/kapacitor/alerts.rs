@@ -8,7 +8,7 @@ use jiff::tz::TimeZone;
 use crate::command::{Call, Command, CommandResult, FORMAT, Failure};
 use crate::dates::reformat;
 use crate::flags::Flag;
-use crate::selector::{ALERT, LEVEL, TAG, TASK, TOPIC, change_alerts};
+use crate::selector::{ALERT, LEVEL, TAG, TASK, TOPIC, change_and_report, report_lines};
 use crate::table::{self, left};
 
 pub(crate) const LIST: Command = Command {
@@ -82,5 +82,9 @@ fn row(alert: &Alert, zone: &TimeZone) -> [String; 5] {
 
 async fn delete(call: Call) -> CommandResult {
     let client = call.client()?;
-    change_alerts(&call, "on", "Ended", async |selector| client.end_alerts(selector).await).await
+    change_and_report(&call, "on", async |selector| {
+        let alerts = client.end_alerts(selector).await?;
+        Ok(report_lines("Ended", &alerts.ended) + &report_lines("Forgot", &alerts.forgotten))
+    })
+    .await
 }

@@ -48,7 +48,9 @@ fn member(request: &ReceivedRequest) -> (u16, &'static str, String) {
             r#"{"id":"x"}"#.to_owned()
         }
         "PATCH tasks/saw" => saw,
-        "DELETE alerts?topic=hosts&alert=web*" => r#"{"ended":["web1","web2"]}"#.to_owned(),
+        "DELETE alerts?topic=hosts&alert=web*" => {
+            r#"{"ended":["web1"],"forgotten":["web2"]}"#.to_owned()
+        }
         "DELETE alerts?topic=hosts&alert=none" => r#"{"ended":[]}"#.to_owned(),
         "GET alerts/topics/furnace/handlers/hh" | "PUT alerts/topics/furnace/handlers/hh" => {
             handler.to_owned()
@@ -395,9 +397,9 @@ fn flags_and_files_become_requests() {
 }
 
 #[test]
-fn delete_alerts_prints_those_that_have_ended() {
+fn delete_alerts_prints_those_that_have_ended_or_are_forgotten() {
     let outcome = run_with(&FakeMember::start(member), "delete alerts web* -topic hosts", &[]);
-    assert_eq!((outcome.code, &*outcome.out), (0, "Ended web1\nEnded web2\n"), "{}", outcome.err);
+    assert_eq!((outcome.code, &*outcome.out), (0, "Ended web1\nForgot web2\n"), "{}", outcome.err);
 }
 
 /// Otherwise the task would silently use the defaults of its template.

@@ -35,6 +35,7 @@ use self::handlers::InlineHandler;
 pub use self::judged_values::{JudgedField, JudgedValues};
 pub(crate) use self::judged_values::{describe as describe_condition, thresholds};
 use self::output_fields::Additions;
+pub(crate) use self::run::AlertNode;
 pub use self::run::pending_and_inhibited::{HeldAlert, Hold};
 use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
 use crate::plan::needed_names::needed_by;
@@ -125,13 +126,15 @@ pub(crate) enum AlertPart {
     Handler(usize),
 }
 
-/// Where an alert node sends its events.
+/// Where an alert node sends its events, and its part in inhibition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlertOutline {
     /// `alert2`
     pub node: Str,
     /// Its named topic.
     pub topic: Option<Str>,
+    pub category: Str,
+    pub inhibits: Arc<[alert::Inhibit]>,
 }
 
 #[derive(Clone, Default)]
@@ -181,10 +184,6 @@ impl Alert {
         }
     }
 
-    fn inhibits_own_category(&self) -> bool {
-        self.inhibits.iter().any(|call| call.category == self.category)
-    }
-
     pub(crate) fn uses_inhibition(&self) -> bool {
         !self.inhibits.is_empty() || !self.category.is_empty()
     }
@@ -208,7 +207,12 @@ impl Alert {
     }
 
     pub(crate) fn outline(&self, node: Str) -> AlertOutline {
-        AlertOutline { node, topic: Some(self.topic.clone()).filter(|topic| !topic.is_empty()) }
+        AlertOutline {
+            node,
+            topic: Some(self.topic.clone()).filter(|topic| !topic.is_empty()),
+            category: self.category.clone(),
+            inhibits: Arc::clone(&self.inhibits),
+        }
     }
 
     pub(crate) fn options(&self) -> AlertOptions {
@@ -361,6 +365,6 @@ impl NodeDefinition for Alert {
             alert.id.get_or_insert(fill(&start.settings.deadman.id).into());
             alert.message.get_or_insert(fill(&start.settings.deadman.message).into());
         }
-        Ok(Box::new(run::AlertNode::start(alert, start)?))
+        Ok(Box::new(AlertNode::start(alert, start)?))
     }
 }

@@ -195,6 +195,20 @@ impl RunningNode for BarrierNode {
         self.groups.delete(group, out);
     }
 
+    fn forget_group(&mut self, id: &str, out: &mut Out<'_>) {
+        let group = self.groups.iter().map(|(group, _)| group).find(|group| group.id() == id);
+        let Some(group) = group.cloned() else { return };
+        self.groups.remove(&group);
+        // The group may be alive, so its windows stay, unless this node would have deleted them.
+        if self.definition.delete {
+            out.delete_group(&group);
+        }
+    }
+
+    fn watched_groups(&self) -> Vec<Group> {
+        self.groups.iter().map(|(group, _)| group.clone()).collect()
+    }
+
     fn wakes_at(&self) -> Option<Time> {
         self.queue.first_key_value().map(|(time, _)| *time)
     }

@@ -171,6 +171,10 @@ impl RunningNode for StatsNode {
         }
     }
 
+    fn watched_groups(&self) -> Vec<Group> {
+        self.groups.iter().map(|(group, _)| group.clone()).collect()
+    }
+
     fn needs_group(&self, group: &Group) -> bool {
         self.groups.get(group).is_some()
     }

@@ -1,5 +1,6 @@
-//! Forgets a group, when its alert is ended by hand or has expired.
+//! Forgets a group, on request or when its alert has expired.
 
+use alert::CurrentAlert;
 use model::Time;
 
 use super::{Task, World};
@@ -18,8 +19,28 @@ impl Task {
         }
     }
 
-    /// Drops the state of a group in the `alert` and `stats` nodes up to this one. Its level is
-    /// then read from the topics again, and a `deadman` says nothing about the group until it sends
+    /// The alerts that match, are neither on nor pending, and could fire without further data,
+    /// because a `deadman` or a `barrier` watches their group. Their level is OK.
+    ///
+    /// The match must depend on the group, as `host=web7` does. Whoever ends all alerts of a task
+    /// or a team must still hear of a host that has died a moment ago.
+    pub fn watched_alerts(
+        &self,
+        mut matches: impl FnMut(&CurrentAlert) -> bool,
+    ) -> Vec<CurrentAlert> {
+        let slots = &self.graph.slots;
+        let mut found = Vec::new();
+        for alert in self.plan.nodes.iter().filter(|node| node.get::<Alert>().is_some()) {
+            let before = lineage(&self.plan.nodes, alert.id).into_iter();
+            for group in before.flat_map(|id| slots[id].node.watched_groups()) {
+                found.extend(slots[alert.id].node.watched_alert(&group, &mut matches));
+            }
+        }
+        found
+    }
+
+    /// Drops the state of a group in the `alert`, `stats` and `barrier` nodes up to this one. Its
+    /// level is then read from the topics again, and its silence raises nothing until it has sent
     /// points again.
     pub fn forget_group(&mut self, now: Time, node: &str, group: &str, world: &dyn World) {
         let Some(alert) = self.plan.nodes.iter().position(|planned| *planned.name == *node) else {

@@ -78,7 +78,10 @@ impl Task {
             self.graph.slots.iter_mut().zip(past.into_iter().flat_map(|task| task.graph.slots))
         {
             if slot.info.is_empty {
-                slot.node = past.node;
+                let mut replaced = std::mem::replace(&mut slot.node, past.node);
+                if let Some((new, old)) = slot.node.as_alert().zip(replaced.as_alert()) {
+                    new.keep_silent_alerts(old);
+                }
                 slot.stages = past.stages;
             }
         }

@@ -475,7 +475,7 @@ fn every_40k() {
 }
 
 #[test]
-fn what_is_held_back_is_sent_when_the_reason_is_gone_and_topics_learn_that_it_is_over() {
+fn what_is_held_back_is_sent_when_the_reason_is_gone_and_a_recovery_at_once() {
     let big =
         "stream|from().measurement('host')|alert().crit(lambda: \"v\" > 20.0).inhibit('small')";
     let small = "stream|from().measurement('cpu')|alert().crit(lambda: \"v\" > 20.0)\
@@ -492,8 +492,8 @@ fn what_is_held_back_is_sent_when_the_reason_is_gone_and_topics_learn_that_it_is
     let good = "cpu v=1";
     for (levels, wanted) in [
         (&[on, bad, bad, off, bad, bad][..], "CRITICAL 3s\n"),
-        (&[bad, on, good, good, off, good, good], "CRITICAL 0s\nOK 2s quiet\nOK 5s\n"),
-        (&[bad, on, good, bad, off, bad, good], "CRITICAL 0s\nOK 2s quiet\nCRITICAL 2s\nOK 3s\n"),
+        (&[bad, on, good, good, off, good, good], "CRITICAL 0s\nOK 2s\n"),
+        (&[bad, on, good, bad, off, bad, good], "CRITICAL 0s\nOK 2s\nCRITICAL 2s\nOK 3s\n"),
         (&[on, bad, good, off, good], ""),
     ] {
         assert_eq!(play(levels), wanted, "{levels:?}");

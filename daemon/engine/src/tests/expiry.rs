@@ -210,3 +210,42 @@ fn without_it_an_alert_says_since_when_it_has_had_no_data() {
         assert_eq!(bench.task.alerts_without_data(bench.clock).pop(), expected, "{minutes}");
     }
 }
+
+#[test]
+fn an_edit_that_reads_the_history_keeps_the_time_since_which_there_is_no_data() {
+    let rule = |period| format!(r#"|alert().crit(lambda: rate("v", {period}) >= 0.0).expire(1h)"#);
+    // The history has no point of the pod `a`, or too few for a rate.
+    for (first_minute, history) in [(6, "bbb"), (4, "22bbb")] {
+        let mut old = start(&rule("2m"));
+        play(&mut old, "22222bbb");
+        let mut past = start(&rule("3m"));
+        past.clock = Time((first_minute - 1) * MINUTE);
+        past.topics.raised = old.topics.raised.clone();
+        play(&mut past, history);
+
+        let mut new = start(&rule("3m"));
+        new.task.inherit(&old.task, old.clock);
+        new.task.take_history(Some(past.task));
+        let silent = new.task.alerts_without_data(Time(11 * MINUTE));
+        assert_eq!(silent, [("m:pod=a".into(), Time(5 * MINUTE))], "{history}");
+    }
+}
+
+#[test]
+fn a_task_that_has_lost_its_state_does_not_take_that_moment_for_the_last_data() {
+    let mut bench = start(&format!("{ALERT}.expire(1h)"));
+    let empty = bench.snapshot();
+    play(&mut bench, "2");
+    bench.restore(&empty, SnapshotOrigin::Crash);
+    play(&mut bench, "b");
+    let mut topics = alert::Topics::new(true);
+    topics.collect(alert::Event::new("t".into(), bench.topics.raised[0].1.clone()));
+    bench.task.compare_levels(bench.clock, &topics.levels(), Always, &bench.topics);
+    let mut times = Vec::new();
+    bench.task.visit_states(Time(20 * MINUTE), |_, _, state| {
+        if let crate::GroupState::Active(active) = state {
+            times.push(active.no_data_since);
+        }
+    });
+    assert_eq!(times, [None]);
+}

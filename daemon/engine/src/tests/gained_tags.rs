@@ -32,7 +32,7 @@ fn sent(bench: &Bench) -> Vec<String> {
 }
 
 #[test]
-fn the_tags_pass_through_every_shape_and_are_fixed_while_the_alert_is_on() {
+fn the_tags_pass_through_every_shape_and_are_fixed_while_the_level_stays() {
     let join =
         |nodes| format!(r#"{nodes}|join({FROM}{nodes}).as('a', 'b')|eval(lambda: "a.v").as('v')"#);
     for nodes in [
@@ -52,6 +52,27 @@ fn the_tags_pass_through_every_shape_and_are_fixed_while_the_alert_is_on() {
         write(&mut bench, 6..9, &["host=a,team=web v=0"]);
         write(&mut bench, 9..12, &["host=a,team=web v=9"]);
         let expected = ["CRITICAL host=a team=db", "OK host=a team=db", "CRITICAL host=a team=web"];
+        assert_eq!(sent(&bench), expected, "{nodes}");
+    }
+}
+
+#[test]
+fn a_rise_takes_the_current_tags_and_keeps_those_that_are_missing() {
+    let levels = format!(r#"{ALERT}.warn(lambda: "v" > 2).for(20s)"#);
+    for nodes in ["", MEAN] {
+        let mut bench = start(&format!("{FROM}{nodes}{levels}"));
+        write(&mut bench, 0..3, &["host=a,dc=x,team=db v=3"]);
+        write(&mut bench, 3..6, &["host=a,team=web v=3"]);
+        write(&mut bench, 6..9, &["host=a,team=web v=9"]);
+        write(&mut bench, 9..12, &["host=a,team=ops v=9"]);
+        write(&mut bench, 12..15, &["host=a,team=ops v=3"]);
+        write(&mut bench, 15..18, &["host=a,team=ops v=0"]);
+        let expected = [
+            "WARNING dc=x host=a team=db",
+            "CRITICAL dc=x host=a team=web",
+            "WARNING dc=x host=a team=web",
+            "OK dc=x host=a team=web",
+        ];
         assert_eq!(sent(&bench), expected, "{nodes}");
     }
 }

@@ -137,7 +137,8 @@ fn after_a_crash_the_level_in_the_topic_wins() {
 fn a_restored_alert_inhibits_before_its_next_point() {
     let mut bench = start("stream|from()|alert().crit(lambda: \"v\" > 5).inhibit('c').topic('x')");
     let inhibitors = bench.settings.inhibitors.clone();
-    let is_inhibited = || inhibitors.is_inhibited("c", &model::Tags::empty(), false);
+    let symptom = alert::EventOrigin { category: "c".into(), ..Default::default() };
+    let is_inhibited = || inhibitors.is_inhibited(symptom.participant());
     bench.write(&["m v=9 1"]);
     bench.restart(Duration(0));
     assert!(is_inhibited());
@@ -198,7 +199,7 @@ fn the_format_changes_only_with_its_number() {
     let (mut bench, snapshot) = snapshot_of_all_nodes();
     let digest = (snapshot[0], xxhash_rust::xxh3::xxh3_64(&snapshot));
     // If this fails, increase `FORMAT`, so that an upgrade ignores the old snapshots.
-    expect_test::expect!["(d, dc647a5e288ce851)"].assert_eq(&format!("{digest:x?}"));
+    expect_test::expect!["(e, 5d116af1486f9a48)"].assert_eq(&format!("{digest:x?}"));
     bench.restore(&snapshot, SnapshotOrigin::Peer);
     assert_eq!(bench.snapshot(), snapshot);
 }

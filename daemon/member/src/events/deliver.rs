@@ -45,7 +45,9 @@ impl Events {
 
     /// Handles the result of an [`Output::Attempt`].
     pub(crate) fn attempt_ended(&mut self, token: Token, outcome: Outcome) {
-        self.delivery.handle_outcome(self.now.elapsed, token, outcome);
+        if let Some(retry) = self.delivery.handle_outcome(self.now.elapsed, token, outcome) {
+            self.record_retry(retry);
+        }
     }
 
     /// Reports all deliveries in progress to a member that may have just started.
@@ -96,7 +98,7 @@ impl Events {
         true
     }
 
-    fn sender_of(&self, name: &HandlerName, event: &Event) -> Option<Arc<Handler>> {
+    pub(super) fn sender_of(&self, name: &HandlerName, event: &Event) -> Option<Arc<Handler>> {
         self.handlers
             .for_event(name, event)
             .or_else(|| self.group_messages.reporter().deleted_handler(name).cloned())
@@ -127,6 +129,7 @@ impl Events {
         self.handlers.remove(name);
         self.dedup.forget_handler(name);
         self.delivery.remove_handler(name);
+        self.failing.remove_handler(name);
         self.handlers_changed(&name.topic);
     }
 }

@@ -11,8 +11,8 @@ use alert::{Event, GroupKey, HandlerName, Report, Topics};
 use dedup::QueueId;
 use model::{Duration, MemberId, Str, Time};
 use notify::{
-    Acknowledgement, Acknowledgements, End, Facts, Finished, Handlers, Inhibitions, Message,
-    Reporter, ReporterOutput, SavedAlert, Silences, WaitReason,
+    Acknowledgement, Acknowledgements, End, Facts, Finished, Handlers, Message, Reporter,
+    ReporterOutput, SavedAlert, Silences, WaitReason,
 };
 
 use super::states::States;
@@ -25,7 +25,8 @@ const REFUSAL_BACK_OFF: Duration = Duration::from_secs(60);
 
 pub(crate) struct GroupMessages {
     reporter: Reporter,
-    inhibitions: Inhibitions,
+    /// The [`alert::Inhibitions::version`] that the reporter was last told of.
+    inhibitions_version: u64,
     acknowledgements: Acknowledgements,
     /// The groups whose placeholders are queued.
     queued: BTreeMap<QueueId, GroupKey>,
@@ -58,13 +59,13 @@ impl<'a> Context<'a> {
 
     fn with_facts<T>(
         self,
-        inhibitions: &Inhibitions,
         acknowledgements: &Acknowledgements,
         read: impl FnOnce(&Facts<'_>) -> T,
     ) -> T {
+        let topics = self.states.topics();
         read(&Facts {
             handlers: self.handlers,
-            inhibitions,
+            inhibitions: topics.inhibitions(),
             now: self.now,
             silences: self.silences,
             acknowledgements,
@@ -86,7 +87,7 @@ impl GroupMessages {
     pub(super) fn new(report_wait: std::time::Duration) -> Self {
         Self {
             reporter: Reporter::default(),
-            inhibitions: Inhibitions::default(),
+            inhibitions_version: 0,
             acknowledgements: Acknowledgements::default(),
             queued: BTreeMap::new(),
             attempted: BTreeMap::new(),
@@ -109,7 +110,7 @@ impl GroupMessages {
         handler: &HandlerName,
         id: &Str,
     ) -> Option<WaitReason> {
-        context.with_facts(&self.inhibitions, &self.acknowledgements, |facts| {
+        context.with_facts(&self.acknowledgements, |facts| {
             self.reporter.wait_reason(facts, handler, id)
         })
     }
@@ -121,9 +122,8 @@ impl GroupMessages {
         handler: &HandlerName,
         event: &Event,
     ) -> bool {
-        context.with_facts(&self.inhibitions, &self.acknowledgements, |facts| {
-            self.reporter.is_for(facts, handler, event)
-        })
+        context
+            .with_facts(&self.acknowledgements, |facts| self.reporter.is_for(facts, handler, event))
     }
 
     /// The ids of the acknowledged alerts that have ended or got worse.
@@ -140,16 +140,11 @@ impl GroupMessages {
 
     // Changes that can make a message due.
 
-    /// Notes which alerts the new `state` of an id inhibits.
-    pub(super) fn update_inhibitions(
-        &mut self,
-        now: Time,
-        topic: &Str,
-        id: &Str,
-        state: Option<&Event>,
-    ) {
-        let has_changed = self.inhibitions.observe(topic, id, state);
-        if has_changed {
+    /// Tells the reporter if the states have changed which alerts are inhibited.
+    pub(super) fn follow_inhibitions(&mut self, now: Time, states: &States) {
+        let version = states.topics().inhibitions().version();
+        if version != self.inhibitions_version {
+            self.inhibitions_version = version;
             self.reporter.inhibitions_changed(now);
         }
     }
@@ -163,7 +158,7 @@ impl GroupMessages {
         state: Option<&Arc<Event>>,
     ) {
         match state {
-            Some(event) => context.with_facts(&self.inhibitions, &self.acknowledgements, |facts| {
+            Some(event) => context.with_facts(&self.acknowledgements, |facts| {
                 self.reporter.observe(facts, event);
             }),
             None => self.reporter.forget(context.now, topic, id),
@@ -208,12 +203,7 @@ impl GroupMessages {
         self.reporter.handle_failure(now, handler, id);
     }
 
-    /// Restores the inhibitions from the states, and the reports from the journal.
-    pub(super) fn restore(&mut self, now: Time, states: &States, reports: Vec<Report>) {
-        for cause in states.alerts_on(|alert| !alert.origin.inhibits.is_empty()) {
-            let state = states.last_event(&cause.topic, &cause.id);
-            self.inhibitions.observe(&cause.topic, &cause.id, state.as_deref());
-        }
+    pub(super) fn restore(&mut self, now: Time, reports: Vec<Report>) {
         for report in reports {
             self.reporter.merge(now, report);
         }
@@ -224,7 +214,7 @@ impl GroupMessages {
     }
 
     pub(super) fn handle_timeout(&mut self, context: Context<'_>) {
-        context.with_facts(&self.inhibitions, &self.acknowledgements, |facts| {
+        context.with_facts(&self.acknowledgements, |facts| {
             self.reporter.handle_timeout(facts);
         });
     }
@@ -249,16 +239,21 @@ impl GroupMessages {
         // A placeholder that was queued while the previous message was under way has no group
         // here, because the report of that message has settled it.
         let key = *self.queued.get(&queue)?;
-        let message = context.with_facts(&self.inhibitions, &self.acknowledgements, |facts| {
-            self.reporter.compose(facts, key)
-        });
+        let message =
+            context.with_facts(&self.acknowledgements, |facts| self.reporter.compose(facts, key));
         let Some(message) = message else {
+            self.attempted.remove(&queue);
             self.postpone(queue, context.now);
             return None;
         };
         let event = Arc::new(message.event.clone());
         self.attempted.insert(queue, message);
         Some(event)
+    }
+
+    /// The news in the last attempt from a queue.
+    pub(super) fn attempted_news(&self, queue: QueueId) -> &[Arc<Event>] {
+        self.attempted.get(&queue).map_or(&[], |message| &message.news)
     }
 
     /// Ends the delivery of a placeholder by `me`. Returns `None` if no attempt was made.

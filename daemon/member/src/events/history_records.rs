@@ -37,7 +37,8 @@ impl Events {
         DeliveryRecord { reason, ..self.new_record(event, handler, state) }
     }
 
-    /// The end of a delivery by this member, unless it was cancelled.
+    /// The end of a delivery by this member. Returns `None` if another member goes on with it, or
+    /// if it was cancelled before any attempt.
     pub(super) fn finished_record(
         &self,
         event: &Event,
@@ -47,7 +48,13 @@ impl Events {
             End::Delivered => (DeliveryState::Sent, String::new()),
             End::Refused(why) => (DeliveryState::Refused, why.clone()),
             End::GivenUp(why) => (DeliveryState::GivenUp, why.clone()),
-            End::Cancelled => return None,
+            End::Cancelled if finished.attempts == 0 => return None,
+            End::Cancelled if self.sender_of(&finished.handler, event).is_none() => {
+                (DeliveryState::GivenUp, "its handler was deleted".to_owned())
+            }
+            End::Cancelled => {
+                (DeliveryState::Silenced, format!("until {}", self.order.silenced_until(event)?))
+            }
         };
         let record = self.new_record(event, finished.handler.handler.clone(), state);
         Some(DeliveryRecord { attempts: finished.attempts, reason, ..record })

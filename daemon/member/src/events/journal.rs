@@ -3,9 +3,10 @@
 //! Compaction may reorder records. That is safe: the latest state of each event id wins, and
 //! positions only move forward.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use alert::Level;
+use model::Str;
 use model::wire::encode;
 use notify::CollectedEvent;
 use rpc::{RowKey, StateVersion, TopicState};
@@ -69,14 +70,11 @@ impl Events {
         for (queue, position) in positions {
             self.dedup.restore_done(queue, position);
         }
-        for state in states.into_values() {
-            self.states.restore(state);
-        }
+        let unreported = unreported.into_values().filter(|saved| saved.candidate.is_some());
+        let waiting = self.restore_reports(reports, unreported);
+        self.restore_states(states.into_values());
         self.restore_windows(collected);
-        self.restore_reports(
-            reports,
-            unreported.into_values().filter(|saved| saved.candidate.is_some()),
-        );
+        self.observe_restored(waiting);
         for (index, (event, handler)) in pending.into_iter().enumerate() {
             let mut ranges =
                 withdrawn.get(&row_key(&event.topic, &event.body.id)).into_iter().flatten();
@@ -85,6 +83,21 @@ impl Events {
             }
         }
         Ok(())
+    }
+
+    /// The reports must be restored first, because they say which recoveries need their texts.
+    fn restore_states(&mut self, states: impl Iterator<Item = TopicState>) {
+        let unsent = self.unsent_recoveries();
+        for state in states {
+            let is_unsent = unsent.contains(&row_key(&state.topic, &state.id));
+            self.states.restore(state, is_unsent);
+        }
+    }
+
+    /// The states whose recovery a handler with `notify` has yet to send.
+    fn unsent_recoveries(&self) -> BTreeSet<RowKey> {
+        let unsent = self.group_messages.reporter().unsent_recoveries();
+        unsent.map(|(topic, id)| row_key(topic, id)).collect()
     }
 
     /// Fills the windows of `aggregate` handlers whose summaries were not raised yet.
@@ -100,17 +113,31 @@ impl Events {
         }
     }
 
-    /// Returns the part of a record that is still needed when its segment is dropped.
-    pub(crate) fn compact(&self, bytes: &[u8]) -> Option<Vec<u8>> {
+    /// Returns the parts of the records that are still needed when their segment is dropped.
+    pub(crate) fn compact(&self, records: &[Vec<u8>]) -> Vec<Vec<u8>> {
+        let unsent = self.unsent_recoveries();
+        // Once it is sent and all older records are gone, an OK state needs no record.
+        let is_current = |topic: &Str, id: &Str, version: StateVersion| {
+            (version.level != Level::Ok || unsent.contains(&row_key(topic, id)))
+                && self.states.version(topic, id) == Some(version)
+        };
+        records.iter().filter_map(|bytes| self.compact_record(bytes, is_current)).collect()
+    }
+
+    fn compact_record(
+        &self,
+        bytes: &[u8],
+        is_current: impl Fn(&Str, &Str, StateVersion) -> bool,
+    ) -> Option<Vec<u8>> {
         let is_needed = match Record::decode(bytes).ok()? {
             Record::Event { event, mut handlers, is_state } => {
                 handlers.retain(|handler| self.dedup.is_waiting(&event, handler));
                 let version = StateVersion::of(&event);
-                let is_state = is_state && self.is_current(&event.topic, &event.body.id, version);
+                let is_state = is_state && is_current(&event.topic, &event.body.id, version);
                 let is_needed = is_state || !handlers.is_empty();
                 return is_needed.then(|| encode(&Record::Event { event, handlers, is_state }));
             }
-            Record::EventState(state) => self.is_current(&state.topic, &state.id, state.version()),
+            Record::EventState(state) => is_current(&state.topic, &state.id, state.version()),
             Record::Done(queue, position) => self.dedup.done(queue) == position,
             Record::Collected(saved) => {
                 self.handlers.open_window(&saved.handler_name()) == Some(saved.window_end)
@@ -127,11 +154,5 @@ impl Events {
             Record::Dropped(_) | Record::Forget | Record::Withdrawn(..) | Record::Unknown => false,
         };
         is_needed.then(|| bytes.to_vec())
-    }
-
-    /// True for the current state of an event id, unless it is OK. An OK state needs no record once
-    /// all older records are gone.
-    fn is_current(&self, topic: &str, id: &str, version: StateVersion) -> bool {
-        version.level != Level::Ok && self.states.version(topic, id) == Some(version)
     }
 }

@@ -11,7 +11,7 @@ use alert::{Body, Event, GroupKey, HandlerName, Level, Report, Source};
 use dedup::QueueId;
 use model::{MemberId, Str, Time};
 use notify::{
-    Acknowledgement, DeliveryRecord, DeliveryState, Finished, ReporterOutput, SavedAlert,
+    Acknowledgement, DeliveryRecord, DeliveryState, End, Finished, ReporterOutput, SavedAlert,
     WaitReason,
 };
 
@@ -38,7 +38,7 @@ impl Events {
     /// Call this after the state of an id has changed.
     pub(super) fn state_changed(&mut self, topic: &Str, id: &Str) {
         let state = self.states.last_event(topic, id);
-        self.group_messages.update_inhibitions(self.now.wall, topic, id, state.as_deref());
+        self.group_messages.follow_inhibitions(self.now.wall, &self.states);
         let is_unrouted = self.unrouted.contains(topic, id);
         if is_unrouted || self.group_messages.reporter().watches(topic) {
             let context =
@@ -63,21 +63,29 @@ impl Events {
         }
     }
 
-    /// Restores the reports and the timers. The handlers and the states must be loaded first.
+    /// Restores the reports and the timers. The handlers must be loaded first. Returns the topic and
+    /// the id of each alert whose timers run, for [`Self::observe_restored`].
     pub(super) fn restore_reports(
         &mut self,
         reports: Vec<Report>,
         unreported: impl Iterator<Item = SavedAlert>,
-    ) {
-        self.group_messages.restore(self.now.wall, &self.states, reports);
+    ) -> Vec<(Str, Str)> {
+        self.group_messages.restore(self.now.wall, reports);
+        let mut waiting = Vec::new();
         for saved in unreported {
-            let topic = saved.topic.clone();
-            let id = saved.id.clone();
-            let has_ended = saved.has_ended();
-            self.group_messages.restore_unreported(self.now.wall, saved);
-            if !has_ended {
-                self.state_changed(&topic, &id);
+            if !saved.has_ended() {
+                waiting.push((saved.topic.clone(), saved.id.clone()));
             }
+            self.group_messages.restore_unreported(self.now.wall, saved);
+        }
+        waiting
+    }
+
+    /// Shows the restored states to the handlers. All timers must be restored first: a state goes
+    /// to every handler of its topic, and one that has no timers for it starts and saves new ones.
+    pub(super) fn observe_restored(&mut self, waiting: Vec<(Str, Str)>) {
+        for (topic, id) in waiting {
+            self.state_changed(&topic, &id);
         }
         for topic in
             self.states.index().topics(|topic| self.group_messages.reporter().watches(topic))
@@ -157,6 +165,7 @@ impl Events {
         let context =
             Context::new(self.now.wall, &self.handlers, &self.states, &self.order.silences);
         let message = self.group_messages.compose(context, queue);
+        self.record_dropped_news(queue);
         if message.is_none() {
             self.dedup.withdraw_queue(self.now.elapsed, queue, &self.order);
         }
@@ -170,6 +179,9 @@ impl Events {
         };
         let EndedMessage { message, is_refused_again, report } = ended;
         let group = &message.event.body.id;
+        if finished.end != End::Cancelled {
+            self.failing.remove(QueueId(finished.key));
+        }
         // The history gets only the first refusal.
         for event in message.news.iter().filter(|_| !is_refused_again) {
             let Some(mut record) = self.finished_record(event, finished) else { continue };
@@ -197,6 +209,7 @@ impl Events {
         let Some(merged) = self.group_messages.merge_report(self.now.wall, queue, report) else {
             return;
         };
+        self.record_reported_news(queue, &merged);
         self.effects.push_back(Effect::Write(Record::Report(merged)));
         if !was_queued {
             return;

@@ -153,11 +153,12 @@ impl States {
         self.index.put(&row.topic, &row.id, row.version());
     }
 
-    /// Restores a state from the journal. An anonymous topic stays hidden until its task starts.
-    pub(super) fn restore(&mut self, row: TopicState) {
+    /// Restores a state from the journal. An anonymous topic stays hidden until its task starts. An
+    /// OK state keeps its texts only if a message `needs_texts`.
+    pub(super) fn restore(&mut self, row: TopicState, needs_texts: bool) {
         let version = row.version();
         let TopicState { topic, id, state, .. } = row;
-        if state.level == Level::Ok {
+        if state.level == Level::Ok && (!needs_texts || state.message.is_empty()) {
             self.index.put_without_texts(&topic, &id, version);
         } else if self.is_persistent {
             self.index.put(&topic, &id, version);

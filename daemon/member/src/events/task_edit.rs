@@ -81,7 +81,9 @@ impl Events {
         // tags.
         let is_imported = state.origin.task.is_empty();
         let source = if is_imported { state.origin.source.clone() } else { new.source.clone() };
-        let state = EventState { origin: EventOrigin { source, version, ..state.origin }, ..state };
+        let AlertTopics { category, inhibits, .. } = new.clone();
+        let origin = EventOrigin { source, version, category, inhibits, ..state.origin };
+        let state = EventState { origin, ..state };
         Some(TopicState::new(
             topic,
             &alert.id,

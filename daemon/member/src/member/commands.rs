@@ -95,10 +95,8 @@ impl Member {
     }
 
     pub(super) fn compact_journal(&mut self, ticket: Ticket, records: &[Vec<u8>]) {
-        for bytes in records {
-            if let Some(needed) = self.events.compact(bytes) {
-                self.persist(Write::Journal(needed));
-            }
+        for needed in self.events.compact(records) {
+            self.persist(Write::Journal(needed));
         }
         self.complete(ticket, Ok(Done::Ok));
     }

@@ -22,6 +22,8 @@ fn node(text: &str) -> AlertTopics {
         source: Source::of_node(None, "t", &format!("alert{number}")),
         is_anonymous: rest.starts_with('i'),
         named: (!named.is_empty()).then(|| named.into()),
+        category: Str::default(),
+        inhibits: Arc::default(),
     }
 }
 
@@ -46,7 +48,7 @@ fn start(world: &mut World, n: usize, nodes: &[&str], version: u64) {
 
 /// Raises an event of a node on all members that are up.
 fn raise(world: &mut World, of: &str, version: u64, body: Body) {
-    let AlertTopics { source, is_anonymous, named } = node(of);
+    let AlertTopics { source, is_anonymous, named, .. } = node(of);
     let topics: Vec<Str> =
         is_anonymous.then(|| source.name().clone()).into_iter().chain(named).collect();
     let body = Arc::new(Body { source, ..body });
@@ -227,4 +229,18 @@ fn a_published_alert_ends_once_in_each_topic() {
     edit(&mut world, 0, &[("2 x", "")]);
     world.run(SECOND);
     assert_eq!(sent(&world), "out a OK receiver, x a OK receiver");
+}
+
+#[test]
+fn an_alert_stops_inhibiting_when_an_edit_removes_the_call() {
+    let mut world = World::new(1);
+    start(&mut world, 0, &["2 x"], 1);
+    let mut cause = Body::sample("a", Time(10));
+    cause.data.inhibits = [alert::Inhibit { category: "c".into(), tags: Vec::new() }].into();
+    raise(&mut world, "2 x", 1, cause);
+    let symptom = alert::EventOrigin { category: "c".into(), ..Default::default() };
+    let topics = world.member(0).topic_reader();
+    assert!(topics.is_inhibited(symptom.participant(), |_| true));
+    edit(&mut world, 0, &[("2 x", "2 x")]);
+    assert!(!topics.is_inhibited(symptom.participant(), |_| true));
 }

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::Time;
-use notify::DeliveryState::{Done, Filtered, Refused, Sent, Silenced, Unhandled, Waiting};
+use notify::DeliveryState::{
+    Done, Failing, Filtered, GivenUp, Refused, Sent, Silenced, Unhandled, Waiting,
+};
 use notify::{DeliveryState, Outcome, Selector, Silence};
 use rpc::SpecKey;
 
@@ -12,6 +14,15 @@ use super::world::{World, member_id, put_handler};
 use crate::Command;
 
 const SECOND: Duration = Duration::from_secs(1);
+const SILENCE_END: &str = "2100-01-01T00:00:00Z";
+
+fn silence_mem() -> Command {
+    let end: Time = SILENCE_END.parse().expect("a time");
+    let selector = Selector { topic: "mem".to_owned(), ..Selector::default() };
+    let silence = Silence { selector, end, ..Silence::default() };
+    let text = serde_json::to_string(&silence).expect("plain data").into();
+    Command::Share(vec![(SpecKey::Silence { id: "s".into() }, Some(text))])
+}
 
 /// The states that a member has recorded, in order.
 fn recorded(world: &World, n: usize) -> Vec<DeliveryState> {
@@ -44,6 +55,22 @@ fn the_sender_records_the_outcome_and_the_others_record_the_sender() {
 }
 
 #[test]
+fn a_delivery_is_no_longer_failing_once_it_is_silenced_or_its_handler_is_deleted() {
+    let delete = Command::DeleteHandler { topic: "mem".into(), id: "h".into() };
+    for (command, end) in [(delete, GivenUp), (silence_mem(), Silenced)] {
+        let mut world = World::cluster(2);
+        world.put_handler(0, "mem", "h", "post");
+        world.run(SECOND);
+        world.outcome = Outcome::Failed { retryable: true, text: "503".to_owned() };
+        world.raise(&[0, 1], "mem", "a", 1);
+        world.run(2 * SECOND);
+        world.command(0, command).expect("done");
+        world.run(60 * SECOND);
+        assert_eq!(recorded(&world, world.sent[0].0), [Waiting, Failing, end]);
+    }
+}
+
+#[test]
 fn an_event_that_no_handler_gets_is_recorded_with_the_reason() {
     let mut world = World::new(1);
     world.raise(&[0], "cpu", "a", 1);
@@ -57,14 +84,9 @@ fn an_event_that_no_handler_gets_is_recorded_with_the_reason() {
     world.raise(&[0], "cpu", "a", 2);
     assert_eq!(recorded(&world, 0), [Unhandled, Filtered]);
     world.put_handler(0, "mem", "h", "post");
-    let end: Time = "2100-01-01T00:00:00Z".parse().expect("a time");
-    let selector = Selector { topic: "mem".to_owned(), ..Selector::default() };
-    let silence = Silence { selector, end, ..Silence::default() };
-    let text = serde_json::to_string(&silence).expect("plain data").into();
-    let share = Command::Share(vec![(SpecKey::Silence { id: "s".into() }, Some(text))]);
-    world.command(0, share).expect("shared");
+    world.command(0, silence_mem()).expect("shared");
     world.raise(&[0], "mem", "a", 3);
     assert_eq!(recorded(&world, 0), [Unhandled, Filtered, Silenced]);
     let last = &world.nodes[0].history.last().expect("something").deliveries[0];
-    assert_eq!(last.reason, format!("until {end}"));
+    assert_eq!(last.reason, format!("until {SILENCE_END}"));
 }

@@ -17,13 +17,29 @@ const ALL: [usize; 3] = [0, 1, 2];
 
 fn cluster(notify: &str) -> World {
     let mut world = World::cluster(3);
+    define(&mut world, "h", notify);
+    world
+}
+
+fn define(world: &mut World, id: &str, notify: &str) {
     let json = format!(
-        r#"{{"id": "h", "topic": "t", "kind": "post", "options": {{"url": "http://r"}}, "notify": {notify}}}"#
+        r#"{{"id": "{id}", "topic": "t", "kind": "post", "options": {{"url": "http://r"}}, "notify": {notify}}}"#
     );
     let spec = Arc::new(HandlerSpec::from_json(json.as_bytes()).expect("JSON"));
     world.command(1, Command::PutHandler { spec, create: true, file: None }).expect("valid");
     world.run(5 * SECOND);
-    world
+}
+
+fn restart_all(world: &mut World, compacts: bool) {
+    for member in ALL {
+        if compacts {
+            world.rewrite_journal(member);
+        }
+        world.kill(member);
+    }
+    for member in ALL {
+        world.start(member);
+    }
 }
 
 /// The first letter of an id is its tag `rack`.
@@ -72,19 +88,91 @@ fn kills_of_all_members_reset_no_timer_and_repeat_no_message() {
         raise(&mut world, &ALL, "a1", Level::Critical);
         for (wait, expect) in [(12, 0), (4, 1), (56, 0), (4, 1)] {
             world.run(wait * MINUTE / 2);
-            for member in ALL {
-                if compacts {
-                    world.rewrite_journal(member);
-                }
-                world.kill(member);
-            }
-            for member in ALL {
-                world.start(member);
-            }
+            restart_all(&mut world, compacts);
             world.run(wait * MINUTE / 2);
             assert_eq!(messages(&mut world).len(), expect, "after {wait} more minutes");
         }
     }
+}
+
+#[test]
+fn restarts_delay_no_escalation_beside_another_handler() {
+    for other in ["a", "z"] {
+        let mut world = cluster(r#"{"after": "15m"}"#);
+        define(&mut world, other, r#"{"wait": "30s"}"#);
+        raise(&mut world, &ALL, "a1", Level::Critical);
+        for _ in 0..3 {
+            world.run(4 * MINUTE);
+            restart_all(&mut world, false);
+        }
+        world.run(3 * MINUTE - SECOND);
+        assert_eq!(messages(&mut world).len(), 1, "only the handler {other} has sent");
+        world.run(2 * SECOND);
+        assert_eq!(messages(&mut world).len(), 1, "beside {other}");
+    }
+}
+
+#[test]
+fn a_recovery_that_waits_through_restarts_keeps_its_text() {
+    for compacts in [false, true] {
+        let mut world = cluster(r#"{"interval": "5m"}"#);
+        raise(&mut world, &ALL, "a1", Level::Critical);
+        world.run(MINUTE);
+        let time = Time(world.now.as_nanos() as i64);
+        let body =
+            Body { level: Level::Ok, message: "it is back".into(), ..Body::sample("a1", time) };
+        world.input(0, Input::Raise(Event::new("t".into(), Arc::new(body))));
+        for _ in 0..2 {
+            world.run(MINUTE);
+            restart_all(&mut world, compacts);
+        }
+        world.run(3 * MINUTE);
+        let texts: Vec<_> = world.attempts.iter().map(|(event, _)| &*event.body.message).collect();
+        assert_eq!(texts[1..], ["it is back"], "{compacts}");
+        let expect = [Level::Critical, Level::Ok].map(|level| (level, vec![DeliveryState::Sent]));
+        assert_eq!(history(&world), expect);
+
+        restart_all(&mut world, compacts);
+        assert!(world.member(0).topics().stored("t", "a1").is_none(), "it is no longer needed");
+    }
+}
+
+#[test]
+fn the_history_says_that_a_message_fails_only_until_it_is_sent_or_replaced() {
+    use DeliveryState::{Failing, Sent, Unchanged};
+    use Level::{Critical, Warning};
+    for outage in [3, 12, 25] {
+        let mut world = cluster(r#"{"group-by": [], "wait": "1s"}"#);
+        world.outcome = Outcome::Failed { retryable: true, text: "503".into() };
+        raise(&mut world, &ALL, "a1", Warning);
+        raise(&mut world, &ALL, "a2", Warning);
+        world.run(outage * SECOND);
+        assert_eq!(history(&world), [(Warning, vec![Failing]), (Warning, vec![Failing])]);
+        raise(&mut world, &ALL, "a2", Critical);
+        world.outcome = Outcome::Delivered;
+        world.run(2 * MINUTE);
+        let expect = [(Warning, vec![Sent]), (Warning, vec![Unchanged]), (Critical, vec![Sent])];
+        assert_eq!(history(&world), expect, "{outage}");
+    }
+}
+
+#[test]
+fn an_alert_that_rises_with_other_tags_has_moved_for_its_old_group() {
+    let mut world = cluster(r#"{"group-by": ["team"], "wait": "1s", "interval": "1s"}"#);
+    for (team, level) in [("db", Level::Warning), ("web", Level::Critical)] {
+        world.attempts.clear();
+        let mut body = Body { level, ..Body::sample("a1", Time(world.now.as_nanos() as i64)) };
+        body.data.gained_tags = [("team".into(), team.into())].into_iter().collect();
+        world.input(0, Input::Raise(Event::new("t".into(), Arc::new(body))));
+        world.run(MINUTE);
+    }
+    let describe = |(event, _): &(Arc<Event>, _)| {
+        let Body { level, message, data, .. } = &*event.body;
+        format!("{} {level} {}", data.tags.get("team").expect("a team"), message.contains("moved"))
+    };
+    let mut sent: Vec<_> = world.attempts.iter().map(describe).collect();
+    sent.sort();
+    assert_eq!(sent, ["db OK true", "web CRITICAL false"]);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 
 use super::{
     Attempt, DeliveryCounters, DeliveryLimits, End, Finished, HandlerName, MIN_BACKOFF, Outcome,
-    Shared, Token, backoff,
+    Retry, Shared, Token, backoff,
 };
 
 /// Only the oldest event of each id, its *head*, is attempted. The others wait for it.
@@ -235,6 +235,18 @@ impl Queue {
                 self.backing_off.insert((shared.now + delay, token));
             }
         }
+    }
+
+    /// The last failure of an event that is still pending.
+    pub(super) fn retry(&self, token: u64) -> Option<Retry> {
+        let Entry { key, event, attempts, last_backoff, .. } = self.entries.get(&token)?;
+        Some(Retry {
+            handler: self.name.clone(),
+            key: *key,
+            event: Arc::clone(event),
+            attempts: *attempts,
+            error: last_backoff.as_ref()?.error.clone(),
+        })
     }
 
     /// Ends staggers and backoffs, and gives up old events.

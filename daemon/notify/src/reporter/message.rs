@@ -182,7 +182,12 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
         let is_ahead =
             group.is_ahead(facts.now, &alert.id, state.as_ref().map(|state| state.body.position));
         let state = state.unwrap_or_else(|| unknown(facts.now, group, alert));
-        lines.extend(if is_ahead { as_reported(group, &state) } else { Some(end(&state, false)) });
+        lines.extend(match state.body.level {
+            _ if is_ahead => as_reported(group, &state),
+            // A handler keeps an alert that gets worse, unless the rise has changed its tags.
+            level if level > alert.level => Some(moved(group, &state)),
+            _ => Some(end(&state, false)),
+        });
     }
     // An alert that came and went is shown as on if nothing else is as bad. Otherwise it would page
     // no one.
@@ -224,6 +229,24 @@ fn end(state: &Arc<Event>, was_missed: bool) -> Line {
         body.level = Level::Ok;
     }
     Line { was_missed, ..Line::new(event, Some(Arc::clone(state))) }
+}
+
+/// The end of an alert that goes on elsewhere. It keeps the `group-by` tags of this group, because
+/// they may choose the recipient.
+fn moved(group: &Group, state: &Arc<Event>) -> Line {
+    let mut line = end(state, false);
+    let body = Arc::make_mut(&mut Arc::make_mut(&mut line.event).body);
+    let Body { id, level, .. } = &*state.body;
+    body.message =
+        format!("{id} has moved and is {level}: with its new tags, it no longer belongs here")
+            .into();
+    body.details = Details::of_plain(&body.message);
+    for (name, value) in group.key.iter().flatten() {
+        if body.data.alert_tags().get(name).is_some_and(|new| new != value) {
+            body.data.gained_tags = body.data.gained_tags.with(name.clone(), value.clone());
+        }
+    }
+    line
 }
 
 /// Stands in for the state of an alert that its topic no longer has.

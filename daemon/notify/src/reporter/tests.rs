@@ -94,7 +94,9 @@ impl World {
         let level_since = same.map(|event| event.level_since.unwrap_or(event.body.time));
         let event = Arc::new(Event { level_since, ..Event::new("t".into(), Arc::new(body)) });
         self.states.insert(id.into(), Arc::clone(&event));
-        if self.inhibitions.observe(&event.topic, &event.body.id, Some(&event)) {
+        let version = self.inhibitions.version();
+        self.inhibitions.set(&(event.topic.clone(), id.into()), event.as_cause());
+        if self.inhibitions.version() != version {
             self.reporter.inhibitions_changed(self.now);
         }
         self.with(|reporter, facts| reporter.observe(facts, &event));

@@ -25,7 +25,7 @@ use alert::Position;
 use crash_guard::CrashGuard;
 use host::system::{clock, fault_injection, panics};
 use member::{Input, Member};
-use notify::{AlertUpdate, Attempt, DeliveryRecord, DeliveryState, Handler, Outcome};
+use notify::{Attempt, Handler, Outcome};
 use receiver::Action;
 use services::Services;
 use tokio::runtime::Handle;
@@ -134,7 +134,7 @@ impl RunningAttempt {
         self.member.look(has_next).await.unwrap_or(false)
     }
 
-    /// Records the outcome in the log, the metrics and the history.
+    /// Records the outcome in the log and the metrics.
     fn report(&self, outcome: &Outcome) {
         let (again, error) = match outcome {
             Outcome::Delivered => {
@@ -146,9 +146,6 @@ impl RunningAttempt {
             Outcome::Failed { retryable, text } => (*retryable, text),
             Outcome::Busy { text, .. } => (true, text),
         };
-        if again && self.attempt.number == 1 {
-            self.services.history.record(failing(&self.attempt, error.clone()));
-        }
         tracing::error!(again, %error, "failed to deliver the event");
     }
 }
@@ -169,17 +166,6 @@ fn report_set_aside(attempt: &Attempt, crashes: &CrashGuard) -> String {
     tracing::error!(level = %body.level, message = %body.message, "{why}");
     crashes.report(format!("alert {} for handler {handler}", body.id));
     why.to_owned()
-}
-
-/// The history record for a failed first attempt.
-fn failing(attempt: &Attempt, reason: String) -> AlertUpdate {
-    let Attempt { handler, event, .. } = attempt;
-    let state = DeliveryState::Failing;
-    let now = clock::now();
-    let delivery = DeliveryRecord::new(&handler.topic, handler.handler.clone(), state, now);
-    let deliveries = vec![DeliveryRecord { reason, attempts: 1, ..delivery }];
-    let is_forced = event.forced.is_some();
-    AlertUpdate { body: Arc::clone(&event.body), is_raised: false, is_forced, deliveries }
 }
 
 fn retryable(text: impl Into<String>) -> Outcome {

@@ -42,12 +42,14 @@ impl Runner {
         let inline = inline_handlers(&old_task, old);
         let topics = |task: &Task| {
             let anonymous: BTreeMap<_, _> = task.handlers().into_iter().collect();
-            move |AlertOutline { node, topic }| {
+            move |AlertOutline { node, topic, category, inhibits }| {
                 let source = Source::of_node(None, &new.id, &node);
                 AlertTopics {
                     is_anonymous: anonymous.contains_key(source.name()),
                     source,
                     named: topic,
+                    category,
+                    inhibits,
                 }
             }
         };

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use alert::{Event, EventState, TopicReader};
 use connect::response::{MemoryReservation, head};
-use engine::{Answer, Destination, HttpPost, NodeRequest, Outage, TaskInput, World, Write};
+use engine::{
+    Answer, Destination, HttpPost, Inhibitors, NodeRequest, Outage, TaskInput, World, Write,
+};
 use host::system::{clock, fault_injection, panics};
 use member::{Input, Member};
 use model::{Str, Time};
@@ -78,6 +80,11 @@ impl TaskHost {
             write_log,
             crashed,
         }
+    }
+
+    /// A registry for all tasks of the member, which also knows the alerts in its topics.
+    pub fn new_inhibitors(&self) -> Inhibitors {
+        Inhibitors::with_topics(self.topics.clone())
     }
 
     /// Performs a task's request. Keep the reservation for as long as the result is in use.

@@ -32,9 +32,15 @@ impl World {
         let Some(old) = self.stop_task(n, id, Stop::Restart) else { return };
         let spec = self.task_spec(n, id, version);
         let inline: BTreeMap<_, _> = old.task().handlers().into_iter().collect();
-        let topics = |AlertOutline { node, topic }| {
+        let topics = |AlertOutline { node, topic, category, inhibits }| {
             let source = Source::of_node(None, id, &node);
-            AlertTopics { is_anonymous: inline.contains_key(source.name()), source, named: topic }
+            AlertTopics {
+                is_anonymous: inline.contains_key(source.name()),
+                source,
+                named: topic,
+                category,
+                inhibits,
+            }
         };
         let successors = spec.plan.alert_successors(&old.spec().plan).into_iter();
         let alerts = successors.map(|(old, new)| (topics(old), new.map(topics))).collect();

@@ -228,6 +228,7 @@ impl Base {
                 )
             }),
             sideloads: Arc::new(Sideloads::new(services.clone(), Runtime::current())),
+            inhibitors: self.task_host.new_inhibitors(),
         };
         let workers = self.workers.clone();
         let ingest = self.ingest.clone();

@@ -73,8 +73,9 @@ async fn end_matching(app: AppState, caller: Extension<Caller>, params: Params) 
     let selector = params.selector(&[])?;
     selector.validate().map_err(ApiError::bad)?;
     let selection = Selection::resolve(&app, &selector).await?;
+    let forgotten = end_alerts::forget_matching(&app.tasks, &selector).await;
     let ended = end_alerts::end_matching(&app.tasks, selection.matcher(), &caller.author()).await?;
-    Ok(ok(&json!({"ended": ended})))
+    Ok(ok(&json!({"ended": ended, "forgotten": forgotten})))
 }
 
 async fn end_event(

@@ -57,7 +57,7 @@ paths:
       operationId: endAlerts
       tags: [alerts]
       summary: End alerts with a recovery
-      description: It needs at least one parameter.
+      description: It needs at least one parameter. Tasks also forget the groups that it names, even if no alert has fired.
       x-permission: api
       parameters:
         - {$ref: '#/components/parameters/topicPattern'}
@@ -1867,7 +1867,15 @@ components:
         alerts: {type: array, items: {$ref: '#/components/schemas/Alert'}}
         incomplete: {type: boolean, description: 'There are too many, or a member did not respond.'}
 
-    EndedAlerts: {type: object, required: [ended], properties: {ended: {type: array, items: {type: string}}}}
+    EndedAlerts:
+      type: object
+      required: [ended, forgotten]
+      properties:
+        ended: {type: array, items: {type: string}}
+        forgotten:
+          type: array
+          items: {type: string}
+          description: The alerts that had not fired yet, and whose groups the tasks no longer watch.
 
     Explanation:
       type: object

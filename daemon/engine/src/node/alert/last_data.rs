@@ -16,8 +16,8 @@ pub(super) struct LastData {
     pub(super) name: Str,
     pub(super) tags: Tags,
     pub(super) time: Time,
-    /// The wall-clock time at which the data reached the node.
-    arrived: Time,
+    /// The wall-clock time at which the data reached the node, if that is known.
+    arrived: Option<Time>,
     /// The event time between the data and the data before it.
     step: Duration,
 }
@@ -26,7 +26,7 @@ codec!(LastData { name, tags, time, arrived, step });
 
 impl LastData {
     pub(super) fn new(PointView { name, tags, time, .. }: PointView<'_>, now: Time) -> Self {
-        Self { name: name.clone(), tags: tags.clone(), time, arrived: now, step: Duration(0) }
+        Self { name: name.clone(), tags: tags.clone(), time, arrived: Some(now), step: Duration(0) }
     }
 
     pub(super) fn update(&mut self, point: PointView<'_>, now: Time) {
@@ -37,17 +37,22 @@ impl LastData {
             self.tags = point.tags.clone();
         }
         self.time = point.time;
-        self.arrived = now;
+        self.arrived = Some(now);
+    }
+
+    /// For an alert that was read from its topics without any data.
+    pub(super) fn forget_arrival(&mut self) {
+        self.arrived = None;
     }
 
     /// True if the data arrived longer ago than this, and than [`MIN_SILENCE`].
     pub(super) fn is_older_than(&self, age: Duration, now: Time) -> bool {
-        now.since(self.arrived) > age.max(MIN_SILENCE)
+        self.arrived.is_some_and(|arrived| now.since(arrived) > age.max(MIN_SILENCE))
     }
 
     /// The time at which the last data arrived, if the next data is overdue.
     pub(super) fn no_data_since(&self, now: Time) -> Option<Time> {
         let usual = Duration(self.step.0.saturating_mul(MISSED_STEPS));
-        self.is_older_than(usual, now).then_some(self.arrived)
+        if self.is_older_than(usual, now) { self.arrived } else { None }
     }
 }

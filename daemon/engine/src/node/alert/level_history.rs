@@ -163,6 +163,11 @@ impl LevelHistory {
         self.level == Level::Ok && self.published != Level::Ok
     }
 
+    /// True if the alert is OK, but its topics or its receivers still have another level.
+    pub(super) fn owes_recovery(&self) -> bool {
+        self.level == Level::Ok && (self.published != Level::Ok || self.is_unsent)
+    }
+
     /// True if the alert is OK, topics and receivers are up to date, and flapping is not tracked.
     pub(super) fn is_settled(&self) -> bool {
         let is_published = self.published == Level::Ok && !self.is_unsent;

@@ -10,6 +10,7 @@ mod mistakes;
 pub(super) mod pending_and_inhibited;
 pub(super) mod refresh;
 mod topics;
+mod watched;
 mod withheld;
 
 use std::sync::Arc;
@@ -46,7 +47,7 @@ use crate::{Agreement, ClockStep, Failure, Inhibitors};
 /// The maximum `history`. Flapping detection walks it for every point.
 const MAX_HISTORY: i64 = 100_000;
 
-pub(super) struct AlertNode {
+pub(crate) struct AlertNode {
     states: States,
     /// The alerts that have another level in their topics; `None` if there are none. They concern
     /// only this member, and are not saved.
@@ -172,6 +173,15 @@ impl AlertNode {
         })
     }
 
+    /// For a node that has read the history after an edit, and replaces `old`: takes over the
+    /// firing alerts whose data has stopped, which that history says little or nothing about.
+    pub(crate) fn keep_silent_alerts(&mut self, old: &Self) {
+        let has_added = self.states.keep_silent(&old.states);
+        if has_added {
+            self.adapt_expiry();
+        }
+    }
+
     /// Lets the next data of a group take its level from the topics.
     pub(super) fn forget_level(&mut self, group: &Group) {
         self.states.remove(group);
@@ -247,6 +257,10 @@ impl RunningNode for AlertNode {
                 state.inhibition = None;
             }
         }
+    }
+
+    fn as_alert(&mut self) -> Option<&mut Self> {
+        Some(self)
     }
 
     fn sending_changed(&mut self, out: &mut Out<'_>) {
@@ -393,6 +407,14 @@ impl RunningNode for AlertNode {
 
     fn forget_group(&mut self, id: &str, _: &mut Out<'_>) {
         self.states.forget(id);
+    }
+
+    fn watched_alert(
+        &self,
+        group: &Group,
+        matches: &mut dyn FnMut(&alert::CurrentAlert) -> bool,
+    ) -> Option<alert::CurrentAlert> {
+        self.select_watched(group, matches)
     }
 
     fn needs_group(&self, group: &Group) -> bool {

@@ -31,7 +31,7 @@ pub(super) struct AlertState {
     pub(super) pending: Option<Box<Pending>>,
     pub(super) kept: Option<Box<Kept>>,
     pub(super) last: LastData,
-    /// The tags that the alert has gained. They do not change while it is on.
+    /// The tags that the alert has gained. While it is on, they change only when its level rises.
     pub(super) gained: Tags,
     pub(super) history: LevelHistory,
     pub(super) texts: GroupTexts,
@@ -192,6 +192,32 @@ impl States {
         let by_id =
             self.ids.iter().flat_map(|groups| groups.iter()).flat_map(|(_, ids)| ids.values());
         by_group.chain(by_id).filter(|tracked| tracked.is_on_or_pending()).count()
+    }
+
+    /// See [`super::AlertNode::keep_silent_alerts`]. Returns true if there were any.
+    pub(super) fn keep_silent(&mut self, old: &Self) -> bool {
+        let by_group = old.groups.iter().map(|(group, tracked)| (group, None, tracked));
+        let by_id = old.ids().flat_map(|(group, ids)| {
+            ids.iter().map(move |(id, tracked)| (group, Some(id), tracked))
+        });
+        let mut has_added = false;
+        for (group, id, before) in by_group.chain(by_id) {
+            let Some(firing) = before.slot.as_ref().filter(|state| state.values.id().is_some())
+            else {
+                continue;
+            };
+            self.name = self.name.take().or_else(|| old.name.clone());
+            let tracked = self.entry(group, id.cloned());
+            // The last points may have been too few for the conditions to judge any.
+            let is_unjudged = tracked.slot.as_ref().is_some_and(|state| {
+                state.history.level() != Level::Ok && state.last.time < firing.last.time
+            });
+            if !tracked.has_level || is_unjudged {
+                *tracked = before.clone();
+                has_added = true;
+            }
+        }
+        has_added
     }
 
     /// Drops the ids that have no state. One group can have any number of them.

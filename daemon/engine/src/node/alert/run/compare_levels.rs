@@ -190,7 +190,7 @@ impl AlertNode {
             let sent = evaluator.topics().find_map(|topic| out.topic_state(topic, &id));
             state.gained = sent.map(|sent| sent.origin.gained_tags).unwrap_or_default();
         }
-        if level == difference.level || evaluator.is_inhibited(&state) {
+        if level == difference.level || (level != Level::Ok && evaluator.is_inhibited(&state)) {
             return None;
         }
         let duration = state.history.duration(out.plausible(subject.point.time));

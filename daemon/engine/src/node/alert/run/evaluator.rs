@@ -120,6 +120,9 @@ impl Evaluator {
                 level = keeping.apply(&mut state.kept, current, level, end, out);
             }
         }
+        if level > current.min(state.history.published()) && !subject.is_late {
+            self.update_gained_tags(state, point);
+        }
         let names = self.conditions.references();
         if state.inhibition.is_none() && !self.alert.inhibits.is_empty() {
             // An edit may have added `inhibit` to an alert that is on.
@@ -162,7 +165,7 @@ impl Evaluator {
         None
     }
 
-    /// Raises an event. An inhibited (`quiet`) event reaches its topics only if it is a recovery.
+    /// Raises an event. An inhibited (`quiet`) one reaches only the history.
     fn fire(
         &mut self,
         state: &mut AlertState,
@@ -175,14 +178,13 @@ impl Evaluator {
             if let Some(topic) = self.named().or(self.anonymous()).cloned() {
                 out.effect(Effect::Inhibited { topic, body: Arc::new(body.clone()) });
             }
-            if !state.history.recovery_is_unpublished() {
-                return Arc::new(body);
-            }
-        } else if self.withheld.is_none() {
+            return Arc::new(body);
+        }
+        if self.withheld.is_none() {
             self.triggered[body.level as usize] += 1;
         }
         let is_repeat = body.level == state.history.published() && body.level != Level::Ok;
-        state.history.mark_published(!body.quiet);
+        state.history.mark_published(true);
         if is_repeat && out.has_passed_before() {
             return Arc::new(body);
         }

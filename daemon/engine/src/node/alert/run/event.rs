@@ -8,7 +8,7 @@ use model::{Batch, Duration, Str, Tags};
 use super::{Evaluator, Subject};
 use crate::effect::Effect;
 use crate::graph::{Out, Sending};
-use crate::message::{GroupedPoint, MessageRef, PointView};
+use crate::message::{GroupedPoint, MessageRef, PointView, with_tags};
 use crate::node::alert::output_fields::Additions;
 use crate::node::alert::states::AlertState;
 use crate::node::alert::templates::EventData;
@@ -23,6 +23,15 @@ impl Evaluator {
             self.rules.state_changes_only && point.group.tags().get(name).is_none()
         });
         shared.chain(own).cloned().collect()
+    }
+
+    /// Gives an alert whose level rises the current values of its tags, so that it reaches those
+    /// who are responsible now. A tag that the points lack keeps its value.
+    pub(super) fn update_gained_tags(&self, state: &mut AlertState, point: PointView<'_>) {
+        let current = self.gained_tags(point);
+        if current != state.gained {
+            state.gained = with_tags(&state.gained, current.iter().as_slice());
+        }
     }
 
     /// The event for the current level. Errors in its templates are reported.

@@ -64,11 +64,10 @@ impl AlertNode {
             let group = &Group::of(example.dimensions(), name, tags);
             if state.level != Level::Ok && group.id() == *on.group {
                 let fields = &Fields::empty();
-                states.of(
-                    PointView { name, group, tags, fields, time: state.time },
-                    evaluator,
-                    out,
-                );
+                let point = PointView { name, group, tags, fields, time: state.time };
+                if let Some(orphan) = states.of(point, evaluator, out) {
+                    orphan.last.forget_arrival();
+                }
                 expiry.watch(group, state.time);
             }
         }

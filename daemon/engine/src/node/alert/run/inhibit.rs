@@ -1,5 +1,8 @@
 //! Lets an alert inhibit others, and finds out whether it is inhibited, by all of its tags.
 
+use alert::{AlertTags, Participant};
+use model::Tags;
+
 use super::{AlertNode, Evaluator};
 use crate::node::alert::inhibition::Inhibition;
 use crate::node::alert::states::AlertState;
@@ -15,21 +18,35 @@ impl AlertNode {
 }
 
 impl Evaluator {
-    pub(super) fn inhibit(&self, state: &mut AlertState, on: bool) {
-        let was_on = state.inhibition.as_ref().is_some_and(|inhibition| inhibition.is_on);
-        if !was_on && !self.alert.inhibits.is_empty() {
-            state.inhibition = Some(Inhibition::new(state.alert_tags()));
+    pub(super) fn inhibit(&self, state: &mut AlertState, is_on: bool) {
+        if self.alert.inhibits.is_empty() {
+            return;
         }
-        match &mut state.inhibition {
-            // An alert of the past must not inhibit one of the present.
-            Some(inhibition) if self.withheld.is_some() => inhibition.is_on = on,
-            Some(inhibition) => inhibition.set(on, &self.alert, &self.inhibitors),
-            None => {}
+        let inhibition = state.inhibition.get_or_insert_default();
+        inhibition.is_on = is_on;
+        // An alert of the past must not inhibit one of the present.
+        if self.withheld.is_some() {
+            return;
+        }
+        if is_on {
+            inhibition.inhibitor.get_or_init(|| self.inhibitors.register(&self.source));
+        }
+        if let Some(inhibitor) = inhibition.inhibitor.get() {
+            inhibitor.set(self.participant(&state.gained, &state.last.tags), is_on);
         }
     }
 
+    /// The recovery of an alert that was sent is never inhibited, or its incident would stay open.
     pub(super) fn is_inhibited(&self, state: &AlertState) -> bool {
-        let is_mutual = self.alert.inhibits_own_category();
-        self.inhibitors.is_inhibited(&self.alert.category, &state.alert_tags(), is_mutual)
+        !state.history.owes_recovery()
+            && self.inhibitors.is_inhibited(self.participant(&state.gained, &state.last.tags))
+    }
+
+    fn participant<'a>(&'a self, gained: &'a Tags, of_data: &'a Tags) -> Participant<'a> {
+        Participant {
+            category: &self.alert.category,
+            inhibits: &self.alert.inhibits,
+            tags: AlertTags::new(&self.task, gained, of_data),
+        }
     }
 }

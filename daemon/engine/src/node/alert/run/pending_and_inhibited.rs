@@ -82,7 +82,13 @@ impl Evaluator {
         }))
     }
 
-    fn as_if_on(&self, state: &AlertState, id: &Str, level: Level, since: Time) -> CurrentAlert {
+    pub(super) fn as_if_on(
+        &self,
+        state: &AlertState,
+        id: &Str,
+        level: Level,
+        since: Time,
+    ) -> CurrentAlert {
         CurrentAlert {
             topic: self.named().unwrap_or(self.source.name()).clone(),
             id: id.clone(),
