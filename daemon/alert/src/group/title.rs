@@ -113,6 +113,8 @@ impl AlertGroup {
         // Only other alerts have changed, so this must not read like a new page.
         let is_known = self.alerts.len() > 1 && level != Level::Ok && first.previous == level;
         let label = match (self.occasion, mentions(&start, level.name())) {
+            // Its level only closes the incident here. The text has the true one.
+            _ if self.first().has_left => String::new(),
             (Occasion::Reminder, true) => "Reminder: ".to_owned(),
             (Occasion::Reminder, false) => format!("{level} (reminder): "),
             (Occasion::Escalation(_), true) => "Escalated: ".to_owned(),

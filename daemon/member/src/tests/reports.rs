@@ -167,8 +167,10 @@ fn an_alert_that_rises_with_other_tags_has_moved_for_its_old_group() {
         world.run(MINUTE);
     }
     let describe = |(event, _): &(Arc<Event>, _)| {
-        let Body { level, message, data, .. } = &*event.body;
-        format!("{} {level} {}", data.tags.get("team").expect("a team"), message.contains("moved"))
+        let Body { level, data, .. } = &*event.body;
+        let is_moved =
+            event.group.as_ref().expect("a group").title().line.starts_with("a1 has moved");
+        format!("{} {level} {}", data.tags.get("team").expect("a team"), is_moved)
     };
     let mut sent: Vec<_> = world.attempts.iter().map(describe).collect();
     sent.sort();
