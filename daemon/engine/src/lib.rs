@@ -54,7 +54,8 @@ pub use node::deadman::DeadmanTexts;
 pub use node::query::{PastQueries, UserQuery};
 pub use order::DEFAULT_LATENESS;
 pub use plan::{
-    AlertOptions, AlertPath, Condition, Definition, PathNode, Plan, PlanError, is_never_true,
+    AlertOptions, AlertPath, Condition, DefaultIds, Definition, PathNode, Plan, PlanError,
+    is_never_true,
 };
 pub use query_result::{Series, SeriesList};
 pub use size::Measurement;

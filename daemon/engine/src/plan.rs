@@ -3,6 +3,7 @@
 
 mod alert_paths;
 mod builder;
+mod default_ids;
 mod expiry;
 pub(crate) mod fingerprint;
 mod lookback;
@@ -23,6 +24,7 @@ use tick::{Diagnostic, Inputs, TaskType, Var};
 
 pub use self::alert_paths::{AlertOptions, AlertPath, Condition, PathNode};
 use self::builder::PlanBuilder;
+pub use self::default_ids::DefaultIds;
 use self::fingerprint::Calls;
 pub(crate) use self::lookback::Lookback;
 pub(crate) use self::order_stages::Ordering;
@@ -249,11 +251,6 @@ impl Plan {
     /// True if the task has alerts that others can inhibit by their category.
     pub fn has_category(&self) -> bool {
         self.all::<Alert>().any(|alert| !alert.category.is_empty())
-    }
-
-    /// True if an alert has the default id, which has only the measurement and the group.
-    pub fn has_default_id(&self) -> bool {
-        self.all::<Alert>().any(|alert| alert.id.is_none())
     }
 
     /// The named topics of its alerts.

@@ -14,11 +14,12 @@ use std::collections::BTreeMap;
 use std::path::{self, Path, PathBuf};
 use std::sync::Arc;
 
-use client::definition::{InvalidDefinition, TaskRequest};
+use client::definition::{InvalidDefinition, TaskRequest, TaskStatus};
 use client::folder::{self, HANDLERS, TASKS, TEMPLATES, Unreadable};
+use engine::DefaultIds;
 use notify::{Handler, HandlerError};
 use receiver::KindError;
-use tick::Diagnostic;
+use tick::{Diagnostic, Var};
 
 use super::{compile, error_excerpt, find_files, handler_file};
 use crate::command::{Call, Command, CommandResult, Failure, Output};
@@ -82,6 +83,8 @@ impl Source<'_> {
 struct Checker {
     /// The file of each definition so far, by its folder, subfolder and id.
     defined: BTreeMap<(PathBuf, &'static str, String), PathBuf>,
+    /// The default alert ids of the tasks so far, by their folder.
+    default_ids: BTreeMap<PathBuf, DefaultIds>,
     notes: Vec<String>,
 }
 
@@ -111,6 +114,9 @@ impl Checker {
             None if folder::is_script(path) => {
                 self.note_functions(source, &source.text);
                 self.note_mistakes(source, &source.text);
+                let root = path.parent().unwrap_or(path);
+                let id = folder::stem(path);
+                self.note_shared_id(source, root, &id, &source.text, &BTreeMap::new());
                 script::check_alone(&source.text).map_err(|error| source.script_error(&error))
             }
             None => Err(format!(
@@ -153,6 +159,9 @@ impl Checker {
             let declared = compile::declared_vars(&task.script, &task.vars).map_err(in_script)?;
             let vars = compile::read_vars(&task.vars, &declared).map_err(invalid)?;
             script::check_task(&task.script, &vars, &task.dbrps).map_err(in_script)?;
+            if task.status != Some(TaskStatus::Disabled) {
+                self.note_shared_id(source, root, &task.id, &task.script, &vars);
+            }
         }
         check_dbrps(&task, !program.dbrps().is_empty()).map_err(invalid)
     }
@@ -195,6 +204,19 @@ impl Checker {
     fn note_mistakes(&mut self, source: &Source<'_>, script: &str) {
         let mistakes = script::likely_mistakes(script).unwrap_or_default();
         self.notes.extend(mistakes.iter().map(|text| format!("{}: {text}", source.name)));
+    }
+
+    fn note_shared_id(
+        &mut self,
+        source: &Source<'_>,
+        root: &Path,
+        id: &str,
+        script: &str,
+        vars: &BTreeMap<String, Var>,
+    ) {
+        let Ok(plan) = compile::task(script, vars) else { return };
+        let note = self.default_ids.entry(root.to_owned()).or_default().add(id, &plan);
+        self.notes.extend(note.map(|text| format!("{}: {text}", source.name)));
     }
 
     fn note_functions(&mut self, source: &Source<'_>, script: &str) {

@@ -25,7 +25,7 @@ pub(crate) struct Calls {
     /// The hash of the tags in the node's `groupBy`, if it has one.
     pub(super) grouping: Option<u32>,
     /// The hash of the measurement that the node selects or sets, if any.
-    measurement: Option<u32>,
+    pub(super) measurement: Option<u32>,
     /// One of the calls may add a tag to the data.
     pub(super) sets_tags: bool,
 }

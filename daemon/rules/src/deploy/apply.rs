@@ -55,6 +55,8 @@ pub async fn apply(
     applied
         .notes
         .extend(block_in_place(|| unmatched_handlers::notes(tasks, &task_plan, &handler_plan)));
+    let unchanged = || task_plan.unchanged_tasks();
+    applied.notes.extend(block_in_place(|| notes::shared_ids(tasks, &changed, unchanged)));
     applied.comparison = request.compare.then(|| Comparison {
         tasks: block_in_place(|| task_plan.affected_rules(&handler_plan.affected_topics())),
         handlers: handler_plan.public_handlers(),

@@ -3,10 +3,9 @@
 pub(crate) mod alerts_on;
 pub(crate) mod lacking_history;
 
-use std::collections::BTreeSet;
 use std::slice;
 
-use engine::Plan;
+use engine::{DefaultIds, Plan};
 use runtime::definition::{Dbrp, TaskDefinition, TaskStatus};
 use runtime::influxdb::inventory::Inventory;
 
@@ -91,31 +90,44 @@ fn likely_mistakes(tasks: &Tasks, task: &TaskDefinition) -> Vec<String> {
     }
 }
 
-/// Warns if a running task gives its alerts the same ids, and sends them to the same place.
+/// Warns if a running task can give its alerts the same ids, and sends them to the same place.
 fn note_shared_id(tasks: &Tasks, task: &TaskDefinition) -> Option<String> {
-    let own =
-        tasks.check_script(task).ok().map(|checked| checked.plan).filter(Plan::has_default_id)?;
-    let places = |plan: &Plan| {
-        let pagers =
-            plan.handlers().map(|(kind, _)| kind).filter(|kind| receiver::keeps_incidents(kind));
-        plan.topics()
-            .map(|topic| format!("topic {topic}"))
-            .chain(pagers.map(str::to_owned))
-            .collect::<BTreeSet<_>>()
+    let own = tasks.runner.plan(task).ok().filter(Plan::has_default_id)?;
+    let with_other = |id: &str, other: &Plan| {
+        if id == task.id {
+            return None;
+        }
+        let mut ids = DefaultIds::default();
+        ids.add(id, other);
+        ids.add(&task.id, &own)
     };
-    let reads = own.measurements();
-    let own_places = places(&own);
-    let shared_place = |other: &Plan| {
-        let is_alike = other.has_default_id() && other.measurements() == reads;
-        is_alike
-            .then(|| places(other).into_iter().find(|place| own_places.contains(place)))
-            .flatten()
+    let found = tasks.runner.find_in_plans(with_other).map(|(_, note)| note);
+    found.or_else(|| DefaultIds::default().add(&task.id, &own))
+}
+
+/// Like [`note_shared_id`], for the `changed` tasks of a folder, which need not be stored yet.
+/// `others` lists the tasks that stay as they are.
+pub(crate) fn shared_ids(
+    tasks: &Tasks,
+    changed: &[TaskDefinition],
+    others: impl FnOnce() -> Vec<TaskDefinition>,
+) -> Vec<String> {
+    let planned = |task: &TaskDefinition| match task.status {
+        TaskStatus::Enabled => {
+            let plan = tasks.runner.plan(task).ok().filter(Plan::has_default_id)?;
+            Some((task.id.clone(), plan))
+        }
+        TaskStatus::Disabled => None,
     };
-    let (other, place) = tasks
-        .runner
-        .find_in_plans(|id, plan| (id != task.id).then(|| shared_place(plan)).flatten())?;
-    Some(format!(
-        "task {other} reads the same measurement and also sends to {place} with the default alert ID, so the recovery \
-         of one may end the other's incident: add .id('{{{{ .TaskName }}}}/{{{{ .Group }}}}') to the alert"
-    ))
+    let changed: Vec<_> = changed.iter().filter_map(planned).collect();
+    if changed.is_empty() {
+        return Vec::new();
+    }
+
+    let mut ids = DefaultIds::default();
+    for (id, plan) in others().iter().filter_map(planned) {
+        ids.add(&id, &plan);
+    }
+    let note = |(id, plan): &(String, Plan)| Some(format!("task {id}: {}", ids.add(id, plan)?));
+    changed.iter().filter_map(note).collect()
 }

@@ -154,6 +154,19 @@ fn errors_in_task_files_point_at_their_key() {
 }
 
 #[test]
+fn tasks_of_one_folder_that_can_end_each_others_alerts_get_a_warning() {
+    let rule = "dbrp \"d\".\"r\"\nstream|from('system').groupBy('host')|alert().topic('t')";
+    check(
+        &[("a/tasks/load.tick", rule), ("a/tasks/reboot.tick", rule), ("b/tasks/load.tick", rule)],
+        expect![[r#"
+            Note: a/tasks/reboot.tick: it and task load send to topic t and can have the same default ID, so the recovery of one may end the other's incident: add .id('{{ .TaskName }}/{{ .Group }}') to the alert
+            3 valid
+            exit 0
+        "#]],
+    );
+}
+
+#[test]
 fn errors_in_handler_files_show_no_secrets() {
     check(
         &[
