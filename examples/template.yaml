@@ -21,6 +21,8 @@ spec:
             .align()
         |mean(field)
         |alert()
+            .id('{{ .TaskName }}/{{ .Group }}')
+            .message('Mean ' + field + ' for {{ .Group }}: {{ index .Fields "mean" | humanize }}')
             .warn(lambda: "mean" > warn)
             .stateChangesOnly()
             .topic(measurement)

@@ -65,6 +65,8 @@ annotations:
                   .measurement('cpu')
                   .groupBy('host')
               |alert()
+                  .id('{{ .TaskName }}/{{ index .Tags "host" }}')
+                  .message('The CPU of {{ index .Tags "host" }} is {{ index .Fields "usage_user" | printf "%.0f" }} % busy')
                   .crit(lambda: "usage_user" > crit)
                   .stateChangesOnly()
                   .topic('cpu')

@@ -8,6 +8,6 @@ tests:
   - disk,host=a,path=/ used=85 at 30m every 10m for 30m
   - disk,host=a,path=/ used=95 at 1h every 10m for 30m
   alerts:
-  - alert: CRITICAL a/ at 1h10m
-    message: a/ is 95 % full
+  - alert: CRITICAL disk/a:/ at 1h10m
+    message: / on a is 95 % full
     to: log:/var/log/kapacitor/disks.log

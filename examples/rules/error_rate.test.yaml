@@ -9,7 +9,7 @@ tests:
   - errors,service=cart count=5i at 2m every 10s for 2m
   - errors,service=search count=5i every 10s for 4m
   alerts:
-  - CRITICAL cart at 3m
+  - CRITICAL errors/cart at 3m
   written:
   - error_rate,service=cart percent=0 at 1m
   - error_rate,service=cart percent=5 at 3m

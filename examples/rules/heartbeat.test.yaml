@@ -7,8 +7,8 @@ tests:
   - system,host=b load1=0.5 every 1m for 34m
   - system,host=b load1=0.5 at 1h5m every 1m for 55m
   alerts:
-  - alert: CRITICAL b at 50m
+  - alert: CRITICAL heartbeat/b at 50m
     message: b is silent
     to: topic:hosts
-  - alert: OK b at 1h10m
+  - alert: OK heartbeat/b at 1h10m
     message: b is back

@@ -14,7 +14,7 @@ tests:
   - mem,env=production,host=b used_percent=99 at 5m5s
   - mem,env=test,host=c used_percent=99 every 10s for 10m
   alerts:
-  - alert: CRITICAL mem env=production,host=a at 1m
+  - alert: CRITICAL threshold/env=production,host=a at 1m
     to: slack:#ops
 
 - name: a database has its own threshold and channel
@@ -25,5 +25,5 @@ tests:
   - mem,env=production,host=db used_percent=95 every 10s for 5m
   - mem,env=production,host=db used_percent=99 at 5m every 10s for 5m
   alerts:
-  - alert: CRITICAL mem env=production,host=db at 7m
+  - alert: CRITICAL threshold/env=production,host=db at 7m
     to: slack:#databases

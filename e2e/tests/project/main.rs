@@ -2,6 +2,7 @@
 //! look only at files in Git, and start no server.
 
 mod docs;
+mod example_rules;
 mod files;
 mod layers;
 mod metrics;
