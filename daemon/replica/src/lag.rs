@@ -91,12 +91,14 @@ impl Lag {
     }
 
     /// The latest cause, if the task has kept falling behind for over a minute, or does so again
-    /// and again.
+    /// and again. That is over when it has kept up for twice its usual time between episodes.
     pub fn lasting_cause(&self, now: Instant) -> Option<&Cause> {
         let Falls { episodes, last, cause } = self.falls.as_deref()?;
         let began = *episodes.back()?;
         let is_long = began + SAME_EPISODE < *last && now < *last + SAME_EPISODE;
-        let is_frequent = episodes.len() == TOO_OFTEN && now < episodes[0] + REMEMBERED;
+        let is_frequent = episodes.len() == TOO_OFTEN
+            && now < episodes[0] + REMEMBERED
+            && now < *last + began.since(episodes[0]);
         (is_long || is_frequent).then_some(cause)
     }
 }
@@ -107,14 +109,16 @@ mod tests {
 
     #[test]
     fn being_behind_is_a_problem_if_it_lasts_or_repeats() {
-        let cases: [(&[u64], u64, bool); 7] = [
+        let cases: [(&[u64], u64, bool); 9] = [
             (&[], 0, false),
             (&[0, 30, 59], 70, false),
             (&[0, 30, 61], 70, true),
             (&[0, 30, 61], 125, false),
             (&[0, 600], 700, false),
-            (&[0, 600, 1200], 3500, true),
-            (&[0, 600, 1200], 3700, false),
+            (&[0, 600, 1200], 2300, true),
+            (&[0, 600, 1200], 2500, false),
+            (&[0, 70, 140], 300, false),
+            (&[0, 1500, 3000], 3700, false),
         ];
         for (falls, now, is_problem) in cases {
             let mut lag = Lag::default();

@@ -17,8 +17,15 @@ const SHORT_UNTIL: f64 = 0.6;
 /// The time constant of the averages.
 const AVERAGED_OVER: Duration = Duration::from_secs(10);
 
+/// A task that takes less than this part of a core is no cause of a shortage, and is not named.
+const NOTABLE_TASK: f64 = 0.05;
+
+/// A busy thread is put down to one task if that takes this part of a core, and to the host if the
+/// whole process gets less.
+const MOST_OF_A_CORE: f64 = 0.5;
+
 #[derive(Clone, Copy)]
-pub(super) enum Limit {
+enum Limit {
     /// The cores that the process may use.
     Process(f64),
     /// The time of one worker.
@@ -26,11 +33,30 @@ pub(super) enum Limit {
 }
 
 pub(super) struct Shortage {
-    pub(super) limit: Limit,
+    limit: Limit,
     /// The part of the limit that is used.
     used: f64,
-    /// See [`Load::heaviest`].
+    /// The cores that the whole process uses.
+    process_cores: f64,
+    /// See [`Load::heaviest`]. It takes at least [`NOTABLE_TASK`].
     heaviest: Option<(Str, f64)>,
+}
+
+impl Shortage {
+    pub(super) fn remedy(&self) -> &'static str {
+        match (self.limit, &self.heaviest) {
+            (Limit::Thread, Some((_, cores))) if *cores >= MOST_OF_A_CORE => {
+                "simplify or split the task, which cannot use more than one core"
+            }
+            (Limit::Thread, _) if self.process_cores < MOST_OF_A_CORE => {
+                "the thread mostly waits for a core: check the load of the host, swapping and CPU limits"
+            }
+            (_, Some(_)) => {
+                "give it more CPU, or simplify the tasks that take the most in kapacitor list tasks"
+            }
+            (_, None) => "give it more CPU, or spread the tasks with task-members",
+        }
+    }
 }
 
 impl fmt::Display for Shortage {
@@ -84,17 +110,30 @@ impl CpuWatch {
             let idle = now.workers[index].idle.saturating_sub(before.workers[index].idle);
             average.add(passed, 1.0 - idle.div_duration_f64(passed));
         }
+
+        let process_cores = self.process.used * now.allowed_cores;
+        let heaviest =
+            |load: &Load| load.heaviest.clone().filter(|(_, cores)| *cores >= NOTABLE_TASK);
         if self.process.is_short {
-            let tasks = now.workers.iter().filter_map(|load| load.heaviest.clone());
             return Some(Shortage {
                 limit: Limit::Process(now.allowed_cores),
                 used: self.process.used,
-                heaviest: tasks.max_by(|a, b| a.1.total_cmp(&b.1)),
+                process_cores,
+                heaviest: now
+                    .workers
+                    .iter()
+                    .filter_map(heaviest)
+                    .max_by(|a, b| a.1.total_cmp(&b.1)),
             });
         }
         let mut workers = self.workers.iter().zip(&now.workers);
         let (average, load) = workers.find(|(average, _)| average.is_short)?;
-        Some(Shortage { limit: Limit::Thread, used: average.used, heaviest: load.heaviest.clone() })
+        Some(Shortage {
+            limit: Limit::Thread,
+            used: average.used,
+            process_cores,
+            heaviest: heaviest(load),
+        })
     }
 }
 
@@ -121,6 +160,11 @@ mod tests {
     /// A phase has a number of samples, the seconds between them, the cores that the process uses
     /// of its two, and how busy the first worker is. Returns the text at the end.
     fn after(phases: &[(usize, u64, f64, f64)]) -> Option<String> {
+        with_tasks([0.3, 0.5], phases).map(|shortage| shortage.to_string())
+    }
+
+    /// `tasks` are the cores that the heaviest task of each worker takes.
+    fn with_tasks(tasks: [f64; 2], phases: &[(usize, u64, f64, f64)]) -> Option<Shortage> {
         let mut watch = CpuWatch::default();
         let mut at = Duration::ZERO;
         let mut used = Duration::ZERO;
@@ -131,13 +175,28 @@ mod tests {
                 at += passed;
                 used += passed.mul_f64(cores);
                 idle += passed.mul_f64(1.0 - busy);
-                let first = Load { idle, heaviest: Some(("a".into(), 0.3)) };
-                let second = Load { idle: at / 2, heaviest: Some(("b".into(), 0.5)) };
+                let first = Load { idle, heaviest: Some(("a".into(), tasks[0])) };
+                let second = Load { idle: at / 2, heaviest: Some(("b".into(), tasks[1])) };
                 let workers = vec![first, second];
                 shortage = watch.add(Sample { at, used, allowed_cores: 2.0, workers });
             }
         }
-        shortage.map(|shortage| shortage.to_string())
+        shortage
+    }
+
+    #[test]
+    fn only_a_task_that_takes_much_is_blamed() {
+        for (task, process, remedy) in [
+            (0.9, 1.0, "simplify or split the task"),
+            (0.002, 0.05, "check the load of the host"),
+            (0.2, 1.0, "simplify the tasks that take the most"),
+            (0.002, 1.0, "spread the tasks"),
+            (0.002, 1.9, "spread the tasks"),
+        ] {
+            let shortage = with_tasks([task, 0.0], &[(90, 1, process, 1.0)]).expect("a shortage");
+            assert!(shortage.remedy().contains(remedy), "{task} {process}: {}", shortage.remedy());
+            assert_eq!(shortage.to_string().contains("task a"), task > 0.1, "{shortage}");
+        }
     }
 
     #[test]

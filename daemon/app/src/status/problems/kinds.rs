@@ -15,7 +15,6 @@ use rules::tasks::restart_crashed::TaskCrashes;
 
 use super::REMEMBERED;
 use super::clocks::Skew;
-use super::cpu::Limit;
 use super::losses::Loss;
 use super::observer::Observation;
 
@@ -332,14 +331,8 @@ fn invalid_lines(seen: &Observation<'_>) -> Vec<Symptom> {
 }
 
 fn cpu(seen: &Observation<'_>) -> Vec<Symptom> {
-    let found = seen.cpu.iter().map(|shortage| {
-        let remedy = match shortage.limit {
-            Limit::Process(_) => "give it more CPU, or simplify the tasks that take the most in kapacitor list tasks",
-            Limit::Thread => "simplify or split the task, which cannot use more than one core, and check the load of the host",
-        };
-        symptom("CPU", shortage.to_string(), remedy)
-    });
-    found.collect()
+    let found = seen.cpu.iter();
+    found.map(|shortage| symptom("CPU", shortage.to_string(), shortage.remedy())).collect()
 }
 
 fn lacking_history(seen: &Observation<'_>) -> Vec<Symptom> {
