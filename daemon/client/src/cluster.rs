@@ -148,18 +148,6 @@ pub struct Conflict {
     pub lost: Option<String>,
 }
 
-impl fmt::Display for Conflict {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { kind, topic, winner, loser, .. } = self;
-        match &self.id {
-            Some(id) if topic.is_empty() => write!(f, "{kind} {id}")?,
-            Some(id) => write!(f, "{kind} {id} of topic {topic}")?,
-            None => write!(f, "deletion of topic {topic}")?,
-        }
-        write!(f, ": the edit on member {winner} overrode the edit on member {loser}")
-    }
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ClusterState {

@@ -4,6 +4,8 @@
 //! Every point passes this crate, so it is optimised for speed. It runs the tasks that it is given;
 //! the crate `rules` decides which those are. A module imports only those above it.
 
+mod cause_log;
+
 // Whom a member talks to.
 pub mod cluster;
 pub mod influxdb;

@@ -1,7 +1,9 @@
 //! `kapacitorctl cluster status`
 
 use client::MemberId;
-use client::cluster::{Cluster, Member, Replication, TaskInstance, TaskPlacement, TopicOwners};
+use client::cluster::{
+    Cluster, Conflict, Member, Replication, TaskInstance, TaskPlacement, TopicOwners,
+};
 use jiff::tz::TimeZone;
 
 use crate::command::{Call, Command, CommandResult, FORMAT};
@@ -45,7 +47,7 @@ pub(super) fn render(cluster: &Cluster) -> String {
         format!("Replicated: {specs} definitions, {states} event states, {done} delivered, "),
         format!("{pending} pending; {syncs} syncs, {syncs_failed} failed; {conflicts} conflicts\n"),
     ]);
-    text.extend(cluster.conflicts.iter().map(|conflict| format!("Conflict: {conflict}\n")));
+    text.extend(cluster.conflicts.iter().map(|conflict| conflict_line(cluster, conflict)));
     text += &table::render(MEMBERS, cluster.members.iter().map(member_row));
 
     let topics = cluster.topics.iter().map(|TopicOwners { topic, owners, pending }| {
@@ -75,6 +77,18 @@ fn short_table<const N: usize>(
         if total > shown { format!("… and {} more\n", total - shown) } else { String::new() };
     let table = table::render(columns, rows.take(shown));
     if shown == 0 { String::new() } else { format!("\n{table}{more}") }
+}
+
+fn conflict_line(cluster: &Cluster, conflict: &Conflict) -> String {
+    let Conflict { kind, topic, .. } = conflict;
+    let what = match &conflict.id {
+        Some(id) if topic.is_empty() => format!("{kind} {id}"),
+        Some(id) => format!("{kind} {id} of topic {topic}"),
+        None => format!("deletion of topic {topic}"),
+    };
+    let winner = address_of(cluster, conflict.winner);
+    let loser = address_of(cluster, conflict.loser);
+    format!("Conflict: {what}: the edit on {winner} overrode the edit on {loser}\n")
 }
 
 /// The API address of a member, by which people know it. Falls back to the id.

@@ -141,14 +141,14 @@ fn not_responding(member: &Member, error: &client::Error) -> Finding {
     )
 }
 
-fn not_checked(Member { id, status, .. }: &Member, error: &client::Error) -> Finding {
+fn not_checked(Member { id, api_address, status, .. }: &Member, error: &client::Error) -> Finding {
     let remedy = match status {
         Status::Failed | Status::Left => &format!(
             "if it is running, see the findings about its ports; if it is gone for good: kapacitorctl member remove {id}"
         ),
         Status::Alive | Status::Leaving => "see the findings about its ports, and its log",
     };
-    Finding::new(format!("member {id} ({status}) cannot be checked: {error}"), remedy)
+    Finding::new(format!("member {api_address} ({status}) cannot be checked: {error}"), remedy)
 }
 
 /// Findings about connections between members. If several members report the same error, it is one
@@ -164,10 +164,12 @@ fn ports(cluster: &Cluster, checked: &[Checked]) -> Vec<Finding> {
     for (from, port) in all.clone() {
         let PortCheck { member, address, service, status, .. } = port;
         let error = port.error.as_deref().unwrap_or_default();
-        let cannot = |verb| format!("cannot {verb} {address} ({service} of {member}): {error}");
+        let name = address_of(cluster, *member);
+        let cannot =
+            |verb| format!("cannot {verb} {address} ({service} of member {name}): {error}");
         let finding = match (port.problem.as_deref(), service.as_str()) {
             (None, "rpc") if *status == Status::Failed && !is_locked_out(*member, from) => (
-                format!("can reach the RPC port of member {member}, but gossip marks it as failed"),
+                format!("can reach the RPC port of member {name}, but gossip marks it as failed"),
                 OPEN_UDP,
             ),
             (None, _) => continue,

@@ -3,6 +3,7 @@
 use client::MemberId;
 use client::cluster::{Cluster, Invitation, Member, Status};
 
+use super::cluster_status::address_of;
 use crate::command::{Call, Command, CommandResult, FORMAT, Output};
 use crate::flags::Flag;
 use crate::table::{self, left};
@@ -119,12 +120,13 @@ async fn remove(call: Call) -> CommandResult {
         Err(_) => find_by_address(&cluster, name)?,
     };
     client.remove_member(id).await?;
+    let address = address_of(&cluster, id);
     let is_down = |member: &Member| matches!(member.status, Status::Failed | Status::Left);
     if !cluster.members.iter().any(|member| member.id == id && is_down(member)) {
-        return Ok(format!("Removed member {id}.\n").into());
+        return Ok(format!("Removed member {address}.\n").into());
     }
     let text = format!(
-        "Removed member {id}.\n\
+        "Removed member {address}.\n\
          It is down, so its subscriptions stay in InfluxDB 1, which keeps trying to send it points.\n\
          Drop each one that SHOW SUBSCRIPTIONS lists:\n  \
          DROP SUBSCRIPTION \"kapacitor-{id}\" ON \"DB\".\"RP\"\n"

@@ -100,8 +100,8 @@ fn cluster_status_shows_what_is_wrong() {
             Version: 0.1.0
             Ready: yes
             Replicated: 2 definitions, 3 event states, 4 delivered, 1 pending; 5 syncs, 0 failed; 2 conflicts
-            Conflict: handler pager of topic cpu: the edit on member f74f3547-efaf-4e6e-8b05-fb12b19f8287 overrode the edit on member 13eeefdd-41b5-453f-928e-cb9c55fd2a5d
-            Conflict: deletion of topic mem: the edit on member f74f3547-efaf-4e6e-8b05-fb12b19f8287 overrode the edit on member 13eeefdd-41b5-453f-928e-cb9c55fd2a5d
+            Conflict: handler pager of topic cpu: the edit on kapacitor-1:9092 overrode the edit on kapacitor-2:9092
+            Conflict: deletion of topic mem: the edit on kapacitor-1:9092 overrode the edit on kapacitor-2:9092
             Member ID                             API Address      Status  Since                Ready   Version Boot          Last Sync
             f74f3547-efaf-4e6e-8b05-fb12b19f8287  kapacitor-1:9092 alive   2026-01-02T03:04:05Z yes     0.1.0   1             -
             13eeefdd-41b5-453f-928e-cb9c55fd2a5d  kapacitor-2:9092 failed  2026-01-02T03:04:05Z -       -       -             2026-01-02T03:04:04Z (out of sync)
@@ -139,7 +139,7 @@ fn changes_say_what_was_done_and_carry_the_token() {
     let url = fake.url();
     let vars = [("KAPACITOR_URL", url.as_str()), ("KAPACITOR_ADMIN_TOKEN", "sesame")];
     let added = "Added kapacitor-2:9091 to the cluster of URL.\n";
-    let removed = "Removed member 13eeefdd-41b5-453f-928e-cb9c55fd2a5d.\n\
+    let removed = "Removed member kapacitor-2:9092.\n\
         It is down, so its subscriptions stay in InfluxDB 1, which keeps trying to send it points.\n\
         Drop each one that SHOW SUBSCRIPTIONS lists:\n  \
         DROP SUBSCRIPTION \"kapacitor-13eeefdd-41b5-453f-928e-cb9c55fd2a5d\" ON \"DB\".\"RP\"\n";
@@ -159,7 +159,7 @@ fn changes_say_what_was_done_and_carry_the_token() {
         (&["member", "remove", "kapacitor-2:9091"], removed, delete),
         (
             &["member", "remove", FIRST],
-            "Removed member f74f3547-efaf-4e6e-8b05-fb12b19f8287.\n",
+            "Removed member kapacitor-1:9092.\n",
             "DELETE /kapacitor/v1/cluster/members/f74f3547-efaf-4e6e-8b05-fb12b19f8287 ",
         ),
     ] {
@@ -409,7 +409,7 @@ fn the_doctor_names_what_is_wrong_and_what_to_do() {
     assert_eq!((outcome.code, &*outcome.err), (1, ""));
     for (what, then) in [
         ("1 of 2 members responded; checked: ", ""),
-        (&format!("member {SECOND} (failed) cannot be checked"), "member remove"),
+        ("member kapacitor-2:9092 (failed) cannot be checked", "member remove"),
         ("kapacitor-1:9092 cannot resolve kapacitor-2:1 (gossip", "give that member a `hostname`"),
         ("cannot reach kapacitor-2:1 (api", "open the API port"),
         ("but gossip marks it as failed", "for UDP"),

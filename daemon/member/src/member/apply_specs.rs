@@ -99,11 +99,9 @@ impl Member {
             self.counters.conflicts += 1;
             // The losing value may contain secrets, so it is not logged.
             let message = "an edit was overwritten by a concurrent one";
-            self.log(
-                Warn,
-                message,
-                &[("key", key), ("winner", &winner.member), ("loser", &loser.member)],
-            );
+            let winner = self.name_of(winner.member);
+            let loser = self.name_of(loser.member);
+            self.log(Warn, message, &[("key", key), ("winner", &winner), ("loser", &loser)]);
         }
     }
 

@@ -130,6 +130,13 @@ impl Member {
     }
 
     pub(super) fn log_member(&mut self, severity: Severity, message: &'static str, id: MemberId) {
-        self.log(severity, message, &[("member", &id)]);
+        self.log(severity, message, &[("member", &self.name_of(id)), ("id", &id)]);
+    }
+
+    /// The API address of a member, by which people know it. A removed member keeps it. Falls back
+    /// to the id.
+    pub fn name_of(&self, id: MemberId) -> String {
+        let entry = self.gossip.roster().get(&id);
+        entry.map_or_else(|| id.to_string(), |entry| entry.addresses.api.to_string())
     }
 }

@@ -65,7 +65,7 @@ impl Forwarder {
                     drop(permit);
                 });
             } else {
-                self.miss(callee.member, points, "it is down");
+                self.miss(&callee, points, "it is down");
             }
         }
         while calls.join_next().await.is_some() {}
@@ -80,23 +80,24 @@ impl Forwarder {
     }
 
     async fn send(self, callee: Callee, write: Write, points: usize) {
-        let Callee { member, address, header, .. } = callee;
+        let Callee { address, header, .. } = &callee;
         let request = Request::Write(write);
-        match self.caller.call(&address, &header, &request, Call::Write.deadline()).await {
+        match self.caller.call(address, header, &request, Call::Write.deadline()).await {
             Ok(Ok(_)) => {}
-            Ok(Err(refusal)) => self.miss(member, points, &refusal.to_string()),
-            Err(error) => self.miss(member, points, &error.to_string()),
+            Ok(Err(refusal)) => self.miss(&callee, points, &refusal.to_string()),
+            Err(error) => self.miss(&callee, points, &error.to_string()),
         }
     }
 
-    fn miss(&self, member: MemberId, points: usize, problem: &str) {
+    fn miss(&self, callee: &Callee, points: usize, problem: &str) {
+        let member = callee.member;
         let writes = {
             let mut missed = self.missed.lock();
             *missed.points.entry(member).or_default() += points as u64;
             missed.log_limit.note(clock::elapsed(), member)
         };
         if let Some(writes) = writes {
-            tracing::warn!(service = "cluster", %member, writes, problem, "failed to forward points to a member");
+            tracing::warn!(service = "cluster", member = %callee.address, writes, problem, "failed to forward points to a member");
         }
     }
 

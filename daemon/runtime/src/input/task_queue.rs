@@ -16,6 +16,8 @@ use host::system::memory::Share;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use crate::cause_log::log_cause;
+
 /// A queue with more bytes than this is full, however much memory there is.
 pub const QUEUE_BYTES: usize = 8 << 20;
 
@@ -128,7 +130,7 @@ impl TaskQueue {
         if !state.is_dropping && (is_memory_spent || state.is_too_late(now)) {
             state.is_dropping = true;
             let text = "the queue of a task is full: dropping its points until it has drained";
-            tracing::warn!(service = "tasks", waiting = state.bytes, "{text}");
+            log_cause!(warn, text.to_owned(), service = "tasks", waiting = state.bytes, "{text}");
         }
         if state.is_dropping {
             state.dropped += points as u64;

@@ -23,6 +23,7 @@ use super::disabled::KEPT_FOR;
 use super::udf::{Agent, Wake};
 use super::workers::{Job, Need, RunningTask, StartSupplier, Supply};
 use super::{Occasion, Runner, TaskHandle, start_task};
+use crate::cause_log::log_cause;
 
 /// How long an agent may take to deliver its snapshot for another member.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -191,7 +192,7 @@ impl Runner {
             Some(StateReply::Quiet(standing)) => Response::Quiet(standing),
             Some(StateReply::Running) => Response::Running,
             Some(StateReply::State(copy)) => {
-                let state = block_in_place(|| self.adopt(spec, from, *copy, is_starting));
+                let state = block_in_place(|| self.adopt(spec, &source, *copy, is_starting));
                 state.map_or(Response::Absent(from), |state| Response::Copied(Box::new(state)))
             }
         }
@@ -226,11 +227,12 @@ impl Runner {
     fn adopt(
         &self,
         spec: &TaskSpec,
-        from: MemberId,
+        source: &Callee,
         copy: TaskState,
         is_starting: bool,
     ) -> Option<State> {
         let id = &spec.settings.task_id;
+        let from = source.member;
         let subscribes = |dbrp: &Dbrp| self.context.subscriptions.includes(dbrp);
         self.ingest.write_log.write().merge(clock::instant(), from, &copy.page, subscribes);
         let stored = is_starting.then(|| self.snapshots.read(id, spec.key)).flatten();
@@ -248,7 +250,8 @@ impl Runner {
         self.member.tell(Input::Offers(from, offers.collect()));
         self.takeovers.copies.fetch_add(1, Ordering::Relaxed);
         if !is_starting {
-            tracing::info!(service = "tasks", task = %id, member = %from, "copied the state of the task");
+            let text = "copied the state of the task";
+            log_cause!(info, text.to_owned(), service = "tasks", task = %id, member = %source.address, "{text}");
             // The copy skips points, so the tasks that read this one's loopback output miss some.
             for dbrp in spec.plan.loopback_targets() {
                 self.ingest.write_log.write().add_missed(clock::instant(), &dbrp);
@@ -316,5 +319,5 @@ impl Runner {
 
 fn warn_unreadable(spec: &TaskSpec, error: SnapshotError) {
     let task = &spec.settings.task_id;
-    tracing::warn!(service = "tasks", %task, %error, "ignoring the saved state of the task");
+    log_cause!(warn, error.to_string(), service = "tasks", %task, %error, "ignoring the saved state of the task");
 }

@@ -20,6 +20,8 @@ use model::Time;
 use replica::StoredSnapshot;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::cause_log::log_cause;
+
 /// This file exists while the member is down after it has saved all tasks.
 const STOPPED: &str = "stopped";
 const TEMPORARY: &str = "writing";
@@ -67,7 +69,7 @@ impl SnapshotFiles {
             Ok(Some(StoredSnapshot { bytes: file.slice_ref(snapshot), times, origin }))
         };
         read().unwrap_or_else(|error| {
-            tracing::warn!(service = "tasks", task, %error, "ignoring the saved state of the task");
+            log_cause!(warn, error.to_string(), service = "tasks", task, %error, "ignoring the saved state of the task");
             None
         })
     }

@@ -10,6 +10,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::workers::{Job, Remains};
 use super::{Runner, StopReason, TaskHandle};
+use crate::cause_log::log_cause;
 
 /// Time that a stopping task has to process its queue and finish its requests.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -61,7 +62,8 @@ impl TaskHandle {
             return remains.unwrap_or(Remains::Nothing);
         }
         let task = &self.spec.settings.task_id;
-        tracing::warn!(service = "tasks", %task, "aborting the task: it did not finish in time");
+        let text = "aborting the task: it did not finish in time";
+        log_cause!(warn, text.to_owned(), service = "tasks", %task, "{text}");
         self.worker.give(Job::Abort { key: self.key });
         timeout(STOP_TIMEOUT, ended).await.ok().and_then(Result::ok).unwrap_or(Remains::Nothing)
     }

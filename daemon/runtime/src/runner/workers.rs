@@ -36,6 +36,7 @@ use self::account::{Round, Stopwatch};
 use self::job_queue::{JobQueue, REST, UrgentInbox};
 use self::turns::Reader;
 use super::udf::Agent;
+use crate::cause_log::log_cause;
 use crate::input::ingest::Inbox;
 use crate::input::loopback::LoopbackPoints;
 use crate::input::task_queue::TaskQueue;
@@ -477,6 +478,7 @@ impl Loop {
                     }
                 }
                 Effect::Log { node, level, prefix, entry } => {
+                    let level = log::level_for(&node, level, &entry);
                     log_entry("main", running.id(), &node, level, &prefix, &entry);
                 }
             }
@@ -556,7 +558,8 @@ impl RunningTask {
                 let from = gap.from;
                 let until = gap.until;
                 let why = &gap.why;
-                tracing::warn!(service = "tasks", task = %self.id(), %from, %until, why, "the task goes on without some points");
+                let text = "the task goes on without some points";
+                log_cause!(warn, format!("{text}: {why}"), service = "tasks", task = %self.id(), %from, %until, why, "{text}");
                 let earlier =
                     self.gap.take().filter(|earlier| from.since(earlier.until) < SAME_GAP);
                 let from = earlier.map_or(from, |earlier| earlier.from.min(from));
@@ -569,7 +572,7 @@ impl RunningTask {
             }
             Output::FellBehind(cause) => {
                 let text = "the task is behind, and waits for the state of another member";
-                tracing::warn!(service = "tasks", task = %self.id(), %cause, "{text}");
+                log_cause!(warn, cause.to_string(), service = "tasks", task = %self.id(), %cause, "{text}");
             }
             Output::Effect(effect) => return Some(effect),
         }

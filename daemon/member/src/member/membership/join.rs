@@ -153,7 +153,7 @@ impl Member {
         self.log(
             Severity::Info,
             "added a member",
-            &[("member", &member), ("address", &add.address)],
+            &[("member", &self.name_of(member)), ("id", &member)],
         );
         self.finish_change(Ok(Done::Added(member)));
     }

@@ -59,7 +59,7 @@ impl Member {
         self.log(
             Severity::Info,
             "removed a member",
-            &[("member", &target), ("handed-over", &drained)],
+            &[("member", &self.name_of(target)), ("id", &target), ("handed-over", &drained)],
         );
         self.notify_removed(target, false);
     }

@@ -42,7 +42,9 @@ impl RunningCommand {
             Command::AddMember { rpc_address } => {
                 unconfirmed = Some(("add", format!("member {rpc_address}")));
             }
-            Command::RemoveMember { id } => unconfirmed = Some(("remove", format!("member {id}"))),
+            Command::RemoveMember { id } => {
+                unconfirmed = Some(("remove", format!("member {id} ({})", member.name_of(*id))));
+            }
             Command::Barrier => {}
         }
         let before: Vec<_> = keys.iter().map(|key| member.specs().value(key).cloned()).collect();

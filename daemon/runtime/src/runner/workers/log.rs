@@ -5,6 +5,21 @@ use engine::{LogEntry, LogLevel};
 use model::{Fields, Tags};
 use serde_json::Value as Json;
 
+use crate::cause_log;
+
+/// The level for an entry of a live task. When InfluxDB fails, the queries of all tasks fail with
+/// the same error, and only the first of them keeps its level.
+pub(super) fn level_for(node: &str, level: LogLevel, entry: &LogEntry) -> LogLevel {
+    match entry {
+        LogEntry::Text(text) if level == LogLevel::Error && node.starts_with("query") => {
+            let in_line = text.strip_prefix("line ").and_then(|rest| rest.split_once(": "));
+            let cause = in_line.map_or(&**text, |(_, cause)| cause);
+            if cause_log::is_news(cause.to_owned()) { level } else { LogLevel::Debug }
+        }
+        _ => level,
+    }
+}
+
 /// Logs an entry of a task. `master` is `main`, or the replay that the task runs in.
 pub fn log_entry(
     master: &str,
