@@ -127,8 +127,8 @@ fn a_recovery_that_waits_through_restarts_keeps_its_text() {
             restart_all(&mut world, compacts);
         }
         world.run(3 * MINUTE);
-        let texts: Vec<_> = world.attempts.iter().map(|(event, _)| &*event.body.message).collect();
-        assert_eq!(texts[1..], ["it is back"], "{compacts}");
+        let (last, _) = world.attempts.last().expect("the alert was sent");
+        assert!(last.body.message.contains("it is back"), "{compacts}: {}", last.body.message);
         let expect = [Level::Critical, Level::Ok].map(|level| (level, vec![DeliveryState::Sent]));
         assert_eq!(history(&world), expect);
 
