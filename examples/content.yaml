@@ -44,7 +44,8 @@ data:
     topic: cpu
     id: pager
     kind: post
-    match: level() >= WARNING
+    match: [level=~WARNING|CRITICAL]
+    notify: {}
     options:
       url: http://pager/alerts
 ---

@@ -311,6 +311,25 @@ def test_a_silence_can_begin_later_and_recur(world, browser):
     expect(row).to_contain_text('ENDED')
 
 
+def test_a_search_with_matchers_becomes_a_silence_that_can_be_extended_and_edited(world, browser):
+    page = browser.open(world.page('one') + 'ui/alerts', PHONE)
+    page.get_by_label('Search alerts').fill('host=~app-00[1-3')
+    expect(page.locator('#invalid')).to_contain_text('at column 13')
+    page.get_by_label('Search alerts').fill('host=~app-00[1-3]')
+    page.locator('#actions').get_by_role('link', name='Silence').tap()
+    page.get_by_role('button', name='Silence 3 alerts').tap()
+    page.get_by_role('link', name='Extend or edit silence host=~app-00[1-3]').tap()
+    page.get_by_text('Change the matchers').tap()
+    page.get_by_label('Matcher').last.fill('host!=app-002')
+    page.get_by_role('button', name='Preview').tap()
+    page.get_by_label('2 hours').check()
+    page.get_by_role('button', name='Save').tap()
+    row = page.locator('.row').filter(has_text='host!=app-002')
+    expect(row).to_contain_text(re.compile('ACTIVE.*2 firing alerts.*3 h 59 min left'))
+    row.get_by_role('button').tap()
+    expect(row).to_contain_text('ENDED')
+
+
 def test_the_keyboard_silences_one_alert_and_its_receivers_get_nothing(world, browser):
     page = browser.open(world.page('one'))
 

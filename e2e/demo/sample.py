@@ -92,7 +92,7 @@ requests
 def define(world):
     for task, script in TASKS.items():
         define_task(world, task, script)
-    for handler, match in [('chat', ''), ('on-call', 'level() == CRITICAL')]:
+    for handler, match in [('chat', []), ('on-call', ['level=CRITICAL'])]:
         spec = {'id': handler, 'kind': 'post', 'match': match, 'options': {'url': world.receiver_url}}
         world.members['one'].define_handler('servers', spec)
     pager = {'id': 'pager', 'kind': 'post', 'options': {'url': world.receiver_url}, 'notify': FLOOD}

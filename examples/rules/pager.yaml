@@ -2,6 +2,6 @@
 id: pager
 topic: disks
 kind: log
-match: level() == CRITICAL OR (changed() == TRUE AND level() == OK)
+match: [level=~CRITICAL|OK]
 options:
   path: /var/log/kapacitor/disks.log

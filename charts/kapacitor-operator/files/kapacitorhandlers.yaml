@@ -48,9 +48,11 @@ spec:
                 minLength: 1
                 type: string
               match:
-                description: A lambda expression that selects alerts, such as `level() >= WARNING`. Empty selects all.
+                description: 'Selects alerts: a list of matchers such as `[team=db, level=CRITICAL]`, or a lambda expression. Empty selects all.'
+                maxItems: 32
                 maxLength: 4096
-                type: string
+                maxProperties: 0
+                x-kubernetes-preserve-unknown-fields: true
               notify:
                 description: Makes the handler group, remind and escalate, and send the end of each alert that it has sent. The options are group-by, wait, interval, repeat, after, during, except, fallback and message; `{}` gives the defaults.
                 type: object

@@ -20,9 +20,8 @@ pub struct HandlerSpec {
     /// Sorted by key.
     #[serde(deserialize_with = "read_options")]
     pub options: Map<String, Value>,
-    /// A lambda that selects events. Empty selects all.
     #[serde(rename = "match")]
-    pub matching: String,
+    pub matching: HandlerMatch,
     /// Makes the handler remember what it has sent: see `notify::Policy`. Sorted by key.
     #[serde(deserialize_with = "read_notify", skip_serializing_if = "Option::is_none")]
     pub notify: Option<Map<String, Value>>,
@@ -42,6 +41,43 @@ pub struct HandlerSpec {
     /// Values among the options that must never be shown.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub secrets: Vec<String>,
+}
+
+/// Selects the events of a handler. An empty one selects all.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(
+    untagged,
+    expecting = "match must be a list such as [team=db, level=CRITICAL], or a lambda"
+)]
+pub enum HandlerMatch {
+    /// An event must pass all of them: see `notify::Matchers`.
+    Matchers(Vec<String>),
+    Lambda(String),
+}
+
+impl HandlerMatch {
+    pub fn is_empty(&self) -> bool {
+        match self {
+            Self::Matchers(matchers) => matchers.is_empty(),
+            Self::Lambda(lambda) => lambda.trim().is_empty(),
+        }
+    }
+}
+
+impl Default for HandlerMatch {
+    fn default() -> Self {
+        Self::Lambda(String::new())
+    }
+}
+
+/// `team=db, level=CRITICAL`, or the lambda.
+impl fmt::Display for HandlerMatch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Matchers(matchers) => f.write_str(&matchers.join(", ")),
+            Self::Lambda(lambda) => f.write_str(lambda.trim()),
+        }
+    }
 }
 
 /// Identifies a handler. Inline handlers belong to the anonymous topic of their node.

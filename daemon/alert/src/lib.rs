@@ -46,7 +46,7 @@ pub use event::{
 pub use glob::{BadPattern, Glob};
 pub use group::{AlertGroup, GroupedAlert, Occasion, Title, mentions};
 pub use handler_spec::{
-    HandlerName, HandlerSpec, InvalidSpec, MAX_SPEC_BYTES, ManagedHandler, REDACTED,
+    HandlerMatch, HandlerName, HandlerSpec, InvalidSpec, MAX_SPEC_BYTES, ManagedHandler, REDACTED,
 };
 pub use inhibition::{Inhibitions, Participant};
 pub use level::{InvalidLevel, Level};

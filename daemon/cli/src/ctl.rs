@@ -24,6 +24,8 @@ pub static KAPACITORCTL: Tool = Tool {
         cluster_status::COMMAND,
         silence::ADD,
         silence::LIST,
+        silence::EXTEND,
+        silence::EDIT,
         silence::END,
         doctor::COMMAND,
         keys_generate::COMMAND,

@@ -69,7 +69,14 @@ pub static KAPACITOR: Tool = Tool {
         },
         Group {
             title: "Alerts",
-            commands: &[silence::LIST, silence::END, alerts::DELETE, service_tests::COMMAND],
+            commands: &[
+                silence::LIST,
+                silence::EXTEND,
+                silence::EDIT,
+                silence::END,
+                alerts::DELETE,
+                service_tests::COMMAND,
+            ],
         },
         Group {
             title: "Operating",

@@ -1,7 +1,7 @@
-//! The flags that select alerts. They are the same for all commands.
+//! The flags and arguments that select alerts. They are the same for all commands.
 
 use model::Str;
-use notify::{InvalidSelector, Selector};
+use notify::{InvalidSelector, Matchers, Selector};
 
 use crate::command::{Call, CommandResult, Failure};
 use crate::flags::Flag;
@@ -9,28 +9,38 @@ use crate::flags::Flag;
 pub(crate) const TOPIC: Flag = Flag::value("topic", "PATTERN", "select alerts by topic");
 pub(crate) const TASK: Flag = Flag::value("task", "PATTERN", "select alerts by task");
 pub(crate) const ALERT: Flag = Flag::value("alert", "PATTERN", "select alerts by ID");
-pub(crate) const TAG: Flag =
-    Flag::value("tag", "NAME=PATTERN", "select alerts by tag; may be repeated");
+pub(crate) const TAG: Flag = Flag::value(
+    "tag",
+    "MATCHER",
+    "select alerts by tag, such as team=db or 'host!~db[0-9]+'; may be repeated",
+);
 pub(crate) const LEVEL: Flag =
     Flag::value("level", "LEVEL", "select alerts of one level, such as CRITICAL");
 
+/// The arguments of the commands that call [`Call::selectors`].
+pub(crate) const MATCHERS_OR_IDS: &str = "[matcher | alert ID or pattern]...";
+
 impl Call {
-    /// The selector that the flags describe.
-    pub(crate) fn selector(&self) -> Result<Selector, Failure> {
-        self.selector_with(None)
+    /// The selector that the flags describe, with these matchers.
+    pub(crate) fn selector(&self, matchers: &[&str]) -> Result<Selector, Failure> {
+        self.selector_with(matchers, None)
     }
 
-    /// Each argument stands for an `-alert`, and gives a selector of its own.
+    /// Each argument that is no matcher stands for an `-alert`, and gives a selector of its own.
     pub(crate) fn selectors(&self) -> Result<Vec<Selector>, Failure> {
-        match &self.line.arguments[..] {
-            [] => Ok(vec![self.selector()?]),
-            patterns => patterns.iter().map(|pattern| self.selector_with(Some(pattern))).collect(),
+        let (matchers, ids): (Vec<&str>, Vec<&str>) =
+            self.arguments().into_iter().partition(|argument| Matchers::are_in(argument));
+        if ids.is_empty() {
+            return Ok(vec![self.selector(&matchers)?]);
         }
+        ids.into_iter().map(|pattern| self.selector_with(&matchers, Some(pattern))).collect()
     }
 
-    fn selector_with(&self, alert: Option<&str>) -> Result<Selector, Failure> {
+    fn selector_with(&self, matchers: &[&str], alert: Option<&str>) -> Result<Selector, Failure> {
         let flags = self.line.flags.iter().map(|(name, value)| (*name, value.as_str()));
-        Ok(Selector::parse(flags.chain(alert.map(|pattern| (ALERT.name, pattern))))?)
+        let matchers = matchers.iter().map(|matcher| ("match", *matcher));
+        let alert = alert.map(|pattern| (ALERT.name, pattern));
+        Ok(Selector::parse(flags.chain(matchers).chain(alert))?)
     }
 }
 

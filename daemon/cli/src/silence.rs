@@ -1,6 +1,8 @@
-//! `kapacitor silence (add|list|end)`, which `kapacitorctl` has, too.
+//! `kapacitor silence (add|list|extend|edit|end)`, which `kapacitorctl` has, too.
 
-use notify::Silence;
+use client::alerts::SavedSilence;
+use model::Time;
+use notify::{Selector, Silence, SilenceEdit};
 
 use crate::command::{Call, Command, CommandResult, FORMAT, Failure, Output};
 use crate::dates::{self, rfc822};
@@ -8,33 +10,38 @@ use crate::flags::Flag;
 use crate::selector::{ALERT, LEVEL, TAG, TASK, TOPIC};
 use crate::table::left;
 
+const FROM: Flag = Flag::value(
+    "from",
+    "TIME",
+    "begin later: after a time such as 2h, or at one such as '2026-01-31 22:00'",
+);
+const DURING: Flag = Flag::value(
+    "during",
+    "PERIOD",
+    "hold only in a weekly period such as 'Sun 02:00-04:00 UTC'; may be repeated",
+);
+const COMMENT: Flag = Flag::value("comment", "TEXT", "reason for the silence");
+
 pub(crate) const ADD: Command = Command {
     name: "silence add",
-    arguments: "",
+    arguments: "[matcher]...",
     about: "Stops matching alerts from being sent for a while.\n\
-            An alert must match all given options. In patterns, * matches any text and ? any character.",
+            An alert must pass all matchers and options: kapacitor silence add team=db 'host=~db[0-9]+'\n\
+            In patterns, * matches any text and ? any character.",
     flags: &[
         TOPIC,
         TASK,
         ALERT,
         TAG,
         LEVEL,
-        Flag::value(
-            "from",
-            "TIME",
-            "begin later: after a time such as 2h, or at one such as '2026-01-31 22:00'",
-        ),
+        FROM,
         Flag::value(
             "for",
             "DURATION",
             "length of the silence, such as 2h (default: 1h, or 52w with -during)",
         ),
-        Flag::value(
-            "during",
-            "PERIOD",
-            "hold only in a weekly period such as 'Sun 02:00-04:00 UTC'; may be repeated",
-        ),
-        Flag::value("comment", "TEXT", "reason for the silence"),
+        DURING,
+        COMMENT,
     ],
     run: |call| Box::pin(add(call)),
 };
@@ -45,6 +52,38 @@ pub(crate) const LIST: Command = Command {
     about: "Lists silences, including those that ended in the last day.",
     flags: &[FORMAT],
     run: |call| Box::pin(list(call)),
+};
+
+pub(crate) const EXTEND: Command = Command {
+    name: "silence extend",
+    arguments: "<silence ID> <duration>",
+    about: "Makes a silence end later, by a duration such as 2h.",
+    flags: &[],
+    run: |call| Box::pin(extend(call)),
+};
+
+pub(crate) const EDIT: Command = Command {
+    name: "silence edit",
+    arguments: "<silence ID> [matcher]...",
+    about: "Changes a silence, and prints its ID.\n\
+            Matchers and the options that select alerts replace all that it had. -during '' removes its periods.\n\
+            If it has begun, a change of its alerts, beginning or periods ends it, and begins one with a new ID.",
+    flags: &[
+        TOPIC,
+        TASK,
+        ALERT,
+        TAG,
+        LEVEL,
+        FROM,
+        Flag::value(
+            "for",
+            "DURATION",
+            "end this long after now, or after its beginning if that is later",
+        ),
+        DURING,
+        COMMENT,
+    ],
+    run: |call| Box::pin(edit(call)),
 };
 
 pub(crate) const END: Command = Command {
@@ -62,11 +101,11 @@ async fn add(call: Call) -> CommandResult {
     let length = call.line.flag("for").unwrap_or(if during.is_empty() { "1h" } else { "52w" });
     let silence = Silence {
         id: String::new(),
-        selector: call.selector()?,
+        selector: call.selector(&call.arguments())?,
         begin,
         end: begin.plus(dates::duration(length)?),
         during,
-        author: call.environment.var("USER").unwrap_or_default().to_owned(),
+        author: author(&call),
         comment: call.line.flag("comment").unwrap_or_default().to_owned(),
     };
     silence.validate().map_err(|why| Failure::Usage(why.to_string()))?;
@@ -74,24 +113,75 @@ async fn add(call: Call) -> CommandResult {
         return Err(Failure::Usage("the silence would end in the past: check -from".to_owned()));
     }
     let added = call.client()?.add_silence(&silence).await?;
-    let plural = if added.alerts == 1 { "" } else { "s" };
-    let mut note = format!("It matches {} alert{plural} now.\n", added.alerts);
-    if silence.selector.matches_all() {
+    Ok(report(added, &silence.selector))
+}
+
+async fn extend(call: Call) -> CommandResult {
+    let [id, length] = call.exactly("Must provide the ID of the silence, and a duration")?;
+    let length = dates::duration(length)?;
+    let end = find(&call, id).await?.end.plus(length);
+    let edit = SilenceEdit { end: Some(end), author: author(&call), ..SilenceEdit::default() };
+    call.client()?.edit_silence(id, &edit).await?;
+    Ok(format!("It ends at {}.\n", local_time(&call, end)).into())
+}
+
+async fn edit(call: Call) -> CommandResult {
+    let arguments = call.arguments();
+    let Some((id, matchers)) = arguments.split_first() else {
+        return Err(Failure::usage("Must provide the ID of the silence to edit"));
+    };
+    let selector = call.selector(matchers)?;
+    let from = call.line.flag("from");
+    let begin = from.map(|text| dates::later(text, &call.environment.zone)).transpose()?;
+    let length = call.line.flag("for").map(dates::duration).transpose()?;
+    let periods = call.line.all("during").filter(|period| !period.is_empty());
+    let during = call.line.flag("during").is_some().then(|| periods.map(str::to_owned).collect());
+    let comment = call.line.flag("comment").map(str::to_owned);
+    let keeps_times = begin.is_none() && length.is_none() && during.is_none();
+    if selector.is_empty() && keeps_times && comment.is_none() {
+        return Err(Failure::usage("Must provide matchers or options that change the silence"));
+    }
+
+    let old = find(&call, id).await?;
+    let end = length.map(|length| begin.unwrap_or(old.begin).max(dates::now()).plus(length));
+    let edit = SilenceEdit { selector, begin, end, during, author: author(&call), comment };
+    let saved = call.client()?.edit_silence(id, &edit).await?;
+    Ok(report(saved, if edit.selector.is_empty() { &old.selector } else { &edit.selector }))
+}
+
+async fn find(call: &Call, id: &str) -> Result<Silence, Failure> {
+    let silences: Vec<Silence> = call.client()?.get_list(&["silences"], &[]).await?;
+    let found = silences.into_iter().find(|silence| silence.id == id);
+    found.ok_or_else(|| format!("unknown silence: {id:?}").into())
+}
+
+/// The id, and a note on what the silence matches.
+fn report(SavedSilence { id, alerts }: SavedSilence, selector: &Selector) -> Output {
+    let plural = if alerts == 1 { "" } else { "s" };
+    let mut note = format!("It matches {alerts} alert{plural} now.\n");
+    if selector.matches_all() {
         note += "It mutes all rules, so the heartbeat stops while it is active.\n";
     }
-    Ok(Output { out: added.id + "\n", note })
+    Output { out: id + "\n", note }
+}
+
+fn author(call: &Call) -> String {
+    call.environment.var("USER").unwrap_or_default().to_owned()
+}
+
+fn local_time(call: &Call, time: Time) -> String {
+    rfc822(&time.to_string(), &call.environment.zone)
 }
 
 async fn list(call: Call) -> CommandResult {
     let silences = call.client()?.get_list(&["silences"], &[]).await?;
     let columns = ["ID", "Begin", "End", "Author", "Alerts", "Comment"].map(|title| left(title, 0));
     Ok(call.show_list("silences", silences, columns, |silence: Silence| {
-        let time = |at: model::Time| rfc822(&at.to_string(), &call.environment.zone);
         let alerts = silence.to_string();
         [
             silence.id,
-            time(silence.begin),
-            time(silence.end),
+            local_time(&call, silence.begin),
+            local_time(&call, silence.end),
             silence.author,
             alerts,
             silence.comment,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use model::Str;
-use notify::{Acknowledgement, History, Selector, Silence};
+use notify::{Acknowledgement, History, Selector, Silence, SilenceEdit};
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -59,7 +59,7 @@ pub struct Alert {
 }
 
 #[derive(Debug, Deserialize)]
-pub struct NewSilence {
+pub struct SavedSilence {
     pub id: String,
     /// The number of active alerts that the silence matches.
     pub alerts: usize,
@@ -156,8 +156,13 @@ impl Client {
         response.decode_list("withdrawn")
     }
 
-    pub async fn add_silence(&self, silence: &Silence) -> Result<NewSilence, Error> {
+    pub async fn add_silence(&self, silence: &Silence) -> Result<SavedSilence, Error> {
         self.post(&["silences"], json!(silence)).await?.decode()
+    }
+
+    /// The result has a new id if the edit has replaced the silence.
+    pub async fn edit_silence(&self, id: &str, edit: &SilenceEdit) -> Result<SavedSilence, Error> {
+        self.call(Method::PATCH, &["silences", id], &[], Some(json!(edit))).await?.decode()
     }
 
     async fn select(

@@ -106,7 +106,7 @@ pub fn parse_handler(text: &str) -> Result<(HandlerSpec, String), InvalidDefinit
     // The parser's error may quote a value, and options contain secrets.
     let spec = HandlerSpec::from_json(json.as_bytes()).map_err(|_| {
         InvalidDefinition::whole(
-            "invalid handler: expected strings for `topic`, `id`, `kind` and `match`, and a map for `options`",
+            "invalid handler: expected strings for `topic`, `id` and `kind`, a list of strings or a lambda for `match`, and a map for `options`",
         )
     })?;
     Ok((spec, json))

@@ -50,6 +50,8 @@ pub(crate) const DECODERS: &[Decoder] = &[
     Decoder::text("script", 512, script),
     Decoder::text("template", 256, template),
     Decoder::text("handler", 128, handler),
+    // A few bytes of a regular expression may compile to its whole limit.
+    Decoder { allowance: 16 << 20, ..Decoder::text("matchers", 512, matchers) },
 ];
 
 /// Feeds the named decoder. Returns true if the input was decoded.
@@ -161,4 +163,8 @@ fn template(bytes: &[u8]) -> bool {
 
 fn handler(bytes: &[u8]) -> bool {
     alert::HandlerSpec::from_json(bytes).is_ok()
+}
+
+fn matchers(bytes: &[u8]) -> bool {
+    std::str::from_utf8(bytes).is_ok_and(|text| notify::Matchers::parse_search(text).is_ok())
 }

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use alert::{Event, HandlerName, HandlerSpec, Level};
+use alert::{Event, HandlerMatch, HandlerName, HandlerSpec, Level};
 use model::Str;
 use receiver::{Action, KindError};
 
+use crate::InvalidMatcher;
 use crate::matching::Match;
 use crate::policy::{InvalidPolicy, Policy};
 use crate::route::Verdict;
@@ -43,6 +44,8 @@ pub enum HandlerError {
     #[error("{0}")]
     Match(String),
     #[error(transparent)]
+    Matcher(#[from] InvalidMatcher),
+    #[error(transparent)]
     Policy(#[from] InvalidPolicy),
     /// The handler would publish to the topic that it listens to.
     #[error("handler {handler:?} would publish events of topic {topic:?} to the same topic")]
@@ -63,10 +66,8 @@ impl Handler {
             let topic = spec.topic.clone();
             return Err(HandlerError::Cycle { handler, topic });
         }
-        let matching = match spec.matching.trim() {
-            "" => None,
-            text => Some(Match::compile(text).map_err(HandlerError::Match)?),
-        };
+        let matching =
+            if spec.matching.is_empty() { None } else { Some(Match::compile(&spec.matching)?) };
         let policy = Policy::of(spec.notify.as_ref(), action.kind)?.map(Arc::new);
         let refuse = |why: &str| Err(InvalidPolicy(why.to_owned()).into());
         if policy.is_some() && action.is_internal() {
@@ -74,7 +75,7 @@ impl Handler {
                 "publish and aggregate send nothing; put it on the handlers of the topic that they lead to",
             );
         }
-        if policy.is_some() && calls(&spec.matching, "changed") {
+        if policy.is_some() && compact_lambda(&spec).contains("changed()") {
             return refuse(
                 "remove changed() from the match: the handler sends only changes anyway",
             );
@@ -134,22 +135,26 @@ impl Handler {
 
     /// Advice for a `match` that is valid, but probably does not do what its author wants.
     pub fn advice(&self) -> Option<&'static str> {
-        let matching = self.spec.matching.replace(char::is_whitespace, "");
-        if matching.contains(r#""==""#) || matching.contains(r#""!=""#) {
+        let lambda = compact_lambda(&self.spec);
+        if lambda.contains(r#""==""#) || lambda.contains(r#""!=""#) {
             return Some(
                 "its match compares two tags: write a value in single quotes, as in \"team\" == 'db'",
             );
         }
         let is_sent = |level| self.takes(&alert::sample::event("", "", level, 0));
-        let drops_ends = calls(&matching, "level")
-            && !is_sent(Level::Ok)
-            && (matching.contains('"') || Level::ALL.into_iter().any(is_sent));
+        let drops_ends = if let Some(Match::Matchers(matchers)) = &self.matching {
+            !matchers.allow_level(Level::Ok)
+        } else {
+            lambda.contains("level()")
+                && !is_sent(Level::Ok)
+                && (lambda.contains('"') || Level::ALL.into_iter().any(is_sent))
+        };
         match self.action.kind.name {
             _ if !drops_ends || self.policy.is_some() => None,
             "aggregate" => None,
             "publish" => Some(
                 "its match seems to drop recoveries, so alerts stay on for ever in the topics that it publishes to: \
-                 move level() to the handlers of those topics",
+                 move the test of the level to the handlers of those topics",
             ),
             _ => Some(
                 "its match seems to drop recoveries, so the receiver never learns that an alert has ended: \
@@ -187,9 +192,12 @@ fn ungrouped_address_tag(spec: &HandlerSpec, group_by: &[Str]) -> Option<(&'stat
     })
 }
 
-/// True if a match calls this function without arguments.
-fn calls(matching: &str, function: &str) -> bool {
-    matching.replace(char::is_whitespace, "").contains(&format!("{function}()"))
+/// The lambda of a handler without its white space. Empty if it has none.
+fn compact_lambda(spec: &HandlerSpec) -> String {
+    match &spec.matching {
+        HandlerMatch::Matchers(_) => String::new(),
+        HandlerMatch::Lambda(lambda) => lambda.replace(char::is_whitespace, ""),
+    }
 }
 
 #[cfg(test)]
@@ -214,6 +222,12 @@ mod tests {
             (slack, r#""match": "level() != INFO""#, "fine"),
             (slack, r#""match": "\"team\" == \"db\"""#, "compares two tags"),
             (publish, r#""match": "level() == CRITICAL""#, "stay on for ever"),
+            (slack, r#""match": ["team=db", "level=CRITICAL"]"#, "add `notify: {}`"),
+            (slack, r#""match": ["team=db", "level=CRITICAL"], "notify": {}"#, "fine"),
+            (slack, r#""match": ["team=db", "level!=INFO"]"#, "fine"),
+            (slack, r#""match": ["team=db", "host=~a("]"#, "`host=~a(` at column 8: unclosed"),
+            (slack, r#""match": ["topic=orders"]"#, "write \"topic\" in quotes"),
+            (slack, r#""match": "team=db""#, "write matchers as a list"),
             (publish, r#""notify": {}"#, "publish and aggregate send nothing"),
         ] {
             let compiled = handler(&format!(r#"{{"id": "h", "topic": "a", {kind}, {fields}}}"#));
@@ -222,6 +236,24 @@ mod tests {
                 |handler| handler.advice().unwrap_or("fine").to_owned(),
             );
             assert!(said.contains(expect), "{fields}: {said}");
+        }
+    }
+
+    #[test]
+    fn an_event_must_pass_all_matchers() {
+        // An event of task `al` over `kiln,bay=a`.
+        let event = |id: &str, level| alert::sample::event("a", id, level, 5);
+        let slow = Verdict::MatchFailed("the matchers process too much text".to_owned());
+        for (matchers, event, expect) in [
+            (r#"["bay=a", "level=CRITICAL"]"#, event("x", Level::Critical), Verdict::Matched),
+            (r#"["bay=a", "level=CRITICAL"]"#, event("x", Level::Warning), Verdict::Filtered),
+            (r#"["alertname=al", "team=db"]"#, event("x", Level::Critical), Verdict::Filtered),
+            ("[]", event("x", Level::Ok), Verdict::Matched),
+            (r#"["alert!~.*y"]"#, event(&"x".repeat(900_000), Level::Critical), slow),
+        ] {
+            let json =
+                format!(r#"{{"id": "h", "topic": "a", "kind": "slack", "match": {matchers}}}"#);
+            assert_eq!(handler(&json).expect(matchers).judge(&event), expect, "{matchers}");
         }
     }
 

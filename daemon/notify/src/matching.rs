@@ -1,24 +1,77 @@
-//! `match`: the lambda that selects the events of a handler.
+//! `match`: the matchers or the lambda that select the events of a handler.
 //!
-//! References are tags of the event, and the levels are constants. In addition to the usual
-//! functions there are `changed()`, `level()`, `name()`, `taskName()` and `alertDuration()`.
+//! In a lambda, references are tags of the event, and the levels are constants. In addition to the
+//! usual functions there are `changed()`, `level()`, `name()`, `taskName()` and `alertDuration()`.
 //! `now()` is the event's time, so that all members get the same result.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use alert::Event;
+use alert::{Event, HandlerMatch};
 use model::{Str, Time};
 use tick::lambda::{Compiled, Env, Expected, Extra, Found, FunctionState, LKind, LValue, Scope};
 use tick::limit::Work;
+
+use crate::{Field, HandlerError, Matchers};
 
 /// Bytes of text that a match may process per event. This is less than for other lambdas because
 /// one thread evaluates all matches.
 const MAX_WORK: usize = 1 << 20;
 
+/// A compiled `match`.
+#[derive(Clone, Debug)]
+pub(crate) enum Match {
+    Matchers(Matchers),
+    Lambda(Lambda),
+}
+
+impl Match {
+    pub(crate) fn compile(written: &HandlerMatch) -> Result<Self, HandlerError> {
+        match written {
+            HandlerMatch::Matchers(texts) => {
+                let matchers = Matchers::parse(texts.iter().map(String::as_str))?;
+                // Whoever writes this means the tag, which Kafka and MQTT inputs have.
+                if let Some(matcher) = matchers.iter().find(|one| *one.field() == Field::Topic) {
+                    return Err(HandlerError::Match(format!(
+                        "`{matcher}` tests the handler's own topic; for a tag, write \"topic\" in quotes"
+                    )));
+                }
+                Ok(Self::Matchers(matchers))
+            }
+            HandlerMatch::Lambda(text) => match Lambda::compile(text.trim()) {
+                Ok(lambda) => Ok(Self::Lambda(lambda)),
+                Err(_) if Matchers::are_in(text) && Matchers::parse([&**text]).is_ok() => {
+                    Err(HandlerError::Match(
+                        "write matchers as a list, such as [team=db, level=CRITICAL]".to_owned(),
+                    ))
+                }
+                Err(error) => Err(HandlerError::Match(error)),
+            },
+        }
+    }
+
+    /// True if the handler gets the event. Callers treat an error as false.
+    pub(crate) fn matches(&self, event: &Event) -> Result<bool, String> {
+        match self {
+            Self::Matchers(matchers) => matchers
+                .accept_event(event, MAX_WORK)
+                .ok_or_else(|| "the matchers process too much text".to_owned()),
+            Self::Lambda(lambda) => lambda.matches(event),
+        }
+    }
+
+    /// Like [`Self::matches`] for the first event of an alert.
+    pub(crate) fn takes(&self, event: &Event) -> bool {
+        match self {
+            Self::Matchers(_) => self.matches(event) == Ok(true),
+            Self::Lambda(lambda) => lambda.takes(event),
+        }
+    }
+}
+
 /// A compiled match expression. Clones share the state of stateful functions.
 #[derive(Clone)]
-pub(crate) struct Match {
+pub(crate) struct Lambda {
     text: Arc<str>,
     code: Compiled,
     state: Arc<Mutex<FunctionState>>,
@@ -36,9 +89,9 @@ const EXTRA: Extra = Extra {
     constants: &[("OK", 0), ("INFO", 1), ("WARNING", 2), ("CRITICAL", 3)],
 };
 
-impl Match {
+impl Lambda {
     /// The error is a complete message.
-    pub(crate) fn compile(text: &str) -> Result<Self, String> {
+    fn compile(text: &str) -> Result<Self, String> {
         let lambda =
             tick::parse_lambda(text).map_err(|e| format!("invalid match expression: {e}"))?;
         let code =
@@ -46,14 +99,12 @@ impl Match {
         Ok(Self { text: text.into(), code, state: Arc::default() })
     }
 
-    /// True if the handler gets the event. Callers treat an error as false.
-    pub(crate) fn matches(&self, event: &Event) -> Result<bool, String> {
+    fn matches(&self, event: &Event) -> Result<bool, String> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         self.test(&mut state, event, event.changed())
     }
 
-    /// Like [`Self::matches`] for the first event of an alert.
-    pub(crate) fn takes(&self, event: &Event) -> bool {
+    fn takes(&self, event: &Event) -> bool {
         self.test(&mut FunctionState::default(), event, true) == Ok(true)
     }
 
@@ -73,9 +124,9 @@ impl Match {
     }
 }
 
-impl fmt::Debug for Match {
+impl fmt::Debug for Lambda {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Match").field(&self.text).finish()
+        f.debug_tuple("Lambda").field(&self.text).finish()
     }
 }
 
@@ -138,18 +189,18 @@ mod tests {
             ("alertDuration() >= 2s", Ok(false)),
             ("strHasPrefix(\"bay\", 'a')", Ok(true)),
         ] {
-            let matching = Match::compile(text).expect(text);
+            let matching = Lambda::compile(text).expect(text);
             assert_eq!(matching.matches(&event), wanted, "{text}");
         }
         for text in ["level()", "\"gone\" > 5"] {
-            let matching = Match::compile(text).expect(text);
+            let matching = Lambda::compile(text).expect(text);
             assert!(matching.matches(&event).is_err(), "{text}");
         }
     }
 
     #[test]
     fn wrong_expressions_are_refused_at_creation() {
-        let error = |text: &str| Match::compile(text).expect_err(text);
+        let error = |text: &str| Lambda::compile(text).expect_err(text);
         assert!(error("level( ==").starts_with("invalid match expression: "));
         assert_eq!(error("level() == HIGH"), "unknown identifier \"HIGH\"");
         for (text, expect) in [
@@ -170,7 +221,7 @@ mod tests {
             (format!("{} == ''", long(&long("\"bay\""))), "the resulting string exceeds 1 MiB"),
             (format!("{} =~ /(?:x?){{1000}}y/", long("\"bay\"")), "processes too much text"),
         ] {
-            let matching = Match::compile(&text).expect("valid");
+            let matching = Lambda::compile(&text).expect("valid");
             let error = matching.matches(&event).expect_err("too long");
             assert!(error.ends_with(expect), "{error}");
         }
@@ -178,7 +229,7 @@ mod tests {
 
     #[test]
     fn stateful_functions_keep_their_state() {
-        let matching = Match::compile("count() > 1").expect("valid");
+        let matching = Lambda::compile("count() > 1").expect("valid");
         let event = event("t", "x", Level::Info, 1);
         assert_eq!(matching.matches(&event), Ok(false));
         assert_eq!(matching.clone().matches(&event), Ok(true));
@@ -187,7 +238,7 @@ mod tests {
     proptest::proptest! {
         #[test]
         fn random_matches_compile_or_are_refused(text in "[a-z\"'()<>=&|! 0-9]{0,40}") {
-            let _ = Match::compile(&text);
+            let _ = Lambda::compile(&text);
         }
     }
 }

@@ -1,22 +1,38 @@
-//! Selects alerts for lists, the history, silences, acknowledgements and ending.
+//! Selects alerts for lists, the history, silences, acknowledgements, ending and handlers.
+
+mod matcher;
+mod matchers;
+mod syntax;
+
+mod alternatives;
+mod regex;
+mod wildcards;
+
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-use alert::{ALERT_NAME, CurrentAlert, Level};
+use alert::{CurrentAlert, Level};
 use model::Str;
 use serde::{Deserialize, Serialize};
 
-/// Maximum size of a pattern, in bytes.
-const MAX_PATTERN: usize = 4_000;
+pub use self::matcher::{Field, Matcher};
+pub use self::matchers::Matchers;
+pub use self::syntax::InvalidMatcher;
+use self::syntax::MAX_VALUE;
 
 /// Maximum number of character comparisons for a whole list of alerts.
 const MAX_STEPS: usize = 1 << 24;
 
+/// Maximum number of character comparisons for one alert or value that is tested by itself.
+const MAX_STEPS_OF_ALERT: usize = 1 << 14;
+
 /// An alert must match every part that is not empty. In patterns, `*` matches any text and `?` any
 /// character.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(try_from = "WrittenSelector")]
 pub struct Selector {
     /// Pattern of topics.
     pub topic: String,
@@ -24,10 +40,23 @@ pub struct Selector {
     pub task: String,
     /// Pattern of alert ids.
     pub alert: String,
-    /// Patterns by name, for the [`alert::AlertTags`].
-    pub tags: BTreeMap<String, String>,
+    #[serde(rename = "match")]
+    pub matchers: Matchers,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub level: Option<Level>,
+}
+
+/// A selector in JSON, where `"tags": {"host": "web*"}` may stand for `"match": ["host=web*"]`.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct WrittenSelector {
+    topic: String,
+    task: String,
+    alert: String,
+    #[serde(rename = "match")]
+    matchers: Matchers,
+    tags: BTreeMap<String, String>,
+    level: Option<Level>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -39,13 +68,11 @@ pub enum InvalidSelector {
     NoValue(String),
     #[error("{0} is given twice; an alert has only one, so use a pattern with *")]
     Repeated(String),
-    #[error("invalid tag {0:?}: expected NAME=PATTERN")]
-    Tag(String),
-    #[error("invalid tag {0:?}: there is no !=; write NAME=PATTERN, with * and ?")]
-    Negated(String),
+    #[error(transparent)]
+    Matcher(#[from] InvalidMatcher),
     #[error("unknown alert level '{0}': expected OK, INFO, WARNING or CRITICAL")]
     Level(String),
-    #[error("{0} is longer than {MAX_PATTERN} bytes")]
+    #[error("{0} is longer than {MAX_VALUE} bytes")]
     TooLong(&'static str),
 }
 
@@ -61,7 +88,8 @@ pub(crate) struct Subject<'a> {
 
 impl Selector {
     /// The names of its flags, of its query parameters and of its fields in forms.
-    pub const PARAMETERS: [&str; 5] = ["topic", "task", "alert", "tag", "level"];
+    /// `match` has any matchers, and `tag` has one for a tag.
+    pub const PARAMETERS: [&str; 6] = ["match", "topic", "task", "alert", "tag", "level"];
 
     /// Reads the [`Self::PARAMETERS`], and skips all others.
     pub fn parse<'a>(
@@ -75,15 +103,8 @@ impl Selector {
                 "task" => set_once(&mut selector.task, name, value)?,
                 "alert" => set_once(&mut selector.alert, name, value)?,
                 "level" => set_once(&mut level, name, value)?,
-                "tag" => {
-                    let invalid = || InvalidSelector::Tag(value.to_owned());
-                    let (tag, pattern) = value.split_once('=').ok_or_else(invalid)?;
-                    if tag.ends_with('!') {
-                        return Err(InvalidSelector::Negated(value.to_owned()));
-                    }
-                    let part = selector.tags.entry(tag.to_owned()).or_default();
-                    set_once(part, &format!("tag {tag:?}"), pattern)?;
-                }
+                "tag" => selector.matchers.add_tag(value)?,
+                "match" => selector.matchers.add_text(value)?,
                 _ => {}
             }
         }
@@ -95,11 +116,18 @@ impl Selector {
 
     /// The reverse of [`Self::parse`].
     pub fn parameters(&self) -> Vec<(&'static str, String)> {
-        let named = [("topic", &self.topic), ("task", &self.task), ("alert", &self.alert)];
-        let given = named.into_iter().filter(|(_, pattern)| !pattern.is_empty());
-        let tags = self.tags.iter().map(|(name, pattern)| ("tag", format!("{name}={pattern}")));
+        let given = self.patterns().into_iter().filter(|(_, pattern)| !pattern.is_empty());
+        let given = given.map(|(name, pattern)| (name, pattern.to_owned()));
+        let matchers = self.matchers.iter().map(|matcher| {
+            let name = if matches!(matcher.field(), Field::Tag(_)) { "tag" } else { "match" };
+            (name, matcher.to_string())
+        });
         let level = self.level.map(|level| ("level", level.to_string()));
-        given.map(|(name, pattern)| (name, pattern.clone())).chain(tags).chain(level).collect()
+        given.chain(matchers).chain(level).collect()
+    }
+
+    fn patterns(&self) -> [(&'static str, &str); 3] {
+        [("topic", &self.topic), ("task", &self.task), ("alert", &self.alert)]
     }
 
     pub fn is_empty(&self) -> bool {
@@ -111,33 +139,39 @@ impl Selector {
         if self.is_empty() {
             return Err(InvalidSelector::Missing);
         }
-        if let Some((name, _)) = self.tags.iter().find(|(_, pattern)| pattern.is_empty()) {
-            return Err(InvalidSelector::NoValue(format!("tag {name:?}")));
-        }
-        let long = self.parameters().into_iter().find(|(_, value)| value.len() > MAX_PATTERN);
+        let long = self.patterns().into_iter().find(|(_, pattern)| pattern.len() > MAX_VALUE);
         long.map_or(Ok(()), |(name, _)| Err(InvalidSelector::TooLong(name)))
     }
 
-    /// True if it has nothing but wildcards, so that it matches every critical alert of every task.
+    /// False if it matches no alert of this level.
+    pub(crate) fn allows_level(&self, level: Level) -> bool {
+        self.level.is_none_or(|own| own == level) && self.matchers.allow_level(level)
+    }
+
+    /// True if it has nothing but wildcards and exceptions such as `team!=db`, so that it matches
+    /// the critical alerts of any task.
     pub fn matches_all(&self) -> bool {
-        let is_wild = |pattern: &String| {
-            pattern.is_empty()
-                || (pattern.contains('*') && pattern.trim_matches(['*', '?']).is_empty())
-        };
-        [&self.topic, &self.task, &self.alert].into_iter().all(is_wild)
-            && self.tags.iter().all(|(name, pattern)| name == ALERT_NAME && is_wild(pattern))
-            && self.level.is_none_or(|level| level == Level::Critical)
+        self.matches_all_in([])
     }
 
     /// Like [`Self::matches_all`], at a site whose alerts are all in these topics.
     pub fn matches_all_in<'a>(&self, topics: impl IntoIterator<Item = &'a str>) -> bool {
         let mut steps = MAX_STEPS;
+        let (of_topic, others): (Vec<_>, Vec<_>) =
+            self.matchers.iter().partition(|matcher| *matcher.field() == Field::Topic);
+        let is_selected = |topic: &str| {
+            fits(&self.topic, topic, &mut steps)
+                && of_topic.iter().all(|matcher| matcher.test(topic, &mut steps) == Some(true))
+        };
         let mut topics = topics.into_iter().peekable();
-        if topics.peek().is_some() && topics.all(|topic| fits(&self.topic, topic, &mut steps)) {
-            Self { topic: String::new(), ..self.clone() }.matches_all()
-        } else {
-            self.matches_all()
-        }
+        let has_all_topics = (is_wild(&self.topic) && of_topic.iter().all(|topic| topic.is_wide()))
+            || (topics.peek().is_some() && topics.all(is_selected));
+
+        has_all_topics
+            && is_wild(&self.task)
+            && is_wild(&self.alert)
+            && others.into_iter().all(Matcher::is_wide)
+            && self.level.is_none_or(|level| level == Level::Critical)
     }
 
     /// Returns a test for the alerts that it matches. All calls share one limit on their work.
@@ -155,16 +189,27 @@ impl Selector {
             && fits(&self.topic, alert.topic, steps)
             && fits(&self.task, alert.task, steps)
             && fits(&self.alert, alert.id, steps)
-            && self.tags.iter().all(|(name, pattern)| {
-                (alert.tag)(name).is_some_and(|value| fits(pattern, value, steps))
-            })
+            && self.matchers.judge(alert, steps) == Some(true)
+    }
+}
+
+impl TryFrom<WrittenSelector> for Selector {
+    type Error = InvalidMatcher;
+
+    fn try_from(written: WrittenSelector) -> Result<Self, InvalidMatcher> {
+        let WrittenSelector { topic, task, alert, mut matchers, tags, level } = written;
+        matchers.add_patterns(&tags)?;
+        Ok(Self { topic, task, alert, matchers, level })
     }
 }
 
 /// `task=cpu host=web*`
 impl fmt::Display for Selector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let term = |(name, value)| if name == "tag" { value } else { format!("{name}={value}") };
+        let term = |(name, value)| match name {
+            "tag" | "match" => value,
+            _ => format!("{name}={value}"),
+        };
         let terms: Vec<String> = self.parameters().into_iter().map(term).collect();
         f.write_str(&terms.join(" "))
     }
@@ -183,110 +228,11 @@ fn set_once(part: &mut String, name: &str, value: &str) -> Result<(), InvalidSel
 
 /// True if the whole `text` matches the pattern, or the pattern is empty. False if `steps` run out.
 fn fits(pattern: &str, text: &str, steps: &mut usize) -> bool {
-    if pattern.is_empty() {
-        return true;
-    }
-    let mut pattern = pattern.chars();
-    let mut text = text.chars();
-    // The backtracking point: the pattern after the last `*`, and the text that it has not
-    // consumed.
-    let mut star = None;
-    while let Some(left) = steps.checked_sub(1) {
-        *steps = left;
-        let mut next = pattern.clone();
-        let mut rest = text.clone();
-        match (next.next(), rest.next()) {
-            (None, None) => return true,
-            (Some('*'), _) if next.as_str().is_empty() => return true,
-            (Some('*'), _) => {
-                star = Some((next.clone(), text.clone()));
-                pattern = next;
-            }
-            (Some(wanted), Some(c)) if wanted == '?' || wanted == c => {
-                pattern = next;
-                text = rest;
-            }
-            _ => {
-                let Some((after, untaken)) = &mut star else { return false };
-                if untaken.next().is_none() {
-                    return false;
-                }
-                pattern = after.clone();
-                text = untaken.clone();
-            }
-        }
-    }
-    false
+    pattern.is_empty() || wildcards::fits(pattern, text, steps) == Some(true)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn parse(query: &str) -> Result<Selector, InvalidSelector> {
-        Selector::parse(query.split('&').filter_map(|pair| pair.split_once('=')))
-    }
-
-    #[test]
-    fn parameters_are_read_or_refused_with_advice() {
-        for (query, expect) in [
-            ("level=warning&tag=a=b=c&since=1h&task=t", "task=t a=b=c level=WARNING"),
-            ("alert=", "alert has no value; use * to match any value"),
-            ("tag=host=", "tag \"host\" has no value"),
-            ("tag=host", "invalid tag \"host\": expected NAME=PATTERN"),
-            ("tag=host!=a", "invalid tag \"host!=a\": there is no !="),
-            ("task=a&task=b", "task is given twice"),
-            ("tag=host=a&tag=host=b", "tag \"host\" is given twice"),
-            ("level=bad", "unknown alert level 'bad': expected OK,"),
-        ] {
-            let text = parse(query).map_or_else(|error| error.to_string(), |read| read.to_string());
-            assert!(text.starts_with(expect), "{query}: {text}");
-        }
-    }
-
-    #[test]
-    fn wildcards_alone_match_all_alerts() {
-        for (query, expect) in [
-            ("topic=*", true),
-            ("alert=?*&task=**", true),
-            ("tag=alertname=*", true),
-            ("level=critical", true),
-            ("topic=*&level=warning", false),
-            ("topic=*&tag=container=*", false),
-            ("alert=*a*", false),
-            ("alert=??", false),
-        ] {
-            assert_eq!(parse(query).expect(query).matches_all(), expect, "{query}");
-        }
-    }
-
-    #[test]
-    fn the_only_topic_has_all_alerts() {
-        for (query, topics, expect) in [
-            ("topic=alerts", &["alerts"][..], true),
-            ("topic=alerts", &["alerts", "db"], false),
-            ("topic=alerts", &[], false),
-            ("topic=alerts&task=cpu", &["alerts"], false),
-        ] {
-            let selector = parse(query).expect(query);
-            assert_eq!(selector.matches_all_in(topics.iter().copied()), expect, "{query}");
-        }
-    }
-
-    #[test]
-    fn only_stars_and_question_marks_stand_for_something_else() {
-        for (pattern, text, expect) in [
-            ("", "any", true),
-            ("*", "", true),
-            ("?", "", false),
-            ("disk [web1]", "disk [web1]", true),
-            ("D:\\", "D:\\", true),
-            ("/var/*/log", "/var/lib/a/log", true),
-            ("a*b*c", "a1b2bc3c", true),
-            ("a*b*c", "a1b2c3", false),
-            ("*?é", "éé", true),
-        ] {
-            assert_eq!(fits(pattern, text, &mut { MAX_STEPS }), expect, "{pattern} {text}");
-        }
-    }
+/// True if a pattern matches any text that is not very short.
+fn is_wild(pattern: &str) -> bool {
+    pattern.is_empty()
+        || (pattern.contains('*') && pattern.trim_matches(wildcards::WILDCARDS).is_empty())
 }

@@ -1,5 +1,6 @@
 //! Silences: matching alerts are not sent to handlers for a period of time. Topics still show them.
 
+pub(crate) mod edit;
 pub(crate) mod release;
 
 use std::collections::BTreeMap;
@@ -45,6 +46,10 @@ pub enum InvalidSilence {
     Recoveries,
     #[error("the end of a silence must be after its beginning")]
     Times,
+    #[error("the silence has ended: create a new one")]
+    Ended,
+    #[error("the silence would end in the past")]
+    EndInPast,
     #[error("{0} is longer than {MAX_TEXT} bytes")]
     TooLong(&'static str),
     #[error("during: {0}")]
@@ -54,7 +59,8 @@ pub enum InvalidSilence {
 impl Silence {
     pub fn validate(&self) -> Result<(), InvalidSilence> {
         self.selector.validate()?;
-        if self.selector.level == Some(Level::Ok) {
+        let levels = [Level::Info, Level::Warning, Level::Critical];
+        if !levels.into_iter().any(|level| self.selector.allows_level(level)) {
             return Err(InvalidSilence::Recoveries);
         }
         let texts = [("id", &self.id), ("author", &self.author), ("comment", &self.comment)];
@@ -188,6 +194,8 @@ mod tests {
             (r#""tags": {"bay": "a", "dc": "n*", "alertname": "al"}"#, true),
             (r#""tags": {"bay": "[ab]"}"#, false),
             (r#""tags": {"bay": "a", "host": "*"}"#, false),
+            (r#""match": ["bay=~[ab]", "host!=a", "level=CRITICAL"]"#, true),
+            (r#""match": ["bay=a"], "tags": {"dc": "south"}"#, false),
         ] {
             let mut silences = Silences::default();
             let silence = silence(json);
@@ -244,10 +252,7 @@ mod tests {
         for (json, expect) in [
             (r#""comment": "c""#.to_owned(), InvalidSelector::Missing.into()),
             (r#""level": "OK""#.to_owned(), InvalidSilence::Recoveries),
-            (
-                r#""tags": {"host": ""}"#.to_owned(),
-                InvalidSelector::NoValue("tag \"host\"".to_owned()).into(),
-            ),
+            (r#""match": ["level!~INFO|WARNING|CRITICAL"]"#.to_owned(), InvalidSilence::Recoveries),
             (format!(r#""topic": "t", "comment": "{long}""#), InvalidSilence::TooLong("comment")),
         ] {
             assert_eq!(silence(&json).validate(), Err(expect), "{json}");

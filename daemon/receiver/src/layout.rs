@@ -9,7 +9,7 @@ use alert::{
 };
 use model::{Duration, Tags, Time};
 
-use crate::{Context, fit};
+use crate::{Context, fit, silence_link};
 
 /// The number of alerts that a message of a group lists below its title.
 const LISTED: usize = 5;
@@ -229,12 +229,6 @@ fn utc(time: Time) -> String {
     time.to_timestamp().strftime("%a %-d %b %H:%M UTC").to_string()
 }
 
-/// The link that creates a silence has the `group-by` tags, and at most this many other tags that
-/// the alerts share.
-const MAX_LINKED_TAGS: usize = 5;
-/// A shared tag that is longer than this, in bytes, is left out of that link.
-const MAX_LINKED_TAG: usize = 64;
-
 /// Makes the addresses of the status page.
 pub(crate) struct Page<'a> {
     base: &'a str,
@@ -255,31 +249,25 @@ impl<'a> Page<'a> {
         self.url("alert", &[("topic", self.topic), ("id", id)])
     }
 
+    fn silence(&self, body: &Body, group: &AlertGroup) -> Option<String> {
+        let alerts = silence_link::parameters(body, group);
+        let mut query = vec![("topic", self.topic)];
+        query.extend(alerts.iter().map(|(name, value)| (*name, value.as_str())));
+        self.url("new-silence", &query)
+    }
+
     fn actions(&self, body: &Body, group: &AlertGroup) -> Vec<Link> {
         let tags: Vec<String> = group.key.iter().flat_map(given_tags).collect();
         let mut selection = vec![("topic", self.topic)];
         selection.extend(tags.iter().map(|tag| ("tag", tag.as_str())));
         let is_on = body.level != Level::Ok;
-        let shared = given_tags(&body.data.tags)
-            .filter(|tag| tag.len() <= MAX_LINKED_TAG && !tags.contains(tag));
-        let shared: Vec<String> = shared.take(MAX_LINKED_TAGS).collect();
-        let open = match group.key {
-            Some(_) => {
-                let open = if is_on {
-                    ("Open or acknowledge", self.url("alerts", &[("alert", &body.id)]))
-                } else {
-                    ("Show all", self.url("alerts", &selection))
-                };
-                // The `group-by` tags alone would also silence the alerts of other handlers.
-                selection.extend(shared.iter().map(|tag| ("tag", tag.as_str())));
-                open
-            }
-            None => {
-                selection.push(("alert", &body.id));
-                (if is_on { "Open or acknowledge" } else { "Open" }, self.alert(&body.id))
-            }
+        let open = match (&group.key, is_on) {
+            (Some(_), true) => ("Open or acknowledge", self.url("alerts", &[("alert", &body.id)])),
+            (Some(_), false) => ("Show all", self.url("alerts", &selection)),
+            (None, true) => ("Open or acknowledge", self.alert(&body.id)),
+            (None, false) => ("Open", self.alert(&body.id)),
         };
-        let silence = ("Silence", self.url("new-silence", &selection).filter(|_| is_on));
+        let silence = ("Silence", if is_on { self.silence(body, group) } else { None });
         let annotated = body.data.annotations.links().map(|(title, url)| (title, Some(url)));
         let all =
             [open].into_iter().chain(annotated).chain([silence]).filter(|(_, url)| url.is_some());
@@ -328,21 +316,6 @@ mod tests {
     }
 
     #[test]
-    fn the_silence_for_a_group_has_the_tags_that_its_alerts_share() {
-        let page = Page { base: "http://k", topic: "t" };
-        let group = AlertGroup { key: Some(Tags::empty()), ..AlertGroup::default() };
-        let urls: Vec<_> =
-            page.actions(&sample::body(), &group).into_iter().filter_map(|link| link.url).collect();
-        assert_eq!(
-            urls,
-            [
-                "http://k/ui/alerts?alert=kiln%3Abay%3Da",
-                "http://k/ui/new-silence?topic=t&tag=bay%3Da"
-            ]
-        );
-    }
-
-    #[test]
     fn each_receiver_gets_the_first_alerts_and_links_in_its_own_markup() {
         let link = "https://k.example.com/ui/alert?topic=t";
         let markdown = format!(r"[\\<b\\> a\\_b]({link}&id=ping%2F5)");
@@ -379,7 +352,7 @@ mod tests {
         let body: serde_json::Value =
             serde_json::from_str(request.lines().last().expect("a body")).expect("JSON");
         let text = body["embeds"][0]["description"].as_str().expect("a text");
-        assert!(text.chars().count() <= 4096 && text.ends_with("tag=bay%3Da)"), "{text}");
+        assert!(text.chars().count() <= 4096 && text.contains("[Silence]("), "{text}");
         assert!(text.contains("and 295 more"), "{text}");
     }
 

@@ -18,6 +18,7 @@ mod parameter;
 mod request;
 mod sections;
 mod service_test;
+mod silence_link;
 mod truncate;
 
 #[cfg(test)]

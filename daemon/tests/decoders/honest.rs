@@ -37,6 +37,9 @@ pub(crate) fn of(name: &str) -> Vec<Vec<u8>> {
             br#"{"id":"h","kind":"log","match":"level() == CRITICAL","options":{"path":"/x"}}"#
                 .to_vec(),
         ],
+        "matchers" => {
+            vec![br#"full team!=db host=~db[0-9]+ {path="/a b"} level=CRITICAL"#.to_vec()]
+        }
         _ => unreachable!("{name} has no honest input: add it"),
     }
 }

@@ -39,6 +39,7 @@ async fn the_list_shows_the_state_of_each_selected_alert() {
     for (query, expected) in [
         ("", "a acknowledged, b silenced, c firing, e pending"),
         ("tag=team=db&level=critical", "a acknowledged, e pending"),
+        ("tag=team=~d.&match=level=critical", "a acknowledged, e pending"),
         ("tag=alertname=slow&topic=alerts", "e pending"),
         ("task=p*&alert=c", "c firing"),
         ("state=firing", "c firing"),

@@ -66,6 +66,38 @@ async fn a_silenced_alert_is_shown_and_sent_once_when_the_silence_ends() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_edit_on_any_member_releases_only_the_firing_alerts_that_it_leaves_out() {
+    let members = cluster(2).await;
+    let file = members[0].path("alerts");
+    members[0].define_log_handler("hosts", "file", &file).await;
+    define_on_all(&members, "hosts", BY_HOST).await;
+    let is_shared = async || {
+        until("both have the same silences", async || {
+            same(&members[0].get("/silences").await, &members[1].get("/silences").await)
+        })
+        .await;
+    };
+    let silence = json!({"match": ["host=~[abc]"], "end": "2100-01-01T00:00:00Z"});
+    let made = members[0].send("POST", "/silences", &silence).await.json();
+    let path = format!("/silences/{}", made["id"].as_str().expect("an id"));
+    is_shared().await;
+    write(&members, "m,host=a v=10 1\nm,host=b v=10 1\nm,host=c v=10 1\nm,host=c v=1 2").await;
+    for member in &members {
+        member.shows("/kapacitor/v1/alerts/topics/hosts/events/c", "OK").await;
+    }
+
+    let end = "2101-01-01T00:00:00Z";
+    let extended = members[1].send("PATCH", &path, &json!({"end": end})).await.json();
+    assert_eq!((&extended["id"], &extended["end"]), (&made["id"], &json!(end)));
+    is_shared().await;
+    let edited = members[0].send("PATCH", &path, &json!({"match": ["host=a"]})).await.json();
+    assert_eq!((&edited["alerts"], &edited["end"]), (&json!(1), &json!(end)));
+    is_shared().await;
+    sent(&file, &[("b", "CRITICAL")]).await;
+    assert!(members[1].ask("PATCH", &path, "{}").await.error().contains("has ended"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_silence_outlasts_a_restart_and_so_does_what_it_holds_back() {
     let mut member = Daemon::start().await;
     let file = member.path("alerts");
@@ -94,6 +126,7 @@ async fn a_silence_that_is_not_valid_is_refused() {
         ),
         (json!({"topic": "t"}), "the end of a silence must be after its begin"),
         (json!({"topic": "t", "end": "tomorrow"}), "invalid request"),
+        (json!({"match": ["host=~a("]}), "invalid matcher `host=~a(` at column 8"),
         (json!({"host": "a"}), "unknown field `host`"),
     ] {
         let answer = member.ask("POST", "/silences", &silence.to_string()).await;

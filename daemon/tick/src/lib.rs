@@ -35,6 +35,6 @@ pub use diagnostic::Diagnostic;
 pub use evaluate::{Inputs, evaluate};
 pub use format::{format, format_file};
 pub use parser::{parse, parse_lambda, parse_lambda_within};
-pub use pattern::Pattern;
+pub use pattern::{Pattern, regex_in_rust};
 pub use script_facts::{TaskType, unknown_var};
 pub use value::{NodeRef, Value, Var, VarType};

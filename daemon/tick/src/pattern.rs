@@ -38,7 +38,7 @@ impl Pattern {
             return Err("error parsing regexp: expression too large".to_owned());
         }
         let fail = |what: &str| format!("error parsing regexp: {what}: `{source}`");
-        let rust = in_rust(source);
+        let rust = regex_in_rust(source);
         let parsed = syntax::parse(&rust).map_err(|error| {
             let text = error.to_string();
             let what = text.lines().last().unwrap_or_default().trim_start_matches("error: ");
@@ -102,7 +102,7 @@ impl Pattern {
 }
 
 /// Translates a Go regex for Rust's engine: `\d \s \w \b` are ASCII in Go, and `\<` is a character.
-fn in_rust(source: &str) -> String {
+pub fn regex_in_rust(source: &str) -> String {
     let mut out = String::with_capacity(source.len());
     let mut chars = source.chars();
     while let Some(c) = chars.next() {

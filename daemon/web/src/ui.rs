@@ -7,6 +7,7 @@
 // Views
 mod alert_view;
 mod alerts_view;
+mod edit_silence_view;
 mod handlers_view;
 mod members_view;
 mod new_silence_view;
@@ -24,6 +25,7 @@ mod form;
 mod groups;
 mod layout;
 mod level_strip;
+mod linked_alerts;
 mod plot;
 mod routes;
 mod rows;

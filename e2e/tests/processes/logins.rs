@@ -137,7 +137,7 @@ fn silences_without_a_login_leave_room_for_tasks() {
         json!({"tags": tags, "end": "2200-01-01T00:00:00Z"}).to_string()
     };
     let add = |login: &str, tags| ask(member.http(), login, "POST /v1/silences", &silence(tags));
-    assert!(add("", 900).text().contains("use fewer tags"));
+    assert!(add("", 20).text().contains("use fewer matchers"));
     let refused = (0..400).map(|_| add("", 8)).find(|answer| answer.status != 200);
     assert!(refused.expect("there is a limit").text().contains("too many silences"));
     assert_eq!(add(&define(&member), 1).status, 200);

@@ -88,6 +88,7 @@ fn each_example_gets_the_response_that_is_described() {
     let backup = call(&member, "backUp", b"");
     let invitation = call(&other, "invite", b"");
     for (step, input) in [
+        ("editSilence", text(&silence["id"]).as_bytes()),
         ("endSilence", text(&silence["id"]).as_bytes()),
         ("addMember", &invitation.body),
         ("getCluster:warm", b""),

@@ -17,9 +17,9 @@ fn has_the_definitions(member: &Member) {
         let seen = json!([
             member.json("/tasks/cpu")?["executing"],
             member.handlers("cpu")?,
-            member.json("/silences")?["silences"][0]["tags"],
+            member.json("/silences")?["silences"][0]["match"],
         ]);
-        if seen == json!([true, ["pager"], {"host": "quiet"}]) {
+        if seen == json!([true, ["pager"], ["host=quiet"]]) {
             Ok(())
         } else {
             Err(seen.to_string())

@@ -1,6 +1,6 @@
 id: db-chat
 topic: alerts
 kind: slack
-match: '"team" == ''db'''
+match: [team=db]
 options: {channel: '#db'}
 notify: {group-by: [alertname], repeat: 4h}

@@ -1,6 +1,6 @@
 id: db-lead
 topic: alerts
 kind: smtp
-match: '"team" == ''db'' AND level() == CRITICAL'
+match: [team=db, level=CRITICAL]
 options: {to: [lead@example.com]}
 notify: {group-by: [alertname], after: 15m}

@@ -1,7 +1,7 @@
 id: db-night
 topic: alerts
 kind: pagerduty2
-match: '"team" == ''db'' AND level() == CRITICAL'
+match: [team=db, level=CRITICAL]
 notify:
   group-by: [alertname]
   during:

@@ -1,6 +1,6 @@
 id: web-chat
 topic: alerts
 kind: slack
-match: '"team" == ''web'''
+match: [team=web]
 options: {channel: '#web'}
 notify: {group-by: [alertname], repeat: 4h}

@@ -21,7 +21,7 @@ tests:
   points:
   - system,host=web1,team=web load1=1 every 10s for 10m
   silences:
-  - {tags: {team: web}, for: 1h}
+  - {match: [team=web], for: 1h}
   alerts:
   - {alert: CRITICAL at 1h, to: 'slack:#web'}
 - name: a host without a team goes to the fallback

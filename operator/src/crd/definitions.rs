@@ -120,10 +120,16 @@ pub struct KapacitorHandlerSpec {
     #[schemars(schema_with = "any_object")]
     pub options: Value,
 
-    /// A lambda expression that selects alerts, such as `level() >= WARNING`. Empty selects all.
-    #[serde(default, rename = "match", skip_serializing_if = "String::is_empty")]
-    #[schemars(length(max = 4096))]
-    pub matching: String,
+    /// Selects alerts: a list of matchers such as `[team=db, level=CRITICAL]`, or a lambda
+    /// expression. Empty selects all.
+    #[serde(
+        default,
+        rename = "match",
+        deserialize_with = "bounded_json::value",
+        skip_serializing_if = "Value::is_null"
+    )]
+    #[schemars(schema_with = "list_or_string")]
+    pub matching: Value,
 
     /// Makes the handler group, remind and escalate, and send the end of each alert that it has
     /// sent. The options are group-by, wait, interval, repeat, after, during, except, fallback and
@@ -181,4 +187,10 @@ fn autogen() -> String {
 /// a limit.
 fn any_object(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"type": "object", "x-kubernetes-preserve-unknown-fields": true, "x-kubernetes-map-type": "atomic"})
+}
+
+/// A structural schema cannot have two types, so this one has none, and the operator checks the
+/// type. Without a type it cannot be atomic like [`any_object`], so it refuses maps with entries.
+fn list_or_string(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({"x-kubernetes-preserve-unknown-fields": true, "maxLength": 4096, "maxItems": 32, "maxProperties": 0})
 }

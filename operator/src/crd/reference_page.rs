@@ -107,13 +107,17 @@ fn type_name(schema: &Value, known: Option<&str>) -> String {
         (_, Some(known)) => known.to_owned(),
         _ if values.is_object() => format!("map of {}", type_name(values, None)),
         (Some(name), _) => name.to_owned(),
+        (None, _) if schema["maxItems"].is_number() => "list of string, or string".to_owned(),
         (None, _) => "integer or string".to_owned(),
     }
 }
 
 fn with_limits(type_name: String, schema: &Value) -> String {
     let limits = LIMITS.iter().filter_map(|(keyword, before, after)| {
-        Some(format!("{before} {}{after}", schema[keyword].as_f64()?))
+        // `maxProperties: 0` only rules out maps in a field without a type.
+        let is_for_type = *keyword != "maxProperties" || schema["type"].is_string();
+        let limit = schema[keyword].as_f64()?;
+        is_for_type.then(|| format!("{before} {limit}{after}"))
     });
     std::iter::once(type_name).chain(limits).collect::<Vec<_>>().join(", ")
 }

@@ -192,7 +192,9 @@ fn check_handler(handler: &KapacitorHandlerSpec) -> Result<Needs, String> {
         Err(error @ HandlerError::Kind(KindError::Unknown(_))) => {
             return Err(format!("spec.kind: {error}"));
         }
-        Err(error @ HandlerError::Match(_)) => return Err(format!("spec.match: {error}")),
+        Err(error @ (HandlerError::Match(_) | HandlerError::Matcher(_))) => {
+            return Err(format!("spec.match: {error}"));
+        }
         // Its text begins with the name of its field.
         Err(error @ HandlerError::Policy(_)) => return Err(format!("spec.{error}")),
         Err(error) => return Err(format!("spec.options: {error}")),
@@ -221,13 +223,15 @@ pub(super) fn handler_spec(
         Value::Object(block) => Some(block.clone()),
         _ => return Err(format!("spec.notify is too deep, or has over {MAX_VALUES} values")),
     };
+    let matching =
+        Option::deserialize(&handler.matching).map_err(|error| format!("spec.{error}"))?;
     Ok(HandlerSpec {
         notify,
         id: id.to_owned(),
         topic: handler.topic.clone(),
         kind: handler.kind.clone(),
         options,
-        matching: handler.matching.clone(),
+        matching: matching.unwrap_or_default(),
         ..HandlerSpec::default()
     })
 }

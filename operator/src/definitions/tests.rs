@@ -95,6 +95,9 @@ fn mistakes_name_their_field_and_position() {
         ("Handler", "{topic: a, kind: publish, options: {topics: [b]}, notify: {}}".to_owned()),
         ("Handler", "{topic: a, kind: slak}".to_owned()),
         ("Handler", "{topic: a, kind: slack, match: 'level() >'}".to_owned()),
+        ("Handler", "{topic: a, kind: slack, match: [team=db, level=CRITICAL]}".to_owned()),
+        ("Handler", "{topic: a, kind: slack, match: [team=db, team]}".to_owned()),
+        ("Handler", "{topic: a, kind: slack, match: [5]}".to_owned()),
         ("Handler", format!("{{topic: a, kind: slack, options: {{uri: {secret}}}}}")),
         ("Handler", format!("{{topic: a, kind: log, options: {{path: {secret}}}}}")),
         (
@@ -115,6 +118,9 @@ fn mistakes_name_their_field_and_position() {
         spec.notify: publish and aggregate send nothing; put it on the handlers of the topic that they lead to
         spec.kind: unsupported action kind "slak"
         spec.match: invalid match expression: parser: unexpected EOF line 1 char 10 in "level() >". expected: "number","string","duration","identifier","TRUE","FALSE","==","(","-","!"
+        valid
+        spec.match: invalid matcher `team` at column 5: expected one of =, !=, =~ and !~
+        spec.match must be a list such as [team=db, level=CRITICAL], or a lambda
         spec.options: failed to decode options into *slack.HandlerConfig: unknown option "uri" (known: workspace, channel, username, icon-emoji, url, token)
         valid
         spec.options.url: invalid secretKeyRef: expected {name: NAME, key: KEY}

@@ -6,7 +6,7 @@ use client::explain::{Cause, Explanation, SeriesExplanation, Step, Verdict};
 use engine::{AlertPath, tags_agree};
 use futures::future::try_join_all;
 use model::{Duration, Time};
-use notify::{AlertRecord, DeliveryRecord, DeliveryState, HistoryQuery, Selector};
+use notify::{AlertRecord, DeliveryRecord, DeliveryState, Field, HistoryQuery, Matcher, Selector};
 use rules::inspect::series_state::SeriesState;
 use runtime::definition::TaskKind;
 use tokio::sync::Semaphore;
@@ -142,7 +142,8 @@ async fn last_change(
         selector.alert = active.alert.id.to_string();
     } else {
         let tags = story.group.iter().filter(|(_, value)| !value.is_empty());
-        selector.tags = tags.map(|(name, value)| (name.to_string(), value.to_string())).collect();
+        let exact = tags.map(|(name, value)| Matcher::exact(Field::Tag(name.to_string()), value));
+        selector.matchers.extend(exact);
     }
     let since = at.minus(HISTORY);
     let until = at.plus(CLOCK_MARGIN);

@@ -243,7 +243,7 @@ fn outcome(route: &Route, record: Option<&DeliveryRecord>, is_on: bool) -> (Opti
     let is_fallback = handler.policy().is_some_and(|policy| policy.is_fallback);
     let waiting = |result: String| (Some(Cause::Waiting), result);
     match (waits, record.map(|record| record.state)) {
-        _ if !is_matched => (None, format!("does not match: {}", handler.spec().matching.trim())),
+        _ if !is_matched => (None, format!("does not match: {}", handler.spec().matching)),
         _ if handler.spec().kind == "publish" => (None, format!("passes it on to topic {targets}")),
         (Some(reason), _) => {
             let cause = match reason {

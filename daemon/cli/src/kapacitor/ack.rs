@@ -5,12 +5,12 @@ use notify::{Acknowledgement, Selector};
 use crate::command::{Call, Command, CommandResult, FORMAT};
 use crate::dates::rfc822;
 use crate::flags::Flag;
-use crate::selector::{ALERT, LEVEL, TAG, TASK, TOPIC, change_alerts};
+use crate::selector::{ALERT, LEVEL, MATCHERS_OR_IDS, TAG, TASK, TOPIC, change_alerts};
 use crate::table::left;
 
 pub(crate) const COMMAND: Command = Command {
     name: "ack",
-    arguments: "[alert ID or pattern]...",
+    arguments: MATCHERS_OR_IDS,
     about: "Acknowledges alerts, which stops reminders and escalation.\n\
             That lasts until they end or get worse.\n\
             The ID of a group's message stands for its alerts. Without a selection, it lists the acknowledged alerts.",

@@ -8,15 +8,18 @@ use jiff::tz::TimeZone;
 use crate::command::{Call, Command, CommandResult, FORMAT, Failure};
 use crate::dates::reformat;
 use crate::flags::Flag;
-use crate::selector::{ALERT, LEVEL, TAG, TASK, TOPIC, change_and_report, report_lines};
+use crate::selector::{
+    ALERT, LEVEL, MATCHERS_OR_IDS, TAG, TASK, TOPIC, change_and_report, report_lines,
+};
 use crate::table::{self, left};
 
 pub(crate) const LIST: Command = Command {
     name: "list alerts",
-    arguments: "[alert ID or pattern]...",
+    arguments: MATCHERS_OR_IDS,
     about: "Lists the current alerts.\n\
             They are firing, acknowledged, silenced, pending or inhibited.\n\
-            An alert must match all given options. In patterns, * matches any text and ? any character.",
+            An alert must pass all matchers and options: kapacitor list alerts team=db 'host!~db[0-9]+'\n\
+            In patterns, * matches any text and ? any character.",
     flags: &[
         TOPIC,
         TASK,
@@ -35,7 +38,7 @@ pub(crate) const LIST: Command = Command {
 
 pub(crate) const DELETE: Command = Command {
     name: "delete alerts",
-    arguments: "[alert ID or pattern]...",
+    arguments: MATCHERS_OR_IDS,
     about: "Ends alerts that will not recover by themselves, and those that they inhibit.\n\
             Handlers get a recovery, and a deadman forgets its host: kapacitor delete alerts -tag host=web7",
     flags: &[TOPIC, TASK, ALERT, TAG, LEVEL],

@@ -170,15 +170,20 @@ impl Checker {
         let spec = Arc::new(handler_file::parse(&source.text)?);
         self.define(source, root, HANDLERS, format!("{}/{}", spec.topic, spec.id))?;
         let handler = Handler::compile(spec.clone()).map_err(|error| {
-            let key = match error {
+            let key = match &error {
                 HandlerError::Kind(KindError::Unknown(_)) => "kind",
                 HandlerError::Kind(_) | HandlerError::Cycle { .. } | HandlerError::OpenSecret => {
                     "options"
                 }
-                HandlerError::Match(_) => "match",
+                HandlerError::Match(_) | HandlerError::Matcher(_) => "match",
                 HandlerError::Policy(_) => "notify",
             };
-            InvalidDefinition::key(key, folder::hide_options(&spec, error.to_string()))
+            let message = folder::hide_options(&spec, error.to_string());
+            let mut invalid = InvalidDefinition::key(key, message);
+            if let HandlerError::Matcher(matcher) = &error {
+                invalid.place = error_position::of_matcher(&source.text, matcher);
+            }
+            invalid
         })?;
         self.notes.extend(handler.advice().map(|advice| format!("{}: {advice}", source.name)));
         Ok(())

@@ -7,10 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
 
-use alert::REDACTED;
+use alert::{HandlerMatch, REDACTED};
 use client::task::{Task, Template, Var};
 use client::{Client, HandlerSpec};
 use model::Duration;
+use notify::{Matcher, Matchers};
 use serde_json::{Map, Value as Json, json};
 
 use crate::command::{Call, Command, CommandResult, Failure, Output};
@@ -142,7 +143,12 @@ impl Export {
             spec["options"] = options.into();
         }
         if !matching.is_empty() {
-            spec["match"] = self.rename_tasks(&name, &matching).into();
+            spec["match"] = match &matching {
+                HandlerMatch::Matchers(texts) => {
+                    texts.iter().map(|text| self.rename_task_in_matcher(&name, text)).collect()
+                }
+                HandlerMatch::Lambda(lambda) => self.rename_tasks(&name, lambda).into(),
+            };
         }
         if let Some(notify) = notify {
             spec["notify"] = notify.into();
@@ -150,7 +156,27 @@ impl Export {
         self.print("KapacitorHandler", &name, spec);
     }
 
-    /// Gives the tasks in the `match` of a handler their new names.
+    /// Gives the task in `alertname=CPU` its new name. Other matchers of tasks get a note.
+    fn rename_task_in_matcher(&mut self, handler: &str, text: &str) -> String {
+        let Ok(matchers) = Matchers::parse([text]) else { return text.to_owned() };
+        let is_affected = |matcher: &Matcher| {
+            let mut renamed = self.renamed_tasks.iter();
+            matcher.is_about_task()
+                && renamed.any(|(old, new)| matcher.accepts(old) != matcher.accepts(new))
+        };
+        if !matchers.iter().any(is_affected) {
+            return text.to_owned();
+        }
+        if let Some((field, old)) = text.split_once('=')
+            && let Some(new) = self.renamed_tasks.get(old)
+        {
+            return format!("{field}={new}");
+        }
+        self.notes.push(format!("check the match of {handler}: tasks have new names"));
+        text.to_owned()
+    }
+
+    /// Gives the tasks in the lambda of a handler their new names.
     fn rename_tasks(&mut self, handler: &str, matching: &str) -> String {
         let mut parts: Vec<&str> = matching.split('\'').collect();
         let mut comparisons = 0;
@@ -272,7 +298,8 @@ mod tests {
                 r#"{"topics":[{"id":"cpu","level":"OK"},{"id":"main:cpu:alert2","level":"OK"}]}"#
             }
             "alerts/topics/cpu/handlers" => {
-                r#"{"handlers":[{"id":"chat","kind":"slack","options":{"url":"[REDACTED]","channel":"on"},"match":"taskName() == 'CPU' AND name() != 'CPU'"}]}"#
+                r#"{"handlers":[{"id":"chat","kind":"slack","options":{"url":"[REDACTED]","channel":"on"},"match":"taskName() == 'CPU' AND name() != 'CPU'"},
+                    {"id":"db","kind":"slack","match":["alertname=CPU","team=CPU","task=~C.*"]}]}"#
             }
             _ => return (404, "", String::new()),
         };
@@ -334,9 +361,22 @@ mod tests {
                     name: cpu-chat
                     key: url
               match: taskName() == 'cpu-2' AND name() != 'CPU'
+            ---
+            apiVersion: kapacitor.dev/v1alpha1
+            kind: KapacitorHandler
+            metadata:
+              name: cpu-db
+            spec:
+              topic: cpu
+              kind: slack
+              match:
+              - alertname=cpu-2
+              - team=CPU
+              - task=~C.*
             Note: High_Load becomes KapacitorTemplate high-load
             Note: CPU becomes KapacitorTask cpu-2
             Note: create a Secret cpu-chat with the key url
+            Note: check the match of cpu-db: tasks have new names
         "#]]
         .assert_eq(&format!("{}{}", outcome.out, outcome.err));
     }

@@ -14,7 +14,7 @@ use crate::table::{self, left};
 
 pub(crate) const COMMAND: Command = Command {
     name: "history",
-    arguments: "",
+    arguments: "[matcher]...",
     about: "Shows recent alerts, and where each was sent or why it was not.\n\
             A TIME is an age such as 2h, or a time such as 2026-01-31T03:00:00Z. In patterns, * matches any text.",
     flags: &[
@@ -36,7 +36,7 @@ const MESSAGE_CHARS: usize = 60;
 async fn run(call: Call) -> CommandResult {
     let given = |name| Some((name, call.line.flag(name)?));
     let range: Vec<_> = ["since", "until"].into_iter().filter_map(given).collect();
-    let history = call.client()?.history(&call.selector()?, &range).await?;
+    let history = call.client()?.history(&call.selector(&call.arguments())?, &range).await?;
     let output = call.show(&history, || render(&history, &call.environment.zone));
     Ok(if call.is_json() { output } else { Output { note: warnings(&history), ..output } })
 }

@@ -468,7 +468,10 @@ fn failures_have_the_originals_texts_and_codes() {
         ),
         (2, "delete alerts", "select alerts by topic, task, alert, tag or level"),
         (2, "ack -undo", "select alerts by topic, task, alert, tag or level"),
-        (2, "ack -tag team=", "tag \"team\" has no value"),
+        (2, "ack -tag team=", "invalid matcher `team=` at column 6: expected a value"),
+        (2, "list alerts host=~db[", "invalid matcher `host=~db[` at column 9: unclosed"),
+        (2, "silence add web1", "invalid matcher `web1` at column 5: expected one of =,"),
+        (2, "silence edit 4ff3", "Must provide matchers or options that change the silence"),
         (2, "list alerts -state on", "unknown state \"on\": expected one of firing,"),
         (
             2,

@@ -89,9 +89,14 @@ fn describe(
         (_, _, None) => Some(("delete", None)),
         (SpecKey::Silence { .. }, _, Some(after)) => {
             let silence = serde_json::from_str::<Silence>(after).ok();
+            let verb = match (before, &silence) {
+                (None, _) => "create",
+                (Some(_), Some(silence)) if silence.end > super::clock::now() => "change",
+                (Some(_), _) => "end",
+            };
             let scope =
                 silence.map(|silence| format!("{} until {}", silence.selector, silence.end));
-            Some((if before.is_none() { "create" } else { "end" }, scope))
+            Some((verb, scope))
         }
         (_, None, Some(_)) => Some(("create", None)),
         (_, Some(before), Some(after)) => describe_edit(before, after),

@@ -78,7 +78,7 @@ fn an_event_that_no_handler_gets_is_recorded_with_the_reason() {
     let Command::PutHandler { spec, create, file } = put_handler("cpu", "h", "post") else {
         panic!("a handler")
     };
-    let matching = "level() == INFO".to_owned();
+    let matching = alert::HandlerMatch::Matchers(vec!["level=INFO".to_owned()]);
     let spec = Arc::new(alert::HandlerSpec { matching, ..(*spec).clone() });
     world.command(0, Command::PutHandler { spec, create, file }).expect("put");
     world.raise(&[0], "cpu", "a", 2);

@@ -39,6 +39,7 @@ paths:
       summary: List the alerts that are on or pending
       x-permission: read
       parameters:
+        - {$ref: '#/components/parameters/matchers'}
         - {$ref: '#/components/parameters/topicPattern'}
         - {$ref: '#/components/parameters/taskPattern'}
         - {$ref: '#/components/parameters/alertPattern'}
@@ -60,6 +61,7 @@ paths:
       description: It needs at least one parameter. Tasks also forget the groups that it names, even if no alert has fired.
       x-permission: api
       parameters:
+        - {$ref: '#/components/parameters/matchers'}
         - {$ref: '#/components/parameters/topicPattern'}
         - {$ref: '#/components/parameters/taskPattern'}
         - {$ref: '#/components/parameters/alertPattern'}
@@ -78,6 +80,7 @@ paths:
       summary: List past alerts and their deliveries
       x-permission: read
       parameters:
+        - {$ref: '#/components/parameters/matchers'}
         - {$ref: '#/components/parameters/topicPattern'}
         - {$ref: '#/components/parameters/taskPattern'}
         - {$ref: '#/components/parameters/alertPattern'}
@@ -153,7 +156,7 @@ paths:
         content:
           application/json:
             schema: {$ref: '#/components/schemas/NewSilence'}
-            example: {tags: {host: db*}, end: '2100-01-01T00:00:00Z', comment: maintenance}
+            example: {match: ['host=~db[0-9]+'], end: '2100-01-01T00:00:00Z', comment: maintenance}
       responses:
         '200':
           description: OK
@@ -162,6 +165,23 @@ paths:
 
   /kapacitor/v1/silences/{silence}:
     parameters: [{$ref: '#/components/parameters/silence'}]
+    patch:
+      operationId: editSilence
+      tags: [silences]
+      summary: Extend or edit a silence that has not ended
+      description: If it has begun, a change of its alerts, begin or during ends it. The response then is a new silence.
+      x-permission: silence
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/SilenceEdit'}
+            example: {end: '2100-01-02T00:00:00Z'}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Silence'}}}
+        default: {$ref: '#/components/responses/Error'}
     delete:
       operationId: endSilence
       tags: [silences]
@@ -204,6 +224,7 @@ paths:
       summary: Withdraw the acknowledgements of matching alerts
       x-permission: silence
       parameters:
+        - {$ref: '#/components/parameters/matchers'}
         - {$ref: '#/components/parameters/topicPattern'}
         - {$ref: '#/components/parameters/taskPattern'}
         - {$ref: '#/components/parameters/alertPattern'}
@@ -598,7 +619,7 @@ paths:
         content:
           application/json:
             schema: {type: array, items: {$ref: '#/components/schemas/PatchOperation'}}
-            example: [{op: replace, path: /match, value: level() == CRITICAL}]
+            example: [{op: replace, path: /match, value: [level=CRITICAL]}]
       responses:
         '200':
           description: OK
@@ -1519,6 +1540,12 @@ components:
       description: 100 by default, and -1 for all.
       schema: {type: integer, format: int64}
       example: 100
+    matchers:
+      name: match
+      in: query
+      description: Matchers such as team=db, team!=db, host=~db[0-9]+ and level=CRITICAL. An alert must pass all.
+      schema: {type: array, items: {type: string}}
+      example: [host=~db.*]
     topicPattern:
       name: topic
       in: query
@@ -1540,7 +1567,7 @@ components:
     tagPattern:
       name: tag
       in: query
-      description: Each is NAME=PATTERN.
+      description: Each is one matcher for a tag. Its value is the whole rest of the text.
       schema: {type: array, items: {type: string}}
       example: [host=db*]
     level: {name: level, in: query, schema: {$ref: '#/components/schemas/Level'}, example: CRITICAL}
@@ -1946,11 +1973,17 @@ components:
         attempts: {type: integer, format: int64}
         reason: {type: string}
 
+    Matchers:
+      type: array
+      items: {type: string}
+      description: Such as team=db, team!=db, host=~db[0-9]+ and level=CRITICAL. An alert must pass all.
+
     NewSilence:
       type: object
-      description: It needs at least one of topic, task, alert, tags and level. Texts are patterns with * and ?.
+      description: It needs at least one of match, topic, task, alert, tags and level. All but match and level have patterns with * and ?.
       required: [end]
       properties:
+        match: {$ref: '#/components/schemas/Matchers'}
         topic: {type: string}
         task: {type: string}
         alert: {type: string}
@@ -1965,15 +1998,31 @@ components:
         author: {type: string, description: Counts only without a login.}
         comment: {type: string}
 
+    SilenceEdit:
+      type: object
+      description: What is left out stays. Any of match, topic, task, alert, tags and level replaces all six.
+      properties:
+        match: {$ref: '#/components/schemas/Matchers'}
+        topic: {type: string}
+        task: {type: string}
+        alert: {type: string}
+        tags: {type: object, additionalProperties: {type: string}}
+        level: {$ref: '#/components/schemas/Level'}
+        begin: {type: string, format: date-time}
+        end: {type: string, format: date-time}
+        during: {type: array, items: {type: string}}
+        author: {type: string, description: Counts only without a login.}
+        comment: {type: string}
+
     Silence:
       type: object
       required: [id, begin, end, author, comment]
       properties:
         id: {type: string}
+        match: {$ref: '#/components/schemas/Matchers'}
         topic: {type: string}
         task: {type: string}
         alert: {type: string}
-        tags: {type: object, additionalProperties: {type: string}}
         level: {$ref: '#/components/schemas/Level'}
         begin: {type: string, format: date-time}
         end: {type: string, format: date-time}
@@ -1983,7 +2032,7 @@ components:
         alerts:
           type: integer
           format: int64
-          description: For a new one, the number of alerts that match now.
+          description: For a new or edited one, the number of alerts that match now.
 
     SilenceList:
       type: object
@@ -1993,8 +2042,9 @@ components:
 
     NewAcknowledgement:
       type: object
-      description: It needs at least one of topic, task, alert, tags and level. Texts are patterns with * and ?.
+      description: It needs at least one of match, topic, task, alert, tags and level. All but match and level have patterns with * and ?.
       properties:
+        match: {$ref: '#/components/schemas/Matchers'}
         topic: {type: string}
         task: {type: string}
         alert: {type: string}
@@ -2088,6 +2138,10 @@ components:
         fallback: {type: boolean, description: Take only what no other handler tells anyone.}
         message: {type: string, description: A template.}
 
+    HandlerMatch:
+      description: Matchers, or a lambda, that select events. An empty one selects all.
+      oneOf: [{$ref: '#/components/schemas/Matchers'}, {type: string}]
+
     NewHandler:
       type: object
       required: [id, kind]
@@ -2098,7 +2152,7 @@ components:
           type: object
           additionalProperties: true
           description: '`docs/handlers.md` lists those of each kind.'
-        match: {type: string, description: A lambda that selects events.}
+        match: {$ref: '#/components/schemas/HandlerMatch'}
         notify: {$ref: '#/components/schemas/Notify'}
 
     Handler:
@@ -2112,7 +2166,7 @@ components:
           type: object
           additionalProperties: true
           description: Without secrets. Empty without the permission api.
-        match: {type: string}
+        match: {$ref: '#/components/schemas/HandlerMatch'}
         notify: {$ref: '#/components/schemas/Notify'}
         modified-by: {type: string}
 

@@ -91,6 +91,7 @@ fn v1() -> impl Iterator<Item = Route> {
         route("POST /managed", Admin, managed::change),
         route("GET /silences", Read, silences::list),
         route("POST /silences", Silence, silences::create),
+        route("PATCH /silences/{id}", Silence, silences::change),
         route("DELETE /silences/{id}", Silence, silences::end),
         route("GET /acknowledgements", Read, acknowledgements::list),
         route("POST /acknowledgements", Silence, acknowledgements::create),

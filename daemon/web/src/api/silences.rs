@@ -9,7 +9,7 @@ use host::access::auth::permissions::{Caller, Needs};
 use host::system::clock;
 use member::{Command, Member};
 use model::{Duration, Time};
-use notify::Silence;
+use notify::{EditedSilence, Silence, SilenceEdit};
 use rpc::SpecKey;
 use serde_json::json;
 
@@ -24,9 +24,11 @@ const MAX_SILENCE_BYTES: usize = 8 << 10;
 /// For callers without the permission `api`: the size of all silences, with those that have ended
 /// in the last day.
 const MAX_TOTAL_BYTES: usize = 2 << 20;
+/// For the same callers: the memory of the regular expressions of these silences.
+const MAX_TOTAL_REGEX_BYTES: usize = 16 << 20;
 
-/// Without a login, a silence of all alerts ends within a day. The extra minute allows for a client
-/// whose clock is fast.
+/// Without a login, a silence of all alerts ends within a day, however often it is extended. The
+/// extra minute allows for a client whose clock is fast.
 const MAX_ANONYMOUS_MUTING: Duration = Duration::from_secs(24 * 3600 + 60);
 
 /// `GET /silences`
@@ -39,11 +41,18 @@ pub(super) async fn list(app: AppState) -> ApiResult {
 /// `POST /silences`: begins now by default. `alerts` in the response counts the matching alerts.
 pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
     let silence = add(&app, &caller, read(&body)?).await?;
-    let mut response = json!(silence);
-    let snapshot = AlertSnapshot::take(&app).await?;
-    let matching = tokio::task::block_in_place(|| snapshot.matching(silence.selector.matcher()));
-    response["alerts"] = matching.len().into();
-    Ok(ok(&response))
+    respond(&app, &silence).await
+}
+
+/// `PATCH /silences/ID`: the response has a new id if the edit has replaced the silence.
+pub(super) async fn change(
+    app: AppState,
+    caller: Extension<Caller>,
+    Path(id): Path<String>,
+    body: Bytes,
+) -> ApiResult {
+    let silence = edit(&app, &caller, id, read(&body)?).await?;
+    respond(&app, &silence).await
 }
 
 /// `DELETE /silences/ID`: ends the silence now. It stays in the list for one more day.
@@ -52,15 +61,58 @@ pub(super) async fn end(app: AppState, Path(id): Path<String>) -> ApiResult {
     Ok(no_content())
 }
 
+/// The silence, with the number of alerts that it matches.
+async fn respond(app: &App, silence: &Silence) -> ApiResult {
+    let mut response = json!(silence);
+    let snapshot = AlertSnapshot::take(app).await?;
+    let matching = tokio::task::block_in_place(|| snapshot.matching(silence.selector.matcher()));
+    response["alerts"] = matching.len().into();
+    Ok(ok(&response))
+}
+
 /// Validates a new silence and shares it. Returns it with its id and author.
 pub(crate) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> ApiResult<Silence> {
-    silence.id = uuid::Uuid::new_v4().to_string();
+    silence.id = new_id();
     if silence.begin == Time::default() {
         silence.begin = clock::now();
     }
     silence.author = caller.author_claiming(&silence.author);
     silence.validate().map_err(ApiError::bad)?;
-    let is_long = silence.end > clock::now().plus(MAX_ANONYMOUS_MUTING);
+    check_limits(app, caller, &silence).await?;
+    share(app, &[&silence]).await?;
+    Ok(silence)
+}
+
+/// Edits a silence, within the same limits as for a new one. Returns it, or its replacement.
+pub(crate) async fn edit(
+    app: &App,
+    caller: &Caller,
+    id: String,
+    mut edit: SilenceEdit,
+) -> ApiResult<Silence> {
+    edit.author = caller.author_claiming(&edit.author);
+    let edited = find(app, id).await?.edit(edit, new_id(), clock::now());
+    let EditedSilence { silence, replaced } = edited.map_err(ApiError::bad)?;
+    check_limits(app, caller, &silence).await?;
+    // The new one comes first, so that the alerts that both match stay silenced throughout.
+    let changed: Vec<&Silence> = [&silence].into_iter().chain(&replaced).collect();
+    share(app, &changed).await?;
+    Ok(silence)
+}
+
+pub(crate) async fn end_now(app: &App, id: String) -> ApiResult<()> {
+    let silence = find(app, id).await?;
+    share(app, &[&silence.ended(clock::now())]).await
+}
+
+pub(crate) async fn find(app: &App, id: String) -> ApiResult<Silence> {
+    let unknown = ApiError::missing(format!("unknown silence: {id:?}"));
+    let look = move |member: &Member| member.silences().find(|silence| silence.id == id).cloned();
+    app.member.look(look).await?.ok_or(unknown)
+}
+
+async fn check_limits(app: &App, caller: &Caller, silence: &Silence) -> ApiResult<()> {
+    let is_long = silence.end > silence.begin.min(clock::now()).plus(MAX_ANONYMOUS_MUTING);
     let selector = silence.selector.clone();
     let mutes_all = app.member.look(move |member| selects_all(member, &selector)).await?;
     if mutes_all && is_long && caller.name().is_empty() {
@@ -69,37 +121,36 @@ pub(crate) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> Api
             ApiError::new(denied.status, text)
         })?;
     }
-    if encode(&silence).len() > MAX_SILENCE_BYTES {
+
+    if encode(silence).len() > MAX_SILENCE_BYTES {
         return Err(ApiError::bad(format!(
-            "the silence has more than {MAX_SILENCE_BYTES} bytes: use fewer tags"
+            "the silence has more than {MAX_SILENCE_BYTES} bytes: use fewer matchers"
         )));
     }
-    let total =
-        |member: &Member| member.silences().map(|silence| encode(silence).len()).sum::<usize>();
-    if !caller.has(Needs::Api) && app.member.look(total).await? > MAX_TOTAL_BYTES {
+    let is_full = |member: &Member| {
+        let bytes: usize = member.silences().map(|silence| encode(silence).len()).sum();
+        let regexes = member.silences().map(|silence| silence.selector.matchers.regex_bytes());
+        bytes > MAX_TOTAL_BYTES || regexes.sum::<usize>() > MAX_TOTAL_REGEX_BYTES
+    };
+    if !caller.has(Needs::Api) && app.member.look(is_full).await? {
         return Err(ApiError::bad(
             "there are too many silences: log in with the permission \"api\" to add more",
         ));
     }
-    put(app, &silence).await?;
-    Ok(silence)
-}
-
-pub(crate) async fn end_now(app: &App, id: String) -> ApiResult<()> {
-    let unknown = ApiError::missing(format!("unknown silence: {id:?}"));
-    let now = clock::now();
-    let look = move |member: &Member| member.silences().find(|silence| silence.id == id).cloned();
-    let silence = app.member.look(look).await?.ok_or(unknown)?;
-    if silence.end > now {
-        put(app, &Silence { begin: silence.begin.min(now), end: now, ..silence }).await?;
-    }
     Ok(())
 }
 
-async fn put(app: &App, silence: &Silence) -> ApiResult<()> {
-    let key = SpecKey::Silence { id: silence.id.as_str().into() };
-    app.member.command(Command::Share(vec![(key, Some(encode(silence).into()))])).await?;
+async fn share(app: &App, silences: &[&Silence]) -> ApiResult<()> {
+    let spec = |silence: &Silence| {
+        (SpecKey::Silence { id: silence.id.as_str().into() }, Some(encode(silence).into()))
+    };
+    let specs = silences.iter().copied().map(spec).collect();
+    app.member.command(Command::Share(specs)).await?;
     Ok(())
+}
+
+fn new_id() -> String {
+    uuid::Uuid::new_v4().to_string()
 }
 
 fn encode(silence: &Silence) -> String {

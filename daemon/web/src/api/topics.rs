@@ -308,7 +308,11 @@ fn check(right: &HostRight, spec: HandlerSpec, context: &str) -> ApiResult<Arc<H
     });
     spec.validate().map_err(|e| ApiError::bad(format!("invalid handler spec: {e}")))?;
     let handler = notify::Handler::compile(spec.clone());
-    let handler = handler.map_err(|e| ApiError::failed(format!("{context}: {e}")))?;
+    let handler = handler.map_err(|error| match error {
+        notify::HandlerError::Matcher(_) => ApiError::bad(format!("{context}: {error}")),
+        // The original responds with 500 to these.
+        _ => ApiError::failed(format!("{context}: {error}")),
+    })?;
     let permitted = right.check(right.needed_by(handler.action()));
     permitted.map_err(|why| ApiError::new(StatusCode::FORBIDDEN, why))?;
     Ok(spec)

@@ -26,7 +26,8 @@ use super::level_strip::{DAY, strip};
 use super::plot::plot;
 use super::rows::{headline, silence_address};
 use super::text::{
-    LINE, NAME, PARAGRAPH, address, badge, count, cut, level_word, literal, moment, pair, period,
+    LINE, NAME, PARAGRAPH, address, badge, count, cut, exact_tag, level_word, literal, moment,
+    pair, period,
 };
 use super::{PageResult, form, inspect_task};
 use crate::api::request::Params;
@@ -344,7 +345,7 @@ fn about(AlertFacts { alert, details, .. }: &AlertFacts, last: Option<&AlertReco
     let details = plain_details(details);
     let tags = origin.alert_tags().to_tags();
     let with_tag = |name: &str, value: &str| {
-        address("alerts", [("tag", &*format!("{name}={}", literal(value)))])
+        address("alerts", [("tag", &*exact_tag(name, value).to_string())])
     };
     html! {
         dl {

@@ -187,7 +187,7 @@ fn controls(
             form #search role="search" action="alerts" {
                 span hidden { (form::hidden_fields(&filter.fixed())) }
                 input #q type="search" name="q" value=(filter.words) aria-label="Search alerts"
-                    placeholder="Search" autocapitalize="off" autocomplete="off";
+                    placeholder="Search, or team=db" autocapitalize="off" autocomplete="off";
                 select #group name="group" aria-label="Group by" {
                     (option("", &format!("By {} (auto)", cut(best, NAME))))
                     @for name in names { (option(&format!("tag:{name}"), &format!("By {name}"))) }
@@ -197,6 +197,7 @@ fn controls(
                 noscript { button .button { "Apply" } }
             }
             (active_terms(filter))
+            @if let Some(error) = &filter.search.error { p #invalid .notice .warning .sentence { (error) } }
         }
     }
 }
@@ -252,9 +253,8 @@ fn active_terms(filter: &AlertFilter) -> Markup {
             p #terms .chips {
                 @for pattern in &patterns {
                     @let others = all.iter().filter(|other| *other != pattern);
-                    @let (name, value) = term(pattern.0, &pattern.1);
                     a .chip .term href=(address("alerts", others.map(|(name, value)| (*name, &**value)))) {
-                        span .unseen { "Remove filter " } (pair(name, value)) span aria-hidden="true" { " ×" }
+                        span .unseen { "Remove filter " } (term(pattern.0, &pattern.1, NAME)) span aria-hidden="true" { " ×" }
                     }
                 }
             }

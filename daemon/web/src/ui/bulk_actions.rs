@@ -74,7 +74,7 @@ async fn select<'a>(
 
 /// The unfiltered list has no buttons, so that one slip cannot affect all alerts.
 fn has_actions(filter: &AlertFilter) -> bool {
-    let is_narrowed = !filter.selector.is_empty() || !filter.words.is_empty();
+    let is_narrowed = !filter.selector_with_search().is_empty() || !filter.search.words.is_empty();
     is_narrowed
         && !filter.state.is_some_and(|state| state.is_held() || state == AlertState::Recovered)
 }
@@ -92,7 +92,8 @@ pub(super) fn buttons(
     let all = count(shown.len(), "alert");
     let open = shown.iter().filter(|listed| listed.acknowledged_by.is_none()).count();
     // A silence can select neither by search words nor by the id of a group.
-    let can_silence = filter.words.is_empty() && !selection.is_group() && shown[0].is_active();
+    let can_silence =
+        filter.search.words.is_empty() && !selection.is_group() && shown[0].is_active();
     html! {
         div #actions .buttons {
             form method="post" action="acknowledge-alerts" {
@@ -103,7 +104,7 @@ pub(super) fn buttons(
                     button #undo .button name="undo" value="true" { "Unacknowledge " (all) }
                 }
             }
-            @if can_silence { a .button href=(preview_address(&filter.selector)) { "Silence" } }
+            @if can_silence { a .button href=(preview_address(&filter.selector_with_search())) { "Silence" } }
             details #end {
                 summary .button { "End…" }
                 form .card .padded method="post" action="end-alerts" {

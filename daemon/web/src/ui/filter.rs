@@ -2,7 +2,7 @@
 
 use app::status::alerts::ListedAlert;
 use client::alerts::AlertState;
-use notify::Selector;
+use notify::{InvalidMatcher, Matchers, Selector};
 
 use super::text::{LINE, PARAGRAPH, address};
 use crate::api::alerts::parse_state;
@@ -12,7 +12,7 @@ use crate::api::response::{ApiError, ApiResult};
 /// Maximum number of words in a search.
 const MAX_WORDS: usize = 10;
 
-/// Maximum number of tags in an address or a form.
+/// Maximum number of tags by which the page selects alerts that share them.
 pub(super) const MAX_TAGS: usize = 20;
 
 #[derive(Clone, Debug, Default)]
@@ -20,18 +20,45 @@ pub(super) struct AlertFilter {
     pub(super) selector: Selector,
     /// `state=silenced`. Without one, the active alerts are shown.
     pub(super) state: Option<AlertState>,
-    /// `q=disk+full`: all words must occur.
+    /// `q=disk+full+team!=db`: the text of the search box.
     pub(super) words: String,
+    /// What that text means.
+    pub(super) search: Search,
     /// `group=tag:host`; see [`super::groups::Grouping`].
     pub(super) group: String,
 }
 
+/// An alert must pass all matchers, and have all words.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Search {
+    matchers: Matchers,
+    pub(super) words: Vec<String>,
+    /// A search with an invalid matcher finds nothing. It is no error of the request, because the
+    /// page searches while a person types.
+    pub(super) error: Option<InvalidMatcher>,
+}
+
+impl Search {
+    fn parse(text: &str) -> Self {
+        match Matchers::parse_search(text) {
+            Ok((matchers, words)) => {
+                let words =
+                    words.iter().take(MAX_WORDS).map(|word| word.chars().take(LINE).collect());
+                Self { matchers, words: words.collect(), error: None }
+            }
+            Err(error) => Self { error: Some(error), ..Self::default() },
+        }
+    }
+}
+
 impl AlertFilter {
     pub(super) fn parse(params: &Params) -> ApiResult<Self> {
+        let words: String = params.get("q").trim().chars().take(PARAGRAPH).collect();
         Ok(Self {
             selector: parse_selector(params)?,
             state: parse_state(params)?,
-            words: search_words(params),
+            search: Search::parse(&words),
+            words,
             group: params.get("group").to_owned(),
         })
     }
@@ -64,29 +91,29 @@ impl AlertFilter {
             && self.selector.level.is_none_or(|level| level == listed.alert.level)
     }
 
-    /// True if an alert has all the words.
+    /// The selector together with the matchers of the search.
+    pub(super) fn selector_with_search(&self) -> Selector {
+        let mut selector = self.selector.clone();
+        selector.matchers.extend(self.search.matchers.iter().cloned());
+        selector
+    }
+
+    /// True if the search finds an alert.
     pub(super) fn finds(&self, ListedAlert { alert, .. }: &ListedAlert<'_>) -> bool {
-        let tags = alert.origin.alert_tags();
-        let has_tag =
-            |name: &str, value: &str| tags.get(name).is_some_and(|actual| **actual == *value);
-        self.words.split_whitespace().all(|word| {
-            let texts = [&alert.message, &alert.id, &alert.topic];
-            let mut texts = texts.into_iter().chain(tags.iter().map(|(_, value)| value));
-            word.split_once('=').is_some_and(|(name, value)| has_tag(name, value))
-                || word.eq_ignore_ascii_case(alert.level.name())
-                || texts.any(|text| contains(text, word))
-        })
+        let Search { matchers, words, error } = &self.search;
+        let has_word = |word: &String| {
+            let tags = alert.origin.alert_tags().iter().map(|(_, value)| value);
+            let mut texts = [&alert.message, &alert.id, &alert.topic].into_iter().chain(tags);
+            word.eq_ignore_ascii_case(alert.level.name()) || texts.any(|text| contains(text, word))
+        };
+        error.is_none() && matchers.accept(alert) && words.iter().all(has_word)
     }
 }
 
 /// Reads a selector from an address or a form, whose blank fields do not count.
 pub(super) fn parse_selector(params: &Params) -> ApiResult<Selector> {
     let filled = params.pairs().filter(|(_, value)| !value.is_empty());
-    let selector = Selector::parse(filled).map_err(ApiError::bad)?;
-    if selector.tags.len() > MAX_TAGS {
-        return Err(ApiError::bad(format!("this page takes at most {MAX_TAGS} tags")));
-    }
-    Ok(selector)
+    Selector::parse(filled).map_err(ApiError::bad)
 }
 
 /// The parameter `q`, within limits.
@@ -142,6 +169,10 @@ pub(super) mod tests {
             ("", true),
             ("q=FULL+critical+dc%3Dfra", true),
             ("q=full+lon", false),
+            ("q=full+team!%3Ddb+host%3D~web%5B0-9%5D+level%3Dcritical", true),
+            ("q=host%3Dweb", false),
+            ("q=%22host%3Dweb%22", true),
+            ("q=host!~(", false),
             ("tag=host%3Dweb1&tag=dc%3Dfra&task=disk&level=critical", true),
             ("tag=host%3Dweb", false),
             ("task=cpu", false),

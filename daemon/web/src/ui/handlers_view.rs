@@ -106,7 +106,7 @@ fn row(
                 div .what {
                     span .title { (cut(&name, LINE)) }
                     span .meta {
-                        @if spec.matching.is_empty() { span { "all alerts" } } @else { code { (cut(&spec.matching, LINE)) } } " "
+                        @if spec.matching.is_empty() { span { "all alerts" } } @else { code { (cut(&spec.matching.to_string(), LINE)) } } " "
                         @for (option, value) in spec.notify.iter().flatten() {
                             @let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
                             span .tag { span .key { (cut(option, NAME)) ": " } (cut(&value, LINE)) } " "

@@ -1,8 +1,9 @@
-//! `/ui/new-silence`: shows what a silence would match, and creates it.
+//! `/ui/new-silence`: shows what a silence would match, and creates or edits it.
 //!
-//! The form that creates the silence has no editable patterns, so they are always those of the
+//! The form that saves the silence has no editable matchers, so they are always those of the
 //! preview.
 
+use app::App;
 use app::status::alerts::AlertSnapshot;
 use axum::Extension;
 use axum::body::Bytes;
@@ -11,16 +12,17 @@ use axum::response::Redirect;
 use host::access::auth::permissions::Caller;
 use host::system::clock;
 use maud::{Markup, html};
-use model::Duration;
-use notify::{Selector, Silence};
+use model::{Duration, Time};
+use notify::{Field, Selector, Silence};
 
-use super::filter::{MAX_TAGS, parse_selector};
+use super::filter::parse_selector;
 use super::layout::{self, Tab, first_row, paged};
+use super::linked_alerts::{self, Fit};
 use super::rows::{alert_row, incomplete_notice, level_counts};
-use super::text::{address, count, term};
-use super::{PageResult, form};
+use super::text::{LINE, PARAGRAPH, count, cut, term};
+use super::{PageResult, edit_silence_view, form};
 use crate::api::request::Params;
-use crate::api::response::ApiError;
+use crate::api::response::{ApiError, ApiResult};
 use crate::api::{AppState, silences};
 
 /// The choices of the form, as value and label.
@@ -29,22 +31,66 @@ const DURATIONS: [(&str, &str); 5] =
 
 const DEFAULT_DURATION: &str = "2h";
 
-/// `GET /ui/new-silence?task=…&alert=…&topic=…&tag=NAME=PATTERN`
+/// Characters of a parameter that an address keeps: more than a valid matcher has.
+const MAX_PARAMETER: usize = 4 * PARAGRAPH;
+
+/// The editor shows at most this many matchers of an invalid address.
+const MAX_FIELDS: usize = 40;
+
+/// The silence that the page is about.
+struct Draft {
+    selector: Selector,
+    fit: Fit,
+    /// The silence as it is now, if it exists already.
+    edited: Option<Silence>,
+}
+
+impl Draft {
+    async fn read(app: &App, snapshot: &AlertSnapshot, params: &Params) -> ApiResult<Self> {
+        let mut selector = parse_selector(params)?;
+        let fit = linked_alerts::narrow(app, snapshot, params, &mut selector).await?;
+        let edited = match params.get("edit") {
+            "" => None,
+            id => Some(silences::find(app, id.to_owned()).await?),
+        };
+        if let Some(silence) = &edited
+            && selector.is_empty()
+        {
+            selector = silence.selector.clone();
+        }
+        Ok(Self { selector, fit, edited })
+    }
+
+    /// The parameters of an address that shows the same draft.
+    fn parameters(&self) -> Vec<(&'static str, String)> {
+        let mut parameters = self.selector.parameters();
+        parameters.extend(self.edited.iter().map(|silence| ("edit", silence.id.clone())));
+        parameters
+    }
+}
+
+/// `GET /ui/new-silence?SELECTOR`, also with `edit=ID` or the parameters of [`linked_alerts`].
 pub(super) async fn preview(
     app: AppState,
     caller: Extension<Caller>,
     headers: HeaderMap,
     params: Params,
 ) -> PageResult {
-    let content = match parse_selector(&params) {
-        Ok(selector) if !selector.is_empty() => {
+    let title = if params.get("edit").is_empty() { "New silence" } else { "Edit silence" };
+    let snapshot = AlertSnapshot::take(&app).await?;
+    let content = match Draft::read(&app, &snapshot, &params).await {
+        Ok(draft) if !draft.selector.is_empty() && draft.fit != Fit::Ended => {
             let token = form::token_field(&app, &caller).await?;
-            let snapshot = AlertSnapshot::take(&app).await?;
-            tokio::task::block_in_place(|| confirmation(&selector, &snapshot, &params, &token))
+            tokio::task::block_in_place(|| confirmation(&draft, &snapshot, &params, &token))
         }
         blank_or_invalid => html! {
-            h1 { "New silence" }
-            @if let Err(error) = blank_or_invalid { p .notice .critical .sentence { (error.text) } }
+            @match blank_or_invalid {
+                Err(error) => p #invalid .notice .critical .sentence { (error.text) },
+                Ok(Draft { fit: Fit::Ended, .. }) => p #ended .notice {
+                    "The alerts of this message have ended. You can still silence all alerts with their tags."
+                },
+                Ok(_) => {},
+            }
             div .card .padded .narrow { (editor(&params)) }
         },
     };
@@ -56,9 +102,10 @@ pub(super) async fn preview(
                 ", or add this address to " code { "[http] allowed-origins" } "."
             }
         }
+        h1 { (title) }
         (content)
     };
-    layout::page(&app, Tab::Silences, "New silence", content).await
+    layout::page(&app, Tab::Silences, title, content).await
 }
 
 /// `POST /ui/new-silence`
@@ -68,26 +115,14 @@ pub(super) async fn create(
     body: Bytes,
 ) -> PageResult<Redirect> {
     let fields = form::read(&app, &caller, &body).await?;
-    let duration = |name: &str| {
-        let invalid = || {
-            ApiError::bad(format!(
-                "invalid duration {:?}: expected one such as 2h",
-                fields.get(name)
-            ))
-        };
-        Duration::parse_influx(fields.get(name).trim()).ok_or_else(invalid)
-    };
-    let begin = match fields.get("from").trim() {
-        "" => clock::now(),
-        time => time.parse().or_else(|_| duration("from").map(|delay| clock::now().plus(delay)))?,
-    };
-    let length = duration(if fields.get("length").is_empty() { "for" } else { "length" })?;
-    let during = fields.get("during").split(';').map(str::trim).filter(|period| !period.is_empty());
+    let begin = parse_time(fields.get("from"))?.unwrap_or_else(clock::now);
+    let length = if fields.get("length").is_empty() { "for" } else { "length" };
+    let length = parse_duration(fields.get(length))?;
     let silence = Silence {
         selector: parse_selector(&fields)?,
         begin,
         end: begin.plus(length),
-        during: during.map(str::to_owned).collect(),
+        during: parse_periods(fields.get("during")),
         comment: fields.get("comment").trim().to_owned(),
         ..Silence::default()
     };
@@ -95,85 +130,129 @@ pub(super) async fn create(
     Ok(Redirect::to("silences"))
 }
 
-/// The address of the preview of a silence.
-pub(super) fn preview_address(selector: &Selector) -> String {
-    address("new-silence", selector.parameters().iter().map(|(name, value)| (*name, &**value)))
+fn parse_duration(text: &str) -> ApiResult<Duration> {
+    let invalid = || ApiError::bad(format!("invalid duration {text:?}: expected one such as 2h"));
+    Duration::parse_influx(text.trim()).ok_or_else(invalid)
 }
 
-/// The patterns in full length.
+/// Reads a time, or a duration from now. Returns `None` for a blank field.
+pub(super) fn parse_time(text: &str) -> ApiResult<Option<Time>> {
+    let text = text.trim();
+    if text.is_empty() {
+        return Ok(None);
+    }
+    text.parse().or_else(|_| parse_duration(text).map(|delay| clock::now().plus(delay))).map(Some)
+}
+
+pub(super) fn parse_periods(text: &str) -> Vec<String> {
+    let periods = text.split(';').map(str::trim).filter(|period| !period.is_empty());
+    periods.map(str::to_owned).collect()
+}
+
+/// The address of the preview of a silence.
+pub(super) fn preview_address(selector: &Selector) -> String {
+    address_with(&selector.parameters())
+}
+
+/// Unlike [`super::text::address`], it keeps a matcher that names hundreds of alerts.
+fn address_with(parameters: &[(&str, String)]) -> String {
+    let pairs = parameters.iter().map(|(name, value)| (name, cut(value, MAX_PARAMETER)));
+    let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish();
+    format!("new-silence?{query}")
+}
+
+/// The matchers and patterns of a selector.
 pub(super) fn patterns(selector: &Selector) -> Markup {
     html! {
-        @for (name, value) in selector.parameters().iter().take(MAX_TAGS + Selector::PARAMETERS.len()) {
-            @let (name, value) = term(name, value);
-            span .tag { span .key { (name) "=" } (value) } " "
-        }
+        @for (name, value) in selector.parameters() { span .tag { (term(name, &value, LINE)) } " " }
     }
 }
 
 fn confirmation(
-    selector: &Selector,
+    draft: &Draft,
     snapshot: &AlertSnapshot,
     params: &Params,
     token: &Markup,
 ) -> Markup {
+    let Draft { selector, fit, edited } = draft;
     let alerts = snapshot.matching(selector.matcher());
-    let total = count(alerts.len(), "alert");
     let from = first_row(params, alerts.len());
+    let parameters = draft.parameters();
+    let filled = Params(
+        parameters.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect(),
+    );
+    let names_alerts = selector.matchers.iter().any(|matcher| *matcher.field() == Field::Alert);
     html! {
-        h1 { "New silence" }
         (incomplete_notice(snapshot))
         @if selector.matches_all() {
             p #muting .notice .warning { "This silence mutes all rules, so the heartbeat stops while it is active." }
         }
+        @if *fit == Fit::Wider {
+            p #wider .notice .warning {
+                "The message has more alerts than one silence can name. This one covers all alerts with their common tags, so check the list."
+            }
+        }
         div .columns .form-first {
             div .card .padded {
-                form #confirm method="post" action="new-silence" {
+                form #confirm method="post" action=(if edited.is_some() { "edit-silence" } else { "new-silence" }) {
                     (token)
                     (form::hidden_fields(&selector.parameters()))
                     p .label { "All alerts with" }
                     p .tags .large { (patterns(selector)) }
-                    p .meta { "Applies on all members, and also to alerts that begin later." }
-                    fieldset {
-                        legend .label { "For" }
-                        div .choices {
-                            @for (value, label) in DURATIONS {
-                                label {
-                                    input type="radio" name="for" value=(value) checked[value == DEFAULT_DURATION];
-                                    span { (label) }
-                                }
-                            }
-                        }
+                    p .meta {
+                        @if names_alerts && *fit == Fit::Exact { "Applies on all members. To cover other alerts, too, remove the matcher " code { "alert" } "." }
+                        @else { "Applies on all members, and also to alerts that begin later." }
                     }
-                    details #schedule {
-                        summary { "Begin later, or repeat" }
-                        label { span .label { "Begins in, or at" } input name="from" placeholder="2h, or 2026-01-31T22:00:00Z" autocomplete="off"; }
-                        label { span .label { "Only during" } input name="during" placeholder="Sun 02:00-04:00 Europe/Berlin" autocomplete="off"; }
-                        label { span .label { "Ends after, in place of the choice above" } input name="length" placeholder="52w" autocomplete="off"; }
-                    }
-                    label { span .label { "Reason (optional)" } input name="comment" maxlength="250" autocomplete="off"; }
+                    @if let Some(silence) = edited { (edit_silence_view::fields(silence, snapshot.now)) } @else { (fields()) }
                     p .buttons {
                         button .button .primary {
-                            @if alerts.is_empty() { "Create silence" } @else { "Silence " (total) }
+                            @if edited.is_some() { "Save" }
+                            @else if alerts.is_empty() { "Create silence" }
+                            @else { "Silence " (count(alerts.len(), "alert")) }
                         }
-                        a .button href="alerts" { "Cancel" }
+                        a .button href=(if edited.is_some() { "silences" } else { "alerts" }) { "Cancel" }
                     }
                 }
-                details .editor { summary { "Change the patterns" } (editor(params)) }
+                details .editor { summary { "Change the matchers" } (editor(&filled)) }
             }
             section #preview {
                 h2 { "Will be silenced " (level_counts(&alerts)) }
                 @if alerts.is_empty() {
-                    p .card .empty { "No firing alert matches. If you expected one, check the patterns." }
+                    p .card .empty { "No firing alert matches. If you expected one, check the matchers." }
                 } @else {
                     @let rows = alerts[from..].iter().map(|listed| alert_row(listed, snapshot.now, false));
-                    (paged(rows, from, alerts.len(), &preview_address(selector)))
+                    (paged(rows, from, alerts.len(), &address_with(&parameters)))
                 }
             }
         }
     }
 }
 
-/// A form for the patterns, which leads to a new preview.
+/// The fields for the times and the comment of a new silence.
+fn fields() -> Markup {
+    html! {
+        fieldset {
+            legend .label { "For" }
+            div .choices {
+                @for (value, label) in DURATIONS {
+                    label {
+                        input type="radio" name="for" value=(value) checked[value == DEFAULT_DURATION];
+                        span { (label) }
+                    }
+                }
+            }
+        }
+        details #schedule {
+            summary { "Begin later, or repeat" }
+            label { span .label { "Begins in, or at" } input name="from" placeholder="2h, or 2026-01-31T22:00:00Z" autocomplete="off"; }
+            label { span .label { "Only during" } input name="during" placeholder="Sun 02:00-04:00 Europe/Berlin" autocomplete="off"; }
+            label { span .label { "Ends after, in place of the choice above" } input name="length" placeholder="52w" autocomplete="off"; }
+        }
+        label { span .label { "Reason (optional)" } input name="comment" maxlength="250" autocomplete="off"; }
+    }
+}
+
+/// A form for the matchers, which leads to a new preview.
 fn editor(params: &Params) -> Markup {
     let field = |label: &str, name: &str, value: &str, example: &str| {
         html! {
@@ -183,12 +262,19 @@ fn editor(params: &Params) -> Markup {
             }
         }
     };
-    let tags = params.pairs().filter(|(name, tag)| *name == "tag" && !tag.is_empty());
+    let matchers =
+        params.pairs().filter(|(name, text)| matches!(*name, "tag" | "match") && !text.is_empty());
+    let edited = params.get("edit");
     html! {
         form action="new-silence" {
-            p .meta { "An alert must match every field that you fill in. " code { "*" } " matches any text." }
-            @for (_, tag) in tags.take(MAX_TAGS) { (field("Tag", "tag", tag, "")) }
-            (field("Tag", "tag", "", "host=web*"))
+            @if !edited.is_empty() { input type="hidden" name="edit" value=(edited); }
+            p .meta {
+                "An alert must match every field that you fill in. Matchers look like "
+                code { "team=db" } ", " code { "team!=db" } " or " code { "host=~db[0-9]+" } ". "
+                code { "*" } " matches any text."
+            }
+            @for (_, text) in matchers.take(MAX_FIELDS) { (field("Matcher", "match", text, "")) }
+            (field("Matcher", "match", "", "host=web*"))
             (field("Task", "task", params.get("task"), ""))
             (field("Topic", "topic", params.get("topic"), ""))
             (field("Alert ID", "alert", params.get("alert"), ""))

@@ -8,8 +8,9 @@ use host::access::auth::permissions::Needs::{Api, Read, Silence};
 
 use super::filter::AlertFilter;
 use super::{
-    PageError, PageResult, alert_view, alerts_view, bulk_actions, handlers_view, members_view,
-    new_silence_view, preview_view, silences_view, task_view, tasks_view, with_headers,
+    PageError, PageResult, alert_view, alerts_view, bulk_actions, edit_silence_view, handlers_view,
+    members_view, new_silence_view, preview_view, silences_view, task_view, tasks_view,
+    with_headers,
 };
 use crate::api::request::Params;
 use crate::api::response::ApiError;
@@ -33,6 +34,7 @@ pub fn routes() -> Vec<Route> {
         route("GET /ui/silences", Read, silences_view::show),
         route("GET /ui/new-silence", Read, new_silence_view::preview),
         route("POST /ui/new-silence", Silence, new_silence_view::create),
+        route("POST /ui/edit-silence", Silence, edit_silence_view::save),
         route("POST /ui/end-silence", Silence, silences_view::end),
         route("GET /ui/tasks", Read, tasks_view::show),
         route("GET /ui/task", Read, task_view::show),

@@ -10,8 +10,8 @@ use super::groups::{GroupedBy, ListedGroup, TagCounts, data_tags};
 use super::layout::task_address;
 use super::new_silence_view::preview_address;
 use super::text::{
-    LINE, NAME, address, badge, count, cut, element_id, level_word, literal, moment, number, pair,
-    period,
+    LINE, NAME, address, badge, count, cut, element_id, exact_tag, level_word, literal, moment,
+    number, pair, period,
 };
 
 /// Alerts shown in an open group. A link leads to all of them.
@@ -57,7 +57,7 @@ pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time
     let mut all = AlertFilter { group: "none".to_owned(), ..filter.clone() };
     let (name, value) = match *key {
         GroupedBy::Tag(name, value) if alerts.len() > 1 => {
-            all.selector.tags.insert(name.to_owned(), literal(value));
+            all.selector.matchers.push(exact_tag(name, value));
             (name, value)
         }
         GroupedBy::Task(task) if alerts.len() > 1 => ("task", task),
@@ -69,13 +69,13 @@ pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time
     if !task.is_empty() {
         all.selector.task = literal(task);
     }
-    let mut silenced = all.selector.clone();
+    let mut silenced = all.selector_with_search();
     if !silenced.matcher()(alerts[0].alert) {
         // The selector has the id of a group's messages, by which a silence cannot select. The tags
         // that the alerts share come closest to it.
         silenced.alert.clear();
-        let shared = shared.clone().take(MAX_TAGS.saturating_sub(silenced.tags.len()));
-        silenced.tags.extend(shared.map(|(name, value, _)| (name.to_owned(), literal(value))));
+        let shared = shared.clone().take(MAX_TAGS);
+        silenced.matchers.extend(shared.map(|(name, value, _)| exact_tag(name, value)));
     }
     let silence = preview_address(&silenced);
     let acknowledged = alerts.iter().filter(|listed| listed.acknowledged_by.is_some()).count();
@@ -142,7 +142,7 @@ pub(super) fn headline(alert: &CurrentAlert) -> String {
 pub(super) fn silence_address(alert: &CurrentAlert) -> String {
     let task = &*alert.origin.task;
     let (scope, name) = if task.is_empty() { ("topic", &*alert.topic) } else { ("task", task) };
-    address("new-silence", [(scope, &*literal(name)), ("alert", &*literal(&alert.id))])
+    address("new-silence", [(scope, &*literal(name)), ("id", &*alert.id)])
 }
 
 fn silence_button(address: &str, subject: &str) -> Markup {

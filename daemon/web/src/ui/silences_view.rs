@@ -12,7 +12,7 @@ use notify::Silence;
 
 use super::layout::{self, Tab, first_row, paged};
 use super::new_silence_view::{patterns, preview_address};
-use super::text::{NAME, count, cut, element_id, moment, period};
+use super::text::{NAME, address, count, cut, element_id, moment, period};
 use super::{PageResult, form};
 use crate::api::request::Params;
 use crate::api::{AppState, silences};
@@ -76,6 +76,9 @@ fn row(silence: &Silence, snapshot: &AlertSnapshot, token: &Markup) -> Markup {
                             @for period in &silence.during { (period) " · " }
                             "until " (moment(*end))
                             @if !author.is_empty() { " · by " (author) }
+                            @if *end > now {
+                                " · " a href=(address("new-silence", [("edit", &**id)])) aria-label={ "Extend or edit silence " (label) } { "Extend or edit" }
+                            }
                         }
                     }
                 }

@@ -3,6 +3,7 @@
 use alert::Level;
 use maud::{Markup, html};
 use model::{Duration, Time};
+use notify::{Field, Matcher};
 
 /// Characters shown of a name or a tag.
 pub(super) const NAME: usize = 80;
@@ -99,12 +100,22 @@ pub(super) fn badge(level: Level) -> Markup {
     html! { span .badge .(level_word(level)) { (level.name()) } }
 }
 
-/// The name and the pattern to show for a parameter of a selector.
-pub(super) fn term<'a>(name: &'a str, value: &'a str) -> (&'a str, &'a str) {
-    value.split_once('=').filter(|_| name == "tag").unwrap_or((name, value))
+/// A parameter of a selector, with at most `most` characters of its name and of its value.
+pub(super) fn term(name: &str, value: &str, most: usize) -> Markup {
+    let text =
+        if matches!(name, "tag" | "match") { value.to_owned() } else { format!("{name}={value}") };
+    let operator = text.find(['=', '!']).unwrap_or_default();
+    let value = text[operator..].trim_start_matches(['=', '!', '~']);
+    let key = &text[..text.len() - value.len()];
+    html! { span .key { (cut(key, most)) } (cut(value, most)) }
 }
 
-/// A tag or a pattern.
+/// The matcher for exactly this value of a tag, whatever characters it has.
+pub(super) fn exact_tag(name: &str, value: &str) -> Matcher {
+    Matcher::exact(Field::Tag(name.to_owned()), value)
+}
+
+/// A tag.
 pub(super) fn pair(name: &str, value: &str) -> Markup {
     html! { span .key { (cut(name, NAME)) "=" } (cut(value, NAME)) }
 }

@@ -2,6 +2,7 @@
 //! keys are searched for in the text.
 
 use client::definition::{InvalidDefinition, Place};
+use notify::InvalidMatcher;
 use tick::Diagnostic;
 
 use crate::kapacitor::compile::unplaced;
@@ -19,6 +20,14 @@ pub(in crate::kapacitor) fn locate(text: &str, error: InvalidDefinition) -> Diag
     let column = line_before(text, offset).len() as u32 + 1;
     let message = message.replacen(&format!(" at line {line} column {column}"), "", 1);
     Diagnostic { message, line, column }
+}
+
+/// The mistake in a matcher of a handler, or the key `match` if the file has it with escapes.
+pub(super) fn of_matcher(text: &str, matcher: &InvalidMatcher) -> Place {
+    let before: usize = matcher.text.chars().take(matcher.column - 1).map(char::len_utf8).sum();
+    let begin =
+        find_key(text, 0, "match").and_then(|key| Some(key + text[key..].find(&matcher.text)?));
+    begin.map_or_else(|| Place::Key("match".to_owned()), |begin| Place::Offset(begin + before))
 }
 
 /// The offset of a key after `from`. Of several, it is the first of the least indented ones.

@@ -172,6 +172,7 @@ fn errors_in_handler_files_show_no_secrets() {
         &[
             ("handlers/kind.yaml", "id: a\ntopic: t\nkind: slak"),
             ("handlers/match.yaml", "id: b\ntopic: t\nkind: slack\nmatch: level() =="),
+            ("handlers/matcher.yaml", "id: e\ntopic: t\nkind: slack\nmatch: [a=b, 'host=~db[0']"),
             ("handlers/option.yaml", "{id: c, topic: t, kind: post, options: {timeout: secret}}"),
             ("handlers/syntax.yaml", "options:\n  token: secret: x"),
             ("handlers/topic.yaml", "id: d\nkind: slack"),
@@ -179,10 +180,11 @@ fn errors_in_handler_files_show_no_secrets() {
         expect![[r#"
             handlers/kind.yaml:3:1: unsupported action kind "slak"
             handlers/match.yaml:4:1: invalid match expression: parser: unexpected EOF line 1 char 11 in "level() ==". expected: "number","string","duration","identifier","TRUE","FALSE","==","(","-","!"
+            handlers/matcher.yaml:4:23: invalid matcher `host=~db[0` at column 9: unclosed character class
             handlers/option.yaml:1:31: failed to decode options into *post.HandlerConfig: "timeout" expected type duration (such as 30s), got string
             handlers/syntax.yaml:2:16: mapping values are not allowed in this context
             handlers/topic.yaml: topic ID must contain only letters, numbers, '-', '.', ':' and '_'. ""
-            5 invalid, 0 valid
+            6 invalid, 0 valid
             exit 1
         "#]],
     );

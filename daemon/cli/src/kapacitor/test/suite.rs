@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use alert::Level;
 use client::task::DbRp;
 use model::{Duration, Time, nearest};
-use notify::{Selector, Silence};
+use notify::{Matchers, Selector, Silence};
 use replay::Receiver;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{self, MapAccess, SeqAccess, Visitor};
@@ -140,11 +140,13 @@ impl<'de> Deserialize<'de> for Acknowledge {
 
 /// A silence, as for `kapacitor silence add`. Its times count from the start of the test.
 #[derive(Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields, expecting = "keys such as `tags:` and `for:`")]
+#[serde(default, deny_unknown_fields, expecting = "keys such as `match:` and `for:`")]
 pub(super) struct PlannedSilence {
     topic: String,
     task: String,
     alert: String,
+    #[serde(rename = "match")]
+    matchers: Matchers,
     tags: BTreeMap<String, String>,
     level: Option<Level>,
     #[serde(deserialize_with = "read_duration")]
@@ -159,13 +161,15 @@ impl PlannedSilence {
         let length =
             self.length.ok_or(format!("silence {number} needs a length, such as `for: 2h`"))?;
         let begin = start.plus(self.from.unwrap_or_default());
+        let mut matchers = self.matchers.clone();
+        matchers.add_patterns(&self.tags).map_err(|error| format!("silence {number}: {error}"))?;
         let silence = Silence {
             id: number.to_string(),
             selector: Selector {
                 topic: self.topic.clone(),
                 task: self.task.clone(),
                 alert: self.alert.clone(),
-                tags: self.tags.clone(),
+                matchers,
                 level: self.level,
             },
             begin,

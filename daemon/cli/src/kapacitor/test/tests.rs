@@ -210,7 +210,7 @@ fn a_test_without_alerts_passes_if_they_are_held_back() {
         "
 - name: silenced
   points: ['m,host=a v=9']
-  silences: [{topic: '*', for: 1h}]",
+  silences: [{match: [team!=db], for: 1h}]",
         expect![[r#"
             ok      m.test.yaml:4: silenced
             1 passed in 0.00 s

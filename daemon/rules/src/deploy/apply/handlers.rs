@@ -192,7 +192,8 @@ fn name((topic, id): &HandlerId) -> String {
 
 /// Renders a handler for a diff, and marks the options that have another value in `old`.
 fn render(spec: &HandlerSpec, old: Option<&HandlerSpec>) -> String {
-    let fields = [("set", &spec.set), ("kind", &spec.kind), ("match", &spec.matching)];
+    let matching = spec.matching.to_string();
+    let fields = [("set", &spec.set), ("kind", &spec.kind), ("match", &matching)];
     let fields = fields.into_iter().filter(|(_, value)| !value.is_empty());
     let public = spec.public_options();
     let options = spec.options.iter().map(|(name, value)| {

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use alert::{ALERT_NAME, HandlerSpec};
+use alert::{ALERT_NAME, HandlerMatch, HandlerSpec};
 use engine::{Plan, is_never_true};
-use model::Tags;
+use model::{Str, Tags};
+use notify::{Field, Matcher, Matchers};
 use tick::ast::ExprKind;
 
 use super::handlers::HandlerPlan;
@@ -30,7 +31,41 @@ pub(super) fn notes(tasks: &Tasks, planned: &TaskPlan<'_>, handlers: &HandlerPla
 
 fn note(task: &str, plan: &Plan, handler: &HandlerSpec) -> Option<String> {
     let possible = plan.possible_tags(&handler.topic)?;
-    let condition = tick::parse_lambda(&handler.matching).ok()?.expr;
+    let missing = match &handler.matching {
+        HandlerMatch::Matchers(texts) => needed_by_matchers(texts, task, &possible)?,
+        HandlerMatch::Lambda(text) => needed_by_lambda(text, task, &possible)?,
+    };
+    let missing = Vec::from_iter(missing.iter().map(|name| format!("'{name}'"))).join(", ");
+    Some(format!(
+        "task {task}: handler {} of topic {} can never match its alerts, because a query returns \
+         only the tags that it is grouped by: add {missing} to groupBy",
+        handler.id, handler.topic
+    ))
+}
+
+/// The tags that the task's alerts lack, if that keeps them from a handler that is meant for them.
+fn needed_by_matchers(
+    texts: &[String],
+    task: &str,
+    possible: &BTreeSet<Str>,
+) -> Option<BTreeSet<String>> {
+    let matchers = Matchers::parse(texts.iter().map(String::as_str)).ok()?;
+    let (of_task, others): (Vec<&Matcher>, Vec<_>) =
+        matchers.iter().partition(|matcher| matcher.is_about_task());
+    let missing = others.into_iter().filter_map(|matcher| match matcher.field() {
+        Field::Tag(name) if !possible.contains(&**name) && !matcher.accepts("") => {
+            Some(name.clone())
+        }
+        _ => None,
+    });
+    let missing: BTreeSet<String> = missing.collect();
+    let is_for_task = of_task.iter().all(|matcher| matcher.accepts(task));
+    (is_for_task && !missing.is_empty()).then_some(missing)
+}
+
+/// Like [`needed_by_matchers`].
+fn needed_by_lambda(text: &str, task: &str, possible: &BTreeSet<Str>) -> Option<BTreeSet<String>> {
+    let condition = tick::parse_lambda(text).ok()?.expr;
     let tags: Tags = [(ALERT_NAME.into(), task.into())].into_iter().collect();
     let is_for_other_tasks = is_never_true(&condition, &tags, &|name| name == ALERT_NAME);
     if is_for_other_tasks || !is_never_true(&condition, &tags, &|name| !possible.contains(name)) {
@@ -38,16 +73,11 @@ fn note(task: &str, plan: &Plan, handler: &HandlerSpec) -> Option<String> {
     }
     let missing = condition.walk().filter_map(|part| match &part.kind {
         ExprKind::Reference(name) if !possible.contains(name) && tags.get(name).is_none() => {
-            Some(format!("'{name}'"))
+            Some(name.to_string())
         }
         _ => None,
     });
-    let missing = Vec::from_iter(missing.collect::<BTreeSet<_>>()).join(", ");
-    Some(format!(
-        "task {task}: handler {} of topic {} can never match its alerts, because a query returns \
-         only the tags that it is grouped by: add {missing} to groupBy",
-        handler.id, handler.topic
-    ))
+    Some(missing.collect())
 }
 
 #[cfg(test)]
@@ -71,14 +101,17 @@ mod tests {
         };
         let plan = Plan::build(script, definition).unwrap();
         for (matching, is_named) in [
-            (r#""team" == 'db'"#, true),
-            (r#"level() == CRITICAL AND "host" == 'a' AND isPresent("team")"#, true),
-            (r#""alertname" == 'cpu' AND "team" =~ /db/"#, true),
-            (r#""alertname" == 'other' AND "team" == 'db'"#, false),
-            (r#""team" == 'db' OR level() == CRITICAL"#, false),
-            (r#""team" != 'db' AND !isPresent("team")"#, false),
-            (r#""host" == 'a'"#, false),
-            ("", false),
+            (json!(r#""team" == 'db'"#), true),
+            (json!(r#"level() == CRITICAL AND "host" == 'a' AND isPresent("team")"#), true),
+            (json!(r#""alertname" == 'cpu' AND "team" =~ /db/"#), true),
+            (json!(r#""alertname" == 'other' AND "team" == 'db'"#), false),
+            (json!(r#""team" == 'db' OR level() == CRITICAL"#), false),
+            (json!(r#""team" != 'db' AND !isPresent("team")"#), false),
+            (json!(r#""host" == 'a'"#), false),
+            (json!(""), false),
+            (json!(["team=db", "host=a", "alertname=c*", "level=CRITICAL"]), true),
+            (json!(["team=db", "task=other"]), false),
+            (json!(["team!=db", "host=a"]), false),
         ] {
             let spec = json!({"id": "h", "topic": "t", "kind": "log", "match": matching});
             let spec = HandlerSpec::from_json(spec.to_string().as_bytes()).unwrap();

@@ -1,0 +1,105 @@
+//! The parameters of a message's link to the form for a silence.
+//!
+//! They name exactly the alerts of the message, so that no other alert is silenced unless a person
+//! widens the silence on the form. `web::ui::linked_alerts` reads them.
+
+use alert::{AlertGroup, Body};
+
+/// Maximum encoded size of the ids in a link, in bytes. Together with [`MAX_TAG_BYTES`], it keeps
+/// the link within the limits of all chats.
+const MAX_ID_BYTES: usize = 300;
+
+/// Maximum encoded size of the tags in a link, in bytes.
+const MAX_TAG_BYTES: usize = 300;
+
+type Parameter = (&'static str, String);
+
+/// `body` is that of the message.
+pub(crate) fn parameters(body: &Body, group: &AlertGroup) -> Vec<Parameter> {
+    if group.key.is_none() {
+        return vec![("id", body.id.to_string())];
+    }
+    [shared_tags(body, group), alerts(body, group)].concat()
+}
+
+/// The ids of the firing alerts. If they are too many, the member looks them up: it takes those of
+/// the group that had begun by the time `at`.
+fn alerts(body: &Body, group: &AlertGroup) -> Vec<Parameter> {
+    let bodies = group.firing().map(|alert| &alert.event.body);
+    let ids: Vec<Parameter> = bodies.clone().map(|body| ("id", body.id.to_string())).collect();
+    if ids.iter().map(encoded_size).sum::<usize>() <= MAX_ID_BYTES {
+        return ids;
+    }
+    let latest = bodies.map(|body| body.time).max().unwrap_or(body.time);
+    vec![("group", body.id.to_string()), ("at", latest.to_string())]
+}
+
+/// The tags that remain when a person removes the ids on the form, those of `group-by` first. The
+/// ids alone are exact, so a tag may be left out.
+fn shared_tags(body: &Body, group: &AlertGroup) -> Vec<Parameter> {
+    let mut tags: Vec<_> = body.data.tags.iter().collect();
+    tags.sort_by_key(|(name, _)| group.key.as_ref().and_then(|key| key.get(name)).is_none());
+
+    let mut parameters = Vec::new();
+    let mut room = MAX_TAG_BYTES;
+    for (name, value) in tags.into_iter().filter(|(name, value)| is_plain(name) && is_plain(value))
+    {
+        let parameter = ("tag", format!("{name}={value}"));
+        if let Some(left) = room.checked_sub(encoded_size(&parameter)) {
+            room = left;
+            parameters.push(parameter);
+        }
+    }
+    parameters
+}
+
+/// True if a text has no character that means something in a matcher.
+fn is_plain(text: &str) -> bool {
+    !text.is_empty() && text.chars().all(|c| c.is_alphanumeric() || "-_.:/@".contains(c))
+}
+
+fn encoded_size((name, value): &Parameter) -> usize {
+    let value: usize = form_urlencoded::byte_serialize(value.as_bytes()).map(str::len).sum();
+    "&=".len() + name.len() + value
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use alert::{GroupedAlert, Level, sample};
+    use model::Tags;
+
+    use super::*;
+
+    fn tags(text: &str) -> Tags {
+        let pairs = text.split(' ').filter_map(|pair| pair.split_once('='));
+        pairs.map(|(name, value)| (name.into(), value.into())).collect()
+    }
+
+    /// The link for a group with this many firing alerts, and one that has ended.
+    fn link(firing: i64, shared: &str) -> String {
+        let alert = |n| {
+            let level = if n == 0 { Level::Ok } else { Level::Critical };
+            GroupedAlert::new(Arc::new(sample::event("t", &format!("a*{n}"), level, n)))
+        };
+        let alerts = (0..=firing).map(alert).collect();
+        let group = AlertGroup { key: Some(tags("team=db")), alerts, ..AlertGroup::default() };
+        let mut body = Body { id: "chat:team=db".into(), ..sample::body() };
+        body.data.tags = tags(shared);
+        let parameters = parameters(&body, &group);
+        Vec::from_iter(parameters.iter().map(|(name, value)| format!("{name}={value}"))).join(" ")
+    }
+
+    #[test]
+    fn the_link_names_the_firing_alerts_and_stays_short() {
+        let long = format!("a={} host=h team=db", "x".repeat(MAX_TAG_BYTES));
+        for (firing, shared, expect) in [
+            (2, "az=a path=/* team=db", "tag=team=db tag=az=a id=a*1 id=a*2"),
+            (1, &long, "tag=team=db tag=host=h id=a*1"),
+            (300, "team=db", "tag=team=db group=chat:team=db at=1970-01-01T00:05:00Z"),
+        ] {
+            assert_eq!(link(firing, shared), expect);
+        }
+    }
+}
