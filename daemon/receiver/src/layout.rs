@@ -353,7 +353,7 @@ mod tests {
             serde_json::from_str(request.lines().last().expect("a body")).expect("JSON");
         let text = body["embeds"][0]["description"].as_str().expect("a text");
         assert!(text.chars().count() <= 4096 && text.contains("[Silence]("), "{text}");
-        assert!(text.contains("and 295 more"), "{text}");
+        assert!(text.contains("and 296 more"), "{text}");
     }
 
     /// The message about one full disk.
