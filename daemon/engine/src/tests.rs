@@ -62,6 +62,7 @@ impl World for Nowhere {}
 #[derive(Default)]
 struct Topics {
     raised: Vec<(Str, Arc<alert::Body>)>,
+    refreshes: Vec<Arc<alert::Body>>,
     corrections: Vec<Arc<alert::Body>>,
     /// The first so many are visible to the task, as after a restart.
     stored: usize,
@@ -342,7 +343,8 @@ impl Bench {
                     let _ = writeln!(self.log, "create {}.{}", to.database, to.retention_policy);
                 }
                 Effect::Correct(correction) => self.topics.corrections.push(correction.body),
-                Effect::Inhibited { .. } | Effect::Refresh { .. } => {}
+                Effect::Refresh { body, .. } => self.topics.refreshes.push(body),
+                Effect::Inhibited { .. } => {}
                 Effect::Restore { topic, id, state } => {
                     let _ = writeln!(self.log, "restore {topic} {id} {}", state.level);
                 }

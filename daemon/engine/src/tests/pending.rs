@@ -180,6 +180,23 @@ fn a_kept_level_is_left_when_its_condition_has_been_false_for_long_enough() {
 }
 
 #[test]
+fn a_firing_alert_is_refreshed_every_minute_and_when_its_conditions_change() {
+    let message = r#".message('{{ .Level }} at {{ index .Fields "v" }}')"#;
+    let mut bench = started("", &format!("{WARN_AND_CRIT}.keepFor(5m){message}"));
+    let values = format!("9{}730090", "8".repeat(59));
+    assert_eq!(play(&mut bench, 0, &values).replace('.', ""), "C");
+    let readings = bench.topics.refreshes.iter().filter_map(|body| body.reading.as_ref());
+    let texts: Vec<&str> = readings.map(|reading| &*reading.message).collect();
+    assert_eq!(texts, ["CRITICAL at 7", "WARNING at 3", "OK at 0", "CRITICAL at 9", "OK at 0"]);
+}
+
+#[test]
+fn a_repeat_waits_while_its_alert_is_recovering() {
+    let mut bench = started("", &format!("{WARN_AND_CRIT}.keepFor(4s).stateChangesOnly(2s)"));
+    assert_eq!(play(&mut bench, 1, "999000900000"), "C.C...C....O");
+}
+
+#[test]
 fn a_level_is_still_kept_after_an_edit() {
     let mut bench = started("", &format!("{WARN_AND_CRIT}.keepFor(3s)"));
     play(&mut bench, 1, "900");
