@@ -14,7 +14,7 @@ use crate::message::PointView;
 use crate::node::alert::conditions::{ConditionState, Judgement};
 use crate::node::alert::judged_values::ValueLog;
 use crate::node::alert::last_data::LastData;
-use crate::node::alert::level_history::LevelHistory;
+use crate::node::alert::level_history::{LevelChange, LevelHistory};
 use crate::node::alert::states::{AlertState, StateSlot};
 use crate::node::alert::templates::{GroupTexts, TemplateData};
 use crate::order::Timing;
@@ -131,25 +131,10 @@ impl Evaluator {
         state.values.record(level, point, names, || self.id(point));
         state.history.note_time(time, out.now());
         let change = state.history.step(&self.rules, time, level);
-        let fires = if subject.batch.is_some() {
-            change.fires_on_batch()
-        } else {
-            change.fires_on_stream()
-        };
-        let is_due = fires || (state.history.holds_back(change) && !self.is_inhibited(state));
-        // While `keepFor` holds a level, repeats and events that an inhibitor has held back wait
-        // until the condition is true again.
-        let is_true_or_better = state.true_level() == level || level < state.history.published();
-        if is_due && is_true_or_better {
-            let duration = state.history.fire(change, time);
-            state.last_text = Some(LastText { time, true_level: state.true_level() });
-            self.inhibit(state, level != Level::Ok);
-            if !self.alert.no_recoveries || level != Level::Ok {
-                let body = self.body(state, duration, subject, out);
-                let quiet = self.is_inhibited(state);
-                return Some(self.fire(state, Body { quiet, ..body }, point, out));
-            }
+        if let Some(event) = self.fire_if_due(state, change, subject, time, out) {
+            return Some(event);
         }
+
         if state.history.recovery_is_unpublished() {
             let body = self.body(state, state.history.duration(time), subject, out);
             self.raise(Body { quiet: true, ..body }, out);
@@ -163,6 +148,43 @@ impl Evaluator {
             *slot = None;
         }
         None
+    }
+
+    /// Raises the event for a step of the alert's history, unless something suppresses it.
+    fn fire_if_due(
+        &mut self,
+        state: &mut AlertState,
+        change: LevelChange,
+        subject: Subject<'_>,
+        time: Time,
+        out: &mut Out<'_>,
+    ) -> Option<Arc<Body>> {
+        let level = change.level;
+        let published = state.history.published();
+        let fires = if subject.batch.is_some() {
+            change.fires_on_batch()
+        } else {
+            change.fires_on_stream()
+        };
+        let is_due = fires || (state.history.holds_back(change) && !self.is_inhibited(state));
+        // While `keepFor` holds a level, repeats and events that an inhibitor has held back wait
+        // until the condition is true again.
+        let is_recovering = state.true_level() < level;
+        if !is_due || (is_recovering && level >= published) {
+            return None;
+        }
+
+        let duration = state.history.fire(change, time);
+        state.last_text = Some(LastText { time, true_level: state.true_level() });
+        self.inhibit(state, level != Level::Ok);
+        // If it never was true again, no one has heard of the alert that now ends.
+        let was_never_sent = self.keeping.is_some() && published == Level::Ok;
+        if level == Level::Ok && (self.alert.no_recoveries || was_never_sent) {
+            return None;
+        }
+        let body = self.body(state, duration, subject, out);
+        let quiet = self.is_inhibited(state);
+        Some(self.fire(state, Body { quiet, ..body }, subject.point, out))
     }
 
     /// Raises an event. An inhibited (`quiet`) one reaches only the history.

@@ -32,15 +32,16 @@ impl Evaluator {
         time: Time,
         out: &mut Out<'_>,
     ) {
-        let level = state.history.level();
+        let level = state.history.published();
         let true_level = state.true_level();
         // A clock that was set back makes the age negative.
         let is_current = state.last_text.is_some_and(|last| {
             last.true_level == true_level
                 && (0..Reading::INTERVAL.0).contains(&time.since(last.time).0)
         });
-        let is_in_topics = level == state.history.published() && self.topics().next().is_some();
-        if is_current || level == Level::Ok || !is_in_topics {
+        // An inhibitor or flapping may keep the topics at another level than the node's.
+        let fits_topics = true_level <= level && level <= state.history.level();
+        if is_current || level == Level::Ok || !fits_topics || self.topics().next().is_none() {
             return;
         }
 
