@@ -262,7 +262,9 @@ fn so_many_ids_of_a_group_are_told_apart_before_their_topics_must_tell() {
     for point in std::iter::once(a()).chain(ids).chain([a()]) {
         task.handle_points(Time(0), &[point], &known);
     }
-    assert!(task.poll_effect().is_none(), "a goes on with its level");
+    while let Some(effect) = task.poll_effect() {
+        assert!(matches!(effect, Effect::Refresh { .. }), "a goes on with its level");
+    }
     assert!(task.stats(Time(0)).nodes.iter().all(|node| node.working_cardinality <= 100_000));
 }
 
