@@ -1,4 +1,7 @@
-//! `/ui/handlers`: the topic handlers with their last results, and a button that sends a test.
+//! `/ui/handlers`: the topic handlers with their destinations and last results, and a button that
+//! sends a test.
+
+mod destination;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +15,9 @@ use host::system::clock;
 use maud::{Markup, html};
 use member::Member;
 use notify::{AlertRecord, DeliveryRecord, DeliveryState, HistoryQuery};
+use receiver::Sections;
 
+use self::destination::destination;
 use super::deliveries::delivery;
 use super::layout::{self, Tab, first_row, paged};
 use super::level_strip::DAY;
@@ -36,6 +41,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
     };
     let history = history::read(&app, query).await?;
     let results = last_results(&history.history);
+    let sections = app.services.sections();
     let from = first_row(&params, handlers.len());
     let content = html! {
         h1 { "Handlers" }
@@ -45,7 +51,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
                 code { "kapacitor apply" } "."
             }
         } @else {
-            @let rows = handlers[from..].iter().map(|spec| row(spec, results.get(&spec.name()).copied(), &token));
+            @let rows = handlers[from..].iter().map(|spec| row(spec, &sections, results.get(&spec.name()).copied(), &token));
             (paged(rows, from, handlers.len(), "handlers"))
         }
     };
@@ -63,7 +69,7 @@ pub(super) async fn test(app: AppState, caller: Extension<Caller>, body: Bytes) 
             p #result .notice .critical .sentence { "The test failed: " (cut(&why, PARAGRAPH)) }
         } @else {
             p #result .notice {
-                "The receiver has taken a CRITICAL test alert, and then its recovery."
+                "The receiver has accepted a CRITICAL test alert, and then its recovery."
             }
         }
         p { a href="handlers" { "Back to the handlers" } }
@@ -89,13 +95,15 @@ fn last_results(alerts: &[AlertRecord]) -> BTreeMap<HandlerName, (&AlertRecord, 
     tried.into_iter().map(|(alert, record)| (name(record), (alert, record))).collect()
 }
 
-/// The options are not shown: they may hold the keys of receivers.
+/// Of the options, only the destination is shown: the others may hold the keys of receivers.
 fn row(
     spec: &Arc<HandlerSpec>,
+    sections: &Sections,
     last: Option<(&AlertRecord, &DeliveryRecord)>,
     token: &Markup,
 ) -> Markup {
     let name = spec.name().to_string();
+    let destination = destination(spec, sections).join(", ");
     let sends = receiver::KINDS
         .iter()
         .any(|kind| kind.name == spec.kind && matches!(kind.work, receiver::Work::Send(_)));
@@ -104,7 +112,10 @@ fn row(
             div .line {
                 span .state { span .badge { (cut(&spec.kind, NAME)) } }
                 div .what {
-                    span .title { (cut(&name, LINE)) }
+                    span .title {
+                        (cut(&name, LINE))
+                        @if !destination.is_empty() { span .key { " to " } span .destination { (cut(&destination, LINE)) } }
+                    }
                     span .meta {
                         @if spec.matching.is_empty() { span { "all alerts" } } @else { code { (cut(&spec.matching.to_string(), LINE)) } } " "
                         @for (option, value) in spec.notify.iter().flatten() {
