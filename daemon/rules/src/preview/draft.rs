@@ -1,15 +1,17 @@
-//! A task with another script or other vars, which is checked like a definition but never stored.
+//! A new task, or one with another script or other vars. It is checked like a definition, but never
+//! stored.
 
 use std::collections::BTreeMap;
 
 use client::vars;
 use engine::{Definition, Plan};
 use host::access::auth::exec_permission::HostRight;
-use runtime::definition::{Dbrp, TaskDefinition, script};
+use host::system::clock;
+use runtime::definition::{Dbrp, TaskDefinition, TaskKind, TaskStatus, check_id, script};
 use runtime::runner::Runner;
 use serde_json::{Map, Value as Json};
 use tick::ast::Program;
-use tick::{Diagnostic, Var};
+use tick::{Diagnostic, TaskType, Var};
 
 pub struct Draft {
     pub task: TaskDefinition,
@@ -79,6 +81,46 @@ pub fn build(
         right.check(reads).map_err(Mistake::general)?;
     }
     Ok(Draft { task, plan })
+}
+
+/// The draft of a task that does not exist yet. Its script must name its databases.
+pub fn build_new(
+    runner: &Runner,
+    id: &str,
+    script: String,
+    vars: Map<String, Json>,
+    right: &HostRight,
+) -> Result<Draft, Mistake> {
+    check_id("task", id).map_err(Mistake::general)?;
+    let is_batch = tick::parse(&script)?.task_type() == Some(TaskType::Batch);
+    let dbrps = script::declared_dbrps(&script);
+    if dbrps.is_empty() {
+        let advice = r#"name the database first, as in dbrp "telegraf"."autogen""#;
+        return Err(Mistake::at(1, advice.to_owned()));
+    }
+
+    let now = clock::now();
+    // With an empty script, all of the draft counts as a change, and needs the caller's right.
+    let blank = TaskDefinition {
+        id: id.to_owned(),
+        template_id: String::new(),
+        kind: if is_batch { TaskKind::Batch } else { TaskKind::Stream },
+        dbrps: dbrps.into(),
+        script: String::new(),
+        vars: Map::new(),
+        status: TaskStatus::Enabled,
+        created: now,
+        modified: now,
+        modified_by: right.author.clone(),
+        last_enabled: None,
+        has_run: false,
+        reloads: 0,
+        privileged: right.is_full,
+        managed: None,
+        set: String::new(),
+        later_fields: BTreeMap::new(),
+    };
+    build(runner, &blank, script, vars, right)
 }
 
 /// Unlike [`script::evaluate`], it keeps the line of an error. Without `vars`, none is

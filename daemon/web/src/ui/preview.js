@@ -61,9 +61,10 @@ function showPreview(page) {
 
 function numberLines() {
   const numbers = byId("lines");
-  const count = byId("script").value.split("\n").length;
-  while (numbers.children.length > count) numbers.lastChild.remove();
-  while (numbers.children.length < count) numbers.append(document.createElement("li"));
+  const lines = byId("script").value.split("\n");
+  while (numbers.children.length > lines.length) numbers.lastChild.remove();
+  while (numbers.children.length < lines.length) numbers.appendChild(document.createElement("li")).append(document.createElement("span"));
+  lines.forEach((line, index) => (numbers.children[index].firstChild.textContent = line));
   byId("script").scrollTop = 0;
 }
 

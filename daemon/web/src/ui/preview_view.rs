@@ -1,4 +1,5 @@
 //! `/ui/preview?id=…`: an editor for a task, beside what the change would have done.
+//! Without an id, it is the editor for a new rule.
 //!
 //! The response to the form lasts as long as the preview. It begins with comments such as
 //! `<!--40%-->`, which `preview.js` shows as progress, and ends with the page. Closing the
@@ -41,16 +42,19 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
 struct View {
     app: Arc<App>,
-    task: TaskDefinition,
+    /// `None` for a new rule.
+    task: Option<TaskDefinition>,
     editor: Editor,
     token: Markup,
 }
 
 pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
-    let hint = html! {
-        p .card .empty { "Change a variable or the script, and see what the task would have sent." }
+    let view = View::open(app.0, &caller, &params).await?;
+    let hint = match view.task {
+        Some(_) => "Change a variable or the script, and see what the task would have sent.",
+        None => "Write or paste a script, and see what it would have sent.",
     };
-    View::open(app.0, &caller, &params).await?.render(None, hint).await
+    view.render(None, html! { p .card .empty { (hint) } }).await
 }
 
 pub(super) async fn run(
@@ -70,10 +74,12 @@ pub(super) async fn run(
 
 impl View {
     async fn open(app: Arc<App>, caller: &Caller, params: &Params) -> PageResult<Self> {
-        let missing = || ApiError::missing("no such task");
-        let (task, _) = app.tasks.task(params.get("id")).ok_or_else(missing)?;
-        audit::record_read([rpc::SpecKey::task(&task.id)]);
-        let editor = block_in_place(|| Editor::of(&app.tasks, &task));
+        let task = match params.get("id") {
+            "" => None,
+            id => Some(app.tasks.task(id).ok_or_else(|| ApiError::missing("no such task"))?.0),
+        };
+        audit::record_read(task.as_ref().map(|task| rpc::SpecKey::task(&task.id)));
+        let editor = block_in_place(|| Editor::new(&app.tasks, task.as_ref()));
         let token = form::token_field(&app, caller).await?;
         Ok(Self { app, task, editor, token })
     }
@@ -85,9 +91,11 @@ impl View {
         right: &HostRight,
     ) -> Result<(Preview, Markup), Mistake> {
         let Self { app, task, editor, .. } = self;
-        let draft = block_in_place(|| editor.read(fields, &app.tasks, task, right))?;
-        let files = files::render(task, &draft.task);
-        Ok((app.previews.start(task.clone(), draft, editor.length).await?, files))
+        let draft = block_in_place(|| editor.read(fields, &app.tasks, task.as_ref(), right))?;
+        let files = files::render(task.as_ref(), &draft.task);
+        // A new rule is its own current version, so that it runs only once.
+        let current = task.as_ref().unwrap_or(&draft.task).clone();
+        Ok((app.previews.start(current, draft, editor.length).await?, files))
     }
 
     fn follow(self, preview: Preview, files: Markup) -> Response {
@@ -128,21 +136,25 @@ impl View {
     }
 
     async fn render(&self, mistake: Option<&Mistake>, results: Markup) -> PageResult {
-        let id = &self.task.id;
+        let task = self.task.as_ref();
+        let title = |most| match task {
+            Some(task) => format!("Preview of {}", cut(&task.id, most)),
+            None => "Preview of a new rule".to_owned(),
+        };
         let content = html! {
             div .heading {
                 div {
-                    h1 { "Preview of " (cut(id, LINE)) }
+                    h1 { (title(LINE)) }
                     p .meta { "It runs on past data from InfluxDB. Nothing is saved or sent." }
                 }
-                a .button href=(task_address(id)) { "Back to the task" }
+                @if let Some(task) = task { a .button href=(task_address(&task.id)) { "Back to the task" } }
             }
             div .columns .editor-first {
-                (self.editor.render(&self.task, &self.token, mistake))
+                (self.editor.render(task, &self.token, mistake))
                 section #results aria-label="Results" tabindex="-1" { (results) }
             }
             script src="preview.js" defer {}
         };
-        layout::page(&self.app, Tab::Tasks, &format!("Preview of {}", cut(id, NAME)), content).await
+        layout::page(&self.app, Tab::Tasks, &title(NAME), content).await
     }
 }

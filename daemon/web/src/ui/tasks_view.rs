@@ -44,6 +44,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
             form #search role="search" action="tasks" {
                 input #q type="search" name="q" value=(words) aria-label="Search tasks"
                     placeholder="Search" autocapitalize="off" autocomplete="off";
+                a .button href="preview" { "Preview a new rule" }
             }
         }
         @if found.total == 0 {

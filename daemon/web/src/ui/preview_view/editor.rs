@@ -21,7 +21,25 @@ const RANGES: [(&str, &str, Duration); 2] =
 /// Comes before the name of a var in the name of its field.
 const VAR_PREFIX: &str = "var-";
 
+/// The id and the script with which a new rule begins.
+const NEW_ID: &str = "new-rule";
+const NEW_SCRIPT: &str = r#"dbrp "telegraf"."autogen"
+
+stream
+    |from()
+        .measurement('cpu')
+        .where(lambda: "cpu" == 'cpu-total')
+        .groupBy('host')
+    |alert()
+        .id('{{ .TaskName }}/{{ .Group }}')
+        .warn(lambda: "usage_idle" < 10.0)
+        .stateChangesOnly()
+        .topic('alerts')
+"#;
+
 pub(super) struct Editor {
+    /// The id that a new rule would have. Handlers may select by it.
+    new_id: String,
     pub(super) length: Duration,
     script: String,
     /// The vars of the script or, while that has a mistake, those of the task.
@@ -31,12 +49,16 @@ pub(super) struct Editor {
 }
 
 impl Editor {
-    pub(super) fn of(tasks: &Tasks, task: &TaskDefinition) -> Self {
+    /// Here and below, `task` is `None` for a new rule.
+    pub(super) fn new(tasks: &Tasks, task: Option<&TaskDefinition>) -> Self {
+        let script = task.map_or(NEW_SCRIPT, |task| &task.script);
+        let stored = task.into_iter().flat_map(|task| &task.vars);
         Self {
+            new_id: NEW_ID.to_owned(),
             length: DAY,
-            script: task.script.clone(),
-            declared: draft::declared_vars(&tasks.runner, &task.script).unwrap_or_default(),
-            texts: task.vars.iter().map(|(name, var)| (name.clone(), vars::text(var))).collect(),
+            script: script.to_owned(),
+            declared: draft::declared_vars(&tasks.runner, script).unwrap_or_default(),
+            texts: stored.map(|(name, var)| (name.clone(), vars::text(var))).collect(),
         }
     }
 
@@ -45,9 +67,10 @@ impl Editor {
         &mut self,
         fields: &Params,
         tasks: &Tasks,
-        task: &TaskDefinition,
+        task: Option<&TaskDefinition>,
         right: &HostRight,
     ) -> Result<Draft, Mistake> {
+        fields.get("name").trim().clone_into(&mut self.new_id);
         let script = with_line_feeds(fields.get("script"));
         if script != with_line_feeds(&self.script) {
             self.script = script;
@@ -65,27 +88,33 @@ impl Editor {
         let mut values = serde_json::Map::new();
         for (name, declared) in &self.declared {
             let Some(text) = self.texts.get(name) else { continue };
-            let is_unchanged =
-                before.get(name) == Some(text) && task.vars[name]["type"] == declared.kind.word();
-            let value = if is_unchanged {
-                task.vars[name].clone()
+            let value = if let Some(stored) = task.and_then(|task| task.vars.get(name))
+                && before.get(name) == Some(text)
+                && stored["type"] == declared.kind.word()
+            {
+                stored.clone()
             } else {
                 let at_var = |text| Mistake { place: Place::Var(name.clone()), text };
                 vars::parse(name, declared, text).map_err(at_var)?
             };
             values.insert(name.clone(), value);
         }
-        draft::build(&tasks.runner, task, self.script.clone(), values, right)
+
+        let script = self.script.clone();
+        match task {
+            Some(task) => draft::build(&tasks.runner, task, script, values, right),
+            None => draft::build_new(&tasks.runner, &self.new_id, script, values, right),
+        }
     }
 
     pub(super) fn render(
         &self,
-        task: &TaskDefinition,
+        task: Option<&TaskDefinition>,
         token: &Markup,
         mistake: Option<&Mistake>,
     ) -> Markup {
         html! {
-            form #draft .card .padded method="post" action=(address("preview", [("id", &*task.id)]))
+            form #draft .card .padded method="post" action=(address("preview", task.map(|task| ("id", &*task.id))))
                 autocomplete="off" autocapitalize="off" spellcheck="false" {
                 (token)
                 div #run {
@@ -105,6 +134,12 @@ impl Editor {
                     }
                     p #interrupted .notice .warning .sentence role="alert" hidden {}
                 }
+                @if task.is_none() {
+                    div #naming .variable {
+                        label for="name" { "Task ID" }
+                        input #name name="name" value=(self.new_id) required;
+                    }
+                }
                 @if !self.declared.is_empty() {
                     div #variables {
                         h2 { "Variables " span .meta { "An empty field uses the script's value." } }
@@ -114,7 +149,7 @@ impl Editor {
                 div #source {
                     h2 {
                         label for="script" { "Script" }
-                        @if !task.template_id.is_empty() {
+                        @if let Some(task) = task.filter(|task| !task.template_id.is_empty()) {
                             " " span .meta { "Template " (cut(&task.template_id, NAME)) }
                         }
                     }
@@ -153,12 +188,12 @@ impl Editor {
             Place::Line(line) => Some((line, &mistake.text)),
             Place::Var(_) | Place::General => None,
         });
-        let lines = self.script.split('\n').count();
         html! {
             div .code {
                 ol #lines aria-hidden="true" {
-                    @for number in 1..=lines {
-                        li class=[wrong.filter(|(line, _)| *line == number).map(|_| "critical")] {}
+                    // On a phone, lines wrap. An invisible copy makes each number as high as its line.
+                    @for (number, text) in (1..).zip(self.script.split('\n')) {
+                        li class=[wrong.filter(|(line, _)| *line == number).map(|_| "critical")] { span { (text) } }
                     }
                 }
                 // Browsers drop a line break at the start of a text area.

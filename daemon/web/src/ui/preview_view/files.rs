@@ -12,8 +12,11 @@ struct File {
     text: String,
 }
 
-/// The card with the files. It is empty if the draft changes nothing.
-pub(super) fn render(current: &TaskDefinition, draft: &TaskDefinition) -> Markup {
+/// The files that the draft changes, or adds if there is no `current` task.
+fn changed_files(current: Option<&TaskDefinition>, draft: &TaskDefinition) -> Vec<File> {
+    let Some(current) = current else {
+        return vec![File { advice: "Add it to your folder of rules.", ..task_file(draft) }];
+    };
     let has_template = !draft.template_id.is_empty();
     let has_new_script = draft.script != current.script;
     let mut files = Vec::new();
@@ -23,6 +26,12 @@ pub(super) fn render(current: &TaskDefinition, draft: &TaskDefinition) -> Markup
     if draft.vars != current.vars || (has_new_script && !has_template) {
         files.push(task_file(draft));
     }
+    files
+}
+
+/// The card with the files. It is empty if the draft changes nothing.
+pub(super) fn render(current: Option<&TaskDefinition>, draft: &TaskDefinition) -> Markup {
+    let files = changed_files(current, draft);
     html! {
         @if !files.is_empty() {
             section #files .card .padded {
