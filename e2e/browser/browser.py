@@ -5,6 +5,7 @@ import http.client
 import http.server
 import io
 import os
+import pathlib
 import threading
 import urllib.parse
 
@@ -46,6 +47,10 @@ class Browser:
     def close_pages(self):
         for context in self.chromium.contexts:
             context.close()
+
+    def clipped(self, page):
+        """Describes the parts of a page that cannot be seen in full."""
+        return page.evaluate(pathlib.Path(__file__).with_name('clipped.js').read_text())
 
     def picture(self, page, name):
         """Saves the visible part of a page, with a palette to keep the file small."""

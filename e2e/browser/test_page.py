@@ -90,8 +90,8 @@ def test_the_first_screen_of_a_phone_names_the_failed_switch(world, browser):
     expect(page.get_by_role('heading', level=1)).to_have_text(sample.HEADLINE)
     is_on_first_screen(page.get_by_text('300 alerts share switch=sw-07'))
     is_on_first_screen(page.locator('#problems').filter(has_text='task requests fails'))
-    group = page.locator('.group summary').first
-    expect(group).to_contain_text(re.compile('300 CRITICAL.*switch=sw-07.*app-001 is unreachable'))
+    group = page.locator('.group').first
+    expect(group).to_contain_text(re.compile('300 CRITICAL.*switch=sw-07 rule ping.*app-001 is unreachable'))
     is_on_first_screen(group)
     is_on_first_screen(page.get_by_role('link', name='CPU of db-1'))
     height = page.evaluate('document.documentElement.scrollHeight')
@@ -108,15 +108,15 @@ def test_the_first_screen_of_a_phone_names_the_failed_switch(world, browser):
 def test_groups_and_filters_are_in_the_address(world, browser):
     page = browser.open(world.page('two'))
     page.locator('.group summary').first.click()
-    page.get_by_role('link', name='Select all 300 alerts').click()
+    page.get_by_role('link', name='Show all 300 alerts').click()
     page.get_by_role('link', name='Next').click()
-    expect(page.get_by_role('navigation', name='Pages')).to_contain_text('51–100 of 300')
+    expect(page.get_by_role('navigation', name='Pages')).to_contain_text(re.compile(r'^[2-5]\d–\d+ of 300'))
     page.get_by_label('Group by').select_option('tag:rack')
     expect(page.locator('.group')).to_have_count(10)
     page.get_by_label('Search alerts').fill('APP-00')
-    expect(page.locator('.group summary')).to_have_text([re.compile('9 CRITICAL.*rack=r1')])
+    expect(page.locator('.group > .line')).to_have_text([re.compile('9 CRITICAL.*rack=r1')])
     shared = browser.open(page.url.replace(world.page('two'), world.page('three')))
-    expect(shared.locator('.group summary')).to_have_text([re.compile('9 CRITICAL.*rack=r1')])
+    expect(shared.locator('.group > .line')).to_have_text([re.compile('9 CRITICAL.*rack=r1')])
     for query, rows in [('level=warning', ['Disk of cache-1', 'Disk of web-3']), ('state=recovered', ['CPU of web-2'])]:
         page.goto(world.page('one') + '?group=none&' + query)
         expect(page.locator('.row .title')).to_contain_text(rows)
@@ -255,7 +255,7 @@ def test_a_mail_about_the_flood_leads_to_an_alert_or_to_all_and_one_tap_acknowle
     browser.picture(page, 'group-phone')
     expect(page.locator('.group > .action')).to_have_attribute('href', re.compile('tag=switch%3Dsw-07'))
     button.tap()
-    expect(page.locator('.group summary')).to_contain_text('300 acknowledged')
+    expect(page.locator('.group > .line')).to_contain_text('300 acknowledged')
     other.goto(world.page('three'))
     expect(other.get_by_role('link', name='acknowledged 300')).to_be_visible()
     expect(other.get_by_role('link', name='firing 3', exact=True)).to_be_visible()
@@ -269,10 +269,10 @@ def test_the_handlers_show_their_last_results_and_send_a_test(world, browser):
     page = browser.open(world.page('two') + 'ui/alerts', PHONE)
     page.get_by_role('link', name='Handlers').tap()
     pager = page.locator('.row').filter(has_text='hosts/pager')
-    expect(pager).to_contain_text(re.compile('group-by.*switch.*ping/app-.* sent at'))
+    expect(pager).to_contain_text(re.compile('to 127.0.0.1.*group-by.*switch.*ping/app-.* sent at'))
     browser.picture(page, 'handlers-phone')
     page.get_by_role('button', name='Send a test with hosts/pager').tap()
-    expect(page.locator('#result')).to_contain_text('The receiver has taken')
+    expect(page.locator('#result')).to_contain_text('The receiver has accepted')
     assert len(deliveries(world, 'kapacitor-test')) == 2, 'the receiver has the test and its end'
 
 
@@ -334,7 +334,7 @@ def test_the_keyboard_silences_one_alert_and_its_receivers_get_nothing(world, br
     page = browser.open(world.page('one'))
 
     def tab_to(locator):
-        for _ in range(40):
+        for _ in range(80):
             page.keyboard.press('Tab')
             if locator.evaluate('element => element === document.activeElement'):
                 return expect(locator).to_have_css('outline-style', 'solid')
@@ -396,7 +396,7 @@ def test_hostile_texts_stay_text(world, browser):
         assert len(page.content()) < 60_000, 'long texts are cut'
         assert page.evaluate('document.documentElement.scrollWidth') <= DESKTOP['width'], 'the page fits the width'
 
-    expect(page.locator('.group summary')).to_contain_text('3 CRITICAL')
+    expect(page.locator('.group > .line')).to_contain_text('3 CRITICAL')
     is_harmless()
     page.locator('.group > .action').click()
     is_harmless()

@@ -163,10 +163,31 @@ def test_a_preview_of_a_batch_task_works_on_a_phone_and_without_javascript(world
         expect_totals(page, '6 → 2', '18 → 6')
         assert files_for_git(page) == {'tasks/hourly.tick': script}, 'Git gets the script'
     expect(page.locator('#totals')).to_be_in_viewport(ratio=1)
-    assert page.evaluate('document.documentElement.scrollWidth') <= PHONE['width'], 'the page fits the width'
+    assert not browser.clipped(page), 'the page fits the width'
     check_is_accessible(page)
     page.get_by_role('button', name='Copy').tap()
     expect(page.get_by_text('Copied')).to_be_visible()
+
+
+def test_a_preview_of_a_new_rule_needs_no_task(world, browser):
+    page = browser.open(world.page('one') + 'ui/tasks', PHONE, http_credentials=ANN)
+    page.get_by_role('link', name='Preview a new rule').tap()
+    page.wait_for_load_state()
+    run(page)
+    expect_totals(page, '2', '6')
+    page.get_by_label('Task ID').fill('busy')
+    run(page, BATCH.partition('\n')[2])
+    expect(page.locator('#mistake')).to_contain_text('Line 1: name the database first')
+    run(page, BATCH + "|sideload().source('file:///etc').order('a.yml').field('a', '')")
+    expect(page.locator('#mistake')).to_contain_text('needs the permission "exec"')
+    run(page, BATCH)
+    expect_totals(page, '6', '18')
+    assert files_for_git(page) == {'tasks/busy.tick': BATCH}, 'Git gets a new file'
+    page.evaluate('document.querySelectorAll("details").forEach(details => details.open = true)')
+    assert not browser.clipped(page), 'the page fits the width'
+    check_is_accessible(page)
+    page.goto(world.page('one') + 'ui/tasks')
+    expect(page.locator('.row')).to_have_count(2)  # nothing is saved
 
 
 def test_a_preview_shows_a_mistake_at_its_line(world, browser):

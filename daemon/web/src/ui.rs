@@ -26,9 +26,11 @@ mod groups;
 mod layout;
 mod level_strip;
 mod linked_alerts;
+mod narrowing;
 mod plot;
 mod routes;
 mod rows;
+mod selected_rows;
 mod task_graph;
 mod text;
 

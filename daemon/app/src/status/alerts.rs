@@ -58,6 +58,8 @@ pub struct ListedAlert<'a> {
     /// True if its task is disabled.
     pub is_disabled: bool,
     pub acknowledged_by: Option<&'a Str>,
+    /// The comment of its acknowledgement, or empty.
+    pub comment: &'a str,
 }
 
 impl Selection {
@@ -176,6 +178,7 @@ impl AlertSnapshot {
             silenced_until,
             is_disabled: self.disabled.contains(&alert.origin.task),
             acknowledged_by: acknowledgement.map(|acknowledgement| &acknowledgement.author),
+            comment: acknowledgement.map_or("", |acknowledgement| &acknowledgement.comment),
             ..ListedAlert::plain(alert)
         }
     }
@@ -184,7 +187,14 @@ impl AlertSnapshot {
 impl<'a> ListedAlert<'a> {
     /// An alert that is neither held, silenced nor acknowledged.
     pub fn plain(alert: &'a CurrentAlert) -> Self {
-        Self { alert, hold: None, silenced_until: None, is_disabled: false, acknowledged_by: None }
+        Self {
+            alert,
+            hold: None,
+            silenced_until: None,
+            is_disabled: false,
+            acknowledged_by: None,
+            comment: "",
+        }
     }
 
     pub fn held(held: &'a HeldAlert) -> Self {

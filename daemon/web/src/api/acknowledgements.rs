@@ -58,11 +58,6 @@ pub(super) async fn list(app: AppState) -> ApiResult {
 /// `POST /acknowledgements`
 pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
     let NewAcknowledgement { selector, author, comment } = read(&body)?;
-    if author.len().max(comment.len()) > MAX_TEXT {
-        return Err(ApiError::bad(format!(
-            "the author and the comment may have at most {MAX_TEXT} bytes each"
-        )));
-    }
     let added = add(&app, &caller, select(&app, &selector).await?, &author, &comment).await?;
     Ok(ok(&json!({"acknowledgements": added})))
 }
@@ -92,6 +87,11 @@ pub(crate) async fn add(
     claimed_author: &str,
     comment: &str,
 ) -> ApiResult<Vec<Acknowledgement>> {
+    if claimed_author.len().max(comment.len()) > MAX_TEXT {
+        return Err(ApiError::bad(format!(
+            "the author and the comment may have at most {MAX_TEXT} bytes each"
+        )));
+    }
     let limit = if caller.has(Needs::Api) { MAX_TOTAL_BYTES_WITH_API } else { MAX_TOTAL_BYTES };
     let too_many = || {
         ApiError::bad("too many alerts would be acknowledged in one day: use a silence for a flood")

@@ -19,7 +19,7 @@ use super::rows::{group_row, incomplete_notice};
 use super::text::{
     NAME, PARAGRAPH, address, count, cut, element_id, level_word, number, pair, period, term,
 };
-use super::{PageResult, bulk_actions, form};
+use super::{PageResult, bulk_actions, form, selected_rows};
 use crate::api::AppState;
 use crate::api::request::Params;
 
@@ -72,10 +72,7 @@ fn render(
     let shown: Vec<_> = matching.iter().copied().filter(|listed| filter.shows(listed)).collect();
     let tags = TagCounts::of(&shown);
     let best = Grouping::best(&shown, &tags);
-    let groups = match Grouping::parse(&filter.group) {
-        Some(chosen) => chosen.apply(&shown),
-        None => best.apply_to_each_task(&shown),
-    };
+    let groups = best.apply_unless_chosen(&filter.group, &shown);
     let from = first_row(params, groups.len());
     let title = headline(&firing, problems.len());
     let tone = match firing.first() {
@@ -103,6 +100,7 @@ fn render(
                 (paged(rows, from, groups.len(), &filter.address()))
             }
         }
+        @if shown.iter().any(ListedAlert::is_active) { (selected_rows::controls(filter, best, token)) }
     };
     (title, content)
 }
@@ -140,14 +138,14 @@ fn explanation(firing: &[ListedAlert<'_>], silenced: usize) -> Markup {
     }
 }
 
-/// The list of problems. It takes one line until it is opened, so that the alerts stay on the first
+/// The list of problems. It is short until it is opened, so that the alerts stay on the first
 /// screen.
 fn problem_list(problems: &[ClusterProblem], now: Time) -> Markup {
     html! {
         details #problems .notice .warning {
             summary {
                 b { (count(problems.len(), "problem")) } " "
-                span { (cut(&problems[0].problem.text, PARAGRAPH)) }
+                span { (first_words(&problems[0].problem.text)) }
             }
             ul {
                 @for ClusterProblem { problem, members } in problems.iter().take(MAX_PROBLEMS) {
@@ -162,6 +160,15 @@ fn problem_list(problems: &[ClusterProblem], now: Time) -> Markup {
                 @if problems.len() > MAX_PROBLEMS { li { code { "kapacitorctl doctor" } " lists all problems." } }
             }
         }
+    }
+}
+
+/// The beginning of a text. It ends at a space, so that no number or time is cut in half.
+fn first_words(text: &str) -> String {
+    let short = cut(text, NAME);
+    match short.rsplit_once(' ') {
+        Some((words, _)) if short != text => format!("{words} …"),
+        _ => short,
     }
 }
 

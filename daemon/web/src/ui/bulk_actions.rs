@@ -32,7 +32,7 @@ pub(super) async fn acknowledge(
     let id = |listed: ListedAlert<'_>| listed.alert.id.clone();
     if fields.get("undo").is_empty() {
         let ids = alerts.filter(|listed| listed.acknowledged_by.is_none()).map(id).collect();
-        acknowledgements::add(&app, &caller, ids, "", "").await?;
+        acknowledgements::add(&app, &caller, ids, "", fields.get("comment").trim()).await?;
     } else {
         let ids = alerts.map(id).collect();
         acknowledgements::remove(&app, ids).await?;
@@ -62,7 +62,7 @@ async fn select<'a>(
     filter: &AlertFilter,
 ) -> PageResult<Vec<ListedAlert<'a>>> {
     if !has_actions(filter) {
-        return Err(ApiError::bad("select some of the alerts that are on first").into());
+        return Err(ApiError::bad("narrow the list to some of the firing alerts first").into());
     }
     let selection = Selection::resolve(app, &filter.selector).await?;
     tokio::task::block_in_place(|| {
@@ -99,7 +99,8 @@ pub(super) fn buttons(
             form method="post" action="acknowledge-alerts" {
                 (fields)
                 @if open > 0 {
-                    button #take .button .primary { "Acknowledge " (count(open, "alert")) }
+                    button #acknowledge-all .button .primary { "Acknowledge " (count(open, "alert")) }
+                    (form::comment_field("comment-on-all"))
                 } @else {
                     button #undo .button name="undo" value="true" { "Unacknowledge " (all) }
                 }

@@ -29,6 +29,14 @@ pub(super) fn hidden_fields(fields: &[(&str, String)]) -> Markup {
     html! { @for (name, value) in fields { input type="hidden" name=(name) value=(value); } }
 }
 
+/// The comment of an acknowledgement or a silence.
+pub(super) fn comment_field(id: &str) -> Markup {
+    html! {
+        input id=(id) name="comment" maxlength="250" aria-label="Comment" placeholder="Comment (optional)"
+            autocomplete="off";
+    }
+}
+
 /// Returns the fields of a submitted form, if its token is valid.
 pub(super) async fn read(app: &App, caller: &Caller, body: &[u8]) -> PageResult<Params> {
     let fields = Params(form_urlencoded::parse(body).into_owned().collect());

@@ -1,7 +1,7 @@
 //! Groups alerts by a tag or by their task, and finds the grouping that explains most.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use alert::{ALERT_NAME, CurrentAlert, Level};
 use app::status::alerts::ListedAlert;
@@ -18,11 +18,14 @@ pub(super) enum Grouping<'a> {
     Tag(&'a str),
 }
 
-/// The property that the alerts of a group share.
+/// The title of a group. It is true of all its alerts, and of no other alert in the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum GroupedBy<'a> {
     Tag(&'a str, &'a str),
+    TaskAndTag(&'a str, &'a str, &'a str),
     Task(&'a str),
+    /// The rest of a task, whose other alerts have the tag with this name.
+    TaskWithoutTag(&'a str, &'a str),
     /// An alert by itself, with its place in the list.
     Single(usize),
 }
@@ -86,53 +89,98 @@ impl<'a> Grouping<'a> {
         best.map_or(Self::Task, |(name, ..)| Self::Tag(name))
     }
 
+    /// The reverse of [`Self::parse`].
+    pub(super) fn parameter(self) -> String {
+        match self {
+            Self::None => "none".to_owned(),
+            Self::Task => "task".to_owned(),
+            Self::Tag(name) => format!("tag:{name}"),
+        }
+    }
+
     /// Groups sorted alerts. The worst and newest groups come first.
     pub(super) fn apply(self, alerts: &[ListedAlert<'a>]) -> Vec<ListedGroup<'a>> {
-        self.apply_within(alerts, |_| "")
+        self.group(alerts, false)
     }
 
-    /// Like [`Self::apply`], but keeps tasks apart: a shared tag does not make their alerts
-    /// related.
-    pub(super) fn apply_to_each_task(self, alerts: &[ListedAlert<'a>]) -> Vec<ListedGroup<'a>> {
-        self.apply_within(alerts, |alert| &alert.origin.task)
-    }
-
-    fn apply_within(
+    /// The groups of a list: by the reader's choice, or else by this grouping within each task. A
+    /// shared tag does not make the alerts of two tasks related.
+    pub(super) fn apply_unless_chosen(
         self,
+        choice: &'a str,
         alerts: &[ListedAlert<'a>],
-        scope: fn(&CurrentAlert) -> &str,
     ) -> Vec<ListedGroup<'a>> {
+        match Self::parse(choice) {
+            Some(chosen) => chosen.apply(alerts),
+            None => self.group(alerts, true),
+        }
+    }
+
+    fn group(self, alerts: &[ListedAlert<'a>], is_per_task: bool) -> Vec<ListedGroup<'a>> {
+        let tag_of = |alert: &'a CurrentAlert| match self {
+            Self::Tag(name) => alert.origin.alert_tags().get(name).map(|value| &**value),
+            Self::None | Self::Task => None,
+        };
+        let tagged = alerts.iter().filter(|listed| tag_of(listed.alert).is_some());
+        let tasks_with_tag: BTreeSet<&str> =
+            tagged.map(|listed| &*listed.alert.origin.task).collect();
+
         let mut groups: BTreeMap<_, Vec<ListedAlert<'a>>> = BTreeMap::new();
         for (place, listed) in alerts.iter().enumerate() {
-            let key = (self.key(place, listed.alert), scope(listed.alert));
+            let task = &*listed.alert.origin.task;
+            let key = match (self, tag_of(listed.alert)) {
+                (Self::Tag(name), Some(value)) if !is_per_task => GroupedBy::Tag(name, value),
+                _ if self == Self::None || task.is_empty() => GroupedBy::Single(place),
+                (Self::Tag(name), Some(value)) => GroupedBy::TaskAndTag(task, name, value),
+                (Self::Tag(name), None) if tasks_with_tag.contains(task) => {
+                    GroupedBy::TaskWithoutTag(task, name)
+                }
+                _ => GroupedBy::Task(task),
+            };
             groups.entry(key).or_default().push(*listed);
         }
-        let groups = groups.into_iter().map(|((key, _), alerts)| ListedGroup { key, alerts });
+
+        let groups = groups.into_iter().map(|(key, alerts)| ListedGroup { key, alerts });
         let mut groups: Vec<_> = groups.collect();
         groups.sort_by_cached_key(|group| (Reverse(group.level()), Reverse(group.since())));
         groups
     }
+}
 
-    fn key(self, place: usize, CurrentAlert { origin, .. }: &'a CurrentAlert) -> GroupedBy<'a> {
+impl<'a> GroupedBy<'a> {
+    pub(super) fn task(self) -> Option<&'a str> {
         match self {
-            Self::Tag(name) if let Some(value) = origin.alert_tags().get(name) => {
-                GroupedBy::Tag(name, value)
+            Self::Task(task) | Self::TaskAndTag(task, ..) | Self::TaskWithoutTag(task, _) => {
+                Some(task)
             }
-            Self::Tag(_) | Self::Task if !origin.task.is_empty() => GroupedBy::Task(&origin.task),
-            _ => GroupedBy::Single(place),
+            Self::Tag(..) | Self::Single(_) => None,
         }
+    }
+
+    /// The name and the value of the tag that the alerts have.
+    pub(super) fn tag(self) -> Option<(&'a str, &'a str)> {
+        match self {
+            Self::Tag(name, value) | Self::TaskAndTag(_, name, value) => Some((name, value)),
+            _ => None,
+        }
+    }
+
+    /// The name of the tag that the alerts lack.
+    pub(super) fn missing_tag(self) -> Option<&'a str> {
+        if let Self::TaskWithoutTag(_, name) = self { Some(name) } else { None }
     }
 }
 
-impl ListedGroup<'_> {
+impl<'a> ListedGroup<'a> {
     pub(super) fn level(&self) -> Level {
         self.alerts[0].alert.level
     }
 
-    /// The task that all of its alerts have; otherwise empty.
-    pub(super) fn task(&self) -> &str {
-        let task = &self.alerts[0].alert.origin.task;
-        if self.alerts.iter().all(|listed| listed.alert.origin.task == *task) { task } else { "" }
+    /// The tags that all of its alerts have.
+    pub(super) fn shared_tags(&self) -> Vec<(&'a str, &'a str)> {
+        let tags = TagCounts::of(&self.alerts).most_frequent().into_iter();
+        let shared = tags.filter(|(.., count)| *count == self.alerts.len());
+        shared.map(|(name, value, _)| (name, value)).collect()
     }
 
     /// The start of its oldest alert of the highest level.
@@ -144,6 +192,8 @@ impl ListedGroup<'_> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
     use crate::ui::filter::tests::alert;
 
@@ -175,9 +225,40 @@ mod tests {
             let alerts: Vec<_> = hosts.collect();
             let listed: Vec<_> = alerts.iter().map(ListedAlert::plain).collect();
             let best = Grouping::best(&listed, &TagCounts::of(&listed));
-            let found: Vec<_> =
-                best.apply_to_each_task(&listed).iter().map(|group| group.alerts.len()).collect();
+            let found: Vec<_> = best
+                .apply_unless_chosen("", &listed)
+                .iter()
+                .map(|group| group.alerts.len())
+                .collect();
             assert_eq!((best, &*found), (expect, sizes), "{lines:?}");
+        }
+    }
+
+    /// Judges by the three parts from which the row of a group builds its title.
+    fn is_true_of(title: GroupedBy<'_>, alert: &CurrentAlert) -> bool {
+        let tag = |name| alert.origin.alert_tags().get(name).map(|value| &**value);
+        title.task().is_none_or(|task| *alert.origin.task == *task)
+            && title.tag().is_none_or(|(name, value)| tag(name) == Some(value))
+            && title.missing_tag().is_none_or(|name| tag(name).is_none())
+    }
+
+    proptest! {
+        #[test]
+        fn a_title_is_true_of_its_alerts_and_of_no_other(
+            lines in prop::collection::vec(("(cpu|disk)?", "(team=[ab] )?(dc=[ab])?"), 0..12),
+            choice in "(none|task|tag:team|tag:dc|tag:alertname)?",
+        ) {
+            let alerts: Vec<_> = lines.iter().map(|(task, tags)| alert(task, tags)).collect();
+            let listed: Vec<_> = alerts.iter().map(ListedAlert::plain).collect();
+            let best = Grouping::best(&listed, &TagCounts::of(&listed));
+            let groups = best.apply_unless_chosen(&choice, &listed);
+            prop_assert_eq!(groups.iter().map(|group| group.alerts.len()).sum::<usize>(), alerts.len());
+            for group in groups.iter().filter(|group| group.alerts.len() > 1) {
+                for alert in &alerts {
+                    let is_inside = group.alerts.iter().any(|listed| std::ptr::eq(listed.alert, alert));
+                    prop_assert_eq!(is_true_of(group.key, alert), is_inside, "{:?}", group.key);
+                }
+            }
         }
     }
 }

@@ -65,8 +65,7 @@ pub(super) async fn page(app: &App, tab: Tab, title: &str, content: Markup) -> P
             " · version " (host::VERSION)
         }
     };
-    let script = html! { script src="page.js" defer {} };
-    Ok(document(title, &script, &navigation, &content, &footer))
+    Ok(document(title, &navigation, &content, &footer))
 }
 
 pub(super) fn error(error: &ApiError) -> Response {
@@ -79,18 +78,13 @@ pub(super) fn error(error: &ApiError) -> Response {
     result(title, &content)
 }
 
-/// The response to a form. It has no script, because a refresh could replace it with another view.
+/// The response to a form. It has no footer, so `page.js` does not refresh it: that could replace
+/// it with another view.
 pub(super) fn result(title: &str, content: &Markup) -> Response {
-    document(title, &html! {}, &html! {}, content, &html! {})
+    document(title, &html! {}, content, &html! {})
 }
 
-fn document(
-    title: &str,
-    script: &Markup,
-    navigation: &Markup,
-    content: &Markup,
-    footer: &Markup,
-) -> Response {
+fn document(title: &str, navigation: &Markup, content: &Markup, footer: &Markup) -> Response {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -101,7 +95,7 @@ fn document(
                 title { (title) " – Kapacitor" }
                 link rel="icon" href="icon.svg";
                 link rel="stylesheet" href="page.css";
-                (script)
+                script src="page.js" defer {}
             }
             body {
                 header {

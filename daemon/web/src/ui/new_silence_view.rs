@@ -26,10 +26,10 @@ use crate::api::response::{ApiError, ApiResult};
 use crate::api::{AppState, silences};
 
 /// The choices of the form, as value and label.
-const DURATIONS: [(&str, &str); 5] =
+pub(super) const DURATIONS: [(&str, &str); 5] =
     [("30m", "30 min"), ("2h", "2 hours"), ("8h", "8 hours"), ("1d", "1 day"), ("1w", "1 week")];
 
-const DEFAULT_DURATION: &str = "2h";
+pub(super) const DEFAULT_DURATION: &str = "2h";
 
 /// Characters of a parameter that an address keeps: more than a valid matcher has.
 const MAX_PARAMETER: usize = 4 * PARAGRAPH;
@@ -220,7 +220,7 @@ fn confirmation(
                 @if alerts.is_empty() {
                     p .card .empty { "No firing alert matches. If you expected one, check the matchers." }
                 } @else {
-                    @let rows = alerts[from..].iter().map(|listed| alert_row(listed, snapshot.now, false));
+                    @let rows = alerts[from..].iter().map(|listed| alert_row(listed, snapshot.now));
                     (paged(rows, from, alerts.len(), &address_with(&parameters)))
                 }
             }
@@ -244,7 +244,7 @@ fn fields() -> Markup {
         }
         details #schedule {
             summary { "Begin later, or repeat" }
-            label { span .label { "Begins in, or at" } input name="from" placeholder="2h, or 2026-01-31T22:00:00Z" autocomplete="off"; }
+            label { span .label { "Begins in, or at" } input name="from" data-time placeholder="2h, or 2026-01-31T22:00:00Z" autocomplete="off"; }
             label { span .label { "Only during" } input name="during" placeholder="Sun 02:00-04:00 Europe/Berlin" autocomplete="off"; }
             label { span .label { "Ends after, in place of the choice above" } input name="length" placeholder="52w" autocomplete="off"; }
         }

@@ -10,19 +10,64 @@ const TIMEOUT = 15000; // milliseconds until a request counts as failed
 const TYPING_DELAY = 250; // milliseconds between a keystroke and the search
 
 const clock = { hour: "2-digit", minute: "2-digit", hourCycle: "h23" };
+const moment = { ...clock, second: "2-digit", month: "short", day: "numeric", timeZoneName: "short" };
 const formats = {
   minute: new Intl.DateTimeFormat("en", clock),
   weekday: new Intl.DateTimeFormat("en", { ...clock, weekday: "short" }),
   second: new Intl.DateTimeFormat("en", { ...clock, second: "2-digit" }),
-  moment: new Intl.DateTimeFormat("en", { ...clock, second: "2-digit", month: "short", day: "numeric", timeZoneName: "short" }),
+  moment: new Intl.DateTimeFormat("en", moment),
+  distant: new Intl.DateTimeFormat("en", { ...moment, year: "numeric" }),
 };
+const HALF_A_YEAR = 182 * 86400000; // milliseconds; a moment that is further away shows its year
+
+// A time within a text: RFC 3339, or what `{{ .Time }}` prints in a message.
+const WRITTEN_TIME = /\b(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:\.\d+)?(?:Z|([+-]\d\d):(\d\d)| ([+-]\d\d)(\d\d) (?:[A-Z]+|[+-]\d+))\b/g;
+// A time without a zone, as people type it into a field with `data-time`.
+const TYPED_TIME = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d)?$/;
+// Scripts, IDs and tags must stay as they are, because people copy them.
+const VERBATIM = "code, pre, textarea, option, noscript, .tag, .term, #lines";
 
 let timer;
 
+function formatTime(date, style) {
+  const isDistant = style === "moment" && Math.abs(date - Date.now()) > HALF_A_YEAR;
+  return formats[isDistant ? "distant" : style].format(date);
+}
+
+function formatForField(date) {
+  return new Date(date - date.getTimezoneOffset() * 60000).toISOString().slice(0, 16).replace("T", " ");
+}
+
+function localizeText(text) {
+  return text.replace(WRITTEN_TIME, (written, day, time, ...offset) => {
+    const date = new Date(`${day}T${time}${offset[0] ?? offset[2] ?? "+00"}:${offset[1] ?? offset[3] ?? "00"}`);
+    return isNaN(date) ? written : formatTime(date, "moment");
+  });
+}
+
+// Also converts the times in texts that the page only quotes, such as errors and reasons to wait.
 function localizeTimes(root) {
   for (const time of root.querySelectorAll("time")) {
-    time.textContent = formats[time.dataset.style].format(new Date(time.dateTime));
+    time.textContent = formatTime(new Date(time.dateTime), time.dataset.style);
   }
+  for (const field of root.querySelectorAll("input[data-time]")) {
+    field.placeholder = field.placeholder.replace(WRITTEN_TIME, (written) => formatForField(new Date(written)));
+  }
+  const texts = root.createTreeWalker(root, NodeFilter.SHOW_TEXT);
+  for (let text = texts.nextNode(); text; text = texts.nextNode()) {
+    const local = localizeText(text.data);
+    if (local !== text.data && !text.parentElement.closest(VERBATIM)) text.data = local;
+  }
+}
+
+// A group counts with all of its alerts, whether or not their own boxes are checked.
+function countSelected() {
+  const total = document.getElementById("selected-count");
+  if (!total) return;
+  const boxes = [...document.querySelectorAll(".pick :checked")];
+  const outermost = boxes.filter((box) => !box.matches(".group:has(> .pick :checked) .rows *"));
+  const alerts = outermost.reduce((sum, box) => sum + Number(box.dataset.alerts ?? 1), 0);
+  total.textContent = `${alerts} ${alerts === 1 ? "alert" : "alerts"} selected`;
 }
 
 // Leaves out a login in the address, which `fetch` would refuse.
@@ -32,8 +77,8 @@ function currentAddress() {
 
 function schedule(delay) {
   clearTimeout(timer);
-  // A refresh would discard the results of a preview.
-  if (!document.getElementById("draft")) timer = setTimeout(refresh, delay);
+  // A refresh would discard the results of a preview, or the response to a form, which has no footer.
+  if (!document.getElementById("draft") && document.querySelector("footer")) timer = setTimeout(refresh, delay);
 }
 
 async function refresh() {
@@ -52,6 +97,7 @@ async function refresh() {
       const fresh = page.querySelector(part);
       if (fresh || part === "main") update(document.querySelector(part), fresh);
     }
+    countSelected();
     document.title = page.title;
     stale.hidden = true;
   } catch {
@@ -102,8 +148,14 @@ document.addEventListener("input", ({ target: { form } }) => {
   schedule(TYPING_DELAY);
 });
 document.addEventListener("visibilitychange", () => schedule(0));
-// On a phone, the current chip may be beyond the edge.
-const chip = document.querySelector(".chip[aria-current]");
-if (chip) chip.parentNode.scrollLeft = chip.offsetLeft + chip.offsetWidth / 2 - innerWidth / 2;
+document.addEventListener("formdata", ({ target, formData }) => {
+  for (const { name, value } of target.querySelectorAll("input[data-time]")) {
+    const date = new Date(value.trim().replace(" ", "T"));
+    if (TYPED_TIME.test(value.trim()) && !isNaN(date)) formData.set(name, date.toISOString());
+  }
+});
+document.addEventListener("change", countSelected);
+// After "Back", the browser checks the boxes again.
+addEventListener("pageshow", countSelected);
 localizeTimes(document);
 schedule(MIN_DELAY);

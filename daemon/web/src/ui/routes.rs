@@ -9,8 +9,8 @@ use host::access::auth::permissions::Needs::{Api, Read, Silence};
 use super::filter::AlertFilter;
 use super::{
     PageError, PageResult, alert_view, alerts_view, bulk_actions, edit_silence_view, handlers_view,
-    members_view, new_silence_view, preview_view, silences_view, task_view, tasks_view,
-    with_headers,
+    members_view, new_silence_view, preview_view, selected_rows, silences_view, task_view,
+    tasks_view, with_headers,
 };
 use crate::api::request::Params;
 use crate::api::response::ApiError;
@@ -25,6 +25,7 @@ pub fn routes() -> Vec<Route> {
         route("GET /", Read, start),
         route("GET /ui/alerts", Read, alerts_view::show),
         route("POST /ui/acknowledge-alerts", Silence, bulk_actions::acknowledge),
+        route("POST /ui/selected-rows", Silence, selected_rows::submit),
         route("POST /ui/end-alerts", Api, bulk_actions::end),
         route("GET /ui/alert", Read, alert_view::show),
         route("POST /ui/end-alert", Api, alert_view::end),

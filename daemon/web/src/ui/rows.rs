@@ -1,112 +1,188 @@
 //! The rows of a list of alerts: single alerts, and groups that open.
 
+use std::collections::BTreeSet;
+
 use alert::{CurrentAlert, Level};
 use app::status::alerts::{AlertSnapshot, ListedAlert};
 use maud::{Markup, html};
 use model::Time;
 
-use super::filter::{AlertFilter, MAX_TAGS};
-use super::groups::{GroupedBy, ListedGroup, TagCounts, data_tags};
+use super::filter::AlertFilter;
+use super::groups::{GroupedBy, ListedGroup, data_tags};
 use super::layout::task_address;
+use super::narrowing::{self, Condition};
 use super::new_silence_view::preview_address;
+use super::selected_rows::{alert_box, group_box, group_id};
 use super::text::{
-    LINE, NAME, address, badge, count, cut, element_id, exact_tag, level_word, literal, moment,
-    number, pair, period,
+    LINE, NAME, address, badge, count, cut, element_id, level_word, literal, moment, number, pair,
+    period,
 };
 
 /// Alerts shown in an open group. A link leads to all of them.
 const GROUP_PREVIEW: usize = 5;
 
-/// Tags shown in a row.
-const ROW_TAGS: usize = 4;
+/// Tags, and rules of a group, that are shown in a row.
+const ROW_TAGS: usize = 8;
 
-/// `is_actionable` adds the button that silences it.
-pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time, is_actionable: bool) -> Markup {
-    let ListedAlert { alert, hold, silenced_until, is_disabled, acknowledged_by } = *listed;
-    let own = address("alert", [("topic", &*alert.topic), ("id", &*alert.id)]);
-    let link = if hold.is_some() { task_address(&alert.origin.task) } else { own.clone() };
+/// A row outside the list of alerts. It has no buttons, and its tags lead to that list.
+pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time) -> Markup {
+    let filter = AlertFilter { state: listed.hold.map(|_| listed.state()), ..<_>::default() };
+    html! { li .row id=(row_id(listed.alert)) { (alert_line(listed, &filter, &[], now)) } }
+}
+
+/// A row of the list. A group of one alert is shown as that alert.
+pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time) -> Markup {
+    let ListedGroup { key, alerts } = group;
+    let first = &alerts[0];
+    if alerts.len() == 1 {
+        return actionable_row(first, filter, &[], now);
+    }
+
+    let shared = group.shared_tags();
+    let mut other_tags = shared.clone();
+    other_tags.retain(|tag| key.tag() != Some(*tag));
+    let shown_tags = [&other_tags[..other_tags.len().min(ROW_TAGS)], key.tag().as_slice()].concat();
+    let mut other_tasks: BTreeSet<&str> =
+        alerts.iter().map(|listed| &*listed.alert.origin.task).collect();
+    other_tasks.retain(|task| key.task() != Some(*task));
+    let acknowledged = alerts.iter().filter(|listed| listed.acknowledged_by.is_some()).count();
+
+    let selector = narrowing::of_group(&filter.selector, *key);
+    let all = AlertFilter { selector, group: "none".to_owned(), ..filter.clone() };
+    let silence =
+        preview_address(&narrowing::silence_of_group(&filter.selector_with_search(), group));
+    let label = title_text(*key);
     html! {
-        li .row id=(element_id(&own)) {
+        li .row .group id=(group_id(group)) {
+            @if first.is_active() { (group_box(group, &label)) }
             div .line {
-                span .state { @if hold.is_some() { span .badge { (listed.state().name().to_uppercase()) } } @else { (badge(alert.level)) } }
+                span .state {
+                    @if first.hold.is_some() { span .badge { (number(alerts.len() as u64)) " " (first.state().name().to_uppercase()) } }
+                    @else { (level_counts(alerts)) }
+                }
                 span .what {
-                    a .title href=(link) { (headline(alert)) }
+                    span .title .tags .large { (title(*key, filter)) }
                     span .meta {
-                        @if let Some(due) = listed.due() { span { "becomes " (alert.level.name()) " at " (moment(due)) } " " }
-                        @if let Some(end) = silenced_until {
-                            span { "silence ends in " (period(end.since(now))) } " "
-                        }
-                        @if let Some(author) = acknowledged_by { span { "acknowledged by " (cut(author, NAME)) } " " }
-                        @if is_disabled && alert.level > Level::Ok { span { "task is disabled" } " " }
-                        @for (name, value) in data_tags(alert).take(ROW_TAGS) {
-                            span .tag { (pair(name, value)) } " "
-                        }
+                        @if acknowledged > 0 { span .badge { (number(acknowledged as u64)) " acknowledged" } " " }
+                        @for task in other_tasks.iter().take(ROW_TAGS) { (rule_link(task, filter)) }
+                        @if other_tasks.len() > ROW_TAGS { span { "and " (count(other_tasks.len() - ROW_TAGS, "more rule")) } " " }
+                        (tag_links(&other_tags, filter))
                     }
                 }
-                (age(alert.level, alert.since, now))
+                (age(group.level(), group.since(), now))
             }
-            @if is_actionable && listed.is_active() {
-                (silence_button(&silence_address(alert), &cut(&alert.id, NAME)))
+            @if first.is_active() { (silence_button(&silence, &label)) }
+            details {
+                summary { span .title { (headline(first.alert)) ", and " (number(alerts.len() as u64 - 1)) " more" } }
+                ul .rows {
+                    @for listed in alerts.iter().take(GROUP_PREVIEW) { (actionable_row(listed, filter, &shown_tags, now)) }
+                    li .more { a href=(all.address()) { "Show all " (count(alerts.len(), "alert")) } }
+                }
             }
         }
     }
 }
 
-pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time) -> Markup {
-    let ListedGroup { key, alerts } = group;
-    let mut all = AlertFilter { group: "none".to_owned(), ..filter.clone() };
-    let (name, value) = match *key {
-        GroupedBy::Tag(name, value) if alerts.len() > 1 => {
-            all.selector.matchers.push(exact_tag(name, value));
-            (name, value)
-        }
-        GroupedBy::Task(task) if alerts.len() > 1 => ("task", task),
-        _ => return alert_row(&alerts[0], now, true),
-    };
-    let shared = TagCounts::of(alerts).most_frequent().into_iter();
-    let shared = shared.filter(|(tag, _, count)| *tag != name && *count == alerts.len());
-    let task = group.task();
-    if !task.is_empty() {
-        all.selector.task = literal(task);
-    }
-    let mut silenced = all.selector_with_search();
-    if !silenced.matcher()(alerts[0].alert) {
-        // The selector has the id of a group's messages, by which a silence cannot select. The tags
-        // that the alerts share come closest to it.
-        silenced.alert.clear();
-        let shared = shared.clone().take(MAX_TAGS);
-        silenced.matchers.extend(shared.map(|(name, value, _)| exact_tag(name, value)));
-    }
-    let silence = preview_address(&silenced);
-    let acknowledged = alerts.iter().filter(|listed| listed.acknowledged_by.is_some()).count();
-    let label = cut(&format!("{name}={value}"), NAME);
+fn actionable_row(
+    listed: &ListedAlert<'_>,
+    filter: &AlertFilter,
+    group_tags: &[(&str, &str)],
+    now: Time,
+) -> Markup {
+    let alert = listed.alert;
     html! {
-        li .row .group id=(element_id(&format!("{key:?} {task}"))) {
-            details {
-                summary .line {
-                    span .state {
-                        @if alerts[0].hold.is_some() { span .badge { (number(alerts.len() as u64)) " " (alerts[0].state().name().to_uppercase()) } }
-                        @else { (level_counts(alerts)) }
+        li .row id=(row_id(alert)) {
+            @if listed.is_active() { (alert_box(listed)) }
+            (alert_line(listed, filter, group_tags, now))
+            @if listed.is_active() { (silence_button(&silence_address(alert), &cut(&alert.id, NAME))) }
+        }
+    }
+}
+
+/// Identifies an alert, whichever of its topics it is listed with.
+pub(super) fn row_id(alert: &CurrentAlert) -> String {
+    element_id(&format!("{:?}", alert.key()))
+}
+
+/// Leaves out the `group_tags`, which the row of its group shows.
+fn alert_line(
+    listed: &ListedAlert<'_>,
+    filter: &AlertFilter,
+    group_tags: &[(&str, &str)],
+    now: Time,
+) -> Markup {
+    let ListedAlert { alert, hold, silenced_until, is_disabled, acknowledged_by, comment } =
+        *listed;
+    let own = address("alert", [("topic", &*alert.topic), ("id", &*alert.id)]);
+    let link = if hold.is_some() { task_address(&alert.origin.task) } else { own };
+    let tags = data_tags(alert).map(|(name, value)| (&**name, &**value));
+    let tags: Vec<_> = tags.filter(|tag| !group_tags.contains(tag)).collect();
+    html! {
+        div .line {
+            span .state { @if hold.is_some() { span .badge { (listed.state().name().to_uppercase()) } } @else { (badge(alert.level)) } }
+            span .what {
+                a .title href=(link) { (headline(alert)) }
+                span .meta {
+                    (rule_link(&alert.origin.task, filter))
+                    (tag_links(&tags, filter))
+                    @if let Some(due) = listed.due() { span { "becomes " (alert.level.name()) " at " (moment(due)) } " " }
+                    @if let Some(end) = silenced_until {
+                        span { "silence ends in " (period(end.since(now))) } " "
                     }
-                    span .what {
-                        span .title { (pair(name, value)) }
-                        span .meta {
-                            span { (headline(alerts[0].alert)) ", and " (number(alerts.len() as u64 - 1)) " more" } " "
-                            @if acknowledged > 0 { span .badge { (number(acknowledged as u64)) " acknowledged" } " " }
-                            @for (name, value, _) in shared.take(ROW_TAGS) {
-                                span .tag { (pair(name, value)) } " "
-                            }
-                        }
+                    @if let Some(author) = acknowledged_by {
+                        span { "acknowledged by " (cut(author, NAME)) @if !comment.is_empty() { ": " (cut(comment, LINE)) } } " "
                     }
-                    (age(group.level(), group.since(), now))
-                }
-                ul .rows {
-                    @for listed in alerts.iter().take(GROUP_PREVIEW) { (alert_row(listed, now, true)) }
-                    li .more { a href=(all.address()) { "Select all " (count(alerts.len(), "alert")) } }
+                    @if is_disabled && alert.level > Level::Ok { span { "task is disabled" } " " }
                 }
             }
-            @if alerts[0].is_active() { (silence_button(&silence, &label)) }
+            (age(alert.level, alert.since, now))
         }
+    }
+}
+
+fn title(key: GroupedBy<'_>, filter: &AlertFilter) -> Markup {
+    html! {
+        (tag_links(key.tag().as_slice(), filter))
+        @if let Some(task) = key.task() { (rule_link(task, filter)) }
+        @if let Some(name) = key.missing_tag() {
+            (filter_link(Condition::Lacks(name), filter, &html! { span .key { "without " } (cut(name, NAME)) }))
+        }
+    }
+}
+
+/// The title of a group, for the labels of its controls.
+fn title_text(key: GroupedBy<'_>) -> String {
+    let parts = [
+        key.tag().map(|(name, value)| format!("{name}={value}")),
+        key.task().map(|task| format!("rule {task}")),
+        key.missing_tag().map(|name| format!("without {name}")),
+    ];
+    parts.iter().flatten().map(|part| cut(part, NAME)).collect::<Vec<_>>().join(", ")
+}
+
+/// Empty for an alert that no task has raised.
+fn rule_link(task: &str, filter: &AlertFilter) -> Markup {
+    let text = html! { span .key { "rule " } b { (cut(task, NAME)) } };
+    html! { @if !task.is_empty() { (filter_link(Condition::Task(task), filter, &text)) } }
+}
+
+fn tag_links(tags: &[(&str, &str)], filter: &AlertFilter) -> Markup {
+    html! {
+        @for (name, value) in tags.iter().take(ROW_TAGS) {
+            (filter_link(Condition::Tag(name, value), filter, &pair(name, value)))
+        }
+        @if tags.len() > ROW_TAGS { span { "and " (count(tags.len() - ROW_TAGS, "more tag")) } " " }
+    }
+}
+
+/// A link that adds a condition to the filter, or only its text if that fits into no address.
+fn filter_link(condition: Condition<'_>, filter: &AlertFilter, text: &Markup) -> Markup {
+    let selector = narrowing::with(&filter.selector, condition);
+    let narrowed = selector.map(|selector| AlertFilter { selector, ..filter.clone() });
+    html! {
+        @if let Some(narrowed) = narrowed { a .tag href=(narrowed.address()) { (text) } }
+        @else { span .tag { (text) } }
+        " "
     }
 }
 

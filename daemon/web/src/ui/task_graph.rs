@@ -44,7 +44,7 @@ pub(super) fn graph(all: &[NodeOutline]) -> Markup {
         x: MARGIN + cells[id].column * COLUMN,
         y: MARGIN + cells[id].row * ROW,
     };
-    // A wide graph scrolls, so the marked nodes are also named above it.
+    // A wide graph scrolls, or shrinks on a phone, so the marked nodes are also named above it.
     let marked =
         all.iter().map(|node| (node, assess(node))).filter(|(_, (tone, _))| !tone.is_empty());
     html! {
@@ -54,7 +54,7 @@ pub(super) fn graph(all: &[NodeOutline]) -> Markup {
             }
         }
         div .graph tabindex="0" role="group" aria-label="Nodes of the task" {
-            svg width=(width) height=(height) role="list" {
+            svg width=(width) height=(height) viewBox={ "0 0 " (width) " " (height) } role="list" {
                 g aria-hidden="true" {
                     @for (id, node) in nodes.iter().enumerate() {
                         @for next in successors(node, nodes.len()) {

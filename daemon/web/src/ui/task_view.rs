@@ -196,7 +196,7 @@ fn pending_alerts(live: &LiveAlerts, of_task: &AlertFilter) -> Markup {
     let rows = html! {
         ul #pending .rows {
             @for pending in alerts.iter().take(MAX_PENDING) {
-                (alert_row(&ListedAlert::held(pending), clock::now(), false))
+                (alert_row(&ListedAlert::held(pending), clock::now()))
             }
             @if alerts.len() > MAX_PENDING {
                 li .more { a href=(all.address()) { "Show all " (count(alerts.len(), "alert")) } }
