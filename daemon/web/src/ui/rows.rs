@@ -19,7 +19,7 @@ use super::text::{
 };
 
 /// Alerts shown in an open group. A link leads to all of them.
-const GROUP_PREVIEW: usize = 5;
+const GROUP_PREVIEW: usize = 4;
 
 /// Tags, and rules of a group, that are shown in a row.
 const ROW_TAGS: usize = 8;
