@@ -222,9 +222,6 @@ impl RunningNode for AlertNode {
         if resumption.origin != SnapshotOrigin::Peer {
             self.states.iter_mut().for_each(|tracked| tracked.has_level = false);
         }
-        for state in self.states.iter_mut().filter_map(|tracked| tracked.slot.as_mut()) {
-            state.last_text = None;
-        }
         self.register_inhibitions();
     }
 

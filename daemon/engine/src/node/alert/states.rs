@@ -38,8 +38,7 @@ pub(super) struct AlertState {
     /// `None` if the node inhibits nothing.
     pub(super) inhibition: Option<Inhibition>,
     pub(super) values: ValueLog,
-    /// `None` if it is unknown which text the topics have.
-    pub(super) last_text: Option<LastText>,
+    pub(super) last_text: LastText,
 }
 
 codec!(AlertState {

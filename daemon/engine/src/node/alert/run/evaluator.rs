@@ -48,7 +48,7 @@ impl Evaluator {
             texts: GroupTexts::new(point.group),
             inhibition: None,
             values: ValueLog::default(),
-            last_text: None,
+            last_text: LastText::default(),
         })
     }
 
@@ -175,7 +175,7 @@ impl Evaluator {
         }
 
         let duration = state.history.fire(change, time);
-        state.last_text = Some(LastText { time, true_level: state.true_level() });
+        state.last_text = LastText::new(time, state.true_level());
         self.inhibit(state, level != Level::Ok);
         // If it never was true again, no one has heard of the alert that now ends.
         let was_never_sent = self.keeping.is_some() && published == Level::Ok;

@@ -4,24 +4,43 @@ use std::sync::Arc;
 
 use alert::{Body, Level, Reading};
 use model::Time;
-use serde::{Deserialize, Serialize};
 
 use super::{Evaluator, Subject};
 use crate::effect::Effect;
 use crate::graph::Out;
 use crate::node::alert::states::AlertState;
-use crate::snapshot::codec::plain_codec;
+use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder};
 
-/// The newest text that the topics have of an alert, from an event or a refresh.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(in crate::node::alert) struct LastText {
-    /// The time of its data.
-    pub(super) time: Time,
-    /// The level that the conditions gave.
-    pub(super) true_level: Level,
+/// The time and the true level of the newest text that the topics have of an alert, if known.
+#[derive(Clone, Copy, Default)]
+pub(in crate::node::alert) struct LastText(Option<(Time, Level)>);
+
+impl LastText {
+    pub(super) fn new(time: Time, true_level: Level) -> Self {
+        Self(Some((time, true_level)))
+    }
+
+    /// False for an earlier time, too: the clock has been set back then.
+    fn is_current(self, time: Time, true_level: Level) -> bool {
+        self.0.is_some_and(|(last_time, last_level)| {
+            last_level == true_level
+                && (last_time..last_time.plus(Reading::INTERVAL)).contains(&time)
+        })
+    }
 }
 
-plain_codec!(LastText);
+/// A snapshot leaves it out, because the topics that it is restored beside may have any text.
+impl Codec for LastText {
+    fn encode(&self, _: &mut Encoder<'_>) {}
+
+    fn decode(_: &mut Decoder<'_>) -> Decoded<Self> {
+        Ok(Self::default())
+    }
+
+    fn heap_bytes(&self) -> usize {
+        0
+    }
+}
 
 impl Evaluator {
     /// Sends a refresh if the alert has begun or ceased to recover, or if its text is old.
@@ -34,24 +53,20 @@ impl Evaluator {
     ) {
         let level = state.history.published();
         let true_level = state.true_level();
-        // A clock that was set back makes the age negative.
-        let is_current = state.last_text.is_some_and(|last| {
-            last.true_level == true_level
-                && (0..Reading::INTERVAL.0).contains(&time.since(last.time).0)
-        });
+        let is_current = state.last_text.is_current(time, true_level);
         // An inhibitor or flapping may keep the topics at another level than the node's.
         let fits_topics = true_level <= level && level <= state.history.level();
         if is_current || level == Level::Ok || !fits_topics || self.topics().next().is_none() {
             return;
         }
 
-        state.last_text = Some(LastText { time, true_level });
+        state.last_text = LastText::new(time, true_level);
         let body = self.render_true_level(state, subject, time);
         let reading = Arc::new(Reading::from_body(&body));
         if let Some(withheld) = &mut self.withheld {
             withheld.refresh(&body.id, reading);
             // The topics have got nothing, so the first live data must refresh them.
-            state.last_text = None;
+            state.last_text = LastText::default();
             return;
         }
         let body = Arc::new(Body { level, reading: Some(reading), ..body });
