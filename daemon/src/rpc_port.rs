@@ -25,7 +25,7 @@ use rules::end_alerts::{self, END_ALERTS, FORGET_GROUPS};
 use rules::inspect;
 use rules::inspect::live::LIVE;
 use rules::tasks::alerts_of_deleted::HAS_TASK;
-use runtime::cluster::ask::HISTORY;
+use runtime::cluster::ask::{HISTORY, INCIDENT_DETAILS, INCIDENTS};
 use runtime::cluster::call::{CONTENT_TYPE, RETRY_AFTER_MS};
 use runtime::cluster::member_handle::MemberHandle;
 use runtime::cluster::remote_log::{LOG, RemoteFollowers};
@@ -167,6 +167,11 @@ impl Port {
             HISTORY => {
                 json!(app.services.history.read(parse(&json)?, &app.member_id.to_string()).await)
             }
+            INCIDENTS => {
+                let me = app.member_id.to_string();
+                json!(app.services.history.read_incidents(parse(&json)?, &me).await)
+            }
+            INCIDENT_DETAILS => json!(app.services.history.read_details(parse(&json)?).await),
             LIVE => inspect::live::answer(&app.tasks, parse(&json)?).await,
             HAS_TASK => json!(app.tasks.task(&parse::<String>(&json)?).is_some()),
             END_ALERTS => {

@@ -4,5 +4,6 @@
 pub mod alerts;
 pub mod doctor;
 pub mod history;
+pub mod incidents;
 pub mod problems;
 pub mod statistics;

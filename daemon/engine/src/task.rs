@@ -219,6 +219,9 @@ pub trait World {
     /// Receives each point that the alert node with this id judges, so that a preview can plot it.
     fn note_judged(&self, _node: usize, _group: &Group, _time: Time, _fields: &Fields) {}
 
+    /// Receives the last values of an alert that has recovered, which the task then forgets.
+    fn note_recovered(&self, _task: &Str, _id: &Str, _values: &dyn Fn() -> crate::JudgedValues) {}
+
     /// A monotonic clock for statistics and time slices. No result depends on it.
     fn clock(&self) -> Elapsed {
         Elapsed::ZERO

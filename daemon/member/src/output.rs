@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use gossip::{Destination, Key, Service};
 use model::{ClusterId, MemberId, Str};
-use notify::{AlertUpdate, Attempt, Handler};
+use notify::{Activity, AlertUpdate, Attempt, Handler};
 use rpc::{Answer, ClusterState, Header, Request, SpecKey};
 
 use crate::error::CommandError;
@@ -60,6 +60,8 @@ pub enum Output {
     Stopped,
     /// Add this to the alert history.
     Record(AlertUpdate),
+    /// Add this to the timelines of incidents.
+    Activity(Box<Activity>),
     /// Write this to the log.
     Log(LogLine),
 }

@@ -3,6 +3,9 @@
 //! Members write records, each about one alert. Records of the same alert are merged across files
 //! and members.
 
+pub(crate) mod activity;
+pub(crate) mod incident;
+
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
@@ -24,6 +27,9 @@ const MAX_DATA: usize = 1 << 10;
 
 /// Maximum number of steps to match one record against the patterns of a query.
 const MAX_STEPS: usize = 1 << 14;
+
+/// Begins the reason of a delivery in the message of a group. The id of the group follows.
+const IN_GROUP: &str = "in the message ";
 
 /// New information about an alert, to be recorded.
 #[derive(Clone, Debug, PartialEq)]
@@ -50,9 +56,18 @@ pub struct AlertRecord {
     /// differs between members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ends: Option<i64>,
+    /// How long the alert had been firing, in nanoseconds.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub duration: i64,
+    /// True if the recovery of the alert will not be recorded.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub no_recoveries: bool,
     pub level: Level,
     pub id: Str,
     pub task: Str,
+    /// The name of the alert node.
+    #[serde(default, skip_serializing_if = "str::is_empty")]
+    pub node: Str,
     pub message: Str,
     pub tags: BTreeMap<Str, Str>,
     /// Fields of the point that determined the level.
@@ -76,15 +91,14 @@ pub struct DeliveryRecord {
     #[serde(default, skip_serializing_if = "str::is_empty")]
     pub member: Str,
     /// The number of attempts by this member.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub attempts: u32,
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde gives a reference")]
-fn is_zero(n: &u32) -> bool {
-    *n == 0
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// The progress of a delivery. When records are merged, the greater state wins. The states from
@@ -133,6 +147,16 @@ impl DeliveryRecord {
         Self { topic, handler, state, at, member: "".into(), attempts: 0, reason: String::new() }
     }
 
+    /// Notes that the alert was sent in the message of a group.
+    pub fn in_group(self, group: &str) -> Self {
+        Self { reason: format!("{IN_GROUP}{group}"), ..self }
+    }
+
+    /// The id of the group in whose message the alert was sent.
+    pub fn group(&self) -> Option<&str> {
+        self.reason.strip_prefix(IN_GROUP)
+    }
+
     fn is_end(&self) -> bool {
         self.state >= DeliveryState::GivenUp
     }
@@ -160,9 +184,12 @@ impl AlertRecord {
             raised,
             time: body.time,
             ends: None,
+            duration: body.duration.0,
+            no_recoveries: !data.recoverable,
             level: body.level,
             id: head(&body.id, MAX_MESSAGE),
             task: data.task.clone(),
+            node: body.source.node().into(),
             message: head(&body.message, MAX_MESSAGE),
             tags: data
                 .alert_tags()

@@ -56,6 +56,8 @@ pub use delivery::{
 };
 pub use handler::{Handler, HandlerError};
 pub use handlers::Handlers;
+pub use history::activity::{Activity, ActivityQuery, EditVerb, RuleEdit};
+pub use history::incident::{Incident, IncidentQuery, IncidentScope};
 pub use history::{AlertRecord, AlertUpdate, DeliveryRecord, DeliveryState, History, HistoryQuery};
 pub use policy::{InvalidPolicy, Policy};
 pub use publish::{CollectedEvent, Publisher, Unpublished};

@@ -8,6 +8,7 @@ pub mod alerts_of_deleted;
 mod boot;
 pub(crate) mod change_lock;
 pub(crate) mod commit;
+mod edit_history;
 mod errors;
 pub(crate) mod loaded;
 pub mod memory_limit;

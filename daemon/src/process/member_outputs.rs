@@ -112,6 +112,9 @@ impl Executor for OutputExecutor {
             Output::NeedCluster => self.notice(Notice::NeedCluster),
             Output::Stopped => self.notice(Notice::Stopped),
             Output::Record(update) => self.deliverer.services.history.record(update),
+            Output::Activity(activity) => {
+                self.deliverer.services.history.record_activity(*activity);
+            }
             Output::Log(line) => log(&line),
             Output::Completed { .. } | Output::Answer { .. } | Output::GossipSyncReply { .. } => {
                 unreachable!("the driver handles responses")

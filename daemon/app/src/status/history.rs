@@ -10,6 +10,8 @@ use notify::{AlertRecord, DeliveryState, History, HistoryQuery};
 use rpc::Question;
 use runtime::cluster::ask::{HISTORY, ask_others};
 use runtime::cluster::member_handle::Gone;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use crate::App;
 
@@ -18,27 +20,40 @@ const DEADLINE: Duration = Duration::from_secs(4);
 
 /// Queries all members.
 pub async fn read(app: &App, query: HistoryQuery) -> Result<History, Gone> {
-    let json = serde_json::to_string(&query).expect("plain data").into();
-    let question = Question { about: HISTORY.into(), json };
     let me = app.member_id.to_string();
-    let (own, others) = tokio::join!(
-        app.services.history.read(query.clone(), &me),
-        ask_others(&app.member, &app.dialer.caller, question, DEADLINE)
-    );
-    let mut responses = BTreeMap::from([(me, own)]);
+    let own = app.services.history.read(query.clone(), &me);
+    let responses = ask_all(app, HISTORY, &query, own).await;
+    let history = merge(&query, responses, &addresses(app).await?);
+    app.member.look(|member| with_current_reasons(member, history)).await
+}
+
+/// The responses of the members that give one, by their ids. `own` is that of this member.
+pub(super) async fn ask_all<Response: DeserializeOwned>(
+    app: &App,
+    about: &str,
+    query: &impl Serialize,
+    own: impl Future<Output = Response>,
+) -> BTreeMap<String, Response> {
+    let json = serde_json::to_string(query).expect("plain data").into();
+    let question = Question { about: about.into(), json };
+    let (own, others) =
+        tokio::join!(own, ask_others(&app.member, &app.dialer.caller, question, DEADLINE));
+    let mut responses = BTreeMap::from([(app.member_id.to_string(), own)]);
     for (member, json) in others {
         match json.and_then(|json| serde_json::from_str(&json).map_err(|e| e.to_string())) {
-            Ok(history) => {
-                responses.insert(member.to_string(), history);
+            Ok(response) => {
+                responses.insert(member.to_string(), response);
             }
             Err(error) => tracing::warn!(service = "http", %member, error, "failed to get history"),
         }
     }
+    responses
+}
+
+/// The API address of each member, by its id.
+pub(super) async fn addresses(app: &App) -> Result<BTreeMap<Str, Str>, Gone> {
     let members = app.member.look(Member::cluster_view).await?.members.into_iter();
-    let addresses =
-        members.map(|member| (member.id.to_string().into(), member.addresses.api)).collect();
-    let history = merge(&query, responses, &addresses);
-    app.member.look(|member| with_current_reasons(member, history)).await
+    Ok(members.map(|member| (member.id.to_string().into(), member.addresses.api)).collect())
 }
 
 /// Updates the reasons of waiting messages. A record has the first reason, but someone may have
@@ -59,7 +74,7 @@ fn with_current_reasons(member: &Member, mut history: History) -> History {
 }
 
 /// Merges the responses of all members, and replaces member ids with addresses.
-fn merge(
+pub(super) fn merge(
     query: &HistoryQuery,
     responses: BTreeMap<String, History>,
     addresses: &BTreeMap<Str, Str>,

@@ -1,5 +1,8 @@
-//! Lets nodes show their work to an explanation or a preview.
+//! Lets nodes show their work to an explanation, a preview or the history.
 
+use model::Str;
+
+use crate::JudgedValues;
 use crate::graph::Out;
 use crate::message::PointView;
 use crate::trace::{Trace, Visit};
@@ -7,6 +10,10 @@ use crate::trace::{Trace, Visit};
 impl Out<'_> {
     pub(crate) fn note_judged(&self, point: PointView<'_>) {
         self.world.note_judged(self.info.id, point.group, point.time, point.fields);
+    }
+
+    pub(crate) fn note_recovered(&self, task: &Str, id: &Str, values: &dyn Fn() -> JudgedValues) {
+        self.world.note_recovered(task, id, values);
     }
 
     #[inline]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use alert::{Event, Position};
 use dedup::{PendingEvent, QueueId};
 use model::{MemberId, Str};
-use notify::{AlertUpdate, DeliveryRecord, DeliveryState, End, Finished};
+use notify::{Activity, AlertUpdate, DeliveryRecord, DeliveryState, End, Finished};
 
 use super::{Effect, Events};
 use crate::output::Output;
@@ -58,6 +58,22 @@ impl Events {
         };
         let record = self.new_record(event, finished.handler.handler.clone(), state);
         Some(DeliveryRecord { attempts: finished.attempts, reason, ..record })
+    }
+
+    /// Records the end of a message that has no news.
+    pub(super) fn record_reminder(&mut self, finished: &Finished, message: &Str) {
+        // Some receivers need their alerts again every minute, and tell no one of that.
+        let handler = self.handlers.get(&finished.handler);
+        let is_refresh = handler.is_some_and(|handler| handler.action().kind.refresh.is_some());
+        if finished.end == End::Delivered && !is_refresh {
+            let reminder = Activity::Reminder {
+                topic: finished.handler.topic.clone(),
+                handler: finished.handler.handler.clone(),
+                message: message.clone(),
+                at: self.now.wall,
+            };
+            self.effects.push_back(Effect::Output(Output::Activity(Box::new(reminder))));
+        }
     }
 
     /// Records the pending events that another member reports as done.

@@ -186,9 +186,12 @@ impl Events {
         for event in message.news.iter().filter(|_| !is_refused_again) {
             let Some(mut record) = self.finished_record(event, finished) else { continue };
             if event.body.id != *group && record.reason.is_empty() {
-                record.reason = format!("in the message {group}");
+                record = record.in_group(group);
             }
             self.record(event, record);
+        }
+        if message.news.is_empty() {
+            self.record_reminder(finished, group);
         }
         let Some(report) = report else { return };
         let key = GroupKey::of(&finished.handler.topic, &finished.handler.handler, group);

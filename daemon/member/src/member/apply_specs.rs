@@ -5,7 +5,7 @@ use std::sync::Arc;
 use alert::{HandlerName, HandlerSpec};
 use model::wire::encode;
 use model::{Duration, Str};
-use notify::Handler;
+use notify::{Activity, Handler};
 use rpc::{SharedTable, SpecKey, SpecState};
 
 use super::Member;
@@ -164,14 +164,29 @@ impl Member {
     /// could silence more than its author meant.
     fn apply_silence(&mut self, id: &Str, json: Option<Str>) -> Result<(), String> {
         let read = json.map(|json| serde_json::from_str(&json).map_err(|e| e.to_string()));
+        if read.is_none() {
+            let removed = self.silences().find(|silence| *silence.id == **id).cloned();
+            self.record_activity(removed.map(Activity::Silence));
+        }
         self.events.set_silence(id, read.clone().and_then(Result::ok));
         read.transpose().map(drop)
     }
 
     fn apply_acknowledgement(&mut self, alert: &Str, json: Option<Str>) -> Result<(), String> {
         let read = json.map(|json| serde_json::from_str(&json).map_err(|e| e.to_string()));
-        self.events.set_acknowledgement(alert, read.clone().and_then(Result::ok));
+        let new = read.clone().and_then(Result::ok);
+        let old = self.acknowledgements().get(alert).filter(|old| Some(*old) != new.as_ref());
+        let removed = self.now.wall;
+        self.record_activity(
+            old.cloned()
+                .map(|acknowledgement| Activity::Acknowledgement { acknowledgement, removed }),
+        );
+        self.events.set_acknowledgement(alert, new);
         read.transpose().map(drop)
+    }
+
+    fn record_activity(&mut self, activity: Option<Activity>) {
+        self.outputs.extend(activity.map(Box::new).map(Output::Activity));
     }
 
     /// Adopts the specs of the cluster that this member joins, and returns the ones that it

@@ -486,7 +486,8 @@ impl World {
             Output::Stopped => self.nodes[n].stopped = true,
             Output::Log(line) => self.nodes[n].log.push(line),
             Output::Record(update) => self.nodes[n].history.push(update),
-            Output::ClusterChanged { .. }
+            Output::Activity(_)
+            | Output::ClusterChanged { .. }
             | Output::CompareLevels(_)
             | Output::ClusterKey(_)
             | Output::DefinitionChanged(_)

@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use host::store::{Change, StoreError};
 use host::system::audit::Actor;
+use notify::Activity;
 use runtime::definition::{TaskDefinition, TaskResult, TaskStatus, TaskTemplate};
 use runtime::runner::StopReason;
 
 use super::shared::MapEntry;
-use super::{REPLACED, TASKS, TEMPLATES, Tasks};
+use super::{REPLACED, TASKS, TEMPLATES, Tasks, edit_history};
 
 /// One part of an atomic change.
 pub(crate) enum Edit {
@@ -96,6 +97,7 @@ impl Tasks {
         for edit in edits {
             match edit {
                 Edit::PutTask(task) => {
+                    self.record_edit(&task);
                     let tasks = &mut self.definitions.lock().tasks;
                     let state = tasks.remove(&task.id).map(|(_, state)| state).unwrap_or_default();
                     tasks.insert(task.id.clone(), (task.into(), state));
@@ -116,6 +118,14 @@ impl Tasks {
             }
         }
         Ok(())
+    }
+
+    fn record_edit(&self, new: &TaskDefinition) {
+        if let Some(edit) =
+            self.task(&new.id).and_then(|(old, _)| edit_history::describe(&old, new))
+        {
+            self.runner.services().history.record_activity(Activity::Edit(edit));
+        }
     }
 
     /// The definition that a task has run with, if `new` is the first one to replace it.

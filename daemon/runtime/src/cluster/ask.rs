@@ -15,6 +15,12 @@ use super::member_handle::MemberHandle;
 /// [`notify::History`].
 pub const HISTORY: &str = "history";
 
+/// The records of incidents: the request is a [`notify::IncidentQuery`].
+pub const INCIDENTS: &str = "incidents";
+
+/// The activities and the values of one incident: the request is a [`notify::ActivityQuery`].
+pub const INCIDENT_DETAILS: &str = "incident-details";
+
 /// Queries one member. Returns its JSON response.
 pub async fn ask(
     caller: &Caller,

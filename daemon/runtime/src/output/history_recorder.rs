@@ -5,6 +5,7 @@
 
 pub mod chronograf;
 mod files;
+pub mod incidents;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,7 +18,11 @@ use std::time::Duration;
 use files::Files;
 use host::config::Alert;
 use host::system::{clock, panics};
-use notify::{AlertRecord, AlertUpdate, DeliveryRecord, DeliveryState, History, HistoryQuery};
+use incidents::{KeptValues, RecoveryCount};
+use notify::{
+    Activity, AlertRecord, AlertUpdate, DeliveryRecord, DeliveryState, History, HistoryQuery,
+};
+use serde::Serialize;
 use tokio::sync::{Mutex, oneshot};
 
 /// Maximum number of queued updates. Further ones are dropped and counted.
@@ -34,12 +39,17 @@ pub struct Recorder {
     jobs: SyncSender<Job>,
     lost: Arc<AtomicU64>,
     dir: PathBuf,
+    /// `history-size` in bytes, and `history-time`.
+    limits: (u64, Duration),
+    recoveries: parking_lot::Mutex<RecoveryCount>,
     /// Allows one query at a time, since each can keep a core busy.
     reading: Arc<Mutex<()>>,
 }
 
 enum Job {
     Record(AlertUpdate),
+    Activity(Box<Activity>),
+    Values(Box<KeptValues>),
     /// Dropped once all earlier jobs are written.
     Flush(oneshot::Sender<()>),
 }
@@ -51,17 +61,29 @@ impl Recorder {
         let lost = Arc::<AtomicU64>::default();
         let (jobs, inbox) = sync_channel(MAX_QUEUED_UPDATES);
         let files = Files::new(dir.clone(), config.history_size, config.history_time);
-        let writer = Writer { files, lost: lost.clone(), is_failing: false };
+        let writer = Writer {
+            files,
+            activities: incidents::activity_files(&dir, config),
+            values: incidents::value_files(&dir, config),
+            lost: lost.clone(),
+            is_failing: false,
+        };
         thread::Builder::new()
             .name("history".to_owned())
             .spawn(move || writer.run(&inbox))
             .expect("a thread can be started at start-up");
-        Self { jobs, lost, dir, reading: Arc::default() }
+        let limits = (config.history_size, config.history_time);
+        let recoveries = parking_lot::Mutex::new(RecoveryCount::new());
+        Self { jobs, lost, dir, limits, recoveries, reading: Arc::default() }
     }
 
     /// Queues an update, or drops it if the queue is full.
     pub fn record(&self, update: AlertUpdate) {
-        if self.jobs.try_send(Job::Record(update)).is_err() {
+        self.queue(Job::Record(update));
+    }
+
+    fn queue(&self, job: Job) {
+        if self.jobs.try_send(job).is_err() {
             self.lost.fetch_add(1, Ordering::Relaxed);
         }
     }
@@ -81,26 +103,40 @@ impl Recorder {
 
     /// Queries the records of this member, whose id is `me`.
     pub async fn read(&self, query: HistoryQuery, me: &str) -> History {
+        let mut history = self.read_files(move |dir| files::read(dir, &query)).await;
+        name_member(&mut history, me);
+        history
+    }
+
+    async fn read_files<Found: Default + Send + 'static>(
+        &self,
+        read: impl FnOnce(&Path) -> Found + Send + 'static,
+    ) -> Found {
         self.flush().await;
         // The guard moves into the read, which continues even if the caller goes away.
         let turn = self.reading.clone().lock_owned().await;
         let dir = self.dir.clone();
         let read = tokio::task::spawn_blocking(move || {
             let _turn = turn;
-            panics::catch(|| files::read(&dir, &query)).unwrap_or_default()
+            panics::catch(|| read(&dir)).unwrap_or_default()
         });
-        let mut history = read.await.unwrap_or_default();
-        for delivery in history.history.iter_mut().flat_map(|alert| &mut alert.deliveries) {
-            if delivery.member.is_empty() && delivery.state != DeliveryState::Done {
-                delivery.member = me.into();
-            }
+        read.await.unwrap_or_default()
+    }
+}
+
+/// Fills in the member that has written the records.
+fn name_member(history: &mut History, me: &str) {
+    for delivery in history.history.iter_mut().flat_map(|alert| &mut alert.deliveries) {
+        if delivery.member.is_empty() && delivery.state != DeliveryState::Done {
+            delivery.member = me.into();
         }
-        history
     }
 }
 
 struct Writer {
     files: Files,
+    activities: Files,
+    values: Files,
     lost: Arc<AtomicU64>,
     is_failing: bool,
 }
@@ -108,7 +144,7 @@ struct Writer {
 impl Writer {
     fn run(mut self, inbox: &Receiver<Job>) {
         while let Ok(first) = inbox.recv() {
-            if matches!(first, Job::Record(_)) {
+            if !matches!(first, Job::Flush(_)) {
                 // Sleeping, unlike a timed receive, spares senders the cost of waking this thread.
                 thread::sleep(BATCH_TIME);
             }
@@ -117,6 +153,8 @@ impl Writer {
             for job in std::iter::once(first).chain(inbox.try_iter().take(MAX_QUEUED_UPDATES)) {
                 match job {
                     Job::Record(update) => updates.push(update),
+                    Job::Activity(activity) => append(&mut self.activities, &activity, &self.lost),
+                    Job::Values(values) => append(&mut self.values, &values, &self.lost),
                     Job::Flush(written) => flushed.push(written),
                 }
             }
@@ -148,6 +186,15 @@ impl Writer {
             }
         }
         self.is_failing = written.is_err();
+    }
+}
+
+/// Writes one line of JSON, or counts it as lost.
+fn append(files: &mut Files, value: &impl Serialize, lost: &AtomicU64) {
+    let mut line = serde_json::to_vec(value).expect("plain data");
+    line.push(b'\n');
+    if files.write(&line, clock::now()).is_err() {
+        lost.fetch_add(1, Ordering::Relaxed);
     }
 }
 

@@ -222,6 +222,10 @@ impl World for TaskHost {
         self.write_log.read().has_write_since(dbrps, since)
     }
 
+    fn note_recovered(&self, task: &Str, id: &Str, values: &dyn Fn() -> engine::JudgedValues) {
+        self.services.history.record_values(task, id, values);
+    }
+
     fn clock(&self) -> Duration {
         clock::elapsed()
     }

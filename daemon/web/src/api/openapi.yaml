@@ -1951,6 +1951,9 @@ components:
           type: integer
           format: int64
           description: For a forced recovery, the time of the event that it ends, in nanoseconds.
+        duration: {type: integer, format: int64, description: 'How long the alert had been firing, in nanoseconds.'}
+        no_recoveries: {type: boolean, description: Its recovery will not be recorded.}
+        node: {type: string, description: The name of the alert node.}
         level: {$ref: '#/components/schemas/Level'}
         id: {type: string}
         task: {type: string}

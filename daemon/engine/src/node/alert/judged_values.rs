@@ -49,17 +49,16 @@ codec!(ValueLog { id, fields });
 
 impl ValueLog {
     /// Records an evaluation. `names` are the references of the conditions. `id` renders the
-    /// alert's id.
+    /// alert's id. At a recovery, it returns the log, which ends with this point.
     pub(super) fn record<'a>(
         &mut self,
         level: Level,
         point: PointView<'_>,
         names: impl Iterator<Item = &'a Str>,
         id: impl FnOnce() -> Str,
-    ) {
-        if level == Level::Ok {
-            *self = Self::default();
-            return;
+    ) -> Option<Self> {
+        if level == Level::Ok && self.id.is_none() {
+            return None;
         }
         if self.id.is_none() {
             self.id = Some(id());
@@ -80,6 +79,7 @@ impl ValueLog {
             }
             values.push_back((point.time, value));
         }
+        (level == Level::Ok).then(|| std::mem::take(self))
     }
 
     /// The id of the alert, while it is on.

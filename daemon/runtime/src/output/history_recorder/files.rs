@@ -10,6 +10,7 @@ use std::time::Duration;
 use host::store::{FILE_MODE, create_dir};
 use model::Time;
 use notify::{History, HistoryQuery};
+use serde::de::DeserializeOwned;
 
 /// The size and time limits are divided among this many files.
 const PARTS: u32 = 16;
@@ -80,8 +81,10 @@ impl Files {
 
     /// Starts a new file, and deletes those beyond the limits.
     fn begin(&self, now: Time) -> io::Result<Current> {
-        if !self.dir.is_dir() {
-            create_dir(&self.dir)?;
+        for dir in self.dir.parent().into_iter().chain([&*self.dir]) {
+            if !dir.is_dir() {
+                create_dir(dir)?;
+            }
         }
         let found = find(&self.dir)?;
         let last = found.last().map_or(Time(i64::MIN), |found| found.began);
@@ -116,18 +119,42 @@ fn find(dir: &Path) -> io::Result<Vec<HistoryFile>> {
     Ok(all)
 }
 
-/// Returns the alerts that match the query. Skips unreadable lines and files.
+/// Returns the alerts that match the query.
 pub(super) fn read(dir: &Path, query: &HistoryQuery) -> History {
+    // JSON does not escape these parts of the id.
+    let words = query.selector.alert.split(|c: char| !c.is_ascii_alphanumeric());
+    let words: Vec<_> = words.map(str::to_owned).collect();
+    History::collect(query, parse(dir, query.since, &words))
+}
+
+/// The lines that contain all words, starting with the file that was written at `since`. Skips
+/// unreadable lines and files.
+pub(super) fn parse<'a, Line: DeserializeOwned>(
+    dir: &Path,
+    since: Time,
+    words: &'a [String],
+) -> impl Iterator<Item = Line> + use<'a, Line> {
     let files = find(dir).unwrap_or_default();
     // Earlier files hold only older records.
-    let first = files.iter().rposition(|file| file.began <= query.since).unwrap_or(0);
-    let files = files[first..].iter().filter_map(|file| File::open(&file.path).ok());
+    let first = files.iter().rposition(|file| file.began <= since).unwrap_or(0);
+    let files = files.into_iter().skip(first).filter_map(|file| File::open(file.path).ok());
     let lines = files.flat_map(|file| BufReader::new(file).split(b'\n').map_while(Result::ok));
-    // Parsing is slow, so first look for the parts of the id that JSON does not escape.
-    let words: Vec<_> = query.selector.alert.split(|c: char| !c.is_ascii_alphanumeric()).collect();
     let lines = lines.filter_map(|line| String::from_utf8(line).ok());
+    // Parsing is slow, so first look for the words.
     let lines = lines.filter(|line| words.iter().all(|word| line.contains(word)));
-    History::collect(query, lines.filter_map(|line| serde_json::from_str(&line).ok()))
+    lines.filter_map(|line| serde_json::from_str(&line).ok())
+}
+
+/// The time since which files with these limits have lost no line. `None` if they are disabled.
+pub(super) fn complete_since(dir: &Path, size: u64, time: Duration, now: Time) -> Option<Time> {
+    let files = find(dir).unwrap_or_default();
+    let taken: u64 = files.iter().filter_map(|file| Some(file.path.metadata().ok()?.len())).sum();
+    match files.first() {
+        _ if size == 0 => None,
+        // The oldest file is deleted only when there is little room left.
+        Some(oldest) if taken > size / 2 => Some(oldest.began),
+        _ => Some(now.minus(model::Duration::from_secs(time.as_secs() as i64))),
+    }
 }
 
 #[cfg(test)]
@@ -173,6 +200,8 @@ mod tests {
         let kept = found(&dir, 0);
         assert_eq!(kept, (kept[0]..200).collect::<Vec<_>>(), "the newest, with none missing");
         assert_eq!(found(&dir, 190), (190..200).collect::<Vec<_>>());
+        assert_eq!(complete_since(&dir, size, HOUR, at(200)), Some(at(kept[0])));
+        assert_eq!(complete_since(&dir, 10 * size, HOUR, at(200)), Some(at(-3400)));
         // After a restart.
         let mut files = Files::new(dir.clone(), size, HOUR);
         files.write(&line(3700), at(3700)).expect("written");

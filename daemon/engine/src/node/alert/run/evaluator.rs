@@ -123,12 +123,11 @@ impl Evaluator {
         if level > current.min(state.history.published()) && !subject.is_late {
             self.update_gained_tags(state, point);
         }
-        let names = self.conditions.references();
         if state.inhibition.is_none() && !self.alert.inhibits.is_empty() {
             // An edit may have added `inhibit` to an alert that is on.
             self.inhibit(state, current != Level::Ok);
         }
-        state.values.record(level, point, names, || self.id(point));
+        self.record_values(&mut state.values, level, point, out);
         state.history.note_time(time, out.now());
         let change = state.history.step(&self.rules, time, level);
         if let Some(event) = self.fire_if_due(state, change, subject, time, out) {
@@ -185,6 +184,15 @@ impl Evaluator {
         let body = self.body(state, duration, subject, out);
         let quiet = self.is_inhibited(state);
         Some(self.fire(state, Body { quiet, ..body }, subject.point, out))
+    }
+
+    fn record_values(&self, log: &mut ValueLog, level: Level, point: PointView<'_>, out: &Out<'_>) {
+        let names = self.conditions.references();
+        if let Some(ended) = log.record(level, point, names, || self.id(point))
+            && let Some(id) = ended.id()
+        {
+            out.note_recovered(&self.task, id, &|| ended.explain(&self.alert));
+        }
     }
 
     /// Raises an event. An inhibited (`quiet`) one reaches only the history.
