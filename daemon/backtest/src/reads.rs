@@ -29,6 +29,14 @@ impl Reads {
         }
         reads
     }
+
+    /// Wants only the points that also pass this filter.
+    pub fn narrowed(mut self, series: &TagFilter) -> Self {
+        for filters in self.0.values_mut() {
+            *filters = filters.iter().map(|filter| filter.clone().and(series.clone())).collect();
+        }
+        self
+    }
 }
 
 impl fmt::Display for Reads {

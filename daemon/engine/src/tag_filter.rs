@@ -41,7 +41,7 @@ impl TagFilter {
     }
 
     /// The filter for `self AND other`.
-    pub(crate) fn and(mut self, other: Self) -> Self {
+    pub fn and(mut self, other: Self) -> Self {
         for (tag, values) in other.0 {
             match self.0.get_mut(&tag) {
                 Some(known) => known.retain(|value| values.contains(value)),
@@ -70,6 +70,12 @@ impl TagFilter {
     /// The accepted values by tag. The index can use any one of the tags.
     pub fn tags(self) -> impl Iterator<Item = (Str, BTreeSet<Str>)> {
         self.0.into_iter()
+    }
+}
+
+impl FromIterator<(Str, BTreeSet<Str>)> for TagFilter {
+    fn from_iter<Tags: IntoIterator<Item = (Str, BTreeSet<Str>)>>(tags: Tags) -> Self {
+        Self(tags.into_iter().collect())
     }
 }
 

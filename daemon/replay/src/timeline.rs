@@ -37,6 +37,8 @@ pub struct Timeline {
     pub(crate) bytes: usize,
     /// The fields that the conditions refer to and that have had no number yet.
     candidates: Vec<Plot>,
+    /// See [`Timeline::of_group`].
+    only: Option<Tags>,
 }
 
 /// The values of a field that an alert node has judged.
@@ -102,10 +104,40 @@ impl Timeline {
             messages: BTreeMap::new(),
             bytes: 0,
             candidates,
+            only: None,
         }
     }
 
+    /// A timeline with nothing but the values behind one alert, which has these tags. If the plan
+    /// has no such node, it has the values of all alert nodes.
+    pub fn of_group(plan: &Plan, range: (Time, Time), node: &str, tags: Tags) -> Self {
+        let mut timeline = Self { only: Some(tags), ..Self::new(plan, range) };
+        if let Some(path) = plan.alert_paths().find(|path| *path.alert.name == *node) {
+            timeline.candidates.retain(|plot| plot.node == path.alert.id);
+        }
+        timeline
+    }
+
+    /// The highest level in each slot, for an alert that has reached these levels at these times.
+    pub fn levels_of(&self, changes: &[(Time, Level)]) -> Vec<Level> {
+        let (_, end) = self.range;
+        let mut track = Track::new(Tags::empty());
+        for (at, level) in changes.iter().chain([&(end, Level::Ok)]) {
+            track.change(self.range, *at, *level);
+        }
+        track.levels
+    }
+
     pub(crate) fn add_values(&mut self, node: usize, group: &Group, time: Time, fields: &Fields) {
+        if let Some(tags) = &self.only {
+            let (start, _) = self.range;
+            let has_tag = |(name, value): &(Str, Str)| {
+                tags.get(name).map_or(value.is_empty(), |own| own == value)
+            };
+            if time < start || !group.tags().iter().all(has_tag) {
+                return;
+            }
+        }
         let value_for = |plot: &Plot| {
             let value = fields.get(&plot.field).filter(|_| plot.node == node)?.as_float()?;
             Some(value as f32).filter(|value| value.is_finite())
@@ -129,6 +161,9 @@ impl Timeline {
     }
 
     pub(crate) fn add_event(&mut self, at: Time, body: &Body) {
+        if self.only.is_some() {
+            return;
+        }
         let track = self.tracks.entry(body.id.clone()).or_insert_with(|| {
             self.bytes += ALERT_BYTES + body.id.len() + body.message.len();
             Track::new(body.data.tags.clone())
@@ -138,7 +173,7 @@ impl Timeline {
 
     pub(crate) fn add_message(&mut self, receiver: String, at: Time, body: &Body) {
         let messages = self.messages.entry(receiver).or_default();
-        if messages.len() < MAX_MESSAGES {
+        if messages.len() < MAX_MESSAGES && self.only.is_none() {
             let text = body.message.chars().take(MAX_MESSAGE_LENGTH).collect();
             messages.push(Message { at, level: body.level, text });
         }

@@ -5,6 +5,7 @@
 
 mod allowance;
 pub mod draft;
+pub mod incident_plots;
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -29,6 +30,7 @@ use tokio::time::timeout;
 
 use self::allowance::Allowance;
 use self::draft::{Draft, Mistake};
+use self::incident_plots::Plots;
 
 const STOPPING: &str = "this member is shutting down";
 
@@ -43,6 +45,7 @@ pub struct Previews {
     runner: Arc<Runner>,
     /// Held by the thread of the running preview, and closed when the member stops.
     turn: Arc<Semaphore>,
+    plots: Arc<Plots>,
 }
 
 /// A running preview.
@@ -74,12 +77,13 @@ struct Job {
 
 impl Previews {
     pub fn new(runner: Arc<Runner>) -> Self {
-        Self { runner, turn: Arc::new(Semaphore::new(1)) }
+        Self { runner, turn: Arc::new(Semaphore::new(1)), plots: Arc::new(Plots::new()) }
     }
 
     /// Ends the running preview, and refuses further ones.
     pub fn stop(&self) {
         self.turn.close();
+        self.plots.stop();
     }
 
     /// Starts a preview over the last `length` of time.

@@ -62,7 +62,7 @@ impl Plan {
     }
 
     /// The longest time in the script for which data matters, or that lies between two results.
-    pub(crate) fn longest_span(&self) -> Duration {
+    pub fn longest_span(&self) -> Duration {
         let lookbacks = self.lookbacks().into_iter().filter(|lookback| lookback.0 < i64::MAX);
         let own = self.nodes.iter().flat_map(|node| {
             [node.definition.period(), node.definition.interval(), node.rate_period]

@@ -34,6 +34,7 @@ pub(super) struct Allowance {
     readers: Cell<usize>,
     /// The length of a sleep, relative to the slice before it.
     sleep_factor: f64,
+    time_limit: Duration,
     began: Instant,
     slice_began: Cell<Instant>,
 }
@@ -46,9 +47,14 @@ impl Allowance {
             budget: Budget::new((free / 2).min(MAX_BYTES)),
             readers: Cell::new(0),
             sleep_factor: (2.0 / cpu::allowed_cores() - 1.0).max(0.0),
+            time_limit: TIME_LIMIT,
             began: Instant::now(),
             slice_began: Cell::new(Instant::now()),
         }
+    }
+
+    pub(super) fn within(self, time_limit: Duration) -> Self {
+        Self { time_limit, ..self }
     }
 
     pub(super) fn budget(&self) -> Arc<Budget> {
@@ -82,10 +88,11 @@ impl Allowance {
     }
 
     pub(super) fn check_time(&self) -> Result<(), String> {
-        if self.began.elapsed() <= TIME_LIMIT {
+        if self.began.elapsed() <= self.time_limit {
             return Ok(());
         }
-        Err(format!("the preview stopped after {} minutes: {ADVICE}", TIME_LIMIT.as_secs() / 60))
+        let limit = model::Duration::from_secs(self.time_limit.as_secs() as i64);
+        Err(format!("the preview stopped after {limit}: {ADVICE}"))
     }
 
     fn check_memory(&self, backtests: &[Backtest]) -> Result<(), String> {
